@@ -1,13 +1,12 @@
 use std::{sync::Arc, time::Duration};
 
 use http::Uri;
-use reqsign_aws_v4::{Credential, SharedConfig};
-use reqsign_core::Context;
+use reqsign_aws_v4::Credential;
 use rustls::ClientConfig;
 use tenure_store::{ConnectError, Rotating, StoreAddress, StoreUrl, TlsFiles};
 use tenure_support::{connecting, tls};
 
-use crate::services;
+use crate::settings::{PROFILE, Setting, Settings, Variables};
 
 const EXPECTED: &str = "s3://[KEY_ID:SECRET@]BUCKET/PREFIX?region=REGION&endpoint=https://HOST";
 const OPTIONS: &str = "endpoint, region, profile, path_style, session_token, password_file, \
@@ -28,20 +27,20 @@ pub(crate) struct Address {
     /// `None` selects the AWS credential chain.
     pub(crate) credentials: Option<Credential>,
     pub(crate) has_password_file: bool,
-    /// The profile's `services` section names another server.
-    pub(crate) ignores_services: bool,
+    /// Says why the AWS tools would use another server.
+    pub(crate) warning: Option<String>,
 }
 
 impl Address {
     /// Parses `url`. A missing region or endpoint comes from the AWS variables and profile.
-    pub(crate) async fn resolve(url: &str, context: &Context) -> Result<Self, ConnectError> {
+    pub(crate) fn resolve(url: &str, variables: Variables) -> Result<Self, ConnectError> {
         let has_password_file =
             StoreAddress::parse(url).is_ok_and(|url| url.expose().contains("password_file="));
         let url = StoreAddress::resolve("s3", url)?;
         let mut url = StoreUrl::parse(url.expose()).map_err(|it| it.for_store("S3", EXPECTED))?;
         let (bucket, prefix) = location(&url)?;
         let files = TlsFiles::take(url.options(), ["cacert", "cert", "key"]);
-        let [mut endpoint, mut region, profile, path_style, session_token] =
+        let [endpoint, region, profile, path_style, session_token] =
             ["endpoint", "region", "profile", "path_style", "session_token"]
                 .map(|name| url.options().take(name));
         let connect_timeout = connecting::take_timeout(url.options())?;
@@ -59,25 +58,17 @@ impl Address {
             _ => return Err(invalid("credentials need both a key ID and a secret key")),
         };
 
-        let mut ignored = None;
-        if endpoint.is_none() || region.is_none() {
-            let config = profile.iter().fold(SharedConfig::new(), SharedConfig::with_profile);
-            let config = config.load(context).await.map_err(|_| {
-                ConnectError::Invalid("cannot read the AWS config or credentials file".into())
-            })?;
-            if endpoint.is_none() {
-                ignored = services::endpoint(&config, context).await;
-            }
-            endpoint = (endpoint.or_else(|| context.env_var("AWS_ENDPOINT_URL_S3")))
-                .or_else(|| config.endpoint_url().map(Into::into));
-            region = region.or_else(|| config.region().map(Into::into));
-        }
-        let region = region.filter(|region| !region.is_empty());
+        let settings = (endpoint.is_none() || region.is_none())
+            .then(|| Settings::read(variables.with(PROFILE, profile.as_deref())));
+        let settings = settings.transpose().map_err(invalid_settings)?;
+        let (region, bad_region) = choose(region, settings.as_ref().and_then(Settings::region));
+        let settings = settings.filter(|_| endpoint.is_none());
+        let (endpoint, bad_endpoint) =
+            choose(endpoint, settings.as_ref().and_then(Settings::endpoint));
         let region = region.unwrap_or_else(|| "us-east-1".into());
         if !region.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
-            return Err(invalid("the region may contain only letters, digits, - and _"));
+            return Err(bad_region("the region may contain only letters, digits, - and _"));
         }
-        let endpoint = endpoint.filter(|endpoint| !endpoint.is_empty());
         let path_style = match path_style.as_deref() {
             // A wildcard certificate does not cover a bucket with a dot in its name.
             None => endpoint.is_some() || bucket.contains('.'),
@@ -85,10 +76,10 @@ impl Address {
         };
         let suffix = if region.starts_with("cn-") { ".cn" } else { "" };
         let endpoint = endpoint.unwrap_or_else(|| format!("s3.{region}.amazonaws.com{suffix}"));
-        let (host, is_secure) = host_of(&endpoint)?;
-        let ignores_services = ignored.is_some_and(|other| {
-            !host_of(&other).is_ok_and(|(other, _)| other.eq_ignore_ascii_case(&host))
-        });
+        let (host, is_secure) = host_of(&endpoint).ok_or_else(|| {
+            bad_endpoint("the endpoint is https://HOST[:PORT] or http://…, without a path")
+        })?;
+        let warning = settings.and_then(|settings| warning(&settings, &host));
         if bucket.ends_with("--x-s3") && host.contains(".amazonaws.com") {
             return Err(invalid(
                 "directory buckets (S3 Express) are not supported: use a general purpose bucket",
@@ -110,7 +101,7 @@ impl Address {
             profile,
             credentials,
             has_password_file,
-            ignores_services,
+            warning,
         })
     }
 }
@@ -142,8 +133,8 @@ fn location(url: &StoreUrl) -> Result<(String, String), ConnectError> {
 }
 
 /// Returns the host and port of `endpoint`, and whether it uses TLS, which is the default.
-fn host_of(endpoint: &str) -> Result<(String, bool), ConnectError> {
-    let parsed = endpoint.trim_end_matches('/').parse::<Uri>().ok().and_then(|uri| {
+fn host_of(endpoint: &str) -> Option<(String, bool)> {
+    endpoint.trim_end_matches('/').parse::<Uri>().ok().and_then(|uri| {
         let host = uri.authority().filter(|host| !host.as_str().contains('@'))?.to_string();
         let is_bare = matches!(uri.path(), "" | "/") && uri.query().is_none();
         match uri.scheme_str() {
@@ -151,8 +142,41 @@ fn host_of(endpoint: &str) -> Result<(String, bool), ConnectError> {
             Some("http") if is_bare => Some((host, false)),
             _ => None,
         }
-    });
-    parsed.ok_or_else(|| invalid("the endpoint is https://HOST[:PORT] or http://…, without a path"))
+    })
+}
+
+/// Returns the URL's option or else the setting, and a function that blames the one that was chosen.
+fn choose(
+    option: Option<String>,
+    setting: Option<Setting>,
+) -> (Option<String>, impl Fn(&str) -> ConnectError) {
+    let (value, origin) =
+        setting.filter(|_| option.is_none()).map(|it| (it.value, it.origin)).unzip();
+    let blame = move |cause: &str| match &origin {
+        Some(origin) => invalid_settings(format!("{origin}: {cause}")),
+        None => invalid(cause),
+    };
+    (option.or(value).filter(|value| !value.is_empty()), blame)
+}
+
+/// Reports a setting that leads the AWS tools away from `host`. Released clients ignore it, and would
+/// not exclude a client that followed it.
+fn warning(settings: &Settings, host: &str) -> Option<String> {
+    let is_used = |url| host_of(url).is_some_and(|(other, _)| other.eq_ignore_ascii_case(host));
+    let ignored = if settings.ignores_endpoints() {
+        settings.endpoint().and(Some("the AWS setting `ignore_configured_endpoint_urls` (AWS_IGNORE_CONFIGURED_ENDPOINT_URLS)"))
+    } else {
+        let other = settings.services_endpoint().filter(|url| !is_used(url));
+        other.and(Some("the S3 endpoint in the `services` section of the AWS profile"))
+    }?;
+    Some(format!(
+        "{ignored} is ignored, so the locks are not on the server that the AWS tools use: name the \
+         server with the option `endpoint`, in the address of every client"
+    ))
+}
+
+fn invalid_settings(cause: String) -> ConnectError {
+    ConnectError::Invalid(format!("invalid AWS settings: {cause}"))
 }
 
 fn invalid(cause: &str) -> ConnectError {
@@ -168,18 +192,15 @@ fn rotating_tls(files: &TlsFiles) -> Result<Rotating<Arc<ClientConfig>>, Connect
 
 #[cfg(test)]
 mod tests {
-    use reqsign_core::StaticEnv;
-
     use super::*;
 
-    async fn resolve(url: &str, variables: &[(&str, &str)]) -> Result<Address, ConnectError> {
+    fn resolve(url: &str, variables: &[(&str, &str)]) -> Result<Address, ConnectError> {
         let envs = variables.iter().map(|(name, value)| (name.to_string(), value.to_string()));
-        let env = StaticEnv { home_dir: None, envs: envs.collect() };
-        Address::resolve(url, &Context::new().with_env(env)).await
+        Address::resolve(url, Variables::new(envs.collect(), None))
     }
 
-    #[tokio::test]
-    async fn the_host_follows_from_the_address_and_the_variables() {
+    #[test]
+    fn the_host_follows_from_the_address_and_the_variables() {
         let local = [("AWS_ENDPOINT_URL", "http://a:1"), ("AWS_ENDPOINT_URL_S3", "http://b:2")];
         for (url, variables, host, prefix) in [
             ("s3://b", &[][..], "b.s3.us-east-1.amazonaws.com", ""),
@@ -189,13 +210,80 @@ mod tests {
             ("s3a://id:a/b+c@b/x?endpoint_url=https://h:9/", &local, "h:9", "x/"),
             ("s3://b?endpoint=h&s3ForcePathStyle=false", &[], "b.h", ""),
         ] {
-            let address = resolve(url, variables).await.unwrap();
+            let address = resolve(url, variables).unwrap();
             assert_eq!((&*address.host, &*address.prefix), (host, prefix), "{url}");
         }
     }
 
-    #[tokio::test]
-    async fn a_bad_address_names_the_cause_and_no_secret() {
+    /// Resolves `s3://b` with this config file.
+    #[expect(clippy::unwrap_in_result, reason = "the result is what the tests check")]
+    fn with_config(config: &str, variables: &[(&str, &str)]) -> Result<Address, ConnectError> {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("config"), config).unwrap();
+        let path = [
+            ("AWS_CONFIG_FILE", "${A}/$B"),
+            ("A", folder.path().to_str().unwrap()),
+            ("B", "config"),
+        ];
+        resolve("s3://b", &[&path, variables].concat())
+    }
+
+    #[test]
+    fn a_profile_is_found_however_it_is_written() {
+        for (profile, config) in [
+            ("dev", "[profile \"dev\"]\nendpoint_url = h"),
+            ("dev", "[profile \t dev] # staging\r\nEndpoint_URL: h\r\n"),
+            ("dev", "\u{feff}[profile dev]\n  region = r\n    ; note\n\n  endpoint_url = h"),
+            ("dev", "[DEFAULT]\rendpoint_url = h\r[profile dev]"),
+            ("my dev", "[profile 'my dev']\nendpoint_url = h"),
+            ("", "[default]\nendpoint_url = other\n[profile default]\nendpoint_url = h"),
+            ("", "[profile default]\nendpoint_url = other\n[default]\nendpoint_url = h"),
+            ("", "[default]\nendpoint_url = h\ns3 =\n  endpoint_url = other"),
+            // botocore does not accept these, but released clients do.
+            ("my dev", "a = b\n[ profile my dev ]\nendpoint_url = h"),
+            ("", "[default]\nendpoint_url = h\n[default]\nendpoint_url = other"),
+            ("", "[default]\nendpoint_url = other\nendpoint_url = h\nENDPOINT_URL = other"),
+        ] {
+            let address = with_config(config, &[("AWS_PROFILE", profile)]).unwrap();
+            assert_eq!(address.host, "h", "{config}");
+        }
+    }
+
+    #[test]
+    fn the_first_variable_that_is_not_empty_counts() {
+        let config = "[default]\nregion = r\nendpoint_url = h\n[profile dev]\nendpoint_url = dev";
+        for (variables, expected) in [
+            ([("AWS_ENDPOINT_URL_S3", ""), ("AWS_ENDPOINT_URL", "a")], "a r"),
+            ([("AWS_ENDPOINT_URL", ""), ("AWS_DEFAULT_REGION", "")], "h r"),
+            ([("AWS_REGION", ""), ("AWS_DEFAULT_REGION", "a")], "h a"),
+            ([("AWS_PROFILE", ""), ("AWS_DEFAULT_PROFILE", "dev")], "dev us-east-1"),
+            ([("AWS_PROFILE", "default"), ("AWS_DEFAULT_PROFILE", "dev")], "h r"),
+        ] {
+            let Address { host, region, .. } = with_config(config, &variables).unwrap();
+            assert_eq!(format!("{host} {region}"), expected, "{variables:?}");
+        }
+    }
+
+    #[test]
+    fn a_bad_file_names_the_line_and_no_secret() {
+        for (config, cause) in [
+            ("[default]\r\nhunter2\r\na = b", "line 2: expected KEY = VALUE"),
+            ("\n[hunter2", "line 2: the header lacks"),
+            ("key = hunter2", "line 1: expected a header"),
+            ("[\0d\0", "line 1: the file is not in UTF-8"),
+            ("[default]\nregion = r\n  key = hunter2", "line 2: the region may"),
+            ("[default]\nendpoint_url = http://a:hunter2@h", "line 2: the endpoint is"),
+        ] {
+            let text = with_config(config, &[]).err().unwrap().to_string();
+            assert!(
+                text.contains(&format!("config, {cause}")) && !text.contains("hunter2"),
+                "{text}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_bad_address_names_the_cause_and_no_secret() {
         for (url, cause) in [
             ("s3://", "bucket's name"),
             ("s3://id:hunter2@h:9000/b", "goes in endpoint"),
@@ -207,7 +295,7 @@ mod tests {
             ("s3://b--usw2-az1--x-s3?region=us-west-2", "directory buckets"),
             ("s3://b?colour=hunter2", "`colour` is not supported"),
         ] {
-            let text = resolve(url, &[]).await.err().unwrap().to_string();
+            let text = resolve(url, &[]).err().unwrap().to_string();
             assert!(text.contains(cause) && !text.contains("hunter2"), "{url}: {text}");
         }
     }

@@ -24,6 +24,7 @@ use crate::{
     address::Address,
     context::context,
     credentials::{self, AccessKey},
+    settings::Variables,
     xml::element,
 };
 
@@ -58,18 +59,17 @@ pub(crate) struct Object<'a> {
 impl Bucket {
     /// Resolves the address and finds credentials. It sends nothing to the bucket.
     pub(crate) async fn new(url: &str) -> Result<Self, ConnectError> {
-        let context = context();
-        let address = Address::resolve(url, &context).await?;
+        let address = Address::resolve(url, Variables::of_process())?;
         let mut client =
             HttpClient::new(&address.host, None)?.with_connect_timeout(address.connect_timeout);
         if let Some(tls) = &address.tls {
             client = client.with_tls_config(Arc::unwrap_or_clone(tls.current()), None);
         }
-        let credentials = credentials::find(url, &address, &context).await;
+        let credentials = credentials::find(url, &address).await;
         Ok(Self {
             client: client.with_ca_option("cacert=FILE").closing_after_failed_writes(),
             statuses: Statuses::default(),
-            context,
+            context: context(),
             signer: RequestSigner::new("s3", &address.region),
             credentials: credentials.map_err(ConnectError::Unreachable)?,
             bare_etags: false.into(),

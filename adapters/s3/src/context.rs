@@ -1,51 +1,72 @@
 //! The variables, files, processes, HTTP and hashes that the signer and its credential chain use.
 
 use std::{
-    collections::HashMap,
-    env, fs,
-    path::PathBuf,
+    fmt, fs,
     process::{Command, Stdio},
 };
 
 use bytes::Bytes;
 use http::{Request, Response, Uri, uri::Scheme};
 use reqsign_core::{
-    CommandExecute, CommandOutput, Context, Env, Error, FileRead, HttpSend, OsEnv, Result,
+    CommandExecute, CommandOutput, Context, Error, FileRead, HttpSend, Result,
     crypto::CryptoProvider,
 };
 use ring::{digest, hmac};
 use tenure_support::{blocking_pool::spawn_blocking, connecting, http::HttpClient, tls};
 
+use crate::settings::{CONFIG_FILE, CREDENTIALS_FILE, Settings};
+
+/// The paths under which `reqsign` finds the plain forms of the AWS files.
+const CONFIG: &str = "<config>";
+const CREDENTIALS: &str = "<credentials>";
+
+/// Returns a context without variables or a profile.
 pub(crate) fn context() -> Context {
-    let context = Context::new().with_env(OsEnv).with_crypto(Host);
-    context.with_file_read(Host).with_http_send(Host).with_command_execute(Host)
+    Context::new().with_crypto(Host).with_file_read(Host).with_http_send(Host)
 }
 
-/// The environment without its empty variables, which configure no source of credentials.
-#[derive(Debug)]
-pub(crate) struct Variables {
-    /// Replaces `AWS_PROFILE`. The web identity provider has no other way to be given a profile.
-    pub(crate) profile: Option<String>,
+/// Returns a context in which `reqsign` sees `settings` instead of the AWS files themselves.
+pub(crate) fn context_of(settings: &Settings) -> Context {
+    let variables = settings.variables.clone();
+    let variables =
+        variables.with(CONFIG_FILE, Some(CONFIG)).with(CREDENTIALS_FILE, Some(CREDENTIALS));
+    let [config, credentials] = settings.plain_files();
+    let process = settings.get("credential_process").filter(|_| cfg!(unix));
+    let process = process.and_then(|line| shlex::split(&line.value)).unwrap_or_default();
+    let profiles = Profiles { config, credentials, process };
+    context().with_env(variables).with_file_read(profiles.clone()).with_command_execute(profiles)
 }
 
-const PROFILE: &str = "AWS_PROFILE";
+#[derive(Clone)]
+struct Profiles {
+    config: String,
+    credentials: String,
+    /// The words of `credential_process` by the shell's rules. `reqsign` knows only double quotes.
+    process: Vec<String>,
+}
 
-impl Env for Variables {
-    fn var(&self, key: &str) -> Option<String> {
-        let profile = self.profile.clone().filter(|_| key == PROFILE);
-        let disables_file = matches!(key, "AWS_CONFIG_FILE" | "AWS_SHARED_CREDENTIALS_FILE");
-        profile.or_else(|| OsEnv.var(key)).filter(|value| disables_file || !value.is_empty())
+/// Hides the files, which hold secrets.
+impl fmt::Debug for Profiles {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Profiles(..)")
     }
+}
 
-    fn vars(&self) -> HashMap<String, String> {
-        // `OsEnv` panics if any variable is not UTF-8.
-        let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-        let names = names.chain([PROFILE.to_owned()]);
-        names.filter_map(|name| self.var(&name).map(|value| (name, value))).collect()
+impl FileRead for Profiles {
+    async fn file_read(&self, path: &str) -> Result<Vec<u8>> {
+        match path {
+            CONFIG => Ok(self.config.clone().into()),
+            CREDENTIALS => Ok(self.credentials.clone().into()),
+            _ => Host.file_read(path).await,
+        }
     }
+}
 
-    fn home_dir(&self) -> Option<PathBuf> {
-        OsEnv.home_dir()
+impl CommandExecute for Profiles {
+    async fn command_execute(&self, program: &str, args: &[&str]) -> Result<CommandOutput> {
+        let words: Vec<_> = self.process.iter().map(String::as_str).collect();
+        let (program, args) = words.split_first().unwrap_or((&program, args));
+        Host.command_execute(program, args).await
     }
 }
 

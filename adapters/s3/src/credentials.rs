@@ -7,28 +7,47 @@ use reqsign_aws_v4::{
     DefaultCredentialProviderBuilder as Chain, ECSCredentialProvider, EnvCredentialProvider,
     IMDSv2CredentialProvider, ProcessCredentialProvider,
 };
-use reqsign_core::{Context, ProvideCredentialDyn, time::Timestamp};
+use reqsign_core::{ProvideCredentialDyn, time::Timestamp};
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::{
     http::{Credentials, Validity},
     server_text,
 };
 
-use crate::{address::Address, context::Variables};
+use crate::{
+    address::Address,
+    context::{context, context_of},
+    settings::{PROFILE, Settings, Variables},
+};
 
 /// What requests are signed with.
 pub(crate) struct AccessKey(pub(crate) Credential);
 
-/// One source of the AWS chain, and the validity of a key from it that has no expiry.
-type Source = (Provider, Validity);
-type Provider = Arc<dyn ProvideCredentialDyn<Credential = Credential>>;
+/// One source of the AWS chain.
+#[derive(Clone)]
+struct Source {
+    kind: Kind,
+    provider: Arc<dyn ProvideCredentialDyn<Credential = Credential>>,
+    /// The profile that the URL names.
+    profile: Option<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Environment,
+    /// The profile's keys, assumed role or SSO session.
+    Profile,
+    WebIdentity,
+    Process,
+    Container,
+    Instance,
+}
 
 /// Returns the key in `url`, which `address` was parsed from, or else that of the first source of the
 /// AWS chain that has one. Asking the chain again could give another role after a single failure.
 pub(crate) async fn find(
     url: &str,
     address: &Address,
-    context: &Context,
 ) -> Result<Credentials<AccessKey>, StoreError> {
     if let Some(key) = address.credentials.clone() {
         let validity = if address.has_password_file {
@@ -36,71 +55,123 @@ pub(crate) async fn find(
         } else {
             Validity::UntilRejected
         };
-        let (url, context): (Arc<str>, _) = (url.into(), context.clone());
+        let url: Arc<str> = url.into();
         return Ok(Credentials::new((AccessKey(key), validity), move || {
-            let (url, context) = (Arc::clone(&url), context.clone());
+            let url = Arc::clone(&url);
             async move {
                 let address =
-                    Address::resolve(&url, &context).await.map_err(StoreError::refused)?;
+                    Address::resolve(&url, Variables::of_process()).map_err(StoreError::refused)?;
                 Ok((AccessKey(address.credentials.ok_or_else(|| missing(None))?), validity))
             }
         }));
     }
-    let context = context.clone().with_env(Variables { profile: address.profile.clone() });
-    for (name, source) in chain(address.profile.as_deref()) {
-        match load(&source, &context).await {
-            Ok(Some(first)) => {
-                return Ok(Credentials::new(first, move || {
-                    reload(source.clone(), context.clone())
-                }));
-            }
+    for kind in chain(address.profile.is_some()) {
+        let source = Source::new(*kind, address.profile.clone());
+        match load(&source).await {
+            Ok(Some(first)) => return Ok(Credentials::new(first, move || reload(source.clone()))),
             Ok(None) => {}
             Err(error) => {
-                return Err(name.map_or_else(|| missing(Some(&error)), |name| failed(name, &error)));
+                return Err(kind
+                    .name()
+                    .map_or_else(|| missing(Some(&error)), |name| failed(name, &error)));
             }
         }
     }
     Err(missing(None))
 }
 
-/// Returns the sources in the order of `reqsign`'s default chain, which would hide their errors. Those
-/// with a name fail only if they are configured.
-fn chain(profile: Option<&str>) -> Vec<(Option<&'static str>, Source)> {
-    // The profile's keys, assumed role or SSO session.
-    let files = Chain::new().no_env().no_web_identity().no_process().no_ecs().no_imds();
-    let files: Provider = Arc::new(profile.into_iter().fold(files, Chain::with_profile).build());
-    let process = ProcessCredentialProvider::default();
-    let process = profile.into_iter().fold(process, ProcessCredentialProvider::with_profile);
-    let source = |provider: Provider| (provider, Validity::UntilRejected);
-    let all = [
-        (Some("the variables"), source(Arc::new(EnvCredentialProvider::new()))),
-        (Some("the profile"), (files, Validity::UntilChanged)),
-        (
-            Some("the web identity"),
-            source(Arc::new(AssumeRoleWithWebIdentityCredentialProvider::new())),
-        ),
-        (Some("the profile's credential_process"), source(Arc::new(process))),
-        (Some("the container's endpoint"), source(Arc::new(ECSCredentialProvider::default()))),
-        (None, source(Arc::new(IMDSv2CredentialProvider::default()))),
-    ];
+/// Returns the sources in order. `reqsign`'s default chain would hide their errors.
+const fn chain(url_names_profile: bool) -> &'static [Kind] {
+    use Kind::{Container, Environment, Instance, Process, Profile, WebIdentity};
     // As with the AWS CLI, a profile that is asked for takes precedence over the variables.
-    all.into_iter().skip(profile.is_some().into()).collect()
+    if url_names_profile {
+        &[Profile, Process, WebIdentity, Container, Instance]
+    } else {
+        &[Environment, Profile, WebIdentity, Process, Container, Instance]
+    }
 }
 
-async fn load(
-    (provider, without_expiry): &Source,
-    context: &Context,
-) -> reqsign_core::Result<Option<(AccessKey, Validity)>> {
-    let Some(key) = provider.provide_credential_dyn(context).await? else { return Ok(None) };
-    let validity = key.expires_in.map_or(*without_expiry, |expiry| {
+impl Kind {
+    /// Those with a name fail only if they are configured.
+    const fn name(self) -> Option<&'static str> {
+        match self {
+            Self::Environment => Some("the variables"),
+            Self::Profile => Some("the profile"),
+            Self::WebIdentity => Some("the web identity"),
+            Self::Process => Some("the profile's credential_process"),
+            Self::Container => Some("the container's endpoint"),
+            Self::Instance => None,
+        }
+    }
+}
+
+impl Source {
+    fn new(kind: Kind, profile: Option<String>) -> Self {
+        let provider: Arc<dyn ProvideCredentialDyn<Credential = _>> = match kind {
+            Kind::Environment => Arc::new(EnvCredentialProvider::new()),
+            Kind::Profile => Arc::new(
+                Chain::new().no_env().no_web_identity().no_process().no_ecs().no_imds().build(),
+            ),
+            Kind::WebIdentity => Arc::new(AssumeRoleWithWebIdentityCredentialProvider::new()),
+            Kind::Process => Arc::new(ProcessCredentialProvider::default()),
+            Kind::Container => Arc::new(ECSCredentialProvider::default()),
+            Kind::Instance => Arc::new(IMDSv2CredentialProvider::default()),
+        };
+        Self { kind, provider, profile }
+    }
+
+    /// Returns `None` only if the source is not configured, because the next has another identity.
+    async fn key(&self) -> reqsign_core::Result<Option<Credential>> {
+        let invalid = |cause: String| reqsign_core::Error::config_invalid(cause);
+        let variables = Variables::of_process().with(PROFILE, self.profile.as_deref());
+        let (context, unusable) = match self.kind {
+            Kind::Environment => {
+                let cause = "AWS_ACCESS_KEY_ID is set without AWS_SECRET_ACCESS_KEY";
+                let unusable = variables.get("AWS_ACCESS_KEY_ID").map(|_| cause.into());
+                (context().with_env(variables), unusable)
+            }
+            Kind::Profile => {
+                let settings = Settings::read(variables).map_err(invalid)?;
+                settings.require_profile().map_err(invalid)?;
+                (context_of(&settings), unusable_login(&settings))
+            }
+            Kind::WebIdentity | Kind::Process => {
+                (context_of(&Settings::read(variables).map_err(invalid)?), None)
+            }
+            Kind::Container | Kind::Instance => (context().with_env(variables), None),
+        };
+        match (self.provider.provide_credential_dyn(&context).await?, unusable) {
+            (None, Some(cause)) => Err(invalid(cause)),
+            (key, _) => Ok(key),
+        }
+    }
+}
+
+/// Returns what is wrong with a profile that yields no key, unless it leaves that to a later source.
+fn unusable_login(settings: &Settings) -> Option<String> {
+    let has_web_identity = settings.variables.get("AWS_WEB_IDENTITY_TOKEN_FILE").is_some();
+    let fault = |key, cause| settings.get(key).map(|it| format!("{}: {key} {cause}", it.origin));
+    fault("aws_access_key_id", "needs aws_secret_access_key, with the same indentation")
+        .or_else(|| fault("login_session", "is not supported"))
+        .or_else(|| {
+            fault("web_identity_token_file", "is not supported").filter(|_| !has_web_identity)
+        })
+        .filter(|_| settings.get("credential_process").is_none())
+}
+
+async fn load(source: &Source) -> reqsign_core::Result<Option<(AccessKey, Validity)>> {
+    let Some(key) = source.key().await? else { return Ok(None) };
+    let without_expiry =
+        if source.kind == Kind::Profile { Validity::UntilChanged } else { Validity::UntilRejected };
+    let validity = key.expires_in.map_or(without_expiry, |expiry| {
         let left = expiry.as_system_time().duration_since(Timestamp::now().as_system_time());
         Validity::For(left.unwrap_or(Duration::ZERO))
     });
     Ok(Some((AccessKey(key), validity)))
 }
 
-async fn reload(source: Source, context: Context) -> Result<(AccessKey, Validity), StoreError> {
-    let loaded = load(&source, &context).await.map_err(|error| error.to_string());
+async fn reload(source: Source) -> Result<(AccessKey, Validity), StoreError> {
+    let loaded = load(&source).await.map_err(|error| error.to_string());
     let loaded = loaded.and_then(|key| key.ok_or_else(|| "their source gave none".to_owned()));
     loaded.map_err(|cause| {
         StoreError::refused(format!(

@@ -6,7 +6,7 @@ mod context;
 mod credentials;
 mod fence;
 mod records;
-mod services;
+mod settings;
 mod store;
 mod xml;
 

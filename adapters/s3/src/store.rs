@@ -6,7 +6,7 @@ use tenure_store::{
 };
 use tenure_support::record::{Backend as _, RecordStore, probe};
 
-use crate::{bucket::Bucket, services};
+use crate::bucket::Bucket;
 
 /// The domains of Tigris's endpoints.
 const TIGRIS: [&str; 3] = [".t3.storage.dev", ".t3.storageapi.dev", ".tigris.dev"];
@@ -70,25 +70,23 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
     check(&bucket).await.map(drop)
 }
 
-/// Probes the server. An ignored endpoint is a finding, and the likely cause of a failure.
+/// Probes the server. An ignored setting is a finding, and the likely cause of a failure.
 async fn check(bucket: &Bucket) -> Result<Vec<Finding>, ConnectError> {
     let probed = probe(bucket).await.map(Vec::from_iter);
+    let Some(warning) = &bucket.address.warning else { return probed };
     match probed {
-        _ if !bucket.address.ignores_services => probed,
         Ok(mut findings) => {
-            findings.push(Finding::about_address(services::WARNING));
+            findings.push(Finding::about_address(warning));
             Ok(findings)
         }
         Err(ConnectError::Unreachable(error)) => {
-            let text = format!("{error}; {}", services::WARNING);
+            let text = format!("{error}; {warning}");
             let explained = StoreError::new(error.failure(), text).with_kind(error.kind());
             Err(ConnectError::Unreachable(
                 error.code().into_iter().fold(explained, StoreError::with_code),
             ))
         }
-        Err(ConnectError::Unsafe(text)) => {
-            Err(ConnectError::Unsafe(format!("{text}; {}", services::WARNING)))
-        }
+        Err(ConnectError::Unsafe(text)) => Err(ConnectError::Unsafe(format!("{text}; {warning}"))),
         Err(error) => Err(error),
     }
 }

@@ -15,6 +15,7 @@ mod support;
 
 mod addresses;
 mod application_data;
+mod aws_settings;
 mod etcd;
 mod host;
 mod kubernetes;

@@ -1,0 +1,125 @@
+//! Which key, region and server the AWS files and variables select, in a container that has a role.
+
+use std::{
+    fs,
+    io::{self, BufRead as _, BufReader, Write as _},
+    net::{TcpListener, TcpStream},
+    thread,
+};
+
+use crate::support::{Home, stderr};
+
+const KEYS: &str = "aws_access_key_id = DEV\naws_secret_access_key = hunter2\n";
+const KEY_VARIABLES: &str = "AWS_ACCESS_KEY_ID=VARIABLE AWS_SECRET_ACCESS_KEY=hunter2";
+const DEV: &str = "AWS_PROFILE=dev";
+
+/// Issues the key `ROLE`, and rejects other requests with their key, region and session token.
+fn answer(mut stream: &TcpStream) -> io::Result<u64> {
+    let lines = BufReader::new(stream).lines().map_while(Result::ok);
+    let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+    let after = |text| head.iter().find_map(|line| Some(line.split_once(text)?.1));
+    let (status, body) = after("Credential=").map_or_else(
+        || (200, key_json("ROLE")),
+        |scope| {
+            let scope: Vec<_> = scope.split('/').collect();
+            let token = after("x-amz-security-token: ").map(str::len);
+            let text = format!("{} in {} with {token:?}", scope[0], scope[2]);
+            (400, format!("<Error><Code>Seen</Code><Message>{text}</Message></Error>"))
+        },
+    );
+    let length = body.len();
+    write!(
+        stream,
+        "HTTP/1.1 {status} -\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}"
+    )?;
+    io::copy(&mut stream, &mut io::sink())
+}
+
+fn key_json(id: &str) -> String {
+    format!(
+        r#"{{"Version":1,"AccessKeyId":"{id}","SecretAccessKey":"hunter2","Token":"","Expiration":"2999-01-01T00:00:00Z"}}"#
+    )
+}
+
+/// Runs `tenure status` after the shell words `before`, and looks for `expected` in its error.
+#[track_caller]
+fn check(before: &str, config: &str, credentials: &str, expected: &str) {
+    let (home, listener) = (Home::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let server = format!("http://{}", listener.local_addr().unwrap());
+    thread::spawn(move || listener.incoming().flatten().for_each(|stream| drop(answer(&stream))));
+    let folder = home.folder.path().join(".aws");
+    fs::create_dir(&folder).unwrap();
+    fs::write(folder.join("config"), config).unwrap();
+    fs::write(folder.join("credentials"), credentials).unwrap();
+    let mut shell = home.shell(&format!("{before} tenure status job"));
+    shell.env("TENURE_STORE", "s3://bucket").env("AWS_EC2_METADATA_DISABLED", "true");
+    shell.env("AWS_ENDPOINT_URL", &server).env("AWS_CONTAINER_CREDENTIALS_FULL_URI", &server);
+    let said = stderr(&shell.output().unwrap());
+    assert!(
+        said.contains(expected) && !said.contains("hunter2"),
+        "{before}\n{config}\n{credentials}\n{said}"
+    );
+}
+
+#[test]
+fn a_profiles_key_is_used_however_it_is_written() {
+    for keys in [
+        "AWS_ACCESS_KEY_ID=DEV\r\nAWS_SECRET_ACCESS_KEY=hunter2",
+        "  aws_access_key_id = DEV\n    # old\n  aws_secret_access_key: hunter2\n",
+        &format!("folder = C:\\\n{KEYS}aws_session_token =\n"),
+    ] {
+        check(DEV, "", &format!("[dev]\n{keys}"), "DEV in us-east-1 with None");
+        check(DEV, &format!("[profile 'dev']\n{keys}"), "[dev]\nregion = r", "DEV in r");
+    }
+    check("", "", &format!("[default]\n{KEYS}aws_security_token = abc"), "with Some(3)");
+    check(&format!("{KEY_VARIABLES} AWS_SECURITY_TOKEN=abc"), "", "", "with Some(3)");
+}
+
+#[test]
+fn a_missing_profile_is_an_error_unless_there_are_other_keys() {
+    let missing = "the profile `dev` was not found";
+    check(DEV, "[dev]", "[profile dev]", missing);
+    check("AWS_PROFILE=default", "", "", "/.aws/credentials");
+    check(&format!("{KEY_VARIABLES} TENURE_STORE=s3://b?profile=dev"), "", "", missing);
+    check(&format!("{KEY_VARIABLES} {DEV}"), "", "", "VARIABLE in");
+    check(&format!("{DEV} TENURE_STORE=s3://URL:hunter2@b"), "", "", "URL in");
+    check("TENURE_STORE=s3://URL:hunter2@b?profile=dev", "", "", "URL in");
+    check(DEV, "[profile dev]", "", "ROLE in");
+    check("AWS_PROFILE=", "", "", "ROLE in");
+    check("TENURE_STORE=s3://b?profile=", "", &format!("[default]\n{KEYS}"), "ROLE in");
+}
+
+#[test]
+fn the_role_does_not_replace_an_unusable_login() {
+    let nested = KEYS.replace('\n', "\n ");
+    check("", "", &format!("[default]\n{nested}"), "credentials, line 2: aws_access_key_id needs");
+    check("AWS_ACCESS_KEY_ID=A", "", "", "without AWS_SECRET_ACCESS_KEY");
+    check("", "[default]\nlogin_session = a", "", "config, line 2: login_session is not");
+    check("", "[default]\nweb_identity_token_file = a", "", "is not supported");
+}
+
+#[test]
+fn a_malformed_file_is_an_error_only_if_it_is_needed() {
+    let url = r#"TENURE_STORE="s3://b?region=r&endpoint=$AWS_ENDPOINT_URL""#;
+    check(url, "", "[default]\nhunter2", "credentials, line 2: expected KEY = VALUE");
+    check(&format!("{url} {KEY_VARIABLES}"), "[", "[", "VARIABLE in r");
+}
+
+#[test]
+fn a_credential_process_runs_from_either_file_and_gets_no_input() {
+    let script = r#"'read line || echo "$0"'"#;
+    let process = format!("credential_process = sh -c {script} '{}'", key_json("PROCESS"));
+    check("echo data |", "", &format!("[default]\n{process}"), "PROCESS in");
+    let pod = "AWS_ROLE_ARN=arn:aws:iam::000000000000:role/pod AWS_WEB_IDENTITY_TOKEN_FILE=absent";
+    let before = format!("{pod} TENURE_STORE=s3://b?profile=dev");
+    check(&before, &format!("[profile dev]\n{process}"), "", "PROCESS in");
+}
+
+#[test]
+fn the_setting_that_ignores_endpoints_gets_a_warning() {
+    let warning = "`ignore_configured_endpoint_urls`";
+    check("", "[default]\nignore_configured_endpoint_urls = True", "", warning);
+    for expected in [warning, "ROLE in"] {
+        check("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true", "", "", expected);
+    }
+}
