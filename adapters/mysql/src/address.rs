@@ -12,7 +12,7 @@ use tenure_support::{
     tls::{self, install_default_provider},
 };
 
-use self::option_files::Environment;
+use self::option_files::{Environment, OptionFiles};
 
 const PORT: u16 = 3306;
 const ACCESS_DENIED: u16 = 1045;
@@ -29,6 +29,8 @@ pub(crate) struct Address {
     tls_is_optional: bool,
     /// The login that the URL gives, if the environment or an option file has added to it.
     own_login: Option<OwnLogin>,
+    /// Present if the URL has no password.
+    option_files: Option<OptionFiles>,
 }
 
 /// A login without a password.
@@ -122,6 +124,7 @@ impl Address {
             connect_timeout,
             tls_is_optional,
             own_login,
+            option_files: url.password().is_none().then(|| OptionFiles::new(env)),
         };
         Ok(address.with_current_credentials())
     }
@@ -180,6 +183,11 @@ impl Address {
         self.opts.db_name().unwrap_or_default()
     }
 
+    /// Returns what to append to the error of a refused login.
+    pub(crate) fn login_hint(&self) -> String {
+        self.option_files.iter().map(|files| files.explain(self.opts.user())).collect()
+    }
+
     pub(crate) fn is_get_lock(&self) -> bool {
         self.scheme == Scheme::GetLock
     }
@@ -200,13 +208,13 @@ fn login(
     if let Some(password) = url.password().map(Secret::expose) {
         return Ok((user, Rotating::fixed((!password.is_empty()).then(|| password.to_owned()))));
     }
-    let paths = option_files::paths(env);
-    let user = user.or_else(|| option_files::Login::read(&paths).user);
+    let files = OptionFiles::new(env);
+    let user = user.or_else(|| files.read().user);
     let (wanted, mut last) = (user.clone(), env("MYSQL_PWD"));
     let password = Rotating::new(
         move || {
-            let listed = option_files::Login::read(&paths);
-            let is_for_user = listed.user.is_none() || listed.user == wanted;
+            let listed = files.read();
+            let is_for_user = listed.is_for(wanted.as_deref());
             Ok(listed.password.filter(|password| is_for_user && !password.is_empty()))
         },
         // The line may be missing while a file is rewritten.

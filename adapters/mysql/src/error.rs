@@ -44,7 +44,13 @@ pub(crate) fn connect_error(address: &Address, error: &Error) -> ConnectError {
         StoreError::not_sent(format!("{address}: {text}: {cause}")).with_kind(kind)
     };
     ConnectError::Unreachable(match error {
-        Error::Server(error) => server_error(error, address.password()).of_connecting(address),
+        Error::Server(error) => {
+            let mut error = server_error(error, address.password());
+            if error.kind == ErrorKind::Authentication {
+                error.text += &address.login_hint();
+            }
+            error.of_connecting(address)
+        }
         Error::Driver(DriverError::NoClientSslFlagFromServer) => failed(
             ErrorKind::Tls,
             "the server does not offer TLS; enable it there, or use ssl-mode=disabled",

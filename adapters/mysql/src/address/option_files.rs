@@ -1,7 +1,7 @@
 //! The login in the option files of the `mysql` client.
 
 use std::{
-    fs,
+    fs, io,
     path::{self, Path, PathBuf},
 };
 
@@ -11,71 +11,186 @@ pub(super) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 /// Longer files are not read.
 const MAX_LEN: u64 = 1 << 20;
 /// Bounds files that include each other.
-const MAX_FILES: usize = 64;
+const MAX_FILES: usize = 256;
 const GROUPS: [&str; 5] = ["client", "client-server", "client-mariadb", "mysql", "mariadb-client"];
+
+/// Where the client looks for its options.
+#[derive(Clone)]
+pub(super) struct OptionFiles {
+    /// In the client's order.
+    paths: Vec<PathBuf>,
+    home: Option<PathBuf>,
+    /// Each group is also read with this after its name.
+    suffix: String,
+}
 
 #[derive(Default)]
 pub(super) struct Login {
     pub(super) user: Option<String>,
     pub(super) password: Option<String>,
+    /// The file and line of the password.
+    origin: Option<String>,
+    /// What was skipped, and why. It is no error, since the login may not need these files.
+    skipped: Vec<String>,
+    /// The file that is being read, after those that include it.
+    open: Vec<PathBuf>,
     files: usize,
 }
 
-/// Returns the files in the client's order.
-pub(super) fn paths(env: Environment<'_>) -> Vec<PathBuf> {
-    let global = ["/etc/my.cnf", "/etc/mysql/my.cnf"].map(PathBuf::from);
-    let within = |variable, name| path::absolute(PathBuf::from(env(variable)?).join(name)).ok();
-    let own = [within("MYSQL_HOME", "my.cnf"), within("HOME", ".my.cnf")];
-    global.into_iter().chain(own.into_iter().flatten()).collect()
-}
+impl OptionFiles {
+    pub(super) fn new(env: Environment<'_>) -> Self {
+        let folder = |variable| path::absolute(env(variable)?).ok();
+        let home = folder("HOME");
+        let folders = [
+            Some("/etc".into()),
+            Some("/etc/mysql".into()),
+            folder("MYSQL_HOME"),
+            folder("MARIADB_HOME"),
+        ];
+        let paths = folders.iter().flatten().map(|folder| folder.join("my.cnf"));
+        let paths = paths.chain(home.iter().map(|home| home.join(".my.cnf"))).collect();
+        let suffix = env("MARIADB_GROUP_SUFFIX").or_else(|| env("MYSQL_GROUP_SUFFIX"));
+        Self { paths, home, suffix: suffix.unwrap_or_default().to_ascii_lowercase() }
+    }
 
-impl Login {
     /// Reads the files. The last value counts.
-    pub(super) fn read(paths: &[PathBuf]) -> Self {
-        let mut login = Self::default();
-        paths.iter().for_each(|path| login.include(path));
+    pub(super) fn read(&self) -> Login {
+        let mut login = Login::default();
+        self.paths
+            .iter()
+            .filter(|path| path.exists())
+            .for_each(|path| self.include(path, &mut login));
         login
     }
 
-    fn include(&mut self, path: &Path) {
-        self.files += 1;
-        let usable =
-            |file: fs::Metadata| file.is_file() && file.len() <= MAX_LEN && !is_public(&file);
-        if self.files > MAX_FILES || !fs::metadata(path).is_ok_and(usable) {
+    /// Says what the files hold for `user`, as clauses to append to an error.
+    pub(super) fn explain(&self, user: Option<&str>) -> String {
+        let login = self.read();
+        let password = match &login.origin {
+            None => "no option file, such as ~/.my.cnf, has a password".to_owned(),
+            Some(origin) if login.is_for(user) => format!("the password is from {origin}"),
+            Some(origin) => format!("the password in {origin} is for another user"),
+        };
+        login
+            .skipped
+            .iter()
+            .take(3)
+            .fold(format!("; {password}"), |text, it| text + "; skipped " + it)
+    }
+
+    fn include(&self, path: &Path, login: &mut Login) {
+        let in_home = self.home.as_ref().zip(path.strip_prefix("~").ok());
+        let path = in_home.map_or_else(|| path.to_owned(), |(home, rest)| home.join(rest));
+        if login.open.contains(&path) {
             return;
         }
-        let text = fs::read(path).unwrap_or_default();
-        let mut applies = false;
-        for line in String::from_utf8_lossy(&text).lines().map(str::trim) {
-            if let Some(folder) = line.strip_prefix("!includedir") {
-                let entries = fs::read_dir(folder.trim()).into_iter().flatten().flatten();
-                let mut paths: Vec<_> = entries.map(|entry| entry.path()).collect();
-                paths.retain(|path| path.extension().is_some_and(|extension| extension == "cnf"));
-                paths.sort();
-                paths.iter().for_each(|path| self.include(path));
-            } else if let Some(path) = line.strip_prefix("!include") {
-                self.include(Path::new(path.trim()));
-            } else if let Some((group, _)) = line.strip_prefix('[').and_then(|l| l.split_once(']'))
-            {
-                applies = GROUPS.iter().any(|known| known.eq_ignore_ascii_case(group.trim()));
-            } else if let Some((name, text)) = line.split_once('=').filter(|_| applies) {
-                match name.trim() {
-                    "user" => self.user = Some(value(text)),
-                    "password" => self.password = Some(value(text)),
-                    _ => {}
-                }
+        login.files += 1;
+        let contents = if login.files > MAX_FILES && !login.open.is_empty() {
+            Err(io::Error::other("too many files are included"))
+        } else {
+            contents(&path)
+        };
+        match contents {
+            Ok(contents) => {
+                login.open.push(path.clone());
+                self.parse(&path, &String::from_utf8_lossy(&contents), login);
+                login.open.pop();
             }
+            Err(error) => login.skipped.push(format!("{}: {error}", path.display())),
+        }
+    }
+
+    fn parse(&self, path: &Path, text: &str, login: &mut Login) {
+        let mut applies = None;
+        for (line, number) in text.trim_start_matches('\u{feff}').lines().zip(1..) {
+            let (line, origin) = (line.trim_start(), format!("{}, line {number}", path.display()));
+            if line.is_empty() || line.starts_with(['#', ';']) {
+                continue;
+            }
+            if let Some(directive) = line.strip_prefix('!') {
+                included(directive.trim()).iter().for_each(|path| self.include(path, login));
+            } else if let Some(header) = line.strip_prefix('[') {
+                applies = header.split_once(']').map(|(group, _)| self.has_group(group.trim()));
+            } else if applies == Some(true)
+                && let Some((name, text)) = without_comment(line).split_once('=')
+            {
+                login.set(name.trim(), value(text), &origin);
+            }
+            if applies.is_none() && !line.starts_with('!') {
+                login.skipped.push(format!("{origin}: expected a group, such as [client]"));
+                applies = Some(false);
+            }
+        }
+    }
+
+    fn has_group(&self, name: &str) -> bool {
+        let name = name.to_ascii_lowercase();
+        let mut suffixes = GROUPS.iter().filter_map(|group| name.strip_prefix(group));
+        suffixes.any(|suffix| suffix.is_empty() || suffix == self.suffix)
+    }
+}
+
+impl Login {
+    pub(super) fn is_for(&self, user: Option<&str>) -> bool {
+        self.user.is_none() || self.user.as_deref() == user
+    }
+
+    /// MariaDB accepts any unambiguous start of a name, and MySQL has the alias `password1`.
+    fn set(&mut self, name: &str, value: String, origin: &str) {
+        let name = name.to_ascii_lowercase().replace('_', "-");
+        let name = name.trim_start_matches("loose-");
+        if name.starts_with("us") && "user".starts_with(name) {
+            self.user = Some(value);
+        } else if name.starts_with("pas") && "password1".starts_with(name) {
+            self.origin = (!value.is_empty()).then(|| origin.into());
+            self.password = Some(value);
         }
     }
 }
 
-/// Removes a comment, quotes and escapes.
+fn contents(path: &Path) -> io::Result<Vec<u8>> {
+    match fs::metadata(path)? {
+        file if !file.is_file() => Err(io::Error::other("it is not a regular file")),
+        file if file.len() > MAX_LEN => Err(io::Error::other("it is longer than 1 MiB")),
+        file if is_public(&file) => Err(io::Error::other("every user can write it")),
+        _ => fs::read(path),
+    }
+}
+
+/// Returns the files that an `include` or `includedir` directive names.
+fn included(directive: &str) -> Vec<PathBuf> {
+    let Some(folder) = directive.strip_prefix("includedir") else {
+        return Vec::from_iter(directive.strip_prefix("include").map(|path| path.trim().into()));
+    };
+    let entries = fs::read_dir(folder.trim()).into_iter().flatten().flatten();
+    let mut paths: Vec<_> = entries.map(|entry| entry.path()).collect();
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "cnf"));
+    paths.sort();
+    paths
+}
+
+/// Cuts a line at the first `#` outside quotes, which may open anywhere in it.
+fn without_comment(line: &str) -> &str {
+    let mut chars = line.char_indices();
+    while let Some((at, first)) = chars.find(|(_, c)| matches!(c, '#' | '"' | '\'')) {
+        if first == '#' {
+            return &line[..at];
+        }
+        while let Some((_, '\\')) = chars.find(|(_, c)| [first, '\\'].contains(c)) {
+            chars.next();
+        }
+    }
+    line
+}
+
+/// Removes escapes, and quotes that enclose the whole value.
 fn value(text: &str) -> String {
     let text = text.trim();
-    let quote = text.chars().next().filter(|c| matches!(c, '"' | '\''));
-    let mut chars = text.chars().skip(usize::from(quote.is_some()));
+    let unquoted =
+        ['"', '\''].iter().find_map(|&quote| text.strip_prefix(quote)?.strip_suffix(quote));
+    let mut chars = unquoted.unwrap_or(text).chars();
     let mut value = String::new();
-    while let Some(c) = chars.next().filter(|c| *c != quote.unwrap_or('#')) {
+    while let Some(c) = chars.next() {
         match (c == '\\').then(|| chars.next()).flatten() {
             None => value.push(c),
             Some('s') => value.push(' '),
@@ -87,7 +202,7 @@ fn value(text: &str) -> String {
             Some(other) => value.extend([c, other]),
         }
     }
-    if quote.is_some() { value } else { value.trim_end().to_owned() }
+    value
 }
 
 /// The client ignores a file that every user can write.
@@ -99,4 +214,60 @@ fn is_public(file: &fs::Metadata) -> bool {
 #[cfg(not(unix))]
 const fn is_public(_: &fs::Metadata) -> bool {
     false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a home folder with this `.my.cnf`, and its files without the system's.
+    fn home(text: &str) -> (tempfile::TempDir, OptionFiles) {
+        let home = tempfile::tempdir().unwrap();
+        fs::write(home.path().join(".my.cnf"), text).unwrap();
+        fs::write(home.path().join("my.cnf"), "[client]\nuser=shared").unwrap();
+        fs::write(home.path().join("more"), "[client]\npassword=more").unwrap();
+        let mut files = OptionFiles::new(&|name| match name {
+            "HOME" | "MARIADB_HOME" => Some(home.path().display().to_string()),
+            "MYSQL_GROUP_SUFFIX" => Some("_Prod".into()),
+            _ => None,
+        });
+        files.paths.retain(|path| path.starts_with(home.path()));
+        (home, files)
+    }
+
+    #[test]
+    fn names_groups_and_directives_are_those_of_the_client() {
+        for (text, expected) in [
+            ("[Client]\nUser = a\nPASSWORD = b", "a b"),
+            ("[client]\nloose_user=a\nLoose-Password=b\npassword", "a b"),
+            ("[client]\nuse=a\npass=b\nu=c\npa=c\npassword2=c\nusername=c", "a b"),
+            ("\u{feff}[client]\npassword1=b", "shared b"),
+            ("[client_prod]\npassword=b\n[client_test]\npassword=c", "shared b"),
+            ("[client]\npassword=b\n[mysqld\nuser=c", "shared b"),
+            ("[client]\n!include ~/.my.cnf\n! include ~/more\nuser=a", "a more"),
+        ] {
+            let Login { user, password, .. } = home(text).1.read();
+            assert_eq!(
+                [user, password].map(Option::unwrap_or_default).join(" "),
+                expected,
+                "{text}"
+            );
+        }
+    }
+
+    #[test]
+    fn values_are_those_of_the_client() {
+        for (text, expected) in [
+            (r#""a"b""#, r#"a"b"#),
+            ("'a'b # c", "'a'b"),
+            ("'ab", "'ab"),
+            ("a'b#c", "a'b#c"),
+            (r"'a\'#b' # c", "a'#b"),
+            (r"a\#b", r"a\"),
+            (r"a\x;b\s", r"a\x;b "),
+        ] {
+            let login = home(&format!("[client]\npassword = {text}\n")).1.read();
+            assert_eq!(login.password.unwrap(), expected, "{text}");
+        }
+    }
 }

@@ -20,6 +20,7 @@ mod etcd;
 mod host;
 mod kubernetes;
 mod long;
+mod mysql_option_files;
 mod new_clients;
 mod operators;
 mod outages;
