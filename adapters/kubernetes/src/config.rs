@@ -6,7 +6,7 @@ use kube_client::{Config, config::KubeconfigError};
 use tenure_store::{ConnectError, StoreAddress, StoreUrl, expand_home};
 use tenure_support::{connecting, server_text};
 
-use crate::{kubeconfig, name::is_label};
+use crate::{certificates, kubeconfig, name::is_label};
 
 const EXPECTED: &str = "kubernetes://NAMESPACE?kubeconfig=FILE&context=NAME";
 
@@ -74,16 +74,17 @@ impl Source {
                 });
             }
         };
-        let config = kubeconfig.and_then(|mut kubeconfig| {
-            kubeconfig.current_context = self.context.clone().or(kubeconfig.current_context);
-            self.context.clone_from(&kubeconfig.current_context);
-            Config::try_from(kubeconfig)
-        });
-        config.map_err(|error| {
-            // The parser quotes the file, which has secrets.
-            let is_syntax = matches!(error, KubeconfigError::Parse(_));
-            let cause = if is_syntax { "it is malformed".into() } else { error.to_string() };
-            ConnectError::Invalid(format!("cannot use the kubeconfig: {}", server_text(&cause, [])))
-        })
+        let mut kubeconfig = kubeconfig.map_err(unusable)?;
+        kubeconfig.current_context = self.context.clone().or(kubeconfig.current_context);
+        self.context.clone_from(&kubeconfig.current_context);
+        certificates::embed_ca(&mut kubeconfig)?;
+        Config::try_from(kubeconfig).map_err(unusable)
     }
+}
+
+fn unusable(error: KubeconfigError) -> ConnectError {
+    // The parser quotes the file, which has secrets.
+    let is_syntax = matches!(error, KubeconfigError::Parse(_));
+    let cause = if is_syntax { "it is malformed".into() } else { error.to_string() };
+    ConnectError::Invalid(format!("cannot use the kubeconfig: {}", server_text(&cause, [])))
 }

@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod api;
+mod certificates;
 mod config;
 mod kubeconfig;
 mod lease;

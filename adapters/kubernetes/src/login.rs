@@ -6,7 +6,7 @@ use http::{HeaderMap, Request, Response, Uri, uri::Scheme};
 use k8s_openapi::jiff::Timestamp;
 use kube_client::{
     Config, Error,
-    client::{AuthError, ConfigExt as _, RustlsTlsError},
+    client::{AuthError, ConfigExt as _},
     config::AuthInfo,
 };
 use rustls::ClientConfig;
@@ -16,6 +16,7 @@ use tokio::runtime::Handle;
 use tower::{BoxError, Layer as _, ServiceExt as _, service_fn};
 
 use crate::{
+    certificates,
     config::Source,
     plugin::{self, Occasion},
 };
@@ -41,6 +42,9 @@ impl Login {
             let (certificates, mut tls) = (certificates(&config), None);
             if config.cluster_url.scheme() != Some(&Scheme::HTTP) {
                 tls::install_default_provider();
+                certificates::embed_identity(&mut config.auth_info)
+                    .and_then(|()| certificates::default_to_system_roots(&mut config))
+                    .map_err(|error| login_error(&error.to_string()))?;
                 tls = Some(Arc::new(config.rustls_client_config().map_err(kube_error)?));
             }
             Ok((Self { headers: headers(&config)?, tls, certificates }, validity))
@@ -117,15 +121,6 @@ fn certificates(config: &Config) -> Vec<Vec<u8>> {
 
 /// The standard output of an `auth-provider`'s command may hold a secret, and is never quoted.
 fn kube_error(error: Error) -> StoreError {
-    // rustls calls it the peer's.
-    if let Error::RustlsTls(RustlsTlsError::InvalidPrivateKey(rustls::Error::InvalidCertificate(
-        _,
-    ))) = error
-    {
-        return login_error(
-            "the client certificate is malformed or X.509 v1; issue it again as v3",
-        );
-    }
     let Error::Auth(AuthError::AuthExecRun { status, out, .. }) = error else {
         return login_error(&error.to_string());
     };

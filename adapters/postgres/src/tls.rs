@@ -1,8 +1,8 @@
 use std::fmt;
 
-use tenure_store::{ConnectError, Rotating};
-use tenure_support::tls::Settings;
+use tenure_store::{ConnectError, Rotating, TlsFile};
 pub(crate) use tenure_support::tls::Verify;
+use tenure_support::tls::{Settings, rotating_files};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 /// The TLS configuration of an address.
@@ -12,19 +12,17 @@ pub(crate) struct Tls {
     connector: Rotating<MakeRustlsConnect>,
 }
 
-/// The trusted certificates, unless they are the system's, and the client's certificate and key.
-pub(crate) type Pem = (Option<Vec<u8>>, Option<[Vec<u8>; 2]>);
-
 impl Tls {
     pub(crate) fn new(
         verify: Verify,
-        read: impl Fn() -> Result<Pem, ConnectError> + Send + 'static,
+        root: Option<TlsFile>,
+        identity: Option<[TlsFile; 2]>,
     ) -> Result<Self, ConnectError> {
-        let connector = Rotating::new(read, move |(root, identity)| {
+        let connector = rotating_files(root, identity, move |root, identity| {
             let settings = Settings::default()
                 .with_verify(verify)
-                .with_ca(root.clone())
-                .with_identity(identity.clone());
+                .with_ca(root.map(Vec::from))
+                .with_identity(identity.cloned());
             Ok(MakeRustlsConnect::new(settings.client_config()?))
         })?;
         Ok(Self { verify, connector })

@@ -1,6 +1,6 @@
 //! Resolves libpq's TLS options from the URL and, where the URL has none, from the environment.
 
-use tenure_store::{ConnectError, CredentialFile, TlsFiles, UrlOptions};
+use tenure_store::{ConnectError, TlsFile, TlsFiles, UrlOptions};
 use tokio_postgres::config::SslMode;
 
 use crate::{
@@ -33,8 +33,8 @@ pub(crate) fn resolve(
     let system = root.as_deref() == Some("system");
     let [root_variable, certificate_variable, key_variable] =
         ["PGSSLROOTCERT", "PGSSLCERT", "PGSSLKEY"]
-            .map(|name| (name, env(name).map(CredentialFile::new)));
-    let has_identity = certificate.is_some() || certificate_variable.1.is_some();
+            .map(|name| env(name).map(|path| TlsFile::new(name, path)));
+    let has_identity = certificate.is_some() || certificate_variable.is_some();
     let if_root = if root.is_some() { Verify::Chain } else { Verify::Nothing };
     let (mode, verify) = match mode.as_deref() {
         Some("disable") => (SslMode::Disable, Verify::Nothing),
@@ -50,33 +50,15 @@ pub(crate) fn resolve(
             )));
         }
     };
-    let read_all = move || {
-        let identity = match files.identity()? {
-            Some(identity) => Some(identity),
-            None => match (read(&certificate_variable)?, read(&key_variable)?) {
-                (Some(certificate), Some(key)) => Some([certificate, key]),
-                (None, None) => None,
-                (Some(_), None) | (None, Some(_)) => {
-                    let text = "a client certificate needs both PGSSLCERT and PGSSLKEY";
-                    return Err(ConnectError::Invalid(text.into()));
-                }
-            },
-        };
-        let root = if system || verify == Verify::Nothing {
-            None
-        } else if let Some(root) = files.ca()? {
-            Some(root)
-        } else {
-            read(&root_variable)?
-        };
-        Ok((root, identity))
+    let identity = match (files.identity_files()?, certificate_variable, key_variable) {
+        (Some(identity), ..) => Some(identity),
+        (None, Some(certificate), Some(key)) => Some([certificate, key]),
+        (None, None, None) => None,
+        (None, ..) => {
+            let text = "a client certificate needs both PGSSLCERT and PGSSLKEY";
+            return Err(ConnectError::Invalid(text.into()));
+        }
     };
-    Ok((mode, Tls::new(verify, read_all)?))
-}
-
-/// Reads the file that a variable names. The value is not shown: it may be a pasted key.
-fn read((name, file): &(&str, Option<CredentialFile>)) -> Result<Option<Vec<u8>>, ConnectError> {
-    file.as_ref().map(CredentialFile::read).transpose().map_err(|error| {
-        ConnectError::Invalid(format!("cannot read the file that {name} names: {error}"))
-    })
+    let root = files.ca_file().or(root_variable).filter(|_| !system && verify != Verify::Nothing);
+    Ok((mode, Tls::new(verify, root, identity)?))
 }

@@ -155,7 +155,10 @@ pub(crate) fn tls_config(
              read the password; remove that option, and name a private CA with cacert=FILE"
         ))
     }));
-    let config = tls::rotating(&files, move |ca, identity| {
+    // A CA file must exist, but its contents matter only if the server is verified.
+    files.ca()?;
+    let ca = files.ca_file().filter(|_| verify != Verify::Nothing);
+    let config = tls::rotating_files(ca, files.identity_files()?, move |ca, identity| {
         let settings =
             Settings::default().with_ca(ca.map(Vec::from)).with_identity(identity.cloned());
         settings.with_verify(verify).client_config().map(Arc::new)

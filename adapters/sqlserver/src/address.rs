@@ -10,6 +10,8 @@ use tenure_store::{
 };
 use tenure_support::connecting;
 
+use crate::certificate::PinnedCertificate;
+
 /// Where SQL Server listens, unless it is told otherwise.
 const PORT: u16 = 1433;
 
@@ -23,6 +25,7 @@ pub(crate) struct Address {
     password_file: Option<Rotating<Secret>>,
     database: String,
     encryption: EncryptionOptions,
+    pub(crate) certificate: Option<PinnedCertificate>,
     pub(crate) connect_timeout: Duration,
 }
 
@@ -38,7 +41,7 @@ impl Address {
         }
         let connect_timeout =
             connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
-        let encryption = encryption(url.options())?;
+        let (encryption, certificate) = encryption(url.options())?;
         let [host] = url.hosts() else { return Err(invalid("it must name exactly one host")) };
         let (host, port) = (host.name().to_owned(), host.port().unwrap_or(PORT));
         // The client library would read commas and backslashes as more than a name.
@@ -62,6 +65,7 @@ impl Address {
             password_file,
             database,
             encryption,
+            certificate,
             connect_timeout,
         })
     }
@@ -117,7 +121,9 @@ impl Address {
 }
 
 /// Reads the options, which have Microsoft's names.
-fn encryption(options: &mut UrlOptions) -> Result<EncryptionOptions, ConnectError> {
+fn encryption(
+    options: &mut UrlOptions,
+) -> Result<(EncryptionOptions, Option<PinnedCertificate>), ConnectError> {
     let refused = |text: &str| Err(ConnectError::Invalid(text.to_owned()));
     options.lowercase_names();
     let mut word = |name| options.take(name).map(|value| value.to_ascii_lowercase());
@@ -139,7 +145,6 @@ fn encryption(options: &mut UrlOptions) -> Result<EncryptionOptions, ConnectErro
         "encrypt, trustServerCertificate, hostNameInCertificate, serverCertificate, \
          connect_timeout and password_file",
     )?;
-    files.ca()?;
     let [certificate, ..] = files.paths();
     let unencrypted = mode == EncryptionSetting::PreferOff;
     if certificate.is_some() && unencrypted {
@@ -153,14 +158,15 @@ fn encryption(options: &mut UrlOptions) -> Result<EncryptionOptions, ConnectErro
              trustServerCertificate=true or serverCertificate: remove one of them",
         );
     }
-    Ok(EncryptionOptions {
+    let encryption = EncryptionOptions {
         mode,
         trust_server_certificate: trusts,
         host_name_in_cert: host_name,
         server_certificate: certificate
             .map(tenure_store::expand_home)
             .map(|file| path::absolute(&file).unwrap_or(file)),
-    })
+    };
+    Ok((encryption, files.ca_file().map(PinnedCertificate::load).transpose()?))
 }
 
 fn invalid(cause: impl fmt::Display) -> ConnectError {

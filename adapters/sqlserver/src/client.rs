@@ -37,7 +37,12 @@ impl Connection {
         let address = &address.with_current_password();
         let opening: Boxed<'_, _> = Box::pin(async move {
             let (provider, source) = (TdsConnectionProvider::new(), address.data_source());
-            provider.create_client(address.context(), &source, None).await
+            let mut context = address.context();
+            let copy = address.certificate.as_ref().and_then(|certificate| certificate.copy());
+            if let Some(copy) = &copy {
+                context.encryption_options.server_certificate = Some(copy.to_path_buf());
+            }
+            provider.create_client(context, &source, None).await
         });
         let client = opening.await.map_err(|error| connect_error(address, &error))?;
         let mut connection = Self { client, address: address.clone() };

@@ -2,6 +2,7 @@
 
 mod address;
 mod applock;
+mod certificate;
 mod client;
 mod database;
 mod error;

@@ -57,6 +57,10 @@ impl CredentialFile {
         Ok(contents)
     }
 
+    pub(crate) fn exists(&self) -> bool {
+        self.path.exists()
+    }
+
     /// The program may close a descriptor, and its number then leads to an unrelated file.
     fn is_descriptor(&self) -> bool {
         let path = &self.path;

@@ -51,4 +51,6 @@ pub use secret_file::read_secret_file;
 pub use store::{Answer, Call, Executing, Inspecting, Profile, Store};
 pub use tickets::{TicketScope, Tickets};
 pub use unanswered::Unanswered;
+#[doc(hidden)]
+pub use url::TlsFile;
 pub use url::{AtAfterSlash, Host, StoreUrl, TlsFiles, UrlError, UrlOptions};

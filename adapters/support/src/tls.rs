@@ -4,24 +4,25 @@
 //! links both ring and aws-lc-rs.
 
 mod certificate;
+mod reader;
 mod system_roots;
 mod verifier;
 
-use std::{env, error::Error, fmt, fs, io, iter, sync::Arc, time::Duration};
+use std::{error::Error, fmt, io, iter, sync::Arc, time::Duration};
 
 use rustls::{
     AlertDescription, CertificateError, ClientConfig, RootCertStore,
     crypto::{CryptoProvider, ring},
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
+    pki_types::{CertificateDer, ServerName},
+    sign::SingleCertAndKey,
 };
-use tenure_store::{ConnectError, ErrorKind, Rotating, StoreError, TlsFiles};
+use tenure_store::{ConnectError, ErrorKind, Rotating, StoreError, TlsFile, TlsFiles};
 use tokio::{io::AsyncReadExt as _, time::timeout};
 use tokio_rustls::TlsConnector;
 
-use self::{
-    certificate::Certificate,
-    verifier::{Trust, Verifier},
-};
+use self::verifier::{Trust, Verifier};
+#[doc(hidden)]
+pub use self::{reader::Contents, system_roots::system_roots};
 use crate::tcp;
 
 /// Returns the program's default cryptography provider, or ring if it has none. Installs nothing.
@@ -63,8 +64,8 @@ pub enum Verify {
 #[derive(Clone, Default)]
 pub struct Settings {
     verify: Verify,
-    ca: Option<Vec<u8>>,
-    identity: Option<[Vec<u8>; 2]>,
+    ca: Option<Contents>,
+    identity: Option<[Contents; 2]>,
 }
 
 impl Settings {
@@ -74,7 +75,8 @@ impl Settings {
     ///
     /// [`ConnectError::Invalid`] if a file cannot be read.
     pub fn from_files(files: &TlsFiles) -> Result<Self, ConnectError> {
-        Ok(Self::default().with_ca(files.ca()?).with_identity(files.identity()?))
+        let (ca, identity) = read(files.ca_file().as_ref(), files.identity_files()?.as_ref())?;
+        Ok(Self { ca, identity, ..Self::default() })
     }
 
     /// Sets what is checked in the server's certificate.
@@ -87,12 +89,18 @@ impl Settings {
     /// in `SSL_CERT_FILE` and `SSL_CERT_DIR`.
     #[must_use]
     pub fn with_ca(self, ca: Option<Vec<u8>>) -> Self {
-        Self { ca, ..self }
+        Self { ca: ca.map(|ca| Contents::new("the CA file", ca)), ..self }
     }
 
     /// Sets the client's certificate chain and its key, both as PEM text.
     #[must_use]
     pub fn with_identity(self, identity: Option<[Vec<u8>; 2]>) -> Self {
+        let identity = identity.map(|[chain, key]| {
+            [
+                Contents::new("the client certificate file", chain),
+                Contents::new("the client key file", key),
+            ]
+        });
         Self { identity, ..self }
     }
 
@@ -109,12 +117,13 @@ impl Settings {
         if self.verify == Verify::Nothing {
             return Ok(None);
         }
-        let roots = root_store(self.ca.as_deref())?;
+        let mut roots = RootCertStore::empty();
+        let own = self.ca.as_ref().map(Contents::authorities).transpose()?;
+        roots.add_parsable_certificates(own.clone().map_or_else(system_roots, Ok)?);
         if roots.is_empty() && self.verify == Verify::Chain {
             return Err(ConnectError::Invalid("no CA is trusted; name a CA file".into()));
         }
-        let file = self.ca.clone().or_else(|| fs::read(env::var_os("SSL_CERT_FILE")?).ok());
-        let listed = CertificateDer::pem_slice_iter(&file.unwrap_or_default()).flatten().collect();
+        let listed = own.unwrap_or_else(system_roots::in_named_file);
         Ok(Some(Trust { roots, listed, checks_name: self.verify == Verify::ChainAndName }))
     }
 
@@ -125,18 +134,9 @@ impl Settings {
             .map_err(|error| invalid("the program's TLS provider cannot be used", error))?;
         let verifier = Verifier { trust, algorithms: provider.signature_verification_algorithms };
         let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
-        let Some([pem, key]) = &self.identity else { return Ok(builder.with_no_client_auth()) };
-        let chain = certificates(pem, "the client certificate file")?;
-        // The parser's error may quote a line of the key.
-        let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| {
-            ConnectError::Invalid(
-                "the client key file has no unencrypted private key in PEM format".into(),
-            )
-        })?;
-        builder.with_client_auth_cert(chain, key).map_err(|error| {
-            unsupported_client_certificate(pem)
-                .unwrap_or_else(|| invalid("the client certificate and key cannot be used", error))
-        })
+        let Some([chain, key]) = &self.identity else { return Ok(builder.with_no_client_auth()) };
+        let identity = SingleCertAndKey::from(chain.identity(key, &provider)?);
+        Ok(builder.with_client_cert_resolver(Arc::new(identity)))
     }
 }
 
@@ -148,55 +148,56 @@ impl fmt::Debug for Settings {
 
 /// Returns what `build` makes of the CA and the client's certificate and key in `files`, and makes it
 /// again when they change. Files that are incomplete, or a key that belongs to another certificate,
-/// do not replace working ones, even if `build` accepts them.
+/// do not replace working ones. `build` gets plain PEM, whatever form the files have.
 ///
 /// # Errors
 ///
-/// [`ConnectError::Invalid`] if a file cannot be read, or the error of `build`.
+/// [`ConnectError::Invalid`] if a file cannot be read or used, or the error of `build`.
 pub fn rotating<T: Clone>(
     files: &TlsFiles,
     build: impl Fn(Option<&[u8]>, Option<&[Vec<u8>; 2]>) -> Result<T, ConnectError> + Send + 'static,
 ) -> Result<Rotating<T>, ConnectError> {
-    let (files, mut was_usable) = (files.clone(), false);
+    rotating_files(files.ca_file(), files.identity_files()?, build)
+}
+
+/// Like [`rotating`], for a store that does not use exactly the files of its address.
+#[doc(hidden)]
+pub fn rotating_files<T: Clone>(
+    ca: Option<TlsFile>,
+    identity: Option<[TlsFile; 2]>,
+    build: impl Fn(Option<&[u8]>, Option<&[Vec<u8>; 2]>) -> Result<T, ConnectError> + Send + 'static,
+) -> Result<Rotating<T>, ConnectError> {
     Rotating::new(
-        move || Ok((files.ca()?, files.identity()?)),
+        move || read(ca.as_ref(), identity.as_ref()),
         move |(ca, identity)| {
-            // The system's CAs are not in question, and are slow to load.
-            let verify = if ca.is_some() { Verify::ChainAndName } else { Verify::Nothing };
-            let settings = Settings { verify, ca: ca.clone(), identity: identity.clone() };
-            match settings.client_config() {
-                Ok(_) => was_usable = true,
-                Err(error) if was_usable => return Err(error),
-                // A client library would blame the server.
-                Err(error)
-                    if identity
-                        .iter()
-                        .any(|[pem, _]| unsupported_client_certificate(pem).is_some()) =>
-                {
-                    return Err(error);
-                }
-                // A client library may take formats other than PEM.
-                Err(_) => {}
-            }
-            build(ca.as_deref(), identity.as_ref())
+            let ca = ca.as_ref().map(Contents::ca_pem).transpose()?;
+            let identity =
+                identity.as_ref().map(|[chain, key]| chain.identity_pem(key, &provider()));
+            build(ca.as_deref(), identity.transpose()?.as_ref())
         },
     )
+}
+
+fn read(
+    ca: Option<&TlsFile>,
+    identity: Option<&[TlsFile; 2]>,
+) -> Result<(Option<Contents>, Option<[Contents; 2]>), ConnectError> {
+    let ca = ca.map(Contents::read).transpose()?;
+    let Some([chain, key]) = identity else { return Ok((ca, None)) };
+    Ok((ca, Some([Contents::read(chain)?, Contents::read(key)?])))
 }
 
 /// Returns the CAs in the PEM text `ca`, or the system's if it is `None`.
 ///
 /// # Errors
 ///
-/// [`ConnectError::Invalid`] if `ca` has no usable certificate.
+/// [`ConnectError::Invalid`] if `ca`, or `SSL_CERT_FILE` in its place, has no usable certificate.
 pub fn root_store(ca: Option<&[u8]>) -> Result<RootCertStore, ConnectError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(match ca {
-        Some(pem) => certificates(pem, "the CA file")?,
-        None => system_roots::load(),
+        Some(pem) => Contents::new("the CA file", pem.into()).authorities()?,
+        None => system_roots()?,
     });
-    if ca.is_some() && roots.is_empty() {
-        return Err(ConnectError::Invalid("the CA file has no valid certificate".into()));
-    }
     Ok(roots)
 }
 
@@ -206,25 +207,7 @@ pub fn root_store(ca: Option<&[u8]>) -> Result<RootCertStore, ConnectError> {
 ///
 /// [`ConnectError::Invalid`] if there is none, or the PEM text is malformed.
 pub fn certificates(pem: &[u8], file: &str) -> Result<Vec<CertificateDer<'static>>, ConnectError> {
-    CertificateDer::pem_slice_iter(pem)
-        .collect::<Result<Vec<_>, _>>()
-        .ok()
-        .filter(|certificates| !certificates.is_empty())
-        .ok_or_else(|| ConnectError::Invalid(format!("{file} has no certificate in PEM format")))
-}
-
-/// Explains why rustls has rejected the client certificate in `pem`, if that is because of its kind.
-fn unsupported_client_certificate(pem: &[u8]) -> Option<ConnectError> {
-    let certificate = Certificate::parse(&CertificateDer::from_pem_slice(pem).ok()?)?;
-    let cause = if certificate.is_v1() {
-        "X.509 v1 is not supported; issue it again with an extension, such as \
-         extendedKeyUsage=clientAuth"
-    } else if certificate.has_p521_key() {
-        "P-521 keys are not supported; use RSA, P-256, P-384 or Ed25519"
-    } else {
-        return None;
-    };
-    Some(invalid("the client certificate cannot be used", cause))
+    Contents::new(file, pem.into()).certificates()
 }
 
 fn invalid(what: &str, error: impl fmt::Display) -> ConnectError {

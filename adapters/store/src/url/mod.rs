@@ -14,7 +14,12 @@ use std::fmt;
 use percent_encoding::percent_decode_str;
 
 use self::text::decode;
-pub use self::{error::UrlError, host::Host, options::UrlOptions, tls_files::TlsFiles};
+pub use self::{
+    error::UrlError,
+    host::Host,
+    options::UrlOptions,
+    tls_files::{TlsFile, TlsFiles},
+};
 pub(crate) use self::{
     options::may_continue_password,
     text::{fold, mentions_secret},

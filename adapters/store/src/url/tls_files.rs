@@ -1,4 +1,4 @@
-use std::fmt;
+use std::{fmt, path::Path};
 
 use super::{options::UrlOptions, text::mentions_secret};
 use crate::{ConnectError, CredentialFile};
@@ -8,13 +8,17 @@ use crate::{ConnectError, CredentialFile};
 pub struct TlsFiles {
     /// The names of the options for the CA, the client certificate and its key.
     names: [&'static str; 3],
-    ca: Option<Named>,
-    cert: Option<Named>,
-    key: Option<Named>,
+    ca: Option<TlsFile>,
+    cert: Option<TlsFile>,
+    key: Option<TlsFile>,
 }
 
+/// One certificate or key file. `Display` names it for an error.
+#[doc(hidden)]
 #[derive(Clone)]
-struct Named {
+pub struct TlsFile {
+    /// The option or variable that names the file.
+    setting: String,
     /// As the address has it.
     path: String,
     file: CredentialFile,
@@ -25,7 +29,7 @@ impl TlsFiles {
     /// CA, the client certificate and its key, in this order.
     pub fn take(options: &mut UrlOptions, names: [&'static str; 3]) -> Self {
         let [ca, cert, key] = names.map(|name| {
-            options.take(name).map(|path| Named { file: CredentialFile::new(&path), path })
+            options.take(name).map(|path| TlsFile::new(format!("the URL option `{name}`"), &path))
         });
         Self { names, ca, cert, key }
     }
@@ -56,8 +60,7 @@ impl TlsFiles {
     ///
     /// [`ConnectError::Invalid`] if it cannot be read.
     pub fn ca(&self) -> Result<Option<Vec<u8>>, ConnectError> {
-        let [name, ..] = self.names;
-        self.ca.as_ref().map(|file| read(name, file)).transpose()
+        self.ca.as_ref().map(TlsFile::read).transpose()
     }
 
     /// Reads the client certificate and its key, if there are any.
@@ -66,9 +69,20 @@ impl TlsFiles {
     ///
     /// [`ConnectError::Invalid`] if only one of the two is given, or one cannot be read.
     pub fn identity(&self) -> Result<Option<[Vec<u8>; 2]>, ConnectError> {
+        self.identity_files()?.map(|[cert, key]| Ok([cert.read()?, key.read()?])).transpose()
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ca_file(&self) -> Option<TlsFile> {
+        self.ca.clone()
+    }
+
+    #[doc(hidden)]
+    pub fn identity_files(&self) -> Result<Option<[TlsFile; 2]>, ConnectError> {
         let [_, cert_name, key_name] = self.names;
         match (&self.cert, &self.key) {
-            (Some(cert), Some(key)) => Ok(Some([read(cert_name, cert)?, read(key_name, key)?])),
+            (Some(cert), Some(key)) => Ok(Some([cert.clone(), key.clone()])),
             (None, None) => Ok(None),
             (Some(_), None) | (None, Some(_)) => Err(ConnectError::Invalid(format!(
                 "a client certificate needs both {cert_name}=FILE and {key_name}=FILE"
@@ -90,14 +104,33 @@ impl fmt::Debug for TlsFiles {
     }
 }
 
-fn read(option: &str, Named { path, file }: &Named) -> Result<Vec<u8>, ConnectError> {
-    file.read().map_err(|error| {
+impl TlsFile {
+    pub fn new(setting: impl Into<String>, path: impl AsRef<Path>) -> Self {
+        let file = CredentialFile::new(&path);
+        Self { setting: setting.into(), path: path.as_ref().display().to_string(), file }
+    }
+
+    pub fn read(&self) -> Result<Vec<u8>, ConnectError> {
+        self.file
+            .read()
+            .map_err(|error| ConnectError::Invalid(format!("cannot read {self}: {error}")))
+    }
+}
+
+impl fmt::Display for TlsFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { setting, path, file } = self;
         // A key or a password may have been pasted in the place of a file name.
-        let extensions = [".pem", ".crt", ".cer", ".key"];
-        let is_file_name = extensions.iter().any(|extension| path.ends_with(extension))
+        let extensions = [".pem", ".crt", ".cer", ".der", ".key"];
+        let is_file_name = (extensions.iter().any(|it| path.ends_with(it)) || file.exists())
             && !mentions_secret(path)
             && !path.contains(char::is_control);
-        let file = if is_file_name { path.as_str() } else { "the file" };
-        ConnectError::Invalid(format!("cannot read {file} for the URL option `{option}`: {error}"))
-    })
+        write!(f, "{} for {setting}", if is_file_name { path } else { "the file" })
+    }
+}
+
+impl fmt::Debug for TlsFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TlsFile").finish_non_exhaustive()
+    }
 }

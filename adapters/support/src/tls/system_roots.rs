@@ -1,9 +1,11 @@
 //! The CAs that the system trusts.
 
-use std::{env, process, sync::OnceLock};
+use std::{collections::BTreeSet, env, fs, process, sync::OnceLock};
 
 use rustls::pki_types::CertificateDer;
+use tenure_store::{ConnectError, TlsFile};
 
+use super::reader::Contents;
 use crate::without_fork;
 
 type Roots = Vec<CertificateDer<'static>>;
@@ -11,14 +13,48 @@ type Roots = Vec<CertificateDer<'static>>;
 /// The ID of the process that first read the keychain, and what it found.
 type Keychain = OnceLock<(u32, Roots)>;
 
-pub(super) fn load() -> Roots {
-    static KEYCHAIN: Keychain = OnceLock::new();
-    let read = || rustls_native_certs::load_native_certs().certs;
-    let is_unset = |name| env::var_os(name).is_none();
-    if cfg!(target_os = "macos") && is_unset("SSL_CERT_FILE") && is_unset("SSL_CERT_DIR") {
-        return read_or_inherit(&KEYCHAIN, process::id(), read);
+/// Returns the CAs in `SSL_CERT_FILE` and `SSL_CERT_DIR`, or without these the platform's. An unusable
+/// file is an error only if that leaves no CA.
+pub fn system_roots() -> Result<Roots, ConnectError> {
+    let folders = env::var_os("SSL_CERT_DIR").unwrap_or_default();
+    let folders: Vec<_> =
+        env::split_paths(&folders).filter(|it| !it.as_os_str().is_empty()).collect();
+    if folders.is_empty() && env::var_os("SSL_CERT_FILE").is_none() {
+        return Ok(of_platform());
     }
-    read()
+    // Such a folder has several links to each file. As in OpenSSL, only PEM counts there.
+    let entries = folders.iter().flat_map(fs::read_dir).flatten().flatten();
+    let paths: BTreeSet<_> = entries.flat_map(|entry| entry.path().canonicalize()).collect();
+    let files = paths.iter().filter(|path| path.is_file()).flat_map(fs::read);
+    let files = files.map(|bytes| Contents::new("", bytes)).filter(|file| !file.is_der());
+    let mut roots = in_named_file();
+    roots.extend(files.flat_map(|file| file.intact_authorities()));
+    if roots.is_empty()
+        && let Some(file) = named_file()
+    {
+        return file?.authorities();
+    }
+    roots.sort_unstable_by(|a, b| a.cmp(b));
+    roots.dedup();
+    Ok(roots)
+}
+
+/// Returns the CAs in `SSL_CERT_FILE`.
+pub(super) fn in_named_file() -> Roots {
+    named_file().and_then(Result::ok).map(|file| file.intact_authorities()).unwrap_or_default()
+}
+
+fn named_file() -> Option<Result<Contents, ConnectError>> {
+    Some(Contents::read(&TlsFile::new("SSL_CERT_FILE", env::var_os("SSL_CERT_FILE")?)))
+}
+
+fn of_platform() -> Roots {
+    static KEYCHAIN: Keychain = OnceLock::new();
+    let read = || {
+        let all = rustls_native_certs::load_native_certs().certs.into_iter();
+        all.filter(|der| webpki::anchor_from_trusted_cert(der).is_ok()).collect()
+    };
+    if cfg!(target_os = "macos") { read_or_inherit(&KEYCHAIN, process::id(), read) } else { read() }
 }
 
 /// Reading the keychain crashes in a forked child, which therefore uses its parent's CAs.

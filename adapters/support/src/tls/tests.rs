@@ -4,6 +4,7 @@ use rcgen::{
 };
 use rustls::{
     ALL_VERSIONS, ServerConfig,
+    pki_types::PrivateKeyDer,
     sign::{CertifiedKey, SingleCertAndKey},
 };
 use tokio::{io::duplex, join};

@@ -7,6 +7,7 @@
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
+mod certificate_files;
 mod checks;
 mod redis_server;
 mod sql_clients;
@@ -16,6 +17,7 @@ mod support;
 mod addresses;
 mod application_data;
 mod aws_settings;
+mod certificates;
 mod etcd;
 mod host;
 mod kubernetes;

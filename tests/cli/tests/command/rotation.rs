@@ -2,10 +2,11 @@
 
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use rcgen::KeyPair;
 use tenure_servers::{Server, etcd, mariadb, postgres, redis, s3, url, zookeeper::ZooKeeper};
 
 use crate::{
+    certificate_files,
     sql_clients::{mysql, psql, succeed},
     support::{Home, Running},
 };
@@ -52,25 +53,12 @@ impl Host {
         }
     }
 
-    /// Writes a new CA to `ca.pem`, and its certificates to `server.pem` and `app.pem` with their keys.
     fn issue_certificates(&self) {
-        let mut params = CertificateParams::default();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        self.write("ca.pem", &ca.pem());
-        for name in ["server", "app"] {
-            let key = KeyPair::generate().unwrap();
-            let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
-            params.distinguished_name.push(DnType::CommonName, name);
-            let (certificate, key) =
-                (params.signed_by(&key, &ca).unwrap().pem(), key.serialize_pem());
-            self.write(&format!("{name}.pem"), &certificate);
-            self.write(&format!("{name}.key"), &key);
-            self.write(&format!("{name}.both"), &format!("{key}{certificate}"));
-        }
+        certificate_files::issue(self.0.folder.path());
     }
 
-    /// Checks a rotation of all certificates, and then one that has replaced only the client's key.
+    /// Checks each form of the files, a rotation of all certificates, and then one that has replaced
+    /// only the client's key.
     fn survives_new_certificates(
         &self,
         url: String,
@@ -78,6 +66,9 @@ impl Host {
         install: impl Fn(&Server),
     ) {
         succeed(&mut self.0.shell(&format!("tenure store init '{url}'")));
+        for form in certificate_files::in_each_form(&self.0) {
+            succeed(&mut self.0.shell(&format!("cd {form}; tenure status --store '{url}' n")));
+        }
         let urls = [url];
         self.survives("", &urls, || {
             self.issue_certificates();

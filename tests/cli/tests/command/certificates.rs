@@ -1,0 +1,150 @@
+//! Every store reads certificate and key files alike. `rotation` gives their forms to real servers.
+
+use std::{
+    fs,
+    io::Read as _,
+    net::TcpListener,
+    sync::{Arc, mpsc},
+    thread,
+};
+
+use rustls::{
+    ServerConfig, ServerConnection, StreamOwned,
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
+};
+use tenure_servers::kubernetes::write_kubeconfig;
+use tenure_support::tls::provider;
+
+use crate::{
+    certificate_files::{in_each_form, issue},
+    sql_clients::succeed,
+    support::{Home, stderr},
+};
+
+/// Each store's variables and address. The kubeconfig names the same three files.
+const WITH_IDENTITY: [&str; 8] = [
+    "TENURE_STORE='kubernetes://?kubeconfig=config'",
+    "TENURE_STORE='rediss://HOST?cacert=ca.pem&cert=app.pem&key=app.key'",
+    "TENURE_STORE='postgres://u:pw0@HOST/d?sslrootcert=ca.pem&sslcert=app.pem&sslkey=app.key'",
+    "TENURE_STORE=postgres://u:pw0@HOST/d PGSSLROOTCERT=ca.pem PGSSLCERT=app.pem PGSSLKEY=app.key",
+    "TENURE_STORE='mysql://u:pw0@HOST/d?ssl-ca=ca.pem&ssl-cert=app.pem&ssl-key=app.key'",
+    "TENURE_STORE='etcds://HOST?cacert=ca.pem&cert=app.pem&key=app.key'",
+    "TENURE_STORE='zookeepers://HOST?ca=ca.pem&cert=app.pem&key=app.key'",
+    "TENURE_STORE='s3://u:pw0@locks?endpoint=https://HOST&region=r&cacert=ca.pem&cert=app.pem&key=app.key'",
+];
+const KUBERNETES: &str = WITH_IDENTITY[0];
+const AZURE: [&str; 2] = [
+    "TENURE_STORE=azure-blob://account:a2V5@HOST/locks SSL_CERT_FILE=ca.pem",
+    "TENURE_STORE=cosmos://:a2V5@HOST/d/locks SSL_CERT_FILE=ca.pem",
+];
+const SQL_SERVER: &str =
+    "TENURE_STORE='sqlserver://u:pw0@HOST/d?encrypt=strict&serverCertificate=server.pem'";
+
+/// A folder with certificates, and a TLS server that closes each connection at its first request.
+struct Site {
+    home: Home,
+    host: String,
+    requests: mpsc::Receiver<bool>,
+}
+
+impl Site {
+    fn new() -> Self {
+        let (home, listener) = (Home::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+        let (folder, host) = (home.folder.path(), listener.local_addr().unwrap().to_string());
+        issue(folder);
+        let chain = vec![CertificateDer::from_pem_file(folder.join("server.pem")).unwrap()];
+        let key = PrivateKeyDer::from_pem_file(folder.join("server.key")).unwrap();
+        let config = ServerConfig::builder_with_provider(provider());
+        let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+        let config = Arc::new(config.with_single_cert(chain, key).unwrap());
+        let (seen, requests) = mpsc::channel();
+        thread::spawn(move || {
+            listener.incoming().flatten().try_for_each(|socket| {
+                let connection = ServerConnection::new(Arc::clone(&config)).unwrap();
+                let mut stream = StreamOwned::new(connection, socket);
+                seen.send(stream.read_exact(&mut [0]).is_ok())
+            })
+        });
+        Self { home, host, requests }
+    }
+
+    /// Runs the command in `folder`, and returns its error unless it has sent a request.
+    fn connect(&self, folder: &str, store: &str) -> Result<(), String> {
+        let cluster = format!("server: 'https://{}', certificate-authority: ca.pem", self.host);
+        let path = self.home.folder.path().join(folder).join("config");
+        let user = "client-certificate: app.pem, client-key: app.key";
+        write_kubeconfig(&path, &cluster, user).unwrap();
+        let line = format!("cd {folder}; {} tenure status n", store.replace("HOST", &self.host));
+        let output = self.home.shell(&line).output().unwrap();
+        if self.requests.try_iter().max() == Some(true) { Ok(()) } else { Err(stderr(&output)) }
+    }
+
+    /// Replaces `file` by the output of each command, and expects an error with its cause.
+    fn refuses(&self, stores: &[&str], file: &str, cases: &[(&str, &str)]) {
+        let key = fs::read_to_string(self.home.folder.path().join("app.key")).unwrap();
+        let piece = &key.lines().nth(1).unwrap()[50..60];
+        let numbers = format!("{:?}", piece.as_bytes()).replace(['[', ']'], "");
+        for (command, cause) in cases {
+            let line = format!("mkdir -p bad; cp *.pem *.key bad; {command} >bad/{file}");
+            succeed(&mut self.home.shell(&line));
+            for store in stores {
+                let error = self.connect("bad", store).expect_err(store);
+                let is_quoted = error.contains(piece) || error.contains(&numbers);
+                let is_named = error.contains(file) && error.contains(cause);
+                assert!(is_named && !is_quoted, "{store} after {command}: {error}");
+            }
+        }
+    }
+}
+
+#[test]
+fn an_unusable_key_is_named_with_its_cause_and_never_quoted() {
+    let cases = [
+        ("echo $(cat app.key)", "lost its line ends"),
+        (r#"awk '{printf "%s\\n", $0}' app.key"#, "lost its line ends"),
+        ("head -n 3 app.key", "incomplete"),
+        ("sed 3d app.key", "malformed"),
+        ("openssl pkcs8 -topk8 -passout pass:word -in app.key", "encrypted"),
+        ("openssl pkcs8 -topk8 -passout pass:word -outform der -in app.key", "encrypted"),
+        ("openssl ec -aes128 -passout pass:word -in app.key", "encrypted"),
+        ("cat app.pem", "no private key"),
+        ("cat server.key", "does not match"),
+    ];
+    Site::new().refuses(&WITH_IDENTITY, "app.key", &cases);
+}
+
+#[test]
+fn an_unusable_certificate_file_is_not_blamed_on_the_server() {
+    let cases = [
+        ("true", "is empty"),
+        ("echo '<html>'", "no certificate"),
+        ("cat app.key", "no certificate"),
+        ("echo $(cat app.key)", "lost its line ends"),
+        ("head -n 3 ca.pem", "incomplete"),
+    ];
+    let site = Site::new();
+    site.refuses(&[&WITH_IDENTITY[..], &AZURE].concat(), "ca.pem", &cases);
+    site.refuses(&WITH_IDENTITY, "app.pem", &cases);
+    site.refuses(&[SQL_SERVER], "server.pem", &cases);
+}
+
+#[test]
+fn kubernetes_azure_and_sql_server_accept_each_form() {
+    let site = Site::new();
+    for form in in_each_form(&site.home) {
+        for store in [KUBERNETES, SQL_SERVER].into_iter().chain(AZURE) {
+            assert_eq!(site.connect(form, store), Ok(()), "{form}: {store}");
+        }
+    }
+    site.connect("marked", &AZURE[0].replace("FILE=ca.pem", "DIR=.")).unwrap();
+    site.connect("trusted", &SQL_SERVER.replace("server.pem", "app.pem")).unwrap_err();
+}
+
+#[test]
+fn the_reader_refuses_nothing_that_a_client_can_do_without() {
+    let site = Site::new();
+    site.connect(".", "TENURE_STORE='rediss://HOST?ssl_cert_reqs=none&cacert=/dev/null'").unwrap();
+    site.connect(".", &format!("TMPDIR=missing {SQL_SERVER}")).unwrap();
+    succeed(&mut site.home.shell("text=$(cat ca.pem); echo $text >ca.pem"));
+    site.connect(".", KUBERNETES).unwrap();
+}
