@@ -1,10 +1,12 @@
 // What is particular to Redis: TLS, logins, the users' clients, fences and RedLock.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { createPrivateKey } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { describe, test } from "node:test";
+import { rootCertificates } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { inspect, promisify } from "node:util";
 
@@ -53,6 +55,40 @@ describe("Redis", { concurrency: 4 }, () => {
     assert.throws(() => redis(encrypted, { tls: { ca: paths.ca } }), /not a PEM/);
     assert.throws(() => redis(encrypted, { tls: { rejectUnauthorized: false } }), /always verified/);
     assert.throws(() => redis(shared.url, { tls: pem }), /rediss/);
+  });
+
+  test("a certificate file may have byte order marks, and an unusable one is named", limit, async () => {
+    const file = join(folder(), "saved");
+    const saved = (option, text) => {
+      writeFileSync(file, text);
+      const options = { cacert: paths.ca, cert: paths.cert, key: paths.key, [option]: file };
+      return `${encrypted}?${new URLSearchParams(options)}`;
+    };
+    const locked = createPrivateKey(pem.key).export({
+      type: "pkcs8",
+      format: "pem",
+      cipher: "aes128",
+      passphrase: "word",
+    });
+    for (const [option, text, tls] of [
+      ["cacert", `\uFEFF${rootCertificates[0]}\n\n\uFEFF${pem.ca}`],
+      ["cacert", `${rootCertificates[0].trim()}${pem.ca}`],
+      ["cacert", `${pem.ca}`.replaceAll(" CERT", " TRUSTED CERT")],
+      ["cacert", "", { ca: pem.ca }],
+      ["key", `\uFEFF${pem.key}`],
+      ["key", locked, { passphrase: "word" }],
+    ]) {
+      assert.ok(await take(redis(saved(option, text), { tls, ...quiet }), "saved"));
+    }
+    for (const [option, text, cause] of [
+      ["cacert", pem.key, "has no valid certificate in PEM format"],
+      ["cert", "", "is empty"],
+      ["key", `${pem.key}`.replaceAll("\n", " "), "has lost its line ends; PEM needs real line breaks"],
+      ["key", locked, "has an encrypted private key, and `tls.passphrase` is missing or wrong"],
+    ]) {
+      const message = `${file} for the URL option \`${option}\` ${cause}`;
+      assert.throws(() => redis(saved(option, text)), { message });
+    }
   });
 
   test("a socket's URL and a password file work", limit, async () => {

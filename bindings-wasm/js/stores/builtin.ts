@@ -2,6 +2,7 @@
 
 interface Modules {
   "node:buffer": typeof import("node:buffer");
+  "node:crypto": typeof import("node:crypto");
   "node:dns": typeof import("node:dns");
   "node:fs": typeof import("node:fs");
   "node:net": typeof import("node:net");

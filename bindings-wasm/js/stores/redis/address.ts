@@ -1,7 +1,8 @@
 // Parses a Redis URL. Each option is honoured, refused by name, or reported as having no effect.
 import { decoded, matters, optionName, parsed, unsupported } from "../address.js";
 import { builtin } from "../builtin.js";
-import { lastValid, optionFile, passwordFile } from "../option-file.js";
+import { certificateFile } from "../certificate-file.js";
+import { lastValid, passwordFile } from "../option-file.js";
 import type { Warn } from "../self-check.js";
 import { connectTimeoutIn } from "../timeouts.js";
 import type { KeyOptions, TlsOptions } from "./options.js";
@@ -58,7 +59,7 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
       throw refuse("write rediss:// for TLS with a verified certificate, or redis:// for none");
     } else if (/^(cacert|cert|key)$/.test(name)) {
       if (!encrypted) throw refuse("it needs rediss://");
-      files[name === "cacert" ? "ca" : name] = optionFile(name, value);
+      files[name === "cacert" ? "ca" : name] = certificateFile(name, value, tls?.passphrase);
     } else if (/^(user(name)?|pass(word)?|password_file)$/.test(name)) {
       const part = name.startsWith("user") ? "user" : "password";
       if (name === "password_file") currentPassword = passwordFile(value);
@@ -90,7 +91,8 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
     // A user may lack the permission to SELECT, and a connection starts in database 0.
     return database > 0 ? [...auth, ["SELECT", `${database}`]] : auth;
   };
-  const pem = () => Object.fromEntries(Object.entries(files).map(([name, read]) => [name, read()]));
+  const used = Object.entries(files).filter(([name]) => !(tls && name in tls));
+  const pem = () => Object.fromEntries(used.map(([name, read]) => [name, read()]));
   const path = unix ? decoded(url.pathname) : "";
   const secure = encrypted ? lastValid(() => checked({ ...pem(), ...tls })) : undefined;
   const endpoint = {
