@@ -106,7 +106,11 @@ impl Address {
             .user(user)
             .db_name(Some(database(url.raw_path())?))
             .socket(socket)
-            .enable_cleartext_plugin(allows_cleartext(cleartext.as_deref(), tls.as_ref())?)
+            .enable_cleartext_plugin(allows_cleartext(
+                cleartext.as_deref(),
+                mode.as_deref(),
+                tls.as_ref(),
+            )?)
             // What goes through a proxy or over TLS shall go on so.
             .prefer_socket(false)
             // We then hear of a server that is gone.
@@ -257,7 +261,8 @@ fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<Rotating<SslOpts>>
     };
     let common = SslOpts::default()
         .with_danger_accept_invalid_certs(!verifies)
-        .with_danger_skip_domain_validation(mode == Some("verify-ca"))
+        // Anyone can get a certificate from a public CA, so only the name tells servers apart.
+        .with_danger_skip_domain_validation(mode == Some("verify-ca") && ca.is_some())
         .with_disable_built_in_roots(ca.is_some());
     let options = tls::rotating(files, move |ca, identity| {
         let identity =
@@ -272,9 +277,10 @@ fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<Rotating<SslOpts>>
 /// for all its customers, so that includes the name.
 fn allows_cleartext(
     option: Option<&str>,
+    mode: Option<&str>,
     tls: Option<&Rotating<SslOpts>>,
 ) -> Result<bool, ConnectError> {
-    let verifies = |tls: SslOpts| !tls.accept_invalid_certs() && !tls.skip_domain_validation();
+    let verifies = |tls: SslOpts| !tls.accept_invalid_certs() && mode != Some("verify-ca");
     let cause = match option.map(str::to_ascii_lowercase).as_deref() {
         None | Some("false") => return Ok(false),
         Some("true") if tls.map(Rotating::current).is_some_and(verifies) => return Ok(true),
@@ -413,6 +419,13 @@ mod tests {
         assert_eq!(accepts_anybody("REQUIRED"), Some(true));
         assert_eq!(accepts_anybody("VERIFY_IDENTITY"), Some(false));
         assert_eq!(accepts_anybody("verify-identity"), Some(false));
+    }
+
+    #[test]
+    fn verify_ca_checks_the_name_if_the_roots_are_public() {
+        let address = Address::parse("mysql://u:p@h:1/d?ssl-mode=verify-ca").unwrap();
+        let tls = address.opts.ssl_opts().unwrap();
+        assert!(!tls.accept_invalid_certs() && !tls.skip_domain_validation());
     }
 
     #[test]

@@ -69,16 +69,18 @@ pub(crate) fn connect_error(address: &Address, error: &Error) -> ConnectError {
              mysql_native_password",
         ),
         Error::Io(_) | Error::Driver(_) | Error::Other(_) | Error::Url(_) => {
-            tls::handshake_failure(address, error, "ssl-ca=FILE").unwrap_or_else(|| {
-                if matches!(
-                    error,
-                    Error::Io(IoError::Tls(_)) | Error::Driver(DriverError::NoKeyFound)
-                ) {
-                    failed(ErrorKind::Tls, "check the files of ssl-ca, ssl-cert and ssl-key")
-                } else {
-                    failed(ErrorKind::Unreachable, "check that a MySQL server listens there")
-                }
-            })
+            tls::handshake_failure_with_verify_ca(address, error, "ssl-ca=FILE").unwrap_or_else(
+                || {
+                    if matches!(
+                        error,
+                        Error::Io(IoError::Tls(_)) | Error::Driver(DriverError::NoKeyFound)
+                    ) {
+                        failed(ErrorKind::Tls, "check the files of ssl-ca, ssl-cert and ssl-key")
+                    } else {
+                        failed(ErrorKind::Unreachable, "check that a MySQL server listens there")
+                    }
+                },
+            )
         }
     })
 }

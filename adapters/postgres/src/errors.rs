@@ -8,7 +8,7 @@ use tenure_dialects::{
     sql::{ErrorCode, ErrorReply},
 };
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::{server_text, tls::handshake_failure};
+use tenure_support::{server_text, tls::handshake_failure_with_verify_ca};
 use tokio_postgres::{
     Error,
     error::{DbError, Severity, SqlState},
@@ -219,7 +219,9 @@ fn kind_of(state: &str) -> ErrorKind {
 /// can be told apart only by their text.
 fn no_connection(address: &Address, error: &Error) -> StoreError {
     use ErrorKind::{Authentication, Tls, Unreachable};
-    if let Some(error) = handshake_failure(address, error, "sslrootcert=FILE or PGSSLROOTCERT") {
+    if let Some(error) =
+        handshake_failure_with_verify_ca(address, error, "sslrootcert=FILE or PGSSLROOTCERT")
+    {
         return error;
     }
     let text = library_text(address, error);

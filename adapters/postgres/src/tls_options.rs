@@ -35,14 +35,15 @@ pub(crate) fn resolve(
         ["PGSSLROOTCERT", "PGSSLCERT", "PGSSLKEY"]
             .map(|name| env(name).map(|path| TlsFile::new(name, path)));
     let has_identity = certificate.is_some() || certificate_variable.is_some();
-    let if_root = if root.is_some() { Verify::Chain } else { Verify::Nothing };
+    // Anyone can get a certificate from a public CA, so only the name tells servers apart.
+    let by_ca = if root.is_some() && !system { Verify::Chain } else { Verify::ChainAndName };
+    let if_root = if root.is_some() { by_ca } else { Verify::Nothing };
     let (mode, verify) = match mode.as_deref() {
         Some("disable") => (SslMode::Disable, Verify::Nothing),
-        None if system => (SslMode::Require, Verify::ChainAndName),
         None if root.is_some() || has_identity => (SslMode::Require, if_root),
         None | Some("prefer" | "allow") => (SslMode::Prefer, if_root),
         Some("require") => (SslMode::Require, if_root),
-        Some("verify-ca") => (SslMode::Require, Verify::Chain),
+        Some("verify-ca") => (SslMode::Require, by_ca),
         Some("verify-full") => (SslMode::Require, Verify::ChainAndName),
         Some(_) => {
             return Err(ConnectError::Invalid(format!(

@@ -3,7 +3,7 @@
 use std::{future::pending, io, pin::pin, sync::Arc, time::Duration};
 
 use futures_util::future::select;
-use rustls::{CertificateError, ClientConfig, pki_types::ServerName};
+use rustls::{ClientConfig, pki_types::ServerName};
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::{
     tcp,
@@ -54,7 +54,7 @@ pub(crate) async fn open(address: &Address) -> Result<Stream, StoreError> {
     let handshake = pin!(async {
         let mut result = handshake(config.current(), host, stream).await;
         if let Some(name) = address.seed_host.as_ref().filter(|name| *name != host)
-            && result.as_ref().is_err_and(is_for_another_name)
+            && result.as_ref().is_err_and(|error| tls::is_for_another_name(error))
         {
             let stream = tcp::connect(host, port).await.map_err(unreachable)?;
             result = handshake(config.current(), name, stream).await;
@@ -93,14 +93,6 @@ pub(crate) async fn expects_tls(address: &Address) -> Option<bool> {
         Ok(_) => true,
         Err(error) => matches!(tls::find_error(&error), Some(rustls::Error::AlertReceived(_))),
     })
-}
-
-fn is_for_another_name(error: &io::Error) -> bool {
-    use CertificateError::{NotValidForName, NotValidForNameContext};
-    matches!(
-        tls::find_error(error),
-        Some(rustls::Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. }))
-    )
 }
 
 async fn answers_in_plain_text(host: &str, port: u16) -> io::Result<bool> {

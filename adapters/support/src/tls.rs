@@ -243,6 +243,34 @@ pub fn handshake_failure(
     Some(StoreError::not_sent(format!("{server}: {text}")).with_kind(ErrorKind::Tls))
 }
 
+/// Like [`handshake_failure`], for a store that has the mode `verify-ca`.
+#[doc(hidden)]
+#[must_use]
+pub fn handshake_failure_with_verify_ca(
+    server: &(impl fmt::Display + ?Sized),
+    error: &(dyn Error + 'static),
+    ca_option: &str,
+) -> Option<StoreError> {
+    if !is_for_another_name(error) {
+        return handshake_failure(server, error, ca_option);
+    }
+    let text = explain(find_error(error)?, ca_option);
+    let remedy =
+        format!("verify-ca skips this check only for a private CA, named with {ca_option}");
+    Some(StoreError::not_sent(format!("{server}: {text}; {remedy}")).with_kind(ErrorKind::Tls))
+}
+
+/// Returns whether `error` is about the name in the server's certificate.
+#[doc(hidden)]
+#[must_use]
+pub fn is_for_another_name(error: &(dyn Error + 'static)) -> bool {
+    use CertificateError::{NotValidForName, NotValidForNameContext};
+    matches!(
+        find_error(error),
+        Some(rustls::Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. }))
+    )
+}
+
 /// Performs a TLS handshake with a server and sends nothing else, to find out why a client library
 /// that hides the cause could not connect. Returns the TLS failure, if one occurs within a second.
 /// See [`handshake_failure`] for `ca_option`.

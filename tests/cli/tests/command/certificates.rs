@@ -12,7 +12,7 @@ use rustls::{
     ServerConfig, ServerConnection, StreamOwned,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
 };
-use tenure_servers::kubernetes::write_kubeconfig;
+use tenure_servers::{kubernetes::write_kubeconfig, postgres};
 use tenure_support::tls::provider;
 
 use crate::{
@@ -69,6 +69,7 @@ impl Site {
     }
 
     /// Runs the command in `folder`, and returns its error unless it has sent a request.
+    #[expect(clippy::unwrap_in_result, reason = "a failed set-up is no refusal")]
     fn connect(&self, folder: &str, store: &str) -> Result<(), String> {
         let cluster = format!("server: 'https://{}', certificate-authority: ca.pem", self.host);
         let path = self.home.folder.path().join(folder).join("config");
@@ -131,13 +132,14 @@ fn an_unusable_certificate_file_is_not_blamed_on_the_server() {
 #[test]
 fn kubernetes_azure_and_sql_server_accept_each_form() {
     let site = Site::new();
-    for form in in_each_form(&site.home) {
+    let forms = in_each_form(&site.home);
+    site.connect("trusted", &SQL_SERVER.replace("server.pem", "app.pem")).unwrap_err();
+    for form in forms {
         for store in [KUBERNETES, SQL_SERVER].into_iter().chain(AZURE) {
             assert_eq!(site.connect(form, store), Ok(()), "{form}: {store}");
         }
     }
     site.connect("marked", &AZURE[0].replace("FILE=ca.pem", "DIR=.")).unwrap();
-    site.connect("trusted", &SQL_SERVER.replace("server.pem", "app.pem")).unwrap_err();
 }
 
 #[test]
@@ -147,4 +149,31 @@ fn the_reader_refuses_nothing_that_a_client_can_do_without() {
     site.connect(".", &format!("TMPDIR=missing {SQL_SERVER}")).unwrap();
     succeed(&mut site.home.shell("text=$(cat ca.pem); echo $text >ca.pem"));
     site.connect(".", KUBERNETES).unwrap();
+}
+
+#[test]
+fn postgres_checks_the_name_unless_the_ca_is_the_users_own() {
+    let home = Home::new();
+    issue(home.folder.path());
+    let [certificate, key] = ["server.pem", "server.key"]
+        .map(|it| fs::read_to_string(home.folder.path().join(it)).unwrap());
+    let files = [("server.crt", &*certificate), ("server.key", &*key)];
+    let server = postgres::start_with(&files, &[("ssl", "on")]).unwrap();
+    let init = |host: &str, options: &str| {
+        let url = format!("postgres://postgres@{host}:{}/postgres?{options}", server.port());
+        home.shell(&format!("SSL_CERT_FILE=ca.pem tenure store init '{url}&hostaddr=127.0.0.1'"))
+    };
+    for options in [
+        "sslmode=verify-ca",
+        "sslmode=verify-ca&sslrootcert=system",
+        "sslmode=require&sslrootcert=system",
+        "sslmode=prefer&sslrootcert=system",
+    ] {
+        succeed(&mut init("127.0.0.1", options));
+        let error = stderr(&init("localhost", options).output().unwrap());
+        assert!(error.contains("private CA, named with sslrootcert=FILE"), "{options}: {error}");
+    }
+    for options in ["sslmode=require", "sslmode=verify-ca&sslrootcert=ca.pem"] {
+        succeed(&mut init("localhost", options));
+    }
 }
