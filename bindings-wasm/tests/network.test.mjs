@@ -129,7 +129,7 @@ describe("a slow connect", { concurrency: true }, () => {
   for (const query of ["INFO", "PUBSUB"]) {
     test(`that hangs at ${query} does not keep Redis from making another`, limit, async (t) => {
       const { url, delayed } = await delaying(t, query);
-      const taken = take(url, `hung ${query}`, { signal: t.signal });
+      const taken = take(url, `hung ${query[0]}`, { signal: t.signal });
       await until(() => delayed.length > 0);
       delayed.push = (forward) => forward();
       assert.ok(await taken);
@@ -137,7 +137,7 @@ describe("a slow connect", { concurrency: true }, () => {
 
     test(`whose ${query} outlasts an attempt serves a later one`, limit, async (t) => {
       const { url, delayed } = await delaying(t, query);
-      const taken = take(url, `slow ${query}`, { signal: t.signal });
+      const taken = take(url, `slow ${query[0]}`, { signal: t.signal });
       // The second attempt has made another connection, which is even slower.
       await until(() => delayed.length > 1);
       delayed[0]();
