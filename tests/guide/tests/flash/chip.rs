@@ -24,7 +24,7 @@ impl Chip {
 
     /// Changes only half of the byte at which the power fails.
     fn set(&mut self, at: usize, value: u8) -> Result<(), NorFlashErrorKind> {
-        if self.protected.contains(&u32::try_from(at).unwrap()) {
+        if u32::try_from(at).is_ok_and(|at| self.protected.contains(&at)) {
             return Ok(());
         }
         if self.power == 0 {
