@@ -67,7 +67,8 @@ function inWorker(title, request) {
   });
 }
 
-describe("in workerd", { concurrency: true }, () => {
+// All cases share one thread of workerd, so starting them together delays requests past their timeouts.
+describe("in workerd", { concurrency: 12 }, () => {
   for (const store of ["sqlite", "keyValue", "redis"]) {
     for (const name of Object.keys({ ...cases, ...groupCases, ...periodCases, ...readerCases }))
       inWorker(`${store}: ${name}`, { store, name });

@@ -17,9 +17,6 @@ use crate::{
     report::{Report, Step},
 };
 
-/// How many jobs run at once that mostly wait. Three keep two cores busy.
-const TEST_LANES: usize = 3;
-
 const BACKGROUND_LANES: usize = 2;
 
 /// The outcome of a binding's build.
@@ -53,7 +50,7 @@ pub(super) fn run(
             finished = report.phase("the behaviour suite", |_| run_all(lanes(1), heavy, options));
         }
         finished.extend(report.phase("the tests that run side by side", |_| {
-            run_all(lanes(TEST_LANES), merged(of_bindings, waiting), options)
+            run_all(lanes(test_lanes()), merged(of_bindings, waiting), options)
         }));
         let (computed, built) = report.phase("the rest of the background", |_| lanes::join(thread));
         for Built { build, unlisted, queues } in built {
@@ -66,6 +63,11 @@ pub(super) fn run(
     });
     finished.extend(report.phase("the tests that run alone", |_| run_all(1, alone, options)));
     finished
+}
+
+/// Returns how many jobs run at once that mostly wait. Three keep two cores busy, and overload one.
+fn test_lanes() -> usize {
+    if thread::available_parallelism().is_ok_and(|cores| cores.get() > 1) { 3 } else { 2 }
 }
 
 fn run_all(

@@ -46,13 +46,25 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
     for line in output(tool("go")?.args(["list", tested, "./..."]))?.lines() {
         let (package, folder) = line.split_once(' ').context("go listed no folder")?;
         let name = package.rsplit('/').next().unwrap_or(package);
-        let (program, folder) = (PLACE.path(&format!("tests/{name}.test")), folder.to_owned());
-        let job = Job::new(format!("tests: go, {package}"), move || {
-            let mut tests = in_module(&program);
-            tests.current_dir(&folder).args(["-test.timeout=19m", "-test.paniconexit0"]);
-            Ok(tests)
-        });
-        queues.waiting.push(job.repeatable(Harness::Go, |_| true));
+        let job = |title: &str, filter: String| {
+            let (program, folder) = (PLACE.path(&format!("tests/{name}.test")), folder.to_owned());
+            let job = Job::new(format!("tests: go, {title}"), move || {
+                let mut tests = in_module(&program);
+                tests.current_dir(&folder).args([
+                    "-test.timeout=19m",
+                    "-test.paniconexit0",
+                    &filter,
+                ]);
+                Ok(tests)
+            });
+            job.repeatable(Harness::Go, |_| true)
+        };
+        // Go's runtime and the file store start more threads when other processes delay theirs.
+        let alone = "NeedFewThreads";
+        queues.waiting.push(job(package, format!("-test.skip={alone}")));
+        if package == "tenure" {
+            queues.alone.push(job("the number of threads", format!("-test.run={alone}")));
+        }
     }
     c::add_programs(queues, "go");
     Ok(())
