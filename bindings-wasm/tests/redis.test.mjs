@@ -75,7 +75,6 @@ describe("Redis", { concurrency: 4 }, () => {
       ["cacert", `${rootCertificates[0].trim()}${pem.ca}`],
       ["cacert", `${pem.ca}`.replaceAll(" CERT", " TRUSTED CERT")],
       ["cacert", "", { ca: pem.ca }],
-      ["cacert", "", { rejectUnauthorized: false }],
       ["key", `\uFEFF${pem.key}`],
       ["key", locked, { passphrase: "word" }],
     ]) {

@@ -2,7 +2,7 @@
 import { decoded, matters, optionName, parsed, unsupported } from "../address.js";
 import { builtin } from "../builtin.js";
 import { certificateFile } from "../certificate-file.js";
-import { lastValid, optionFile, passwordFile } from "../option-file.js";
+import { lastValid, passwordFile } from "../option-file.js";
 import type { Warn } from "../self-check.js";
 import { connectTimeoutIn } from "../timeouts.js";
 import type { KeyOptions, TlsOptions } from "./options.js";
@@ -59,9 +59,7 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
       throw refuse("write rediss:// for TLS with a verified certificate, or redis:// for none");
     } else if (/^(cacert|cert|key)$/.test(name)) {
       if (!encrypted) throw refuse("it needs rediss://");
-      // Node takes options that `TlsOptions` does not list.
-      const read = name === "cacert" && Object(tls).rejectUnauthorized === false ? optionFile : certificateFile;
-      files[name === "cacert" ? "ca" : name] = read(name, value, tls?.passphrase);
+      files[name === "cacert" ? "ca" : name] = certificateFile(name, value, tls?.passphrase);
     } else if (/^(user(name)?|pass(word)?|password_file)$/.test(name)) {
       const part = name.startsWith("user") ? "user" : "password";
       if (name === "password_file") currentPassword = passwordFile(value);
