@@ -2,6 +2,7 @@
 
 mod address;
 mod admin;
+mod attempts;
 mod client;
 mod connection;
 mod connector;
@@ -9,12 +10,9 @@ mod error;
 mod fence;
 mod leaders;
 mod proto;
-mod renewals;
-mod seats;
 mod self_check;
 mod settings;
 mod store;
-mod watches;
 mod wire;
 
 pub use store::EtcdStore;

@@ -10,11 +10,11 @@ use tokio::time::{Duration, Instant};
 
 use crate::{
     address::Address,
+    attempts::leases::Seats,
+    attempts::watches::Watches,
     client::{Client, deadline},
     error::{ServerError, from_trouble},
-    seats::Seats,
     self_check::self_check,
-    watches::Watches,
     wire::Received,
 };
 

@@ -7,10 +7,10 @@ use tenure_store::{Call, Notices, Renewal, Renewing, StoreError};
 use tokio::time::Instant;
 
 use crate::{
+    attempts::leases::Visit,
     client::deadline,
     error::CallError,
     proto::{self, LeaseRequest, Response},
-    seats::Visit,
     store::Shared,
     wire::{self, Received},
 };

@@ -1,0 +1,3 @@
+pub(crate) mod leases;
+mod renewals;
+pub(crate) mod watches;
