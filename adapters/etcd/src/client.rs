@@ -1,15 +1,18 @@
 use std::{sync::Arc, time::Duration};
 
-use tenure_dialects::etcd::{Bytes, Operation, Status};
+use tenure_dialects::etcd::{Answer, Bytes, LeaseId, Operation, Range, Status, Trouble};
 use tenure_store::StoreError;
 use tenure_support::{Reconnecting, timeouts};
 use tokio::time::Instant;
 
 use crate::{
     address::Address,
+    attempts::transport::{BatchError, Subscription, Transport},
     connection::{Connection, WatchStream},
     connector::ClusterConnector,
-    wire::Received,
+    error::{CallError, from_trouble},
+    proto::{self, LeaseRequest, Response},
+    wire::{self, Received},
 };
 
 /// A client of one cluster. It keeps a connection to one member, and moves to the next when that
@@ -34,13 +37,13 @@ impl Client {
     pub(crate) fn address(&self) -> &Address {
         self.connector().address()
     }
+}
 
-    /// Sends one operation and returns etcd's response, which may be an error status.
-    ///
-    /// # Errors
-    ///
-    /// It was not sent, or no response arrived.
-    pub(crate) async fn send(
+impl Transport for Client {
+    type Response = Received;
+    type Connection = Arc<Connection>;
+
+    async fn send(
         &self,
         operation: &Operation<'_>,
         deadline: Instant,
@@ -56,25 +59,70 @@ impl Client {
         connection.send(operation, deadline).await
     }
 
-    /// Watches a key, and returns the connection and the events that follow etcd's confirmation.
-    pub(crate) async fn watch(
-        &self,
-        key: &Bytes<'_>,
-        deadline: Instant,
-    ) -> Result<(Arc<Connection>, WatchStream), StoreError> {
+    async fn watch(&self, key: &Bytes<'_>, deadline: Instant) -> Result<Subscription, StoreError> {
         let connection = self.connection(deadline).await?;
         let events = connection.watch(key, deadline).await?;
-        Ok((connection, events))
+        let connection = Arc::downgrade(&connection);
+        let is_broken =
+            move || connection.upgrade().is_none_or(|connection| connection.is_broken());
+        Ok(Subscription { event: Box::pin(first_event(events)), is_broken: Box::new(is_broken) })
     }
 
-    /// Returns a healthy connection. After an error, the caller's request has not been sent.
-    pub(crate) async fn connection(
-        &self,
-        deadline: Instant,
-    ) -> Result<Arc<Connection>, StoreError> {
+    async fn connection(&self, deadline: Instant) -> Result<Arc<Connection>, StoreError> {
         match self.0.current() {
             Some(connection) => Ok(connection),
             None => self.0.get_within(deadline.saturating_duration_since(Instant::now())).await,
+        }
+    }
+
+    async fn keep_alive(
+        &self,
+        connection: &Arc<Connection>,
+        leases: &[LeaseId],
+        deadline: Instant,
+    ) -> Result<Vec<Received>, BatchError> {
+        let leases = leases.iter().map(|lease| LeaseRequest { id: lease.get() }).collect();
+        let responses = connection.keep_alive(leases, deadline).await?;
+        Ok(responses.into_iter().map(Received::KeptAlive).collect())
+    }
+
+    async fn read(
+        &self,
+        connection: &Arc<Connection>,
+        ranges: &[Range<'_>],
+        deadline: Instant,
+    ) -> Result<Vec<Received>, BatchError> {
+        let request = wire::reads(ranges.iter());
+        let done: proto::TxnResponse = connection.unary(proto::TXN, request, deadline).await?;
+        let found = done.responses.into_iter().filter_map(|response| {
+            let Some(Response::Range(range)) = response.response else { return None };
+            Some(Received::Found(range))
+        });
+        Ok(found.collect())
+    }
+
+    fn decode<R>(response: &Received, next: impl FnOnce(Answer<'_>) -> R) -> R {
+        response.pass_to(next)
+    }
+
+    fn error(&self, trouble: Trouble, responses: &[Received]) -> StoreError {
+        from_trouble(self.address(), trouble, responses.iter().filter_map(Received::error))
+    }
+}
+
+impl From<CallError> for BatchError {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Server(_) => Self::Rejected,
+            CallError::Transport(error) => Self::Transport(error),
+        }
+    }
+}
+
+async fn first_event(mut events: WatchStream) {
+    while let Ok(Some(response)) = events.responses.message().await {
+        if response.canceled || !response.events.is_empty() {
+            return;
         }
     }
 }

@@ -8,7 +8,7 @@ use tenure_store::{
     AdminFuture, Admitting, FenceError, Fences, LockName, StoreError, period_fence,
 };
 
-use crate::{client::deadline, store::EtcdStore};
+use crate::{attempts::transport::Transport, client::deadline, store::EtcdStore};
 
 impl EtcdStore {
     /// Puts `value` at `key` unless a token above `token` was installed for `resource`. The check

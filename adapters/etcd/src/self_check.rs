@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use crate::{
     address::Address,
+    attempts::transport::Transport,
     client::Client,
     connection::Connection,
     error::{CallError, with_port_hint},

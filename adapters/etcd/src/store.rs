@@ -1,44 +1,29 @@
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Nonce, Reply, RequestKind, Waiting};
-use tenure_dialects::etcd::{self as dialect, Bytes, Operation, Sight, Step, Trouble};
+use tenure_core::Waiting;
+use tenure_dialects::etcd::{self as dialect, Sight, Step, Trouble};
 use tenure_store::{
-    Admin, Answer, Call, Clock, ConnectError, Executing, Fences, Guarantees, Inspecting,
-    Inspection, Leaders, LockName, Notices, Profile, Renewals, Store, StoreError, SystemClock,
+    Admin, Call, Clock, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection,
+    Leaders, LockName, Profile, Renewal, Renewals, Renewing, Store, StoreError, SystemClock,
 };
-use tokio::time::{Duration, Instant};
 
 use crate::{
     address::Address,
-    attempts::leases::Seats,
-    attempts::watches::Watches,
+    attempts::{Attempts, Mode, transport::Transport},
     client::{Client, deadline},
     error::{ServerError, from_trouble},
     self_check::self_check,
-    wire::Received,
 };
-
-/// How often a waiter checks that it can still rely on its watch, and polls if it cannot.
-const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Locks in an etcd cluster. Cheap to clone; all clones share one connection.
 #[derive(Clone)]
 pub struct EtcdStore(pub(crate) Arc<Shared>, Mode);
 
-/// What an acquire asks for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Mode {
-    Exclusive,
-    Shared,
-}
-
 pub(crate) struct Shared {
     pub(crate) client: Client,
     guarantees: Guarantees,
     scope: String,
-    pub(crate) seats: Seats,
-    watches: Watches,
-    pub(crate) clock: Box<dyn Clock>,
+    pub(crate) attempts: Attempts,
 }
 
 impl EtcdStore {
@@ -65,101 +50,12 @@ impl EtcdStore {
     pub async fn connect_with(url: &str, clock: impl Clock) -> Result<Self, ConnectError> {
         let client = Client::new(Address::parse(url)?);
         let (guarantees, scope) = self_check(&client).await?;
-        let (seats, watches) = (Seats::default(), Watches::default());
-        Ok(Self(
-            Arc::new(Shared { client, guarantees, scope, seats, watches, clock: Box::new(clock) }),
-            Mode::Exclusive,
-        ))
+        let attempts = Attempts::new(clock);
+        Ok(Self(Arc::new(Shared { client, guarantees, scope, attempts }), Mode::Exclusive))
     }
 }
 
 impl Shared {
-    /// Executes a request of an exclusive attempt.
-    pub(crate) async fn execute(
-        &self,
-        call: Call<'_>,
-        deadline: Instant,
-    ) -> Result<Answer, StoreError> {
-        self.execute_as(Mode::Exclusive, call, deadline).await
-    }
-
-    async fn execute_as(
-        &self,
-        mode: Mode,
-        call: Call<'_>,
-        deadline: Instant,
-    ) -> Result<Answer, StoreError> {
-        if let RequestKind::Unwatch { nonce } = call.request {
-            self.watches.stop(nonce);
-        }
-        // The previous response or the watch shows that others come first.
-        if let RequestKind::Claim { nonce, term } = call.request
-            && (self.seats.take_waits(nonce) && self.watches.heard(nonce) != Some(true)
-                || self.watches.replaces_poll(nonce, term))
-        {
-            return Ok(self.not_yet(nonce).into());
-        }
-        let visit = self.seats.visit(call.request, self.clock.now());
-        let start = if mode == Mode::Shared { dialect::start_shared } else { dialect::start };
-        let (mut conversation, mut step) = start(call.lock.as_bytes(), call.request, visit.seat);
-        let mut errors = Vec::new();
-        let outcome = loop {
-            let operation = match step {
-                Step::Send(operation) => operation,
-                Step::Done(outcome) => {
-                    break outcome.map_err(|trouble| self.error(trouble, &errors));
-                }
-            };
-            let received = if let Operation::Watch { key } = &operation {
-                self.watch(call.request.nonce(), key, call.notices, deadline).await
-            } else {
-                self.client.send(&operation, deadline).await
-            };
-            match received {
-                Ok(received) => {
-                    errors.extend(received.error().cloned());
-                    step = received.pass_to(|answer| conversation.next(answer));
-                }
-                Err(error) => {
-                    let failure = conversation.interrupted(error.failure());
-                    break Err(error.with_failure(failure));
-                }
-            }
-        };
-        let summary = outcome.as_ref().map_err(StoreError::failure).copied();
-        self.seats.leave(visit, conversation.seat(), summary);
-        let (mut reply, nonce) = (outcome?, call.request.nonce());
-        if conversation.waits() {
-            self.watches.verify(nonce);
-        }
-        if conversation.waits() || matches!(reply, Reply::Enqueued { .. }) {
-            self.seats.waits(nonce);
-        }
-        if let Reply::NotYet { .. } = reply {
-            self.watches.confirm(nonce);
-            reply = self.not_yet(nonce);
-        }
-        Ok(visit.as_of.map_or_else(|| Answer::from(reply), |as_of| Answer::shared(reply, as_of)))
-    }
-
-    /// An active watch reports when the predecessor leaves. Without one, the machine requests it.
-    fn not_yet(&self, nonce: Nonce) -> Reply {
-        let is_watching = self.watches.heard(nonce) == Some(false);
-        Reply::NotYet { retry_after: is_watching.then_some(RECHECK_INTERVAL) }
-    }
-
-    async fn watch(
-        &self,
-        nonce: Nonce,
-        key: &Bytes<'_>,
-        notices: &Notices,
-        deadline: Instant,
-    ) -> Result<Received, StoreError> {
-        let (connection, events) = self.client.watch(key, deadline).await?;
-        self.watches.start(nonce, &connection, events, notices.clone());
-        Ok(Received::Watching)
-    }
-
     async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
         let (mut look, step) = dialect::inspect(lock.as_bytes());
         match self.run(step, |answer| look.next(answer)).await? {
@@ -210,6 +106,12 @@ impl Shared {
     }
 }
 
+impl Renewals for Shared {
+    fn renew<'a>(&'a self, renewals: &'a [Renewal<'a>], time_left: Duration) -> Renewing<'a> {
+        Box::pin(self.attempts.renew(&self.client, renewals, deadline(Some(time_left))))
+    }
+}
+
 impl Store for EtcdStore {
     fn profile(&self) -> Profile {
         // Terms are whole seconds, but counted from the instant of the request, by a fine clock.
@@ -229,7 +131,7 @@ impl Store for EtcdStore {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        Box::pin(self.0.execute_as(self.1, call, deadline(call.time_left)))
+        Box::pin(self.0.attempts.execute(&self.0.client, self.1, call, deadline(call.time_left)))
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
@@ -259,12 +161,11 @@ impl Store for EtcdStore {
 
 impl fmt::Debug for EtcdStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Shared { client, guarantees, seats, watches, .. } = &*self.0;
+        let Shared { client, guarantees, attempts, .. } = &*self.0;
         f.debug_struct("EtcdStore")
             .field("client", client)
             .field("guarantees", guarantees)
-            .field("seats", seats)
-            .field("watches", watches)
+            .field("attempts", attempts)
             .finish()
     }
 }

@@ -1,3 +1,118 @@
-pub(crate) mod leases;
+//! Executes the requests of lock attempts: reuses leases, replaces polls with watches, and batches
+//! renewals.
+//!
+//! `tests/sim-sharing` compiles this folder with a simulated [`Transport`], so it must not use the
+//! rest of this crate, and must be deterministic on a paused clock.
+
+mod leases;
 mod renewals;
-pub(crate) mod watches;
+pub(crate) mod transport;
+mod watches;
+
+use std::fmt;
+
+use tenure_core::{Nonce, Reply, RequestKind};
+use tenure_dialects::etcd::{self as dialect, Operation, Step};
+use tenure_store::{Answer, Call, Clock, StoreError};
+use tokio::time::{Duration, Instant};
+
+use self::{leases::Seats, transport::Transport, watches::Watches};
+
+/// How often a waiter checks that it can still rely on its watch, and polls if it cannot.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// What an acquire asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Exclusive,
+    Shared,
+}
+
+/// The state of one client's attempts.
+pub(crate) struct Attempts {
+    pub(crate) seats: Seats,
+    watches: Watches,
+    clock: Box<dyn Clock>,
+}
+
+impl Attempts {
+    pub(crate) fn new(clock: impl Clock) -> Self {
+        Self { seats: Seats::default(), watches: Watches::default(), clock: Box::new(clock) }
+    }
+
+    pub(crate) async fn execute<T: Transport>(
+        &self,
+        transport: &T,
+        mode: Mode,
+        call: Call<'_>,
+        deadline: Instant,
+    ) -> Result<Answer, StoreError> {
+        if let RequestKind::Unwatch { nonce } = call.request {
+            self.watches.stop(nonce);
+        }
+        // The previous response or the watch shows that others come first.
+        if let RequestKind::Claim { nonce, term } = call.request
+            && (self.seats.take_waits(nonce) && self.watches.heard(nonce) != Some(true)
+                || self.watches.replaces_poll(nonce, term))
+        {
+            return Ok(self.not_yet(nonce).into());
+        }
+        let visit = self.seats.visit(call.request, self.clock.now());
+        let start = if mode == Mode::Shared { dialect::start_shared } else { dialect::start };
+        let (mut conversation, mut step) = start(call.lock.as_bytes(), call.request, visit.seat);
+        let mut responses = Vec::new();
+        let outcome = loop {
+            let operation = match step {
+                Step::Send(operation) => operation,
+                Step::Done(outcome) => {
+                    break outcome.map_err(|trouble| transport.error(trouble, &responses));
+                }
+            };
+            let next = if let Operation::Watch { key } = &operation {
+                transport.watch(key, deadline).await.map(|subscription| {
+                    self.watches.start(call.request.nonce(), subscription, call.notices.clone());
+                    conversation.next(dialect::Answer::Watching)
+                })
+            } else {
+                transport.send(&operation, deadline).await.map(|response| {
+                    let next = T::decode(&response, |answer| conversation.next(answer));
+                    responses.push(response);
+                    next
+                })
+            };
+            match next {
+                Ok(next) => step = next,
+                Err(error) => {
+                    let failure = conversation.interrupted(error.failure());
+                    break Err(error.with_failure(failure));
+                }
+            }
+        };
+        let summary = outcome.as_ref().map_err(StoreError::failure).copied();
+        self.seats.leave(visit, conversation.seat(), summary);
+        let (mut reply, nonce) = (outcome?, call.request.nonce());
+        if conversation.waits() {
+            self.watches.verify(nonce);
+        }
+        if conversation.waits() || matches!(reply, Reply::Enqueued { .. }) {
+            self.seats.waits(nonce);
+        }
+        if let Reply::NotYet { .. } = reply {
+            self.watches.confirm(nonce);
+            reply = self.not_yet(nonce);
+        }
+        Ok(visit.as_of.map_or_else(|| Answer::from(reply), |as_of| Answer::shared(reply, as_of)))
+    }
+
+    /// An active watch reports when the predecessor leaves. Without one, the machine requests it.
+    fn not_yet(&self, nonce: Nonce) -> Reply {
+        let is_watching = self.watches.heard(nonce) == Some(false);
+        Reply::NotYet { retry_after: is_watching.then_some(RECHECK_INTERVAL) }
+    }
+}
+
+impl fmt::Debug for Attempts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Attempts").field(&self.seats).field(&self.watches).finish()
+    }
+}
