@@ -34,7 +34,7 @@ impl Admin for Shared {
         info: &'a HolderInfo,
     ) -> AdminFuture<'a, ()> {
         Box::pin(async move {
-            let Some(lease) = self.attempts.seats.attach(nonce) else { return Ok(()) };
+            let Some(lease) = self.attempts.leases.attach(nonce) else { return Ok(()) };
             let (lock, text) = (lock.as_bytes(), info.encode());
             let key = dialect::key(lock, lease).parts().concat();
             self.send(admin::record(lock, &key, token, lease, text.as_bytes())).await.map(drop)

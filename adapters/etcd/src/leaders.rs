@@ -12,7 +12,7 @@ impl Leaders for EtcdStore {
         value: &'a [u8],
     ) -> Proclaiming<'a> {
         Box::pin(async move {
-            let lease = self.0.attempts.seats.shows(leader.nonce, leader.edition);
+            let lease = self.0.attempts.leases.proclaim(leader.nonce, leader.edition);
             let lease = lease.ok_or_else(StoreError::deposed)?;
             let (mut proclaim, step) = leader::proclaim(lock.as_bytes(), leader, lease, value);
             let shown = self.0.run(step, |answer| proclaim.next(answer)).await?;

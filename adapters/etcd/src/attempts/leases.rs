@@ -9,153 +9,154 @@ use tenure_core::{Failure, Instant, Nonce, Reply, RequestKind};
 use tenure_dialects::etcd::{LeaseId, Seat};
 use tenure_support::locked;
 
-/// The most leases that wait for another attempt. One that is left over ends by itself.
-const MOST_LEFT_OVER: usize = 1024;
+/// The maximum number of idle leases. Any others are left to expire.
+const MAX_IDLE: usize = 1024;
 
-/// Which attempt sits on which lease, and the leases that are left over.
+/// The lease of each attempt, and the idle leases that later attempts can reuse.
 #[derive(Default)]
-pub(crate) struct Seats {
+pub(crate) struct LeasePool {
     state: Mutex<State>,
 }
 
 #[derive(Default)]
 struct State {
-    taken: HashMap<Nonce, Taken>,
-    /// By the term that was asked for, the freshest last.
-    left_over: HashMap<Duration, Vec<LeftOver>>,
-    left_over_count: usize,
-    /// Look for forgotten attempts when there are so many.
+    in_use: HashMap<Nonce, Attempt>,
+    /// By requested TTL, with the most recently returned last.
+    idle: HashMap<Duration, Vec<IdleLease>>,
+    idle_count: usize,
+    /// The number of attempts at which abandoned ones are next removed.
     sweep_at: usize,
 }
 
-/// The seat of an attempt.
+/// An attempt's lease, and what decides whether it can be reused.
 #[derive(Clone, Copy)]
-struct Taken {
+struct Attempt {
     seat: Seat,
-    /// When the request that the lease's present term counts from was sent, at the earliest.
+    /// A lower bound on when the lease was granted or last renewed.
     as_of: Instant,
-    /// The term that was asked for.
-    asked: Duration,
-    /// Requests to take a place, or to revoke the lease, whose outcome is not known, and that may
-    /// yet arrive.
-    open: u32,
-    /// The latest value that it showed as a leader, if any.
-    shown: Option<u32>,
+    /// The requested TTL, which etcd may have raised.
+    requested_ttl: Duration,
+    /// How many requests to create the key or revoke the lease may still reach etcd.
+    unresolved: u32,
+    /// The edition of the latest value that it proclaimed as a leader.
+    edition: Option<u32>,
     /// Another key is attached to its lease.
     attached: bool,
-    /// It had a place once. Whatever came of a request since, the key may stand, and only a release ends it.
-    placed: bool,
-    /// Others came first at the last look, which no claim was told yet.
-    waits: bool,
+    /// Its key was created, and may exist until a release, even if a later request failed.
+    key_created: bool,
+    /// The latest response showed a predecessor, so the next claim needs no request.
+    blocked: bool,
 }
 
-impl Taken {
-    const fn new(seat: Seat, as_of: Instant, asked: Duration) -> Self {
+impl Attempt {
+    const fn new(seat: Seat, as_of: Instant, requested_ttl: Duration) -> Self {
         Self {
             seat,
             as_of,
-            asked,
-            open: 0,
-            shown: None,
+            requested_ttl,
+            unresolved: 0,
+            edition: None,
             attached: false,
-            placed: false,
-            waits: false,
+            key_created: false,
+            blocked: false,
         }
     }
 }
 
 #[derive(Clone, Copy)]
-struct LeftOver {
+struct IdleLease {
     seat: Seat,
     as_of: Instant,
 }
 
-/// A request of an attempt, and the seat that it is for.
+/// A request in flight, and the lease that it uses.
 #[derive(Clone, Copy)]
-pub(crate) struct Visit {
+pub(crate) struct Pending {
     request: RequestKind,
     began: Instant,
     pub(crate) seat: Seat,
-    /// When the lease's term began, if that was before this request.
+    /// When the lease's TTL started, if that was before this request.
     pub(crate) as_of: Option<Instant>,
 }
 
-impl Seats {
-    /// The seat for a request. What takes a place is taken note of before it is sent, since its future
-    /// may be dropped.
-    pub(crate) fn visit(&self, request: RequestKind, now: Instant) -> Visit {
+impl LeasePool {
+    /// Chooses the lease for a request. A request that creates a key is recorded before it is sent,
+    /// because its future may be dropped.
+    pub(crate) fn begin(&self, request: RequestKind, now: Instant) -> Pending {
         let nonce = request.nonce();
         let mut state = self.state();
         if let RequestKind::Acquire { term, .. } | RequestKind::Enqueue { term, .. } = request {
-            return state.sit_down(request, term, now);
+            return state.check_out(request, term, now);
         }
-        let seat = match state.taken.get_mut(&nonce) {
-            Some(taken) => {
-                taken.waits = false;
-                // What is still on its way could arrive on the lease of the next attempt. A key
-                // that shows something is not known for the attempt's own, and ends with the lease.
-                let keep = taken.open == 0 && taken.shown.is_none() && !taken.attached;
+        let seat = match state.in_use.get_mut(&nonce) {
+            Some(attempt) => {
+                attempt.blocked = false;
+                // A request in flight could affect the lease's next user. A leader's key has a
+                // different value, so only revoking the lease deletes it.
+                let keep =
+                    attempt.unresolved == 0 && attempt.edition.is_none() && !attempt.attached;
                 if !keep && matches!(request, RequestKind::Release { .. }) {
-                    taken.open = taken.open.saturating_add(1);
+                    attempt.unresolved = attempt.unresolved.saturating_add(1);
                 }
-                taken.seat.keeping(keep)
+                attempt.seat.keeping(keep)
             }
-            // Of this attempt nothing is known here: its lease may be another's by now, and its key, of which only
-            // the value tells.
+            // The attempt is unknown, and another may be using its lease and key by now. A release
+            // must only delete the key, and only if its value matches.
             None => Seat::own(nonce).keeping(true),
         };
-        Visit { request, began: now, seat, as_of: None }
+        Pending { request, began: now, seat, as_of: None }
     }
 
-    /// What came of a request; not called if its future was dropped.
-    pub(crate) fn leave(&self, visit: Visit, seat: Seat, outcome: Result<Reply, Failure>) {
-        let nonce = visit.request.nonce();
+    /// Records a request's outcome. Not called if its future was dropped.
+    pub(crate) fn finish(&self, pending: Pending, seat: Seat, outcome: Result<Reply, Failure>) {
+        let nonce = pending.request.nonce();
         let mut state = self.state();
-        match (visit.request, outcome) {
+        match (pending.request, outcome) {
             (RequestKind::Acquire { .. } | RequestKind::Enqueue { .. }, _) => {
-                state.settle(nonce, seat, outcome);
+                state.finish_acquire(nonce, seat, outcome);
             }
             (RequestKind::Renew { .. }, Ok(Reply::Renewed { .. })) => {
-                if let Some(taken) = state.taken.get_mut(&nonce) {
-                    taken.as_of = taken.as_of.max(visit.began);
+                if let Some(attempt) = state.in_use.get_mut(&nonce) {
+                    attempt.as_of = attempt.as_of.max(pending.began);
                 }
             }
             (RequestKind::Release { .. }, Ok(Reply::Released)) => {
-                state.stand_up(nonce, visit.seat.keep);
+                state.check_in(nonce, pending.seat.keep);
             }
-            (RequestKind::Release { .. }, Ok(Reply::Gone)) => state.stand_up(nonce, false),
+            (RequestKind::Release { .. }, Ok(Reply::Gone)) => state.check_in(nonce, false),
             _ => {}
         }
     }
 
-    /// Others came first, as the last request has shown.
-    pub(crate) fn waits(&self, nonce: Nonce) {
-        if let Some(taken) = self.state().taken.get_mut(&nonce) {
-            taken.waits = true;
+    /// Records that the latest response showed a predecessor.
+    pub(crate) fn set_blocked(&self, nonce: Nonce) {
+        if let Some(attempt) = self.state().in_use.get_mut(&nonce) {
+            attempt.blocked = true;
         }
     }
 
-    /// Whether they did. Only the first to ask is told, so that the next one looks.
-    pub(crate) fn take_waits(&self, nonce: Nonce) -> bool {
-        self.state().taken.get_mut(&nonce).is_some_and(|taken| mem::take(&mut taken.waits))
+    /// Returns and clears that flag, so that it answers only one claim.
+    pub(crate) fn take_blocked(&self, nonce: Nonce) -> bool {
+        self.state().in_use.get_mut(&nonce).is_some_and(|attempt| mem::take(&mut attempt.blocked))
     }
 
-    /// Takes note that a leader shows this edition, and gives the lease that its place hangs on; `None` if it has no
-    /// seat, or has shown a later one.
-    pub(crate) fn shows(&self, nonce: Nonce, edition: u32) -> Option<LeaseId> {
+    /// Records that a leader proclaims `edition`, and returns its lease. Returns `None` if the
+    /// attempt is unknown or has proclaimed a later edition.
+    pub(crate) fn proclaim(&self, nonce: Nonce, edition: u32) -> Option<LeaseId> {
         let mut state = self.state();
-        let taken = state.taken.get_mut(&nonce).filter(|taken| taken.shown <= Some(edition));
-        let taken = taken?;
-        taken.shown = Some(edition);
-        Some(taken.seat.lease)
+        let attempt =
+            state.in_use.get_mut(&nonce).filter(|attempt| attempt.edition <= Some(edition));
+        let attempt = attempt?;
+        attempt.edition = Some(edition);
+        Some(attempt.seat.lease)
     }
 
     /// Returns the attempt's lease, to attach another key to. The release will revoke it.
     pub(crate) fn attach(&self, nonce: Nonce) -> Option<LeaseId> {
         let mut state = self.state();
-        let taken = state.taken.get_mut(&nonce)?;
-        taken.attached = true;
-        Some(taken.seat.lease)
+        let attempt = state.in_use.get_mut(&nonce)?;
+        attempt.attached = true;
+        Some(attempt.seat.lease)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -164,79 +165,82 @@ impl Seats {
 }
 
 impl State {
-    fn sit_down(&mut self, request: RequestKind, term: Duration, now: Instant) -> Visit {
+    fn check_out(&mut self, request: RequestKind, term: Duration, now: Instant) -> Pending {
         self.sweep(now);
         let nonce = request.nonce();
-        let taken = match self.taken.get(&nonce) {
-            Some(taken) => *taken,
-            None => match self.take_left_over(term, now) {
-                Some(LeftOver { seat, as_of }) => Taken::new(seat, as_of, term),
-                None => Taken::new(Seat::own(nonce), now, term),
+        let attempt = match self.in_use.get(&nonce) {
+            Some(attempt) => *attempt,
+            None => match self.take_idle(term, now) {
+                Some(IdleLease { seat, as_of }) => Attempt::new(seat, as_of, term),
+                None => Attempt::new(Seat::own(nonce), now, term),
             },
         };
-        self.taken.insert(nonce, Taken { open: taken.open.saturating_add(1), ..taken });
-        let as_of = taken.seat.term.is_some().then_some(taken.as_of);
-        Visit { request, began: now, seat: taken.seat, as_of }
+        self.in_use
+            .insert(nonce, Attempt { unresolved: attempt.unresolved.saturating_add(1), ..attempt });
+        let as_of = attempt.seat.term.is_some().then_some(attempt.as_of);
+        Pending { request, began: now, seat: attempt.seat, as_of }
     }
 
-    fn settle(&mut self, nonce: Nonce, seat: Seat, outcome: Result<Reply, Failure>) {
-        let Some(taken) = self.taken.get_mut(&nonce) else { return };
-        taken.seat = seat;
-        taken.placed |= matches!(outcome, Ok(Reply::Granted { .. } | Reply::Enqueued { .. }));
+    fn finish_acquire(&mut self, nonce: Nonce, seat: Seat, outcome: Result<Reply, Failure>) {
+        let Some(attempt) = self.in_use.get_mut(&nonce) else { return };
+        attempt.seat = seat;
+        attempt.key_created |=
+            matches!(outcome, Ok(Reply::Granted { .. } | Reply::Enqueued { .. }));
         if outcome != Err(Failure::Unknown) {
-            taken.open = taken.open.saturating_sub(1);
+            attempt.unresolved = attempt.unresolved.saturating_sub(1);
         }
-        if taken.open == 0 && !taken.placed {
-            let untouched = outcome == Err(Failure::NotSent);
-            self.stand_up(nonce, seat.keep && (untouched || outcome.is_ok()));
+        if attempt.unresolved == 0 && !attempt.key_created {
+            let not_sent = outcome == Err(Failure::NotSent);
+            self.check_in(nonce, seat.keep && (not_sent || outcome.is_ok()));
         }
     }
 
-    /// The attempt is over. Its lease lives on if it was left alone.
-    fn stand_up(&mut self, nonce: Nonce, leave: bool) {
-        let Some(Taken { seat, as_of, asked, .. }) = self.taken.remove(&nonce) else { return };
-        if let (true, Some(term)) = (leave, seat.term)
-            && self.left_over_count < MOST_LEFT_OVER
+    /// Ends an attempt, and returns its lease to the pool if it is `reusable`.
+    fn check_in(&mut self, nonce: Nonce, reusable: bool) {
+        let Some(Attempt { seat, as_of, requested_ttl, .. }) = self.in_use.remove(&nonce) else {
+            return;
+        };
+        if let (true, Some(term)) = (reusable, seat.term)
+            && self.idle_count < MAX_IDLE
         {
-            let left = LeftOver { seat: Seat::on(seat.lease, term), as_of };
-            self.left_over.entry(asked).or_default().push(left);
-            self.left_over_count += 1;
+            let idle = IdleLease { seat: Seat::on(seat.lease, term), as_of };
+            self.idle.entry(requested_ttl).or_default().push(idle);
+            self.idle_count += 1;
         }
     }
 
-    /// The freshest, if enough of it is left that the attempt need not renew it at once.
-    fn take_left_over(&mut self, term: Duration, now: Instant) -> Option<LeftOver> {
-        let stack = self.left_over.get_mut(&term)?;
+    /// Takes the most recently returned lease, unless it is already due for renewal.
+    fn take_idle(&mut self, term: Duration, now: Instant) -> Option<IdleLease> {
+        let stack = self.idle.get_mut(&term)?;
         let found = stack.pop()?;
-        self.left_over_count -= 1;
+        self.idle_count -= 1;
         let fresh =
             found.seat.term.is_some_and(|term| now.saturating_since(found.as_of) < term / 3);
         if fresh {
             return Some(found);
         }
-        self.left_over_count -= stack.len();
-        self.left_over.remove(&term);
+        self.idle_count -= stack.len();
+        self.idle.remove(&term);
         None
     }
 
-    /// Forgets attempts that nobody has kept for so long that their leases have ended, and whose
-    /// machines have long stopped to ask.
+    /// Removes abandoned attempts, whose leases expired long ago.
     fn sweep(&mut self, now: Instant) {
-        if self.taken.len() < self.sweep_at {
+        if self.in_use.len() < self.sweep_at {
             return;
         }
-        self.taken.retain(|_, taken| {
-            let term = taken.seat.term.unwrap_or(taken.asked);
-            now.saturating_since(taken.as_of) < term.saturating_mul(4)
+        self.in_use.retain(|_, attempt| {
+            let term = attempt.seat.term.unwrap_or(attempt.requested_ttl);
+            now.saturating_since(attempt.as_of) < term.saturating_mul(4)
         });
-        self.sweep_at = (self.taken.len() * 2).max(64);
+        self.sweep_at = (self.in_use.len() * 2).max(64);
     }
 }
 
-impl fmt::Debug for Seats {
+impl fmt::Debug for LeasePool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = self.state();
-        write!(f, "Seats({} taken, {} left over)", state.taken.len(), state.left_over_count)
+        write!(f, "LeasePool({} in use, {} idle)", state.in_use.len(), state.idle_count)
     }
 }
 
@@ -265,118 +269,118 @@ mod tests {
         Ok(Reply::Granted { nonce: nonce(byte), token, promise })
     }
 
-    /// Sits down at `now` and is granted the lock.
-    fn grant(seats: &Seats, byte: u8, now: Instant) -> Visit {
-        let visit = seats.visit(enqueue(byte), now);
-        seats.leave(visit, Seat::on(visit.seat.lease, TERM), granted(byte));
-        visit
+    /// Enqueues at `now` and is granted the lock.
+    fn grant(leases: &LeasePool, byte: u8, now: Instant) -> Pending {
+        let pending = leases.begin(enqueue(byte), now);
+        leases.finish(pending, Seat::on(pending.seat.lease, TERM), granted(byte));
+        pending
     }
 
-    fn release(seats: &Seats, byte: u8, outcome: Result<Reply, Failure>) -> Visit {
-        let visit = seats.visit(RequestKind::Release { nonce: nonce(byte) }, at(99));
-        seats.leave(visit, visit.seat, outcome);
-        visit
+    fn release(leases: &LeasePool, byte: u8, outcome: Result<Reply, Failure>) -> Pending {
+        let pending = leases.begin(RequestKind::Release { nonce: nonce(byte) }, at(99));
+        leases.finish(pending, pending.seat, outcome);
+        pending
     }
 
     #[test]
-    fn a_lease_is_passed_on_with_the_time_it_counts_from() {
-        let seats = Seats::default();
-        let own = grant(&seats, 1, at(100));
+    fn a_reused_lease_keeps_its_renewal_time() {
+        let leases = LeasePool::default();
+        let own = grant(&leases, 1, at(100));
         assert_eq!((own.seat, own.as_of), (Seat::own(nonce(1)), None));
-        let renewal = seats.visit(RequestKind::Renew { nonce: nonce(1), term: TERM }, at(107));
-        seats.leave(renewal, renewal.seat, Ok(Reply::Renewed { term: TERM }));
-        assert!(release(&seats, 1, Ok(Reply::Released)).seat.keep);
+        let renewal = leases.begin(RequestKind::Renew { nonce: nonce(1), term: TERM }, at(107));
+        leases.finish(renewal, renewal.seat, Ok(Reply::Renewed { term: TERM }));
+        assert!(release(&leases, 1, Ok(Reply::Released)).seat.keep);
 
-        let next = grant(&seats, 2, at(116));
+        let next = grant(&leases, 2, at(116));
         assert_eq!((next.seat.lease, next.as_of), (LeaseId::of(nonce(1)), Some(at(107))));
-        // While it is taken, others get their own.
-        assert_eq!(grant(&seats, 3, at(116)).seat, Seat::own(nonce(3)));
-        release(&seats, 2, Ok(Reply::Released));
+        // While it is in use, others get their own.
+        assert_eq!(grant(&leases, 3, at(116)).seat, Seat::own(nonce(3)));
+        release(&leases, 2, Ok(Reply::Released));
         // A third of the term has passed.
-        assert_eq!(grant(&seats, 4, at(117)).seat, Seat::own(nonce(4)));
+        assert_eq!(grant(&leases, 4, at(117)).seat, Seat::own(nonce(4)));
     }
 
     #[test]
-    fn a_lease_of_another_term_is_no_match() {
-        let seats = Seats::default();
-        grant(&seats, 1, at(100));
-        release(&seats, 1, Ok(Reply::Released));
+    fn a_lease_with_another_ttl_is_not_reused() {
+        let leases = LeasePool::default();
+        grant(&leases, 1, at(100));
+        release(&leases, 1, Ok(Reply::Released));
         let longer = RequestKind::Enqueue { nonce: nonce(2), term: TERM * 2 };
-        assert_eq!(seats.visit(longer, at(100)).seat, Seat::own(nonce(2)));
+        assert_eq!(leases.begin(longer, at(100)).seat, Seat::own(nonce(2)));
     }
 
-    /// The machine took the grant for lost, and asked again.
+    /// The machine timed out before the grant arrived, and retried.
     #[test]
-    fn a_place_is_kept_in_mind_though_it_was_asked_for_once_more_in_vain() {
+    fn an_attempt_with_a_key_keeps_its_lease_after_a_failed_retry() {
         for failure in [Failure::NotSent, Failure::Refused { permanent: false, retry_after: None }]
         {
-            let seats = Seats::default();
-            grant(&seats, 1, at(100));
-            release(&seats, 1, Ok(Reply::Released));
-            let lease = grant(&seats, 2, at(101)).seat.lease;
-            let again = seats.visit(enqueue(2), at(101));
-            seats.leave(again, again.seat, Err(failure));
-            assert_eq!(grant(&seats, 3, at(102)).seat, Seat::own(nonce(3)), "its key may stand");
-            assert_eq!(release(&seats, 2, Ok(Reply::Released)).seat.lease, lease);
+            let leases = LeasePool::default();
+            grant(&leases, 1, at(100));
+            release(&leases, 1, Ok(Reply::Released));
+            let lease = grant(&leases, 2, at(101)).seat.lease;
+            let again = leases.begin(enqueue(2), at(101));
+            leases.finish(again, again.seat, Err(failure));
+            assert_eq!(grant(&leases, 3, at(102)).seat, Seat::own(nonce(3)), "its key may exist");
+            assert_eq!(release(&leases, 2, Ok(Reply::Released)).seat.lease, lease);
         }
     }
 
     #[test]
-    fn a_lease_is_not_passed_on_while_a_request_is_unaccounted_for() {
-        let seats = Seats::default();
-        // Its future was dropped: nobody left.
-        seats.visit(enqueue(1), at(100));
-        let again = seats.visit(enqueue(1), at(101));
-        seats.leave(again, Seat::on(again.seat.lease, TERM), granted(1));
-        assert!(!release(&seats, 1, Ok(Reply::Released)).seat.keep, "its lease must be revoked");
-        assert_eq!(grant(&seats, 2, at(102)).seat, Seat::own(nonce(2)));
+    fn a_lease_is_not_reused_while_a_request_is_unaccounted_for() {
+        let leases = LeasePool::default();
+        // Its future was dropped, so it never finishes.
+        leases.begin(enqueue(1), at(100));
+        let again = leases.begin(enqueue(1), at(101));
+        leases.finish(again, Seat::on(again.seat.lease, TERM), granted(1));
+        assert!(!release(&leases, 1, Ok(Reply::Released)).seat.keep, "its lease must be revoked");
+        assert_eq!(grant(&leases, 2, at(102)).seat, Seat::own(nonce(2)));
 
-        let visit = seats.visit(enqueue(3), at(100));
-        seats.leave(visit, visit.seat, Err(Failure::Unknown));
-        assert!(!release(&seats, 3, Err(Failure::Unknown)).seat.keep);
-        assert!(!release(&seats, 3, Ok(Reply::Gone)).seat.keep);
+        let pending = leases.begin(enqueue(3), at(100));
+        leases.finish(pending, pending.seat, Err(Failure::Unknown));
+        assert!(!release(&leases, 3, Err(Failure::Unknown)).seat.keep);
+        assert!(!release(&leases, 3, Ok(Reply::Gone)).seat.keep);
     }
 
     #[test]
-    fn a_lease_is_not_passed_on_while_its_revocation_is_under_way() {
-        let seats = Seats::default();
-        grant(&seats, 1, at(100));
-        release(&seats, 1, Ok(Reply::Released));
-        let taking = seats.visit(enqueue(2), at(101));
-        let revoking = seats.visit(RequestKind::Release { nonce: nonce(2) }, at(101));
+    fn a_lease_is_not_reused_while_its_revocation_is_under_way() {
+        let leases = LeasePool::default();
+        grant(&leases, 1, at(100));
+        release(&leases, 1, Ok(Reply::Released));
+        let enqueuing = leases.begin(enqueue(2), at(101));
+        let revoking = leases.begin(RequestKind::Release { nonce: nonce(2) }, at(101));
         assert!(!revoking.seat.keep);
-        seats.leave(taking, taking.seat, Err(Failure::NotSent));
-        assert_eq!(grant(&seats, 3, at(102)).seat, Seat::own(nonce(3)));
+        leases.finish(enqueuing, enqueuing.seat, Err(Failure::NotSent));
+        assert_eq!(grant(&leases, 3, at(102)).seat, Seat::own(nonce(3)));
     }
 
     #[test]
-    fn what_never_left_spoils_nothing() {
-        let seats = Seats::default();
-        grant(&seats, 1, at(100));
-        release(&seats, 1, Ok(Reply::Released));
-        let visit = seats.visit(enqueue(2), at(101));
-        seats.leave(visit, visit.seat, Err(Failure::NotSent));
-        assert_eq!(grant(&seats, 3, at(102)).seat.lease, LeaseId::of(nonce(1)));
+    fn a_lease_is_reused_after_an_unsent_request() {
+        let leases = LeasePool::default();
+        grant(&leases, 1, at(100));
+        release(&leases, 1, Ok(Reply::Released));
+        let pending = leases.begin(enqueue(2), at(101));
+        leases.finish(pending, pending.seat, Err(Failure::NotSent));
+        assert_eq!(grant(&leases, 3, at(102)).seat.lease, LeaseId::of(nonce(1)));
     }
 
     #[test]
-    fn of_an_unknown_attempt_only_the_key_is_deleted() {
-        let seats = Seats::default();
-        let visit = seats.visit(RequestKind::Release { nonce: nonce(1) }, at(100));
-        assert!(visit.seat.keep);
-        seats.leave(visit, visit.seat, Ok(Reply::Released));
-        assert_eq!(grant(&seats, 2, at(100)).seat, Seat::own(nonce(2)), "nothing is known of it");
+    fn releasing_an_unknown_attempt_deletes_only_its_key() {
+        let leases = LeasePool::default();
+        let pending = leases.begin(RequestKind::Release { nonce: nonce(1) }, at(100));
+        assert!(pending.seat.keep);
+        leases.finish(pending, pending.seat, Ok(Reply::Released));
+        assert_eq!(grant(&leases, 2, at(100)).seat, Seat::own(nonce(2)), "nothing is known of it");
     }
 
     #[test]
-    fn attempts_that_nobody_ended_are_forgotten() {
-        let seats = Seats::default();
+    fn abandoned_attempts_are_removed() {
+        let leases = LeasePool::default();
         for second in 0..100_000_u64 {
             let mut bytes = [0; 16];
             bytes[..8].copy_from_slice(&second.to_le_bytes());
             let request = RequestKind::Enqueue { nonce: Nonce::from_bytes(bytes), term: TERM };
-            seats.visit(request, at(second));
+            leases.begin(request, at(second));
         }
-        assert!(seats.state().taken.len() < 1_000);
+        assert!(leases.state().in_use.len() < 1_000);
     }
 }

@@ -16,7 +16,7 @@ use tenure_dialects::etcd::{self as dialect, Operation, Step};
 use tenure_store::{Answer, Call, Clock, StoreError};
 use tokio::time::{Duration, Instant};
 
-use self::{leases::Seats, transport::Transport, watches::Watches};
+use self::{leases::LeasePool, transport::Transport, watches::Watches};
 
 /// How often a waiter checks that it can still rely on its watch, and polls if it cannot.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -30,14 +30,14 @@ pub(crate) enum Mode {
 
 /// The state of one client's attempts.
 pub(crate) struct Attempts {
-    pub(crate) seats: Seats,
+    pub(crate) leases: LeasePool,
     watches: Watches,
     clock: Box<dyn Clock>,
 }
 
 impl Attempts {
     pub(crate) fn new(clock: impl Clock) -> Self {
-        Self { seats: Seats::default(), watches: Watches::default(), clock: Box::new(clock) }
+        Self { leases: LeasePool::default(), watches: Watches::default(), clock: Box::new(clock) }
     }
 
     pub(crate) async fn execute<T: Transport>(
@@ -50,16 +50,16 @@ impl Attempts {
         if let RequestKind::Unwatch { nonce } = call.request {
             self.watches.stop(nonce);
         }
-        // The previous response or the watch shows that others come first.
+        // The previous response or the watch shows that there is still a predecessor.
         if let RequestKind::Claim { nonce, term } = call.request
-            && (self.seats.take_waits(nonce) && self.watches.heard(nonce) != Some(true)
+            && (self.leases.take_blocked(nonce) && self.watches.has_fired(nonce) != Some(true)
                 || self.watches.replaces_poll(nonce, term))
         {
             return Ok(self.not_yet(nonce).into());
         }
-        let visit = self.seats.visit(call.request, self.clock.now());
+        let pending = self.leases.begin(call.request, self.clock.now());
         let start = if mode == Mode::Shared { dialect::start_shared } else { dialect::start };
-        let (mut conversation, mut step) = start(call.lock.as_bytes(), call.request, visit.seat);
+        let (mut conversation, mut step) = start(call.lock.as_bytes(), call.request, pending.seat);
         let mut responses = Vec::new();
         let outcome = loop {
             let operation = match step {
@@ -89,30 +89,30 @@ impl Attempts {
             }
         };
         let summary = outcome.as_ref().map_err(StoreError::failure).copied();
-        self.seats.leave(visit, conversation.seat(), summary);
+        self.leases.finish(pending, conversation.seat(), summary);
         let (mut reply, nonce) = (outcome?, call.request.nonce());
         if conversation.waits() {
             self.watches.verify(nonce);
         }
         if conversation.waits() || matches!(reply, Reply::Enqueued { .. }) {
-            self.seats.waits(nonce);
+            self.leases.set_blocked(nonce);
         }
         if let Reply::NotYet { .. } = reply {
             self.watches.confirm(nonce);
             reply = self.not_yet(nonce);
         }
-        Ok(visit.as_of.map_or_else(|| Answer::from(reply), |as_of| Answer::shared(reply, as_of)))
+        Ok(pending.as_of.map_or_else(|| Answer::from(reply), |as_of| Answer::shared(reply, as_of)))
     }
 
     /// An active watch reports when the predecessor leaves. Without one, the machine requests it.
     fn not_yet(&self, nonce: Nonce) -> Reply {
-        let is_watching = self.watches.heard(nonce) == Some(false);
+        let is_watching = self.watches.has_fired(nonce) == Some(false);
         Reply::NotYet { retry_after: is_watching.then_some(RECHECK_INTERVAL) }
     }
 }
 
 impl fmt::Debug for Attempts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Attempts").field(&self.seats).field(&self.watches).finish()
+        f.debug_tuple("Attempts").field(&self.leases).field(&self.watches).finish()
     }
 }

@@ -6,12 +6,12 @@ use tokio::time::Instant;
 
 use super::{
     Attempts, Mode,
-    leases::Visit,
+    leases::Pending,
     transport::{BatchError, Transport},
 };
 
-/// How many leases go together. etcd keeps those of one stream alive one after another, and a member that does not
-/// lead asks the leader for each, which may be far away.
+/// The most leases in a batch. etcd renews those of one stream sequentially, and a follower
+/// forwards each to the leader, which may be far away.
 const MAX_BATCH: usize = 16;
 
 impl Attempts {
@@ -23,18 +23,18 @@ impl Attempts {
         deadline: Instant,
     ) -> Vec<Result<Reply, StoreError>> {
         let batches =
-            renewals.chunks(MAX_BATCH).map(|batch| self.renew_some(transport, batch, deadline));
+            renewals.chunks(MAX_BATCH).map(|batch| self.renew_batch(transport, batch, deadline));
         join_all(batches).await.into_iter().flatten().collect()
     }
 
-    async fn renew_some<T: Transport>(
+    async fn renew_batch<T: Transport>(
         &self,
         transport: &T,
         renewals: &[Renewal<'_>],
         deadline: Instant,
     ) -> Vec<Result<Reply, StoreError>> {
         if renewals.len() > 1 {
-            match self.renew_together(transport, renewals, deadline).await {
+            match self.send_batch(transport, renewals, deadline).await {
                 Ok(replies) => return replies,
                 Err(BatchError::Transport(error)) => {
                     let copy = |_| {
@@ -62,9 +62,8 @@ impl Attempts {
         join_all(alone).await
     }
 
-    /// As each would be renewed alone, but with all keep-alives in one stream, and then all looks at the keys in one
-    /// transaction.
-    async fn renew_together<T: Transport>(
+    /// Sends all keep-alives in one stream, then reads all keys in one transaction.
+    async fn send_batch<T: Transport>(
         &self,
         transport: &T,
         renewals: &[Renewal<'_>],
@@ -74,9 +73,9 @@ impl Attempts {
         let now = self.clock.now();
         let begun = renewals.iter().map(|&Renewal { lock, nonce, term }| {
             let request = RequestKind::Renew { nonce, term };
-            let visit = self.seats.visit(request, now);
-            let (conversation, step) = dialect::start(lock.as_bytes(), request, visit.seat);
-            InFlight { visit, conversation, step }
+            let pending = self.leases.begin(request, now);
+            let (conversation, step) = dialect::start(lock.as_bytes(), request, pending.seat);
+            InFlight { pending, conversation, step }
         });
         let mut in_flight: Vec<_> = begun.collect();
 
@@ -90,19 +89,19 @@ impl Attempts {
             &transport.keep_alive(&connection, &leases, deadline).await?,
         );
 
-        let looks = in_flight.iter().filter_map(|one| {
+        let ranges = in_flight.iter().filter_map(|one| {
             let Step::Send(Operation::Range(range)) = one.step else { return None };
             Some(range)
         });
-        let looks: Vec<_> = looks.collect();
-        distribute::<T>(&mut in_flight, &transport.read(&connection, &looks, deadline).await?);
+        let ranges: Vec<_> = ranges.collect();
+        distribute::<T>(&mut in_flight, &transport.read(&connection, &ranges, deadline).await?);
 
-        let end = |InFlight { visit, step, .. }| {
+        let end = |InFlight { pending, step, .. }| {
             let outcome = match step {
                 Step::Done(outcome) => outcome,
                 Step::Send(_) => Err(Trouble::Garbled),
             };
-            self.seats.leave(visit, visit.seat, outcome.map_err(Trouble::failure));
+            self.leases.finish(pending, pending.seat, outcome.map_err(Trouble::failure));
             outcome.map_err(|trouble| transport.error(trouble, &[]))
         };
         Ok(in_flight.into_iter().map(end).collect())
@@ -110,12 +109,12 @@ impl Attempts {
 }
 
 struct InFlight<'a> {
-    visit: Visit,
+    pending: Pending,
     conversation: Conversation<'a>,
     step: Step<'a, Reply>,
 }
 
-/// Gives these answers to those that wait for one, in their order.
+/// Passes the responses, in order, to the renewals that have not finished.
 fn distribute<T: Transport>(in_flight: &mut [InFlight<'_>], responses: &[T::Response]) {
     let waiting = in_flight.iter_mut().filter(|one| matches!(one.step, Step::Send(_)));
     for (one, response) in waiting.zip(responses) {

@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 
 use super::transport::Subscription;
 
-/// The watches under way, each by its attempt.
+/// Each waiter's watch on its predecessor's key.
 #[derive(Default)]
 pub(super) struct Watches {
     watches: Mutex<BTreeMap<Nonce, Watch>>,
@@ -23,39 +23,39 @@ pub(super) struct Watches {
 
 struct Watch {
     task: Task,
-    /// Before anybody is hinted at it.
-    heard: Arc<AtomicBool>,
+    /// Set before the waiter is woken.
+    fired: Arc<AtomicBool>,
     is_broken: Box<dyn Fn() -> bool + Send>,
     /// `None` until its key is known to have outlived the start of the watch. Otherwise no event may come.
     check: Option<WatchCheck>,
 }
 
 impl Watches {
-    /// Hints once, when `events` say something or end; whatever it is, it is worth a look.
+    /// Wakes the waiter once, at the first event or when the watch ends.
     pub(super) fn start(&self, nonce: Nonce, subscription: Subscription, notices: Notices) {
         let Subscription { event, is_broken } = subscription;
-        let heard = Arc::new(AtomicBool::new(false));
-        let hears = Arc::clone(&heard);
+        let fired = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&fired);
         let task = Task(tokio::spawn(async move {
             event.await;
-            hears.store(true, Ordering::Release);
+            flag.store(true, Ordering::Release);
             notices.hint();
         }));
         let mut watches = self.watches();
         watches.retain(|_, watch| !watch.task.0.is_finished());
-        watches.insert(nonce, Watch { task, heard, is_broken, check: None });
+        watches.insert(nonce, Watch { task, fired, is_broken, check: None });
     }
 
-    /// Whether the attempt's has heard something; `None` if it has none.
-    pub(super) fn heard(&self, nonce: Nonce) -> Option<bool> {
-        self.watches().get(&nonce).map(|watch| watch.heard.load(Ordering::Acquire))
+    /// Returns whether the attempt's watch has fired, or `None` if it has no watch.
+    pub(super) fn has_fired(&self, nonce: Nonce) -> Option<bool> {
+        self.watches().get(&nonce).map(|watch| watch.fired.load(Ordering::Acquire))
     }
 
     /// Returns whether the attempt can skip a poll, because its watch would have reported any change.
     /// Its renewals reveal a connection that has gone silent.
     pub(super) fn replaces_poll(&self, nonce: Nonce, ttl: Duration) -> bool {
         self.watches().get(&nonce).is_some_and(|watch| {
-            !watch.heard.load(Ordering::Acquire)
+            !watch.fired.load(Ordering::Acquire)
                 && !(watch.is_broken)()
                 && watch.check.is_some_and(|check| !check.is_due(ttl))
         })
@@ -84,7 +84,7 @@ impl Watches {
     }
 }
 
-/// Ends with its entry.
+/// Aborts the task when dropped.
 struct Task(JoinHandle<()>);
 
 impl Drop for Task {
