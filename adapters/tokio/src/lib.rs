@@ -45,6 +45,8 @@ pub use lock_request::{Outcome, Request};
 pub use observer::{Leader, Observer};
 pub use period::{Begin, Due, Period, Skip, TurnError};
 pub use process::exit::finish_releases;
+#[doc(hidden)]
+pub use process::thread::simulate_thread;
 pub use sharing::{
     Holding, Member, MultiGuard, MultiLock, Named, Permit, ReadGuard, RwLock, Semaphore,
 };

@@ -17,6 +17,9 @@ type LeaseScheduler = Scheduler<LeaseTask>;
 /// Returns the scheduler of Tenure's thread.
 pub(super) fn background() -> Result<Arc<LeaseScheduler>, StoreError> {
     static SCHEDULER: PerProcess<OnceLock<Arc<LeaseScheduler>>> = PerProcess::new();
+    if let Some(runtime) = thread::simulated() {
+        return Ok(of(runtime));
+    }
     let runtime = thread::runtime()?;
     Ok(Arc::clone(SCHEDULER.get().get_or_init(|| Scheduler::new(runtime.clone()))))
 }

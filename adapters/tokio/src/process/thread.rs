@@ -29,6 +29,7 @@ static THREAD: PerProcess<Thread> = PerProcess::new();
 
 thread_local! {
     static IS_CURRENT: Cell<bool> = const { Cell::new(false) };
+    static SIMULATED: Cell<Option<&'static Handle>> = const { Cell::new(None) };
 }
 
 #[derive(Default)]
@@ -39,6 +40,9 @@ struct Thread {
 
 /// Returns the thread's runtime, and starts the thread if this process has none.
 pub(crate) fn runtime() -> Result<&'static Handle, StoreError> {
+    if let Some(runtime) = simulated() {
+        return Ok(runtime);
+    }
     let thread = THREAD.get();
     if let Some(runtime) = thread.runtime.get() {
         return Ok(runtime);
@@ -52,6 +56,19 @@ pub(crate) fn runtime() -> Result<&'static Handle, StoreError> {
             .with_kind(ErrorKind::Other)
     })?;
     Ok(thread.runtime.get_or_init(|| runtime))
+}
+
+/// Makes the caller's single-threaded runtime stand in for Tenure's thread, for every later call from
+/// this thread, so that a simulation can pause its time. Each call leaks a handle.
+#[doc(hidden)]
+pub fn simulate_thread() {
+    SIMULATED.set(Some(Box::leak(Box::new(Handle::current()))));
+    IS_CURRENT.set(true);
+}
+
+/// Returns the runtime of [`simulate_thread`].
+pub(crate) fn simulated() -> Option<&'static Handle> {
+    SIMULATED.get()
 }
 
 /// Returns whether the caller runs on Tenure's thread.
