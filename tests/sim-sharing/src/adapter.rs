@@ -6,15 +6,26 @@ use std::{
     time::Duration,
 };
 
-use tenure::StoreError;
+use futures_util::future::BoxFuture;
+use tenure::{LockName, StoreError};
 use tenure_core::{Nonce, PermitReply, PermitRequest, Reply, RequestKind};
 use tenure_dialects::{
-    etcd::{self, LeaseId, Seat},
+    etcd::{LeaseId, Operation},
     zookeeper::{self, Attempt, Layout, LockPath, Session},
 };
+use tenure_store::{Answer, Call, Notices};
 use tenure_support::locked;
+use tokio::time::Instant;
 
-use crate::{network::Network, report::Seen, scenario::ServerKind, time::Micros, world::State};
+use crate::{
+    etcd_client::{Attempts, Mode, Wire},
+    network::Network,
+    report::Seen,
+    scenario::ServerKind,
+    servers::etcd::Response,
+    time::Micros,
+    world::State,
+};
 
 /// One client's connection to the server.
 #[derive(Debug)]
@@ -25,6 +36,7 @@ pub(crate) struct Adapter {
     pub(crate) passage: Mutex<Option<Micros>>,
     /// Each attempt has its own ZooKeeper session, whose requests are executed in order.
     sessions: Mutex<BTreeMap<Nonce, SharedSession>>,
+    etcd: Attempts,
 }
 
 type SharedSession = Arc<tokio::sync::Mutex<(Session, Attempt)>>;
@@ -35,6 +47,7 @@ pub(crate) struct Sent {
     pub(crate) name: String,
     pub(crate) request: RequestKind,
     pub(crate) shared: bool,
+    pub(crate) notices: Notices,
     /// When the sender passed the turnstile, or else when it sent the request.
     pub(crate) passed_at: Micros,
     /// Dangles once the caller has stopped waiting. No further operation is then sent.
@@ -43,17 +56,20 @@ pub(crate) struct Sent {
 
 impl Adapter {
     pub(crate) fn new(network: Network, server: ServerKind) -> Self {
-        Self { network, server, passage: Mutex::default(), sessions: Mutex::default() }
+        let etcd = Attempts::new(network.host.clone());
+        Self { network, server, etcd, passage: Mutex::default(), sessions: Mutex::default() }
     }
 
-    pub(crate) async fn execute(&self, sent: Sent) -> Result<Reply, StoreError> {
+    pub(crate) async fn execute(&self, sent: Sent) -> Result<Answer, StoreError> {
         let reply = match self.server {
             ServerKind::ReaderList => {
                 let request = sent.clone();
-                self.on_list(&sent.name, move |state| at_table(state, &request)).await
+                self.on_list(&sent.name, move |state| at_table(state, &request).into()).await
             }
             ServerKind::Etcd => self.on_etcd(&sent).await,
-            ServerKind::ZooKeeper(layout) => self.on_zookeeper(layout, &sent).await,
+            ServerKind::ZooKeeper(layout) => {
+                self.on_zookeeper(layout, &sent).await.map(Answer::from)
+            }
         };
         let (client, Sent { name, request, shared, .. }) = (self.network.host.id, sent);
         let (mode, shown) = (if shared { "shared" } else { "exclusive" }, reply.as_ref().ok());
@@ -97,23 +113,13 @@ impl Adapter {
         self.network.round_trip(name, move |state, _| execute(state)).await
     }
 
-    async fn on_etcd(&self, sent: &Sent) -> Result<Reply, StoreError> {
-        let start = if sent.shared { etcd::start_shared } else { etcd::start };
-        let seat = Seat::own(sent.request.nonce());
-        let (mut conversation, mut step) = start(sent.name.as_bytes(), sent.request, seat);
-        loop {
-            let operation = match step {
-                etcd::Step::Send(operation) => operation,
-                etcd::Step::Done(reply) => {
-                    return reply.map_err(|trouble| StoreError::new(trouble.failure(), trouble));
-                }
-            };
-            let execute = |state: &mut State, now| {
-                state.servers.etcd.execute(&operation, now, |answer| conversation.next(answer))
-            };
-            step = self.network.round_trip(&sent.name, execute).await?;
-            sent.is_awaited()?;
-        }
+    async fn on_etcd(&self, sent: &Sent) -> Result<Answer, StoreError> {
+        let mode = if sent.shared { Mode::Shared } else { Mode::Exclusive };
+        let (lock, notices) = (&LockName::new(&sent.name).expect("a name"), &sent.notices);
+        let call = Call { lock, request: sent.request, time_left: None, notices };
+        // A request that the library has dropped must still arrive.
+        let deadline = Instant::now() + Duration::from_secs(3_600);
+        self.etcd.execute(&(&self.network, sent), mode, call, deadline).await
     }
 
     async fn on_zookeeper(&self, layout: Layout, sent: &Sent) -> Result<Reply, StoreError> {
@@ -145,6 +151,20 @@ impl Adapter {
             };
             step = self.network.round_trip(&sent.name, execute).await?;
         }
+    }
+}
+
+impl Wire for (&Network, &Sent) {
+    async fn execute(&self, operations: &[Operation<'_>]) -> Result<Vec<Response>, StoreError> {
+        let (network, sent) = self;
+        let execute = |state: &mut State, now| state.servers.etcd.execute_all(operations, now);
+        let responses = network.round_trip(&sent.name, execute).await?;
+        sent.is_awaited().map(|()| responses)
+    }
+
+    /// This simulation has no wake-ups, so its waiters poll.
+    async fn subscribe(&self, _: Vec<u8>) -> Result<BoxFuture<'static, ()>, StoreError> {
+        Err(StoreError::not_sent("the server has no watches"))
     }
 }
 

@@ -5,9 +5,12 @@
 //! accesses meet a real `SharedFence`. Clocks drift, processes pause, and some clients know only the
 //! exclusive lock and `Fence`. A seed decides all of it. Faults end before the run does, and every
 //! client must then get its lock.
+//!
+//! The module `waiting` runs crowds of callers against the same servers, with tighter bounds.
 
 mod adapter;
 mod client;
+mod etcd_client;
 mod host;
 mod ledger;
 mod link;
@@ -20,7 +23,9 @@ mod run;
 mod scenario;
 mod servers;
 mod time;
+mod waiting;
 mod world;
 
 pub use report::{Report, Seen};
 pub use run::{Settings, run};
+pub use waiting::overload_table;

@@ -7,9 +7,7 @@ use tenure::{
     Store, StoreError, Tenancy, Token,
 };
 use tenure_core::{PermitRequest, Waiting};
-use tenure_store::{
-    Admitting, Answer, Call, Executing, Inspecting, PermitFuture, Permits, Profile,
-};
+use tenure_store::{Admitting, Call, Executing, Inspecting, PermitFuture, Permits, Profile};
 use tenure_support::locked;
 
 use crate::{
@@ -76,12 +74,13 @@ impl Store for Link {
                 name: text(call.lock.as_bytes()),
                 request: call.request,
                 shared: self.shared,
+                notices: call.notices.clone(),
                 passed_at: passage.unwrap_or_else(|| adapter.network.host.time.now()),
                 caller: Arc::downgrade(&caller),
             };
             // A request that was sent arrives, even if this future is dropped.
             let reply = tokio::spawn(async move { adapter.execute(sent).await }).await;
-            reply.map_err(StoreError::unknown)?.map(Answer::from)
+            reply.map_err(StoreError::unknown)?
         })
     }
 

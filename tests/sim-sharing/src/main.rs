@@ -2,17 +2,20 @@
 
 use std::{collections::BTreeMap, env, process::ExitCode};
 
-use tenure_sim_sharing::{Seen, Settings, run};
+use tenure_sim_sharing::{Seen, Settings, overload_table, run};
 
 const USAGE: &str = "\
-usage: sim-sharing [--seeds N] [--first N] [--expect-failure] [--drift-beyond]
-       sim-sharing --seed N [--drift-beyond]
+usage: sim-sharing [--seeds N] [--first N] [--expect-failure] [--drift-beyond | --waiting]
+       sim-sharing --seed N [--drift-beyond | --waiting]
+       sim-sharing --overload
 
   --seeds N          how many seeds to run (1000)
   --first N          the first of them (0)
   --seed N           run only this one, and print its trace
   --expect-failure   succeed only if a seed violates an invariant, and print which
-  --drift-beyond     make clocks slower than the drift bound: must violate S34";
+  --drift-beyond     make clocks slower than the drift bound: must violate S34
+  --waiting          simulate crowds of waiters instead of shared locks
+  --overload         print how many callers are served under overload";
 
 /// A run of at least this many seeds must meet every scenario.
 const ENOUGH_SEEDS: u64 = 200;
@@ -26,12 +29,21 @@ struct Options {
 }
 
 fn main() -> ExitCode {
+    if env::args().skip(1).eq(["--overload"]) {
+        print!("{}", overload_table());
+        return ExitCode::SUCCESS;
+    }
     let options = match parse(env::args().skip(1)) {
         Ok(options) => options,
         Err(problem) => {
             eprintln!("{problem}\n{USAGE}");
             return ExitCode::from(64);
         }
+    };
+    let (flag, scenarios): (_, &[Seen]) = if options.settings.waiting {
+        (" --waiting", &Seen::WAITING)
+    } else {
+        ("", &Seen::SHARING)
     };
     let mut seen = BTreeMap::<Seen, u64>::new();
     for seed in options.first..options.first.saturating_add(options.seeds) {
@@ -41,16 +53,16 @@ fn main() -> ExitCode {
             println!("{invariant} broken by seed {seed}\n  {why}");
         }
         if !report.violations.is_empty() {
-            println!("replay it with: cargo xtask sim-sharing --seed {seed}");
+            println!("replay it with: cargo xtask sim-sharing{flag} --seed {seed}");
             return exit(options.expect_failure);
         }
         report.seen.iter().for_each(|(&what, count)| *seen.entry(what).or_default() += count);
     }
     println!("{} seeds, no violation", options.seeds);
-    for what in Seen::ALL {
-        println!("{:>9} {}", seen.get(&what).unwrap_or(&0), what.description());
+    for what in scenarios {
+        println!("{:>9} {}", seen.get(what).unwrap_or(&0), what.description());
     }
-    let complete = seen.len() == Seen::ALL.len() || options.seeds < ENOUGH_SEEDS;
+    let complete = scenarios.iter().all(|it| seen.contains_key(it)) || options.seeds < ENOUGH_SEEDS;
     if !complete {
         eprintln!("a scenario never occurred");
     }
@@ -72,6 +84,7 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Options, String>
             }
             "--expect-failure" => options.expect_failure = true,
             "--drift-beyond" => options.settings.drift_beyond = true,
+            "--waiting" => options.settings.waiting = true,
             _ => return Err(format!("unknown argument {argument}")),
         }
     }

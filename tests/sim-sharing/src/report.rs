@@ -64,11 +64,18 @@ pub enum Seen {
     PermitRepeated,
     SlotLeftToQueue,
     TurnBesideCrowd,
+    WakeUpLateOrLost,
+    ReplyAfterTimeout,
+    RenewalsBatched,
+    Busy,
+    OutageReported,
+    GrantAfterCancellation,
+    PauseForOthers,
 }
 
 impl Seen {
-    /// Every scenario.
-    pub const ALL: [Self; 16] = [
+    /// The scenarios of shared locks.
+    pub const SHARING: [Self; 16] = [
         Self::ReadersTogether,
         Self::OldClientAfterReader,
         Self::LostReply,
@@ -85,6 +92,17 @@ impl Seen {
         Self::PermitRepeated,
         Self::SlotLeftToQueue,
         Self::TurnBesideCrowd,
+    ];
+
+    /// The scenarios of waiting.
+    pub const WAITING: [Self; 7] = [
+        Self::WakeUpLateOrLost,
+        Self::ReplyAfterTimeout,
+        Self::RenewalsBatched,
+        Self::Busy,
+        Self::OutageReported,
+        Self::GrantAfterCancellation,
+        Self::PauseForOthers,
     ];
 
     /// Returns the scenario in words.
@@ -107,6 +125,13 @@ impl Seen {
             Self::PermitRepeated => "a repeated acquire of a permit finds its own slot",
             Self::SlotLeftToQueue => "a permit leaves the last free slot to the queue's holder",
             Self::TurnBesideCrowd => "a waiter gets a permit beside another process's crowd",
+            Self::WakeUpLateOrLost => "a wake-up is late or lost",
+            Self::ReplyAfterTimeout => "a reply arrives just after its timeout",
+            Self::RenewalsBatched => "renewals share a batch",
+            Self::Busy => "a wait ends as busy",
+            Self::OutageReported => "a wait lies inside an outage",
+            Self::GrantAfterCancellation => "a waiter is granted after an earlier one has given up",
+            Self::PauseForOthers => "a process leaves the lock to others",
         }
     }
 }

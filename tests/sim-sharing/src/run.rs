@@ -14,6 +14,7 @@ use crate::{
     scenario::{CALM, Company, DRIFT, Mode, Plan, SETTLED, Scenario},
     servers::Servers,
     time::{Micros, RealTime, SECONDS},
+    waiting,
     world::{State, World},
 };
 
@@ -28,11 +29,16 @@ pub struct Settings {
     pub trace: bool,
     /// Whether the clients' clocks are slower than the drift bound allows.
     pub drift_beyond: bool,
+    /// Whether to simulate crowds of waiters instead of shared locks.
+    pub waiting: bool,
 }
 
 /// Runs one seed.
 #[must_use]
 pub fn run(seed: u64, settings: Settings) -> Report {
+    if settings.waiting {
+        return waiting::run(seed, settings.trace);
+    }
     let mut scenario = Scenario::new(seed);
     for plan in scenario.clients.iter_mut().filter(|_| settings.drift_beyond) {
         plan.speed = SECONDS - 2 * u64::from(DRIFT);
@@ -98,8 +104,8 @@ mod tests {
 
     #[test]
     fn the_same_seed_gives_the_same_run() {
-        let settings = Settings { trace: true, ..Settings::default() };
-        for seed in 0..12 {
+        for (seed, waiting) in (0..12).map(|it| (it, false)).chain((0..60).map(|it| (it, true))) {
+            let settings = Settings { trace: true, waiting, ..Settings::default() };
             assert!(run(seed, settings) == run(seed, settings), "seed {seed}");
         }
     }

@@ -23,7 +23,7 @@ pub(crate) struct Etcd {
 }
 
 #[derive(Clone, Debug)]
-struct Key {
+pub(crate) struct Key {
     value: Vec<u8>,
     created: i64,
     modified: i64,
@@ -38,14 +38,39 @@ struct Lease {
 
 type Found = Vec<(Vec<u8>, Key)>;
 
+pub(crate) enum Response {
+    Plain(Answer<'static>),
+    Txn { succeeded: bool, revision: i64, found: Vec<Found> },
+}
+
+impl Response {
+    pub(crate) fn decode<T>(&self, next: impl FnOnce(Answer<'_>) -> T) -> T {
+        match *self {
+            Self::Plain(answer) => next(answer),
+            Self::Txn { succeeded, revision, ref found } => {
+                let found: Vec<Vec<_>> =
+                    found.iter().map(|keys| keys.iter().map(shown).collect()).collect();
+                let found: Vec<_> = found.iter().map(Vec::as_slice).collect();
+                next(Answer::Txn { succeeded, revision, found: &found })
+            }
+        }
+    }
+}
+
 impl Etcd {
-    /// Executes an operation, and passes the response to `hear`.
-    pub(crate) fn execute<T>(
+    pub(crate) fn execute_all(
         &mut self,
-        operation: &Operation<'_>,
+        operations: &[Operation<'_>],
         now: Micros,
-        hear: impl FnOnce(Answer<'_>) -> T,
-    ) -> T {
+    ) -> Vec<Response> {
+        operations.iter().map(|operation| self.execute(operation, now)).collect()
+    }
+
+    pub(crate) fn has(&self, key: &[u8]) -> bool {
+        self.keys.contains_key(key)
+    }
+
+    fn execute(&mut self, operation: &Operation<'_>, now: Micros) -> Response {
         self.expire(now);
         let lease_of = |ttl: i64| Lease { ttl, until: now + ttl.unsigned_abs() * SECONDS };
         let answer = match *operation {
@@ -75,17 +100,17 @@ impl Etcd {
                 revoked.map_or(NO_LEASE, |_| Answer::Revoked)
             }
             Operation::Watch { .. } => Answer::Watching,
-            Operation::Range(range) => return self.transact(true, &[Act::Range(range)], hear),
+            Operation::Range(range) => return self.transact(true, &[Act::Range(range)]),
             Operation::Txn(ref txn) => {
                 let succeeded = txn.compare.is_none_or(|compare| self.compare(&compare));
                 let acts: Vec<_> = match succeeded {
                     true => txn.success().copied().collect(),
                     false => txn.failure().copied().collect(),
                 };
-                return self.transact(succeeded, &acts, hear);
+                return self.transact(succeeded, &acts);
             }
         };
-        hear(answer)
+        Response::Plain(answer)
     }
 
     pub(super) fn entries(&self, name: &str) -> Vec<Entry> {
@@ -99,7 +124,7 @@ impl Etcd {
         entries.collect()
     }
 
-    fn expire(&mut self, now: Micros) {
+    pub(crate) fn expire(&mut self, now: Micros) {
         self.leases.retain(|_, lease| lease.until > now);
         self.keys.retain(|_, key| self.leases.contains_key(&key.lease));
     }
@@ -119,12 +144,7 @@ impl Etcd {
         }
     }
 
-    fn transact<T>(
-        &mut self,
-        succeeded: bool,
-        acts: &[Act<'_>],
-        hear: impl FnOnce(Answer<'_>) -> T,
-    ) -> T {
+    fn transact(&mut self, succeeded: bool, acts: &[Act<'_>]) -> Response {
         self.revision += i64::from(acts.iter().any(|act| !matches!(act, Act::Range(_))));
         let mut found = Vec::new();
         for act in acts {
@@ -132,7 +152,7 @@ impl Etcd {
                 Act::Put { key, value, lease } => {
                     let lease = lease.map_or(0, LeaseId::get);
                     if !self.leases.contains_key(&lease) {
-                        return hear(NO_LEASE);
+                        return Response::Plain(NO_LEASE);
                     }
                     let (key, value) = (key.parts().concat(), value.parts().concat());
                     let created = self.keys.get(&key).map_or(self.revision, |key| key.created);
@@ -142,10 +162,7 @@ impl Etcd {
                 Act::Range(range) => found.push(self.read(range)),
             }
         }
-        let found: Vec<Vec<_>> =
-            found.iter().map(|keys| keys.iter().map(shown).collect()).collect();
-        let found: Vec<_> = found.iter().map(Vec::as_slice).collect();
-        hear(Answer::Txn { succeeded, revision: self.revision, found: &found })
+        Response::Txn { succeeded, revision: self.revision, found }
     }
 
     fn read(&self, range: &Range<'_>) -> Found {

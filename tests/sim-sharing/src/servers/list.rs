@@ -149,6 +149,15 @@ impl Table {
         row.holder(now).filter(|&holder| holder != MARKER).map(|_| row.granted_at)
     }
 
+    pub(crate) fn has_readers(&self, name: &str, now: Micros) -> bool {
+        self.rows.get(name).is_some_and(|row| row.holder(now) == Some(MARKER))
+    }
+
+    /// Frees the lock, as an operator's break does.
+    pub(crate) fn clear(&mut self, name: &str) {
+        self.rows.entry(name.to_owned()).or_default().nonce = None;
+    }
+
     pub(super) fn entries(&self, name: &str) -> Vec<Entry> {
         match self.rows.get(name) {
             None | Some(Row { nonce: None, .. }) => Vec::new(),

@@ -1,8 +1,10 @@
-//! Models of the servers. Their clocks show real time, and they send no wake-ups.
+//! Models of the servers. Their clocks show real time.
 
 mod entry;
 pub(crate) mod etcd;
 pub(crate) mod list;
+mod queue;
+pub(crate) mod quorum;
 pub(crate) mod zookeeper;
 
 pub(crate) use self::entry::Entry;
@@ -14,6 +16,8 @@ pub(crate) struct Servers {
     pub(crate) list: list::Table,
     pub(crate) etcd: etcd::Etcd,
     pub(crate) zookeeper: zookeeper::ZooKeeper,
+    pub(crate) queues: queue::Queues,
+    pub(crate) quorum: quorum::Quorum,
 }
 
 impl Servers {
@@ -22,6 +26,7 @@ impl Servers {
         let mut entries = self.list.entries(name);
         entries.extend(self.etcd.entries(name));
         entries.extend(self.zookeeper.entries(name));
+        entries.extend(self.queues.entries(name).chain(self.quorum.entries(name)));
         entries.retain(|entry| entry.until > now);
         entries.sort_by_key(|entry| entry.token);
         entries

@@ -1,0 +1,70 @@
+//! A store with a FIFO queue for each exclusive lock, which can lose and reorder entries.
+
+use std::collections::BTreeMap;
+
+use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
+
+use super::entry::Entry;
+use crate::time::{Micros, micros};
+
+#[derive(Debug, Default)]
+pub(crate) struct Queues {
+    counter: u64,
+    by_name: BTreeMap<String, Vec<(Nonce, Entry)>>,
+}
+
+impl Queues {
+    pub(crate) fn execute(&mut self, name: &str, request: RequestKind, now: Micros) -> Reply {
+        let (queue, nonce) = (self.by_name.entry(name.to_owned()).or_default(), request.nonce());
+        queue.retain(|(_, entry)| entry.until > now);
+        let position = match (queue.iter().position(|(own, _)| *own == nonce), request) {
+            (Some(position), _) => position,
+            (None, RequestKind::Enqueue { term, .. }) => {
+                let token = next_token(&mut self.counter);
+                queue.push((nonce, Entry { token, until: now + micros(term) }));
+                queue.len() - 1
+            }
+            (None, _) => return Reply::Gone,
+        };
+        let entry = &mut queue[position].1;
+        let granted = |promise| Reply::Granted { nonce, token: entry.token, promise };
+        match request {
+            RequestKind::Enqueue { term, .. } if position == 0 => granted(Promise::Term(term)),
+            RequestKind::Enqueue { term, .. } => Reply::Enqueued { nonce, term, retry_after: None },
+            RequestKind::Claim { .. } if position == 0 => granted(Promise::Place),
+            RequestKind::Claim { .. } => Reply::NotYet { retry_after: None },
+            RequestKind::Renew { term, .. } => {
+                entry.until = now + micros(term);
+                Reply::Renewed { term }
+            }
+            RequestKind::Release { .. } | _ => {
+                queue.remove(position);
+                Reply::Released
+            }
+        }
+    }
+
+    /// Removes the first `count` waiters' entries, or moves them to the end.
+    pub(crate) fn displace(&mut self, name: &str, count: usize, keeps: bool, now: Micros) {
+        let Some(queue) = self.by_name.get_mut(name) else { return };
+        queue.retain(|(_, entry)| entry.until > now);
+        for _ in 0..count.min(queue.len().saturating_sub(1)) {
+            let (nonce, entry) = queue.remove(1);
+            let token = next_token(&mut self.counter);
+            queue.extend(keeps.then_some((nonce, Entry { token, ..entry })));
+        }
+    }
+
+    pub(crate) fn first(&self, name: &str, now: Micros) -> Option<Nonce> {
+        self.by_name.get(name)?.iter().find(|(_, entry)| entry.until > now).map(|(nonce, _)| *nonce)
+    }
+
+    pub(super) fn entries(&self, name: &str) -> impl Iterator<Item = Entry> {
+        self.by_name.get(name).into_iter().flatten().map(|(_, entry)| *entry)
+    }
+}
+
+const fn next_token(counter: &mut u64) -> Token {
+    *counter += 1;
+    Token::new(*counter).expect("a counter that was raised")
+}

@@ -1,0 +1,129 @@
+//! One call of the library's public API, and the oracle for what its guard reports (S46).
+
+use std::{sync::Arc, time::Duration};
+
+use tenure::{Basis, Client, Lock, LockBuilder, Member, MultiGuard, MultiLock, Semaphore, Token};
+use tokio::time::timeout;
+
+use super::{
+    history::Outcome,
+    scenario::{AT_MOST, Caller, Fault, LIMIT, Mode, Settings, StoreKind, Wait},
+    world::{NAME, RunClock, State, World},
+};
+use crate::time::{Micros, SECONDS};
+
+const HIGHER: Token = Token::new(1 << 40).expect("a token");
+const OFFSET: Micros = 1_000 * SECONDS;
+
+pub(super) fn builder(
+    world: &Arc<World>,
+    client: &Client,
+    name: &str,
+    settings: Settings,
+) -> LockBuilder {
+    let source = Arc::clone(world);
+    let builder = Lock::builder(client.clone(), name)
+        .ttl(Duration::from_micros(settings.ttl()))
+        .clock(RunClock::<0>)
+        .entropy(move || source.state().random.bytes());
+    match settings {
+        Settings::TimeLimit => builder.at_most(Duration::from_micros(AT_MOST)),
+        _ if offset(world, settings) > 0 => builder.clock(RunClock::<OFFSET>),
+        Settings::Usual | Settings::LongTtl | Settings::ShortTtl | Settings::OtherClock => builder,
+    }
+}
+
+/// etcd's adapter and its locks must read the same clock.
+fn offset(world: &World, settings: Settings) -> Micros {
+    if settings == Settings::OtherClock && world.scenario.store != StoreKind::Etcd {
+        OFFSET
+    } else {
+        0
+    }
+}
+
+pub(super) async fn call(world: Arc<World>, client: Client, id: usize) {
+    let caller = world.scenario.callers[id];
+    world.time.sleep_until(caller.at).await;
+    world.note(format_args!("call {id} begins: {caller:?}"));
+    let lock = lock(&world, &client, id);
+    let record = |outcome| {
+        let State { history, report, .. } = &mut *world.state();
+        report.note(format_args!("call {id}: {outcome:?}"));
+        let call = &mut history.calls[id];
+        (call.outcome, call.ended) = (outcome, call.ended.min(report.now));
+    };
+    let guard = match acquire(lock.clone(), caller).await {
+        Ok(guard) => guard,
+        Err(outcome) => return record(outcome),
+    };
+    let token = guard.holdings()[0].token().filter(|_| caller.mode.is_exclusive());
+    let granted = |until| record(Outcome::Granted { token, until });
+    granted(world.time.now());
+    if token.is_some() {
+        check_guard(&world, id, &lock, &guard);
+    }
+    let lost = timeout(Duration::from_micros(caller.hold), guard.lost()).await;
+    let may_lose = world.scenario.fault != Fault::None || caller.settings == Settings::TimeLimit;
+    world.state().report.require(
+        lost.is_err() || may_lose,
+        "L2",
+        format_args!("call {id}: {lost:?}"),
+    );
+    granted(world.time.now());
+}
+
+fn lock(world: &Arc<World>, client: &Client, id: usize) -> Lock {
+    let (caller, busy, failed) = (world.scenario.callers[id], Arc::clone(world), Arc::clone(world));
+    let builder = builder(world, client, NAME, caller.settings)
+        .on_contended(move |_| busy.state().history.calls[id].was_told_busy = true)
+        .on_failure(move |_| failed.state().history.calls[id].was_told_failure = true);
+    let builder = if caller.has_label { builder.identify(Some(&id.to_string())) } else { builder };
+    let lock = builder.build().expect("valid settings");
+    if caller.has_seen_higher {
+        lock.remember(HIGHER);
+    }
+    lock
+}
+
+async fn acquire(lock: Lock, caller: Caller) -> Result<MultiGuard, Outcome> {
+    let lock = MultiLock::from(match caller.mode {
+        Mode::Plain => Member::from(lock),
+        Mode::Writer => Member::writer(lock),
+        Mode::LazyWriter => Member::lazy_writer(lock),
+        Mode::Reader => Member::reader(lock).expect("a store with readers"),
+        Mode::Permit => Semaphore::from_lock(lock, LIMIT).expect("a store with readers").into(),
+    });
+    let result = match caller.wait {
+        Wait::Forever => lock.acquire().await,
+        Wait::Once => lock.try_acquire().await,
+        Wait::Timeout(limit) => lock.acquire_timeout(Duration::from_micros(limit)).await,
+        Wait::Cancel(limit) => timeout(Duration::from_micros(limit), lock.acquire())
+            .await
+            .map_err(|_| Outcome::Cancelled)?,
+    };
+    result.map_err(|error| Outcome::Failed(error.kind()))
+}
+
+/// Checks that an exclusive guard has its own caller's settings and tokens, whichever call began the
+/// attempt, and that the store covers its deadline.
+fn check_guard(world: &World, id: usize, lock: &Lock, guard: &MultiGuard) {
+    let (caller, holding) = (world.scenario.callers[id], &guard.holdings()[0]);
+    let (went_back, highest, held) =
+        (holding.token_went_back(), lock.highest_token(), guard.held());
+    let State { servers, report, .. } = &mut *world.state();
+    let seen = caller.has_seen_higher.then_some(HIGHER);
+    let is_own = went_back.map(|it| it.seen) == seen && highest == seen.or(holding.token());
+    report.require(is_own, "S46", format_args!("call {id} has {went_back:?} and {highest:?}"));
+
+    let Some(Basis::Term { until }) = held else { return };
+    let until = until.as_micros().saturating_sub(offset(world, caller.settings));
+    let left = until.saturating_sub(report.now);
+    let full = if caller.settings == Settings::TimeLimit { AT_MOST } else { caller.settings.ttl() };
+    let is_fresh = world.scenario.fault == Fault::None && !world.scenario.store.has_queue();
+    let is_own = left <= full && (!is_fresh || left > full * 3 / 4);
+    report.require(is_own, "S46", format_args!("call {id} has {left} µs of {full}"));
+    let is_covered = servers.entries(NAME, report.now).iter().any(|entry| entry.until >= until);
+    let may_break = matches!(world.scenario.fault, Fault::Break(_));
+    report.require(is_covered || may_break, "S2", format_args!("call {id} is valid until {until}"));
+}

@@ -1,0 +1,94 @@
+//! What happened in a run.
+
+use std::{collections::BTreeMap, ops::Range};
+
+use tenure::{ErrorKind, Token};
+
+use super::scenario::Caller;
+use crate::time::Micros;
+
+#[derive(Debug, Default)]
+pub(super) struct History {
+    /// In the order of the scenario's callers.
+    pub(super) calls: Vec<CallRecord>,
+    /// The store's states, each of which lasts until the next.
+    pub(super) states: Vec<StoreState>,
+    /// How many requests for the lock itself were sent, by kind.
+    pub(super) requests: BTreeMap<&'static str, u64>,
+    /// The label in the holder's record of each grant.
+    pub(super) labels: BTreeMap<Token, String>,
+    /// How many wake-ups and messages were lost or late.
+    pub(super) losses: u64,
+}
+
+#[derive(Debug)]
+pub(super) struct CallRecord {
+    pub(super) id: usize,
+    pub(super) caller: Caller,
+    /// When the wait ended.
+    pub(super) ended: Micros,
+    pub(super) outcome: Outcome,
+    pub(super) was_told_busy: bool,
+    pub(super) was_told_failure: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Waiting,
+    Cancelled,
+    Failed(ErrorKind),
+    /// The caller relied on its guard `until` then. Only an exclusive grant's token is kept.
+    Granted {
+        token: Option<Token>,
+        until: Micros,
+    },
+}
+
+#[derive(Debug)]
+pub(super) struct StoreState {
+    pub(super) since: Micros,
+    /// The token of the first entry of the lock, its turnstile, its semaphore's queue and each slot.
+    pub(super) heads: [Option<Token>; 5],
+}
+
+impl CallRecord {
+    pub(super) const fn wait(&self) -> Range<Micros> {
+        self.caller.at..self.ended
+    }
+
+    pub(super) const fn hold(&self) -> Option<Range<Micros>> {
+        let Outcome::Granted { until, .. } = self.outcome else { return None };
+        Some(self.ended..until)
+    }
+
+    pub(super) const fn token(&self) -> Option<Token> {
+        let Outcome::Granted { token, .. } = self.outcome else { return None };
+        token
+    }
+}
+
+impl StoreState {
+    pub(super) fn is_empty(&self) -> bool {
+        self.heads.iter().all(Option::is_none)
+    }
+}
+
+impl History {
+    /// Returns the calls that got the lock, in that order, and when they held it.
+    pub(super) fn grants(&self) -> Vec<(&CallRecord, Range<Micros>)> {
+        let mut grants: Vec<_> =
+            self.calls.iter().filter_map(|it| Some((it, it.hold()?))).collect();
+        grants.sort_by_key(|(_, hold)| hold.start);
+        grants
+    }
+
+    /// Returns the states that the store had at any time of `span`, including both ends.
+    pub(super) fn states_in(&self, span: &Range<Micros>) -> &[StoreState] {
+        let first = self.states.partition_point(|it| it.since < span.start).saturating_sub(1);
+        &self.states[first..self.states.partition_point(|it| it.since <= span.end)]
+    }
+}
+
+pub(super) fn overlap(one: &Range<Micros>, other: &Range<Micros>) -> bool {
+    one.start.max(other.start) < one.end.min(other.end)
+}

@@ -1,0 +1,288 @@
+//! The `Store` that a simulated process connects to.
+
+use std::{sync::Arc, time::Duration};
+
+use futures_util::future::BoxFuture;
+use tenure::{
+    Failover, Fairness, Fencing, Grant, Guarantees, HolderInfo, Inspection, LockName, LockStatus,
+    Sharing, Store, StoreError, Tenancy, Token,
+};
+use tenure_core::{Nonce, PermitRequest, Reply, RequestKind, Waiting};
+use tenure_store::{
+    Admin, AdminFuture, Answer, Asking, BreakOutcome, Call, Executing, Inspecting, NodeCall, Nodes,
+    Page, PermitFuture, Permits, Profile, Renewal, Renewals, Renewing,
+};
+use tenure_support::timeouts::before_sending;
+use tokio::time::{Instant, sleep_until};
+
+use super::{
+    network::Network,
+    scenario::{CALM, Fault, StoreKind},
+    world::{NAME, RunClock, State, Topic, World},
+};
+use crate::{
+    etcd_client::{Attempts, Mode},
+    report::Seen,
+    servers::quorum::NODES,
+};
+
+#[derive(Clone, Debug)]
+pub(super) struct Link {
+    world: Arc<World>,
+    process: usize,
+    guarantees: Guarantees,
+    mode: Mode,
+    etcd: Arc<Attempts>,
+}
+
+impl Link {
+    pub(super) fn new(world: &Arc<World>, process: usize) -> Self {
+        let (fairness, sharing) = match world.scenario.store {
+            StoreKind::Polled | StoreKind::Notifying => (Fairness::None, Sharing::Turnstile),
+            StoreKind::Quorum => (Fairness::None, Sharing::None),
+            StoreKind::Queue => (Fairness::Fifo, Sharing::None),
+            StoreKind::Etcd => (Fairness::Fifo, Sharing::Queued),
+        };
+        let guarantees =
+            Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::Impossible, fairness)
+                .with_sharing(sharing);
+        let etcd = Arc::new(Attempts::new(RunClock::<0>));
+        Self { world: Arc::clone(world), process, guarantees, mode: Mode::Exclusive, etcd }
+    }
+
+    fn kind(&self) -> StoreKind {
+        self.world.scenario.store
+    }
+
+    /// Runs `request` in a task, so that what was sent arrives even if the result is dropped.
+    fn send<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
+        &self,
+        time_left: Option<Duration>,
+        request: impl FnOnce(Network) -> F,
+    ) -> BoxFuture<'static, T> {
+        let (world, awaited) = (Arc::clone(&self.world), Arc::new(()));
+        let late = time_left.map(|left| Instant::now() + left).filter(|_| {
+            let State { random, report, .. } = &mut *world.state();
+            let is_late = world.scenario.fault == Fault::LateReplies
+                && report.now < CALM
+                && random.chance(150_000);
+            report.count_if(is_late, Seen::ReplyAfterTimeout);
+            is_late
+        });
+        let request =
+            request(Network { world, process: self.process, awaited: Arc::downgrade(&awaited) });
+        Box::pin(async move {
+            let (_awaited, result) = (awaited, tokio::spawn(request).await);
+            if let Some(timeout) = late {
+                sleep_until(timeout).await;
+            }
+            result.expect("a request that does not panic")
+        })
+    }
+
+    fn round_trip<T: Send + 'static>(
+        &self,
+        time_left: Option<Duration>,
+        execute: impl FnOnce(&mut State) -> T + Send + 'static,
+    ) -> BoxFuture<'static, Result<T, StoreError>> {
+        self.send(time_left, |network| async move { network.round_trip(execute).await })
+    }
+
+    async fn answer(&self, mode: Mode, call: Call<'_>) -> Result<Answer, StoreError> {
+        let (Call { request, time_left, .. }, kind) = (call, self.kind());
+        let (name, waiters) = (call.lock.to_string(), &self.world.waiters[self.process]);
+        let topic = match (kind, mode) {
+            (StoreKind::Etcd, _) => {
+                let (etcd, lock, notices) =
+                    (Arc::clone(&self.etcd), call.lock.clone(), call.notices.clone());
+                let send = self.send(time_left, |network| async move {
+                    let call = Call { lock: &lock, request, time_left, notices: &notices };
+                    etcd.execute(&network, mode, call, Instant::now() + before_sending(time_left))
+                        .await
+                });
+                return send.await;
+            }
+            (StoreKind::Queue, _) => Topic::Entry(request.nonce()),
+            (_, Mode::Exclusive) => Topic::Exclusive(name.clone()),
+            (_, Mode::Shared) => Topic::Shared,
+        };
+        let reply = if let RequestKind::Watch { nonce } = request {
+            let reply = self.round_trip(time_left, |_| Reply::Watching).await?;
+            waiters.add(&topic, nonce, call.notices).keep();
+            reply
+        } else if let RequestKind::Unwatch { nonce } = request {
+            waiters.remove(&topic, nonce);
+            Reply::Released
+        } else {
+            self.round_trip(time_left, move |state| execute(state, (kind, mode), &name, request))
+                .await?
+        };
+        Ok(reply.into())
+    }
+}
+
+fn execute(state: &mut State, store: (StoreKind, Mode), name: &str, request: RequestKind) -> Reply {
+    let State { servers, report, .. } = state;
+    match store {
+        (StoreKind::Queue, _) => servers.queues.execute(name, request, report.now),
+        (_, Mode::Exclusive) => servers.list.exclusive(name, request, report.now),
+        (_, Mode::Shared) => servers.list.shared(name, request, report).0,
+    }
+}
+
+impl Store for Link {
+    fn profile(&self) -> Profile {
+        let waiting = match self.kind() {
+            StoreKind::Polled | StoreKind::Quorum => Waiting::Poll,
+            StoreKind::Notifying => Waiting::PollAndWatch,
+            StoreKind::Queue | StoreKind::Etcd => Waiting::Queue,
+        };
+        Profile::new(waiting, Duration::ZERO)
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        &self.guarantees
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        let (Call { lock, request, .. }, process) = (call, self.process);
+        let kind = match request {
+            RequestKind::Acquire { .. } | RequestKind::Enqueue { .. } => "acquire",
+            RequestKind::Claim { .. } | RequestKind::Watch { .. } => "wait",
+            RequestKind::Release { .. } => "release",
+            RequestKind::Renew { .. } | _ => "other",
+        };
+        *self.world.state().history.requests.entry(kind).or_default() +=
+            u64::from(lock.as_bytes() == NAME.as_bytes());
+        Box::pin(async move {
+            let answer = self.answer(self.mode, call).await;
+            let reply = answer.as_ref().ok().map(|it| it.reply);
+            self.world.note(format_args!("process {process}: {lock} {request:?}: {reply:?}"));
+            answer
+        })
+    }
+
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
+        let name = lock.to_string();
+        self.round_trip(None, move |State { servers, report, .. }| {
+            let token = servers.entries(&name, report.now).first().map(|it| it.token);
+            match token {
+                None => Inspection::Free,
+                Some(_) if servers.list.has_readers(&name, report.now) => {
+                    Inspection::Shared { readers: vec![Grant::new(token, None)] }
+                }
+                Some(_) => Inspection::Held { token, remaining: None, holder: None },
+            }
+        })
+    }
+
+    fn nodes(&self) -> Option<&dyn Nodes> {
+        (self.kind() == StoreKind::Quorum).then_some(self)
+    }
+
+    fn renewals(&self) -> Option<Arc<dyn Renewals>> {
+        (self.mode == Mode::Exclusive).then(|| Arc::new(self.clone()) as _)
+    }
+
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        Some(Arc::new(Self { mode: Mode::Shared, ..self.clone() }))
+    }
+
+    fn permits(&self) -> Option<&dyn Permits> {
+        (self.kind() == StoreKind::Notifying).then_some(self)
+    }
+
+    fn admin(&self) -> Option<&dyn Admin> {
+        Some(self)
+    }
+}
+
+impl Nodes for Link {
+    fn count(&self) -> u8 {
+        NODES
+    }
+
+    fn ask<'a>(&'a self, call: NodeCall<'a>) -> Asking<'a> {
+        let (NodeCall { node, request, .. }, name, process) =
+            (call, call.lock.to_string(), self.process);
+        if self.world.scenario.fault == Fault::NodeDown(node) {
+            return Box::pin(async { Err(StoreError::not_sent("refused")) });
+        }
+        self.round_trip(Some(call.time_left), move |State { servers, report, .. }| {
+            let reply = servers.quorum.execute(node, &name, request, report.now);
+            report.note(format_args!(
+                "process {process}: node {node}: {name} {request:?}: {reply:?}"
+            ));
+            reply
+        })
+    }
+}
+
+impl Renewals for Link {
+    fn renew<'a>(&'a self, batch: &'a [Renewal<'a>], time_left: Duration) -> Renewing<'a> {
+        self.world.state().report.count_if(batch.len() > 1, Seen::RenewalsBatched);
+        let batch: Vec<_> = batch.iter().map(|it| (it.lock.clone(), it.nonce, it.term)).collect();
+        let (etcd, kind) = (Arc::clone(&self.etcd), self.kind());
+        self.send(Some(time_left), |network| async move {
+            let batch: Vec<_> = batch
+                .iter()
+                .map(|&(ref lock, nonce, term)| Renewal { lock, nonce, term })
+                .collect();
+            if kind == StoreKind::Etcd {
+                return etcd
+                    .renew(&network, &batch, Instant::now() + before_sending(Some(time_left)))
+                    .await;
+            }
+            let replies = network.round_trip(|state| {
+                let renew = |&Renewal { lock, nonce, term }| {
+                    Ok(execute(
+                        state,
+                        (kind, Mode::Exclusive),
+                        &lock.to_string(),
+                        RequestKind::Renew { nonce, term },
+                    ))
+                };
+                batch.iter().map(renew).collect()
+            });
+            replies.await.unwrap_or_default()
+        })
+    }
+}
+
+impl Permits for Link {
+    fn execute_permit<'a>(&'a self, call: Call<'a>, permit: PermitRequest) -> PermitFuture<'a> {
+        if let RequestKind::Watch { .. } | RequestKind::Unwatch { .. } = call.request {
+            return Box::pin(
+                async move { Ok(self.answer(Mode::Shared, call).await?.reply.into()) },
+            );
+        }
+        self.round_trip(call.time_left, move |state| {
+            state.servers.list.permit(NAME, permit, &mut state.report)
+        })
+    }
+}
+
+impl Admin for Link {
+    fn record_holder<'a>(
+        &'a self,
+        lock: &'a LockName,
+        _: Nonce,
+        token: Token,
+        info: &'a HolderInfo,
+    ) -> AdminFuture<'a, ()> {
+        let label = info.label.clone().filter(|_| lock.as_bytes() == NAME.as_bytes());
+        self.round_trip(None, move |state| state.history.labels.extend(label.map(|it| (token, it))))
+    }
+
+    fn status<'a>(&'a self, _: &'a LockName) -> AdminFuture<'a, LockStatus> {
+        unreachable!("no caller is an operator")
+    }
+
+    fn list<'a>(&'a self, _: &'a [u8], _: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
+        unreachable!("no caller is an operator")
+    }
+
+    fn break_lock<'a>(&'a self, _: &'a LockName, _: Token) -> AdminFuture<'a, BreakOutcome> {
+        unreachable!("no caller is an operator")
+    }
+}

@@ -1,0 +1,29 @@
+//! Simulates the whole client, on the path of `tenure::connect`: who waits, and who asks the store.
+//!
+//! Processes with up to 40 callers each share one lock. A run records every call and every change in
+//! the store, and the [`oracles`] then check that history.
+
+mod caller;
+mod history;
+mod link;
+mod network;
+mod oracles;
+mod overload;
+mod run;
+mod scenario;
+mod world;
+
+pub use self::overload::overload_table;
+use self::scenario::{Scenario, Workload};
+use crate::report::Report;
+
+/// Runs one seed.
+pub(crate) fn run(seed: u64, trace: bool) -> Report {
+    let scenario = Scenario::new(seed);
+    let (history, mut report) = run::run(&scenario, trace);
+    oracles::check(&scenario, &history, &mut report);
+    if scenario.workload == Workload::Overload {
+        overload::check(&scenario, &history, &mut report);
+    }
+    report
+}

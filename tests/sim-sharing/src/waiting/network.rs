@@ -1,0 +1,88 @@
+//! The latency and the faults between a process and the store.
+
+use std::{
+    future::pending,
+    sync::{Arc, Weak},
+};
+
+use futures_util::future::BoxFuture;
+use tenure::StoreError;
+use tenure_dialects::etcd::Operation;
+use tokio::sync::oneshot;
+
+use super::{
+    scenario::{CALM, Fault, time},
+    world::{State, World},
+};
+use crate::{etcd_client::Wire, servers::etcd::Response, time::SECONDS};
+
+/// The route of one of the library's requests, which may need several round trips.
+pub(super) struct Network {
+    pub(super) world: Arc<World>,
+    pub(super) process: usize,
+    /// Dangles once the library has dropped the request. Nothing more is then sent.
+    pub(super) awaited: Weak<()>,
+}
+
+impl Network {
+    pub(super) async fn round_trip<T>(
+        &self,
+        execute: impl FnOnce(&mut State) -> T,
+    ) -> Result<T, StoreError> {
+        let World { scenario, time, .. } = &*self.world;
+        let is_dead =
+            matches!(scenario.fault, Fault::Death(at) if self.process == 0 && at <= time.now());
+        if is_dead || self.awaited.strong_count() == 0 {
+            return Err(StoreError::not_sent("the sender is gone"));
+        }
+        if let Fault::Outage { during, is_silent } = &scenario.fault
+            && during.contains(&time.now())
+        {
+            self.world.state().history.losses += 1;
+            return if *is_silent { pending().await } else { Err(StoreError::not_sent("refused")) };
+        }
+        self.one_way().await?;
+        if let Fault::Stall(during) = &scenario.fault
+            && during.contains(&time.now())
+        {
+            time.sleep_until(during.end).await;
+        }
+        let result = self.world.step(execute);
+        self.one_way().await.map(|()| result)
+    }
+
+    async fn one_way(&self) -> Result<(), StoreError> {
+        let World { scenario, time: clock, .. } = &*self.world;
+        let delay = {
+            let State { random, history, .. } = &mut *self.world.state();
+            if scenario.fault == Fault::Lossy && clock.now() < CALM && random.chance(50_000) {
+                history.losses += 1;
+                random.coin().then(|| time(random, 0..4 * SECONDS).min(CALM - clock.now()))
+            } else {
+                Some(time(random, scenario.round_trip * 9 / 20..scenario.round_trip / 2))
+            }
+        };
+        clock.sleep(delay.ok_or_else(|| StoreError::unknown("the connection was lost"))?).await;
+        Ok(())
+    }
+}
+
+impl Wire for Network {
+    async fn execute(&self, operations: &[Operation<'_>]) -> Result<Vec<Response>, StoreError> {
+        self.round_trip(|state| state.servers.etcd.execute_all(operations, state.report.now)).await
+    }
+
+    async fn subscribe(&self, key: Vec<u8>) -> Result<BoxFuture<'static, ()>, StoreError> {
+        let (watch, event) = oneshot::channel();
+        // A key that is gone already has no further event.
+        let start = |state: &mut State| {
+            state.etcd_watches.extend(state.servers.etcd.has(&key).then_some((key, watch)));
+        };
+        self.round_trip(start).await?;
+        Ok(Box::pin(async {
+            if event.await.is_err() {
+                pending().await
+            }
+        }))
+    }
+}

@@ -1,0 +1,41 @@
+//! Exclusion, rising tokens and holders' records (S33, S36, S38, S46).
+
+use crate::{
+    report::Report,
+    waiting::{
+        history::{History, overlap},
+        scenario::{Fault, LIMIT, Mode, Scenario},
+    },
+};
+
+pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
+    // After a break, only a fence stops the old holder.
+    if let Fault::Break(_) = scenario.fault {
+        return;
+    }
+    let mut grants = history.grants();
+    grants.retain(|(_, hold)| !hold.is_empty());
+    for (index, (call, hold)) in grants.iter().enumerate() {
+        let mut permits = u32::from(call.caller.mode == Mode::Permit);
+        for (earlier, earlier_hold) in &grants[..index] {
+            let why = format_args!("{call:?} follows {earlier:?}");
+            report.require(call.token().is_none() || earlier.token() < call.token(), "S36", why);
+            if overlap(hold, earlier_hold) {
+                report.require(call.token().or(earlier.token()).is_none(), "S33", why);
+                permits += u32::from(earlier.caller.mode == Mode::Permit);
+            }
+        }
+        report.require(permits <= LIMIT, "S38", format_args!("{permits} permits at {call:?}"));
+        let has_arrived =
+            scenario.fault == Fault::None && hold.end + scenario.round_trip < scenario.end;
+        if let Some(token) = call.token().filter(|_| has_arrived) {
+            let (label, own) =
+                (history.labels.get(&token), call.caller.has_label.then(|| call.id.to_string()));
+            report.require(
+                label == own.as_ref(),
+                "S46",
+                format_args!("{call:?} is recorded as {label:?}"),
+            );
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! A free lock with a waiter is granted (L14).
+
+use std::ops::Range;
+
+use crate::{
+    report::Report,
+    time::{MILLIS, Micros},
+    waiting::{
+        history::{CallRecord, History, Outcome},
+        scenario::{CALM, Fault, LIMIT, Mode, POLL, Scenario, Settings, StoreKind, Wait, Workload},
+    },
+};
+
+pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
+    let (recovered, mut budget) = cost_of_fault(scenario, history);
+    for idle in idle_spans(scenario, history) {
+        // What a fault has left in the store must expire first.
+        let is_occupied =
+            history.states_in(&(idle.start..idle.start)).last().is_some_and(|it| !it.is_empty());
+        let waiters = history.calls.iter().filter(|it| it.caller.settings != Settings::ShortTtl);
+        let waits = waiters.map(|call| {
+            let start = idle.start.max(call.caller.at).max(recovered);
+            (idle.end.min(call.ended).saturating_sub(start), call)
+        });
+        let Some((waited, call)) = waits.max_by_key(|(waited, _)| *waited) else { continue };
+        let excess = waited.saturating_sub(allowed(scenario, history, call, &idle));
+        let why =
+            format_args!("nothing happened during {idle:?}, {excess} µs too long for {call:?}");
+        report.require(excess == 0 || is_occupied && excess <= budget, "L14", why);
+        budget = budget.saturating_sub(excess);
+    }
+    for call in history.calls.iter().filter(|_| scenario.workload != Workload::Overload) {
+        report.require(
+            call.outcome != Outcome::Waiting,
+            "L14",
+            format_args!("{call:?} never ends"),
+        );
+    }
+}
+
+/// Returns when the last failed request has been retried, and for how long the store's contents may
+/// block the lock after that.
+fn cost_of_fault(scenario: &Scenario, history: &History) -> (Micros, Micros) {
+    let ttl = scenario.longest_ttl();
+    let retried = CALM + ttl / 6 + ttl / 12;
+    match &scenario.fault {
+        Fault::None | Fault::NodeDown(_) => (0, 0),
+        Fault::Stall(during) => (during.end, 0),
+        Fault::LateReplies => (retried, 0),
+        Fault::Lossy | Fault::Outage { .. } => (retried, ttl),
+        // A waiter checks at intervals of up to half a TTL whether a TTL has passed.
+        Fault::WakeUps if scenario.store.has_queue() => (0, history.losses.min(2) * ttl * 3 / 2),
+        Fault::Displace { .. } => (0, scenario.processes as u64 * ttl * 3 / 2),
+        Fault::WakeUps | Fault::Break(_) => (0, 0),
+        Fault::Death(_) | Fault::Close(_) => (0, ttl),
+    }
+}
+
+/// Returns a few round trips, plus the documented delays that apply to `call` during `idle`.
+fn allowed(
+    scenario: &Scenario,
+    history: &History,
+    call: &CallRecord,
+    idle: &Range<Micros>,
+) -> Micros {
+    let Scenario { store, round_trip, fault, workload, .. } = scenario;
+    let is_exclusive = scenario.callers.iter().all(|it| it.mode.is_exclusive());
+    let is_alone = scenario.processes == 1
+        && is_exclusive
+        && matches!(workload, Workload::Crowd | Workload::SlowReply | Workload::TimeoutsInPause);
+    let polls = match (store, fault) {
+        (_, Fault::WakeUps | Fault::Break(_) | Fault::Displace { .. }) => true,
+        // A watch that has failed is requested again at the next poll.
+        (_, Fault::LateReplies | Fault::Lossy | Fault::Outage { .. }) => true,
+        (StoreKind::Polled | StoreKind::Quorum, _) => !is_alone,
+        (StoreKind::Notifying | StoreKind::Queue | StoreKind::Etcd, _) => false,
+    };
+    // The pause grows with the time for which the lock has been in use.
+    let first = history.calls.iter().filter_map(|it| Some(it.hold()?.start)).min().unwrap_or(0);
+    let in_use =
+        Some(idle.start.saturating_sub(first) + round_trip).filter(|it| *it >= POLL).unwrap_or(0);
+    let pause = match store {
+        _ if call.caller.wait == Wait::Once => 0,
+        StoreKind::Notifying => in_use.min(100 * MILLIS),
+        StoreKind::Polled | StoreKind::Quorum => POLL.min(in_use / 4),
+        StoreKind::Queue | StoreKind::Etcd => 0,
+    };
+    // A short TTL costs a request that times out, and the release of its grant.
+    let abandoned = if *workload == Workload::ShortTtl { POLL + 4 * round_trip } else { 0 };
+    let round_trips = if store.has_queue() || !is_exclusive { 8 } else { 4 };
+    round_trips * round_trip + pause.max(u64::from(polls) * POLL) + abandoned + 2 * MILLIS
+}
+
+/// Returns the spans in which no caller holds the lock, and no grant or first entry of the store
+/// changes. An unused grant therefore ends one, unless it can come from a TTL that is too short.
+fn idle_spans(scenario: &Scenario, history: &History) -> Vec<Range<Micros>> {
+    let only_permits = scenario.callers.iter().all(|it| it.mode == Mode::Permit);
+    let capacity = if only_permits { i64::from(LIMIT) } else { 1 };
+    let holds = history.calls.iter().filter_map(CallRecord::hold);
+    let changes = history.states.iter().filter(|_| scenario.workload != Workload::ShortTtl);
+    let mut events: Vec<_> = holds.flat_map(|hold| [(hold.start, 1), (hold.end, -1)]).collect();
+    events.extend(changes.map(|state| (state.since, 0)).chain([(0, 0), (scenario.end, 0)]));
+    // A broken lease leaves the lock free, although its holder goes on.
+    if let Fault::Break(at) = scenario.fault {
+        let broken =
+            history.calls.iter().filter_map(CallRecord::hold).filter(|it| it.contains(&at));
+        events.extend(broken.flat_map(|hold| [(at, -1), (hold.end, 1)]));
+    }
+    events.sort_unstable();
+    let mut holders = 0;
+    let spans = events.windows(2).filter_map(|pair| {
+        holders += pair[0].1;
+        (holders < capacity && pair[1].0 - pair[0].0 > scenario.round_trip)
+            .then_some(pair[0].0..pair[1].0)
+    });
+    spans.collect()
+}

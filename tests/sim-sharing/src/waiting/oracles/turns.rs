@@ -1,0 +1,140 @@
+//! Order and requests per grant (L17), the pause for other processes (L13), and the turnstile (L10).
+
+use crate::{
+    report::{Report, Seen},
+    time::MILLIS,
+    waiting::{
+        history::{CallRecord, History, StoreState},
+        scenario::{Fault, Mode, POLL, Scenario, StoreKind, Wait, Workload},
+    },
+};
+
+pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
+    let last = history.states.last().filter(|_| scenario.workload != Workload::Overload);
+    report.require(
+        last.is_none_or(StoreState::is_empty),
+        "L17",
+        format_args!("the store keeps {last:?}"),
+    );
+    if !scenario.store.has_queue() {
+        check_order(scenario, history, report);
+    }
+    if scenario.fault != Fault::None {
+        return;
+    }
+    if matches!(scenario.store, StoreKind::Polled | StoreKind::Notifying) {
+        check_turnstile(scenario, history, report);
+    }
+    if scenario.workload == Workload::Crowd && scenario.callers[0].mode == Mode::Plain {
+        check_requests(scenario, history, report);
+        if !scenario.store.has_queue() && scenario.processes == 1 {
+            check_pauses(scenario, history, report);
+        }
+    }
+}
+
+/// A waiter overtakes only one with other settings, and only if it inherits an attempt, or if the
+/// other's requests time out.
+fn check_order(scenario: &Scenario, history: &History, report: &mut Report) {
+    let queued = || {
+        history
+            .calls
+            .iter()
+            .filter(|it| it.caller.mode.is_exclusive() && it.caller.wait != Wait::Once)
+    };
+    let times_out = scenario.workload == Workload::ShortTtl
+        || matches!(
+            scenario.fault,
+            Fault::LateReplies | Fault::Lossy | Fault::Outage { is_silent: true, .. }
+        );
+    // A lease that is broken or reaches its time limit may end before its caller gets it.
+    for call in
+        queued().filter(|it| it.token().is_some() && !matches!(scenario.fault, Fault::Break(_)))
+    {
+        let earlier = || {
+            queued().filter(|it| {
+                it.caller.process == call.caller.process && it.caller.at < call.caller.at
+            })
+        };
+        let is_equal = |other: &CallRecord| other.caller.settings == call.caller.settings;
+        let may_inherit =
+            earlier().any(|it| is_equal(it) && it.token().is_none() && it.ended >= call.caller.at);
+        report.count_if(may_inherit, Seen::GrantAfterCancellation);
+        for other in earlier().filter(|it| it.token() > call.token()) {
+            let has_more_time =
+                times_out && call.caller.settings.ttl() > other.caller.settings.ttl();
+            let why = format_args!("{call:?} overtook {other:?}");
+            report.require(!is_equal(other) && (may_inherit || has_more_time), "L17", why);
+        }
+    }
+}
+
+/// While a writer waits behind readers, some writer takes the turnstile.
+fn check_turnstile(scenario: &Scenario, history: &History, report: &mut Report) {
+    let readers: Vec<_> = history
+        .calls
+        .iter()
+        .filter(|it| it.token().is_none())
+        .filter_map(CallRecord::hold)
+        .collect();
+    for call in
+        history.calls.iter().filter(|it| matches!(it.caller.mode, Mode::Writer | Mode::LazyWriter))
+    {
+        for hold in &readers {
+            let both = hold.start.max(call.caller.at)..hold.end.min(call.ended);
+            if both.end > both.start + 2 * POLL + 8 * scenario.round_trip {
+                let is_taken = history.states_in(&both).iter().any(|it| it.heads[1].is_some());
+                report.require(
+                    is_taken,
+                    "L10",
+                    format_args!("no turnstile during {both:?} for {call:?}"),
+                );
+            }
+        }
+    }
+}
+
+fn check_requests(scenario: &Scenario, history: &History, report: &mut Report) {
+    let grants = history.grants();
+    let count = grants.len() as u64;
+    let sent =
+        ["acquire", "release", "wait"].map(|kind| history.requests.get(kind).copied().unwrap_or(0));
+    let held = grants.iter().map(|(_, hold)| hold.end - hold.start + scenario.round_trip);
+    let most = if scenario.store.has_queue() {
+        // Each entry sets up a watch and backs off, but only a few in each process poll for longer.
+        [count, count, 10 * count + 12 * scenario.processes as u64 * held.sum::<u64>() / POLL]
+    } else if scenario.processes == 1 {
+        // A caller that arrives during a release may overtake it.
+        let early = grants
+            .iter()
+            .filter(|(_, hold)| {
+                scenario
+                    .callers
+                    .iter()
+                    .any(|it| (hold.end..hold.end + scenario.round_trip).contains(&it.at))
+            })
+            .count() as u64;
+        [count + held.map(|time| time / POLL).sum::<u64>() + early, count + early, early]
+    } else {
+        return;
+    };
+    let why = format_args!("{count} grants took {sent:?} requests, and may take {most:?}");
+    report.require(sent.iter().zip(most).all(|(sent, most)| *sent <= most), "L17", why);
+}
+
+/// Once the lock has passed between local waiters for a poll pause, it is left free.
+fn check_pauses(scenario: &Scenario, history: &History, report: &mut Report) {
+    let shortest = if scenario.store == StoreKind::Notifying { POLL / 10 } else { POLL / 4 };
+    let mut passed_since = None;
+    for pair in history.grants().windows(2) {
+        let [(_, hold), (next, next_hold)] = pair else { continue };
+        let was_waiting = next.caller.at < hold.end;
+        let has_paused = next_hold.start >= hold.end + shortest + scenario.round_trip * 9 / 5;
+        if was_waiting && passed_since.is_some_and(|since| hold.end > since + POLL + MILLIS) {
+            report.count_if(true, Seen::PauseForOthers);
+            report.require(has_paused, "L13", format_args!("no pause before {next:?}"));
+        }
+        passed_since =
+            passed_since.filter(|_| !has_paused).or(Some(next_hold.start)).filter(|_| was_waiting);
+    }
+}

@@ -1,0 +1,128 @@
+//! Runs a scenario.
+
+use std::{future::ready, sync::Arc};
+
+use futures_util::future::try_join_all;
+use tenure::{Client, Lock};
+use tokio::{runtime::Builder, task::JoinHandle};
+
+use super::{
+    caller,
+    history::{CallRecord, History, Outcome},
+    link::Link,
+    scenario::{CALM, Fault, Scenario, Settings, Workload},
+    world::{NAME, World},
+};
+use crate::{
+    report::Report,
+    time::{MILLIS, Micros},
+};
+
+/// How often an idle store expires its entries.
+pub(super) const TICK: Micros = 250 * MILLIS;
+
+pub(super) fn run(scenario: &Scenario, trace: bool) -> (History, Report) {
+    let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
+    runtime.expect("a runtime without I/O").block_on(async {
+        tenure::simulate_thread();
+        let mut report = Report { trace: trace.then(Vec::new), ..Report::default() };
+        report.note(format_args!("{:?}", Scenario { callers: Vec::new(), ..scenario.clone() }));
+        let calls = scenario.callers.iter().enumerate().map(|(id, &caller)| CallRecord {
+            id,
+            caller,
+            ended: scenario.end,
+            outcome: Outcome::Waiting,
+            was_told_busy: false,
+            was_told_failure: false,
+        });
+        let world =
+            World::new(scenario, History { calls: calls.collect(), ..History::default() }, report);
+        simulate(&world).await;
+        world.finish()
+    })
+}
+
+async fn simulate(world: &Arc<World>) {
+    let World { scenario, time, .. } = &**world;
+    let mut clients = Vec::new();
+    for process in 0..scenario.processes {
+        let link = Link::new(world, process);
+        let client = tenure::connect_with(move || ready(Ok(link.clone()))).await.expect("a store");
+        tokio::spawn(hold_other_locks(Arc::clone(world), client.clone(), process));
+        clients.push(client);
+    }
+    let start = |(id, process): (_, usize)| {
+        tokio::spawn(caller::call(Arc::clone(world), clients[process].clone(), id))
+    };
+    let calls: Vec<_> =
+        scenario.callers.iter().map(|it| it.process).enumerate().map(start).collect();
+    let tick = async || {
+        time.sleep(TICK).await;
+        world.step(|_| {});
+    };
+    let finish = async {
+        while time.now() < scenario.end && !calls.iter().all(JoinHandle::is_finished) {
+            tick().await;
+        }
+    };
+    tokio::join!(finish, inject_fault(world, &clients[0], &calls));
+    if scenario.workload == Workload::Overload {
+        return;
+    }
+    // Only a fault may leave something to expire.
+    let expiry = if scenario.fault == Fault::None { 0 } else { CALM + scenario.longest_ttl() };
+    let end = time.now() + expiry + 8 * scenario.round_trip;
+    while time.now() < end {
+        tick().await;
+    }
+    for call in calls.into_iter().filter(JoinHandle::is_finished) {
+        let has_panicked = call.await.is_err_and(|error| error.is_panic());
+        world.state().report.require(!has_panicked, "panic", format_args!("in a call"));
+    }
+    let closed = usize::from(matches!(scenario.fault, Fault::Close(_)));
+    let is_empty = world.waiters[closed..].iter().all(|waiters| waiters.is_empty());
+    world.state().report.require(is_empty, "L17", format_args!("a subscription remains"));
+}
+
+/// Injects the faults that are not the network's.
+async fn inject_fault(world: &Arc<World>, first: &Client, calls: &[JoinHandle<()>]) {
+    let fault = &world.scenario.fault;
+    let (Fault::Displace { at, .. } | Fault::Break(at) | Fault::Death(at) | Fault::Close(at)) =
+        *fault
+    else {
+        return;
+    };
+    world.time.sleep_until(at).await;
+    world.note(format_args!("{fault:?}"));
+    if let Fault::Displace { keeps, .. } = *fault {
+        world.step(|state| state.servers.queues.displace(NAME, 4, keeps, at));
+    } else if let Fault::Break(_) = fault {
+        world.step(|state| state.servers.list.clear(NAME));
+    } else if let Fault::Close(_) = fault {
+        first.close().await;
+    } else {
+        for call in world.state().history.calls.iter_mut().filter(|it| it.caller.process == 0) {
+            match &mut call.outcome {
+                Outcome::Waiting => {
+                    (call.outcome, call.ended) = (Outcome::Cancelled, at.max(call.caller.at))
+                }
+                Outcome::Granted { until, .. } if !calls[call.id].is_finished() => *until = at,
+                Outcome::Granted { .. } | Outcome::Cancelled | Outcome::Failed(_) => {}
+            }
+            calls[call.id].abort();
+        }
+    }
+}
+
+/// Holds leases that are renewed in batches, and that no crowd may cost (L2).
+async fn hold_other_locks(world: Arc<World>, client: Client, process: usize) {
+    let locks = [0, 1, 2].map(|number| {
+        let name = format!("other-{process}-{number}");
+        caller::builder(&world, &client, &name, Settings::Usual).build().expect("valid settings")
+    });
+    let Ok(guards) = try_join_all(locks.iter().map(Lock::acquire)).await else { return };
+    world.time.sleep(2 * Settings::Usual.ttl()).await;
+    let is_kept = guards.iter().all(|guard| guard.check().is_ok());
+    let may_lose = world.scenario.fault != Fault::None;
+    world.state().report.require(is_kept || may_lose, "L2", format_args!("another lock was lost"));
+}

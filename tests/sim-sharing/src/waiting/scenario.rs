@@ -1,0 +1,344 @@
+//! What a seed decides before the run: the store, the callers and the faults.
+
+use std::ops::Range;
+
+use crate::{
+    random::Random,
+    time::{MILLIS, Micros, SECONDS},
+};
+
+/// When the faults end.
+pub(super) const CALM: Micros = 8 * SECONDS;
+/// The longest poll pause, which is the default.
+pub(super) const POLL: Micros = SECONDS;
+pub(super) const AT_MOST: Micros = 5 * SECONDS;
+/// The semaphore's limit.
+pub(super) const LIMIT: u32 = 2;
+
+#[derive(Clone, Debug)]
+pub(super) struct Scenario {
+    pub(super) seed: u64,
+    pub(super) workload: Workload,
+    pub(super) store: StoreKind,
+    /// The longest round trip without a fault. The shortest is a tenth less.
+    pub(super) round_trip: Micros,
+    pub(super) fault: Fault,
+    pub(super) processes: usize,
+    pub(super) callers: Vec<Caller>,
+    /// When every call must have ended. An overload is cut off then.
+    pub(super) end: Micros,
+}
+
+/// A seed's remainder modulo 10 selects it, in this order. The last three have two seeds each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Workload {
+    /// Callers arrive faster than grants, and give up.
+    Overload,
+    /// A burst of callers meets one slow reply.
+    SlowReply,
+    /// Short timeouts fall into the pause for other processes.
+    TimeoutsInPause,
+    /// Some callers have a TTL that is too short for the link.
+    ShortTtl,
+    /// Callers of one mode with equal settings, who never give up.
+    Crowd,
+    /// Exclusive callers with any settings, who give up at any point.
+    Exclusive,
+    /// The same with readers and permits.
+    Mixed,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StoreKind {
+    Polled,
+    /// Waiters race after a wake-up, and a permit is one request.
+    Notifying,
+    Quorum,
+    Queue,
+    Etcd,
+}
+
+/// A run has one kind, so that the oracles allow only for what that can cost.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    None,
+    /// The store does nothing for less than an attempt timeout.
+    Stall(Range<Micros>),
+    /// Some replies arrive just after their timeouts.
+    LateReplies,
+    /// Requests and replies are lost, or take longer than their timeouts.
+    Lossy,
+    Outage {
+        during: Range<Micros>,
+        is_silent: bool,
+    },
+    /// One server of the quorum is down for the whole run.
+    NodeDown(u8),
+    /// Wake-ups are late or lost.
+    WakeUps,
+    /// The queue loses its first waiters' entries, or moves them to the end.
+    Displace {
+        at: Micros,
+        keeps: bool,
+    },
+    /// An operator breaks the lock.
+    Break(Micros),
+    /// The first process dies.
+    Death(Micros),
+    /// The first process closes its store.
+    Close(Micros),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Caller {
+    pub(super) process: usize,
+    pub(super) at: Micros,
+    pub(super) mode: Mode,
+    pub(super) settings: Settings,
+    pub(super) wait: Wait,
+    pub(super) hold: Micros,
+    pub(super) has_label: bool,
+    /// Whether its lock has seen a higher token than the store will grant.
+    pub(super) has_seen_higher: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    Plain,
+    Writer,
+    LazyWriter,
+    Reader,
+    Permit,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Settings {
+    Usual,
+    LongTtl,
+    ShortTtl,
+    TimeLimit,
+    OtherClock,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Wait {
+    Forever,
+    Once,
+    Timeout(Micros),
+    Cancel(Micros),
+}
+
+const EXCLUSIVE: [Mode; 3] = [Mode::Plain, Mode::Writer, Mode::LazyWriter];
+
+impl StoreKind {
+    pub(super) const fn has_queue(self) -> bool {
+        matches!(self, Self::Queue | Self::Etcd)
+    }
+}
+
+impl Mode {
+    pub(super) fn is_exclusive(self) -> bool {
+        EXCLUSIVE.contains(&self)
+    }
+}
+
+impl Settings {
+    /// The attempt timeout is a sixth of it, and the longest retry pause a twelfth.
+    pub(super) const fn ttl(self) -> Micros {
+        match self {
+            Self::ShortTtl => 2 * SECONDS,
+            Self::Usual | Self::TimeLimit | Self::OtherClock => 12 * SECONDS,
+            Self::LongTtl => 18 * SECONDS,
+        }
+    }
+}
+
+impl Caller {
+    pub(super) const PLAIN: Self = Self {
+        process: 0,
+        at: 0,
+        mode: Mode::Plain,
+        settings: Settings::Usual,
+        wait: Wait::Forever,
+        hold: 2 * MILLIS,
+        has_label: false,
+        has_seen_higher: false,
+    };
+}
+
+impl Scenario {
+    pub(super) fn new(seed: u64) -> Self {
+        use StoreKind::{Etcd, Notifying, Polled, Queue, Quorum};
+        let random = &mut Random::new(seed);
+        let workload = match seed % 10 {
+            0 => Workload::Overload,
+            1 => Workload::SlowReply,
+            2 => Workload::TimeoutsInPause,
+            3 => Workload::ShortTtl,
+            4 | 5 => Workload::Crowd,
+            6 | 7 => Workload::Exclusive,
+            _ => Workload::Mixed,
+        };
+        let store = random.pick(match workload {
+            Workload::SlowReply | Workload::TimeoutsInPause => &[Polled, Notifying],
+            Workload::Overload | Workload::ShortTtl => &[Polled, Notifying, Quorum],
+            Workload::Crowd => &[Polled, Notifying, Quorum, Queue, Queue, Queue, Etcd],
+            Workload::Exclusive => &[Polled, Polled, Notifying, Notifying, Quorum, Queue, Etcd],
+            Workload::Mixed => &[Polled, Notifying, Etcd],
+        });
+        let mut scenario =
+            Self::empty(seed, workload, store, random.pick(&[2, 10, 40, 100]) * MILLIS);
+        scenario.populate(random);
+        scenario
+    }
+
+    pub(super) fn empty(
+        seed: u64,
+        workload: Workload,
+        store: StoreKind,
+        round_trip: Micros,
+    ) -> Self {
+        let (fault, callers) = (Fault::None, Vec::new());
+        Self { seed, workload, store, round_trip, fault, processes: 1, callers, end: 900 * SECONDS }
+    }
+
+    /// Adds callers like `caller`, on average one in each `interval`, for 200 round trips.
+    pub(super) fn flood(&mut self, random: &mut Random, mut caller: Caller, interval: Micros) {
+        self.end = 200 * self.round_trip;
+        while caller.at < self.end {
+            caller.process = self.callers.len() % self.processes;
+            self.callers.push(caller);
+            caller.at += time(random, interval / 2..interval * 3 / 2);
+        }
+    }
+
+    pub(super) fn longest_ttl(&self) -> Micros {
+        self.callers.iter().map(|it| it.settings.ttl()).fold(Settings::Usual.ttl(), Micros::max)
+    }
+
+    fn populate(&mut self, random: &mut Random) {
+        let plain = Caller::PLAIN;
+        match self.workload {
+            Workload::Overload => {
+                (self.round_trip, self.processes) = (100 * MILLIS, random.pick(&[1, 1, 2]));
+                let limit = random.pick(&[5, 10, 20]) * self.round_trip;
+                let wait = random.pick(&[Wait::Timeout(limit), Wait::Cancel(limit)]);
+                let caller = Caller {
+                    mode: random.pick(&EXCLUSIVE),
+                    wait,
+                    has_label: random.coin(),
+                    ..plain
+                };
+                let interval = random.pick(&[50, 80, 150]) * MILLIS / self.processes as u64;
+                self.flood(random, caller, interval);
+            }
+            Workload::SlowReply => {
+                let stall = time(random, SECONDS..1_700 * MILLIS);
+                self.fault = Fault::Stall(0..stall);
+                self.callers = vec![Caller { wait: Wait::Timeout(stall * 5 / 3), ..plain }; 30];
+            }
+            Workload::TimeoutsInPause => {
+                self.round_trip = 2 * MILLIS;
+                self.callers =
+                    vec![Caller { hold: random.pick(&[200, 1_300]) * MILLIS, ..plain }; 15];
+                for _ in 0..25 {
+                    let wait = Wait::Timeout(time(random, 10 * MILLIS..150 * MILLIS));
+                    self.callers.push(Caller {
+                        at: time(random, SECONDS..3 * SECONDS),
+                        wait,
+                        ..plain
+                    });
+                }
+            }
+            Workload::ShortTtl => {
+                self.round_trip = 400 * MILLIS;
+                let short = Caller {
+                    settings: Settings::ShortTtl,
+                    wait: Wait::Timeout(30 * SECONDS),
+                    ..plain
+                };
+                self.callers.push(short);
+                for _ in 0..random.between(1, 8) {
+                    self.callers.push(Caller {
+                        at: time(random, MILLIS..CALM),
+                        ..random.pick(&[short, plain, plain])
+                    });
+                }
+            }
+            Workload::Crowd | Workload::Exclusive | Workload::Mixed => {
+                (self.processes, self.fault) = (random.pick(&[1, 1, 2, 3]), self.any_fault(random));
+                let has_readers = !matches!(self.store, StoreKind::Queue | StoreKind::Quorum);
+                let mode =
+                    if has_readers && random.chance(250_000) { Mode::Permit } else { Mode::Plain };
+                for process in 0..self.processes {
+                    let spread = random.pick(&[100 * MILLIS, 3 * SECONDS, 2 * CALM]);
+                    let start = time(random, 0..CALM);
+                    let longest_hold = random.pick(&[5, 100, 800]) * MILLIS;
+                    for _ in 0..random.between(1, 40) {
+                        let longest = if random.chance(30_000) { CALM } else { longest_hold };
+                        let (at, hold) =
+                            (time(random, start..start + spread), time(random, MILLIS..longest));
+                        self.callers
+                            .push(self.vary(random, Caller { process, at, mode, hold, ..plain }));
+                    }
+                }
+            }
+        }
+    }
+
+    fn vary(&self, random: &mut Random, caller: Caller) -> Caller {
+        use Settings::{LongTtl, OtherClock, TimeLimit, Usual};
+        if self.workload == Workload::Crowd {
+            return caller;
+        }
+        let longest = random.pick(&[4 * self.round_trip, POLL, CALM]);
+        let limit = time(random, MILLIS..longest);
+        let (timeout, cancel) = (Wait::Timeout(limit), Wait::Cancel(limit));
+        let shares = self.workload == Workload::Mixed && random.coin();
+        Caller {
+            mode: random.pick(if shares { &[Mode::Reader, Mode::Permit] } else { &EXCLUSIVE }),
+            settings: random.pick(&[Usual, Usual, Usual, Usual, LongTtl, TimeLimit, OtherClock]),
+            wait: random.pick(&[
+                Wait::Forever,
+                Wait::Forever,
+                Wait::Once,
+                timeout,
+                timeout,
+                timeout,
+                cancel,
+                cancel,
+            ]),
+            has_label: random.chance(250_000),
+            has_seen_higher: !shares && self.store != StoreKind::Quorum && random.chance(250_000),
+            ..caller
+        }
+    }
+
+    fn any_fault(&self, random: &mut Random) -> Fault {
+        let at = time(random, SECONDS..CALM - SECONDS);
+        match (random.between(0, 11), self.store) {
+            (0, _) => Fault::Stall(at..at + 500 * MILLIS),
+            (1, _) | (10, StoreKind::Queue) => Fault::LateReplies,
+            (2, _) => Fault::Lossy,
+            (3 | 4, _) => Fault::Outage { during: at / 2..CALM, is_silent: random.coin() },
+            (5, _) => Fault::Death(at),
+            (6, _) => Fault::Close(at),
+            (7 | 8, StoreKind::Quorum) => Fault::NodeDown(random.pick(&[0, 1, 2])),
+            (7, _) => Fault::WakeUps,
+            (8 | 9, StoreKind::Queue) => {
+                Fault::Displace { at: CALM, keeps: random.chance(750_000) }
+            }
+            (8, StoreKind::Polled | StoreKind::Notifying)
+                if self.workload == Workload::Exclusive =>
+            {
+                Fault::Break(at)
+            }
+            _ => Fault::None,
+        }
+    }
+}
+
+/// Returns whole milliseconds, which is the resolution of tokio's timers.
+pub(super) fn time(random: &mut Random, within: Range<Micros>) -> Micros {
+    random.between(within.start.div_ceil(MILLIS), within.end / MILLIS) * MILLIS
+}
