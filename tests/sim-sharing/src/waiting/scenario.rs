@@ -36,8 +36,8 @@ pub(super) enum Workload {
     Overload,
     /// A burst of callers meets one slow reply.
     SlowReply,
-    /// Short timeouts fall into the pause for other processes.
-    TimeoutsInPause,
+    /// Short timeouts fall into the pause for other processes, or between two polls.
+    ShortTimeouts,
     /// Some callers have a TTL that is too short for the link.
     ShortTtl,
     /// Callers of one mode with equal settings, who never give up.
@@ -173,14 +173,14 @@ impl Scenario {
         let workload = match seed % 10 {
             0 => Workload::Overload,
             1 => Workload::SlowReply,
-            2 => Workload::TimeoutsInPause,
+            2 => Workload::ShortTimeouts,
             3 => Workload::ShortTtl,
             4 | 5 => Workload::Crowd,
             6 | 7 => Workload::Exclusive,
             _ => Workload::Mixed,
         };
         let store = random.pick(match workload {
-            Workload::SlowReply | Workload::TimeoutsInPause => &[Polled, Notifying],
+            Workload::SlowReply | Workload::ShortTimeouts => &[Polled, Notifying],
             Workload::Overload | Workload::ShortTtl => &[Polled, Notifying, Quorum],
             Workload::Crowd => &[Polled, Notifying, Quorum, Queue, Queue, Queue, Etcd],
             Workload::Exclusive => &[Polled, Polled, Notifying, Notifying, Quorum, Queue, Etcd],
@@ -237,10 +237,17 @@ impl Scenario {
                 self.fault = Fault::Stall(0..stall);
                 self.callers = vec![Caller { wait: Wait::Timeout(stall * 5 / 3), ..plain }; 30];
             }
-            Workload::TimeoutsInPause => {
+            Workload::ShortTimeouts => {
                 self.round_trip = 2 * MILLIS;
                 self.callers =
                     vec![Caller { hold: random.pick(&[200, 1_300]) * MILLIS, ..plain }; 15];
+                if random.coin() {
+                    self.processes = 2;
+                    self.callers = vec![
+                        Caller { process: 1, hold: 2 * SECONDS, ..plain },
+                        Caller { at: 10 * MILLIS, ..plain },
+                    ];
+                }
                 for _ in 0..25 {
                     let wait = Wait::Timeout(time(random, 10 * MILLIS..150 * MILLIS));
                     self.callers.push(Caller {

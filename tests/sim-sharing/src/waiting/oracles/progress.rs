@@ -67,7 +67,7 @@ fn allowed(
     let is_exclusive = scenario.callers.iter().all(|it| it.mode.is_exclusive());
     let is_alone = scenario.processes == 1
         && is_exclusive
-        && matches!(workload, Workload::Crowd | Workload::SlowReply | Workload::TimeoutsInPause);
+        && matches!(workload, Workload::Crowd | Workload::SlowReply | Workload::ShortTimeouts);
     let polls = match (store, fault) {
         (_, Fault::WakeUps | Fault::Break(_) | Fault::Displace { .. }) => true,
         // A watch that has failed is requested again at the next poll.
