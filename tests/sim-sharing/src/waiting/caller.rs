@@ -47,13 +47,14 @@ pub(super) async fn call(world: Arc<World>, client: Client, id: usize) {
     world.time.sleep_until(caller.at).await;
     world.note(format_args!("call {id} begins: {caller:?}"));
     let lock = lock(&world, &client, id);
+    let other = builder(&world, &client, "b", caller.settings);
     let record = |outcome| {
         let State { history, report, .. } = &mut *world.state();
         report.note(format_args!("call {id}: {outcome:?}"));
         let call = &mut history.calls[id];
         (call.outcome, call.ended) = (outcome, call.ended.min(report.now));
     };
-    let guard = match acquire(lock.clone(), caller).await {
+    let guard = match acquire(lock.clone(), other, caller).await {
         Ok(guard) => guard,
         Err(outcome) => return record(outcome),
     };
@@ -86,14 +87,16 @@ fn lock(world: &Arc<World>, client: &Client, id: usize) -> Lock {
     lock
 }
 
-async fn acquire(lock: Lock, caller: Caller) -> Result<MultiGuard, Outcome> {
-    let lock = MultiLock::from(match caller.mode {
-        Mode::Plain => Member::from(lock),
+async fn acquire(lock: Lock, other: LockBuilder, caller: Caller) -> Result<MultiGuard, Outcome> {
+    let other = (caller.mode == Mode::Pair).then(|| other.build().expect("valid settings").into());
+    let member = match caller.mode {
+        Mode::Plain | Mode::Pair => Member::from(lock),
         Mode::Writer => Member::writer(lock),
         Mode::LazyWriter => Member::lazy_writer(lock),
         Mode::Reader => Member::reader(lock).expect("a store with readers"),
         Mode::Permit => Semaphore::from_lock(lock, LIMIT).expect("a store with readers").into(),
-    });
+    };
+    let lock = MultiLock::new([member].into_iter().chain(other)).expect("distinct names");
     let result = match caller.wait {
         Wait::Forever => lock.acquire().await,
         Wait::Once => lock.try_acquire().await,

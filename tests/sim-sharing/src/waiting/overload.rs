@@ -21,6 +21,7 @@ pub fn overload_table() -> String {
         ("Exclusive, polling", StoreKind::Polled, Mode::Plain),
         ("Exclusive, with wake-ups", StoreKind::Notifying, Mode::Plain),
         ("Exclusive, in etcd's queue", StoreKind::Etcd, Mode::Plain),
+        ("Multi-lock of two, with wake-ups", StoreKind::Notifying, Mode::Pair),
         ("Two permits, polling", StoreKind::Polled, Mode::Permit),
         ("Two permits, one request each", StoreKind::Notifying, Mode::Permit),
         ("Two permits, on etcd", StoreKind::Etcd, Mode::Permit),

@@ -109,6 +109,8 @@ pub(super) enum Mode {
     LazyWriter,
     Reader,
     Permit,
+    /// A multi-lock, whose second member nobody else wants.
+    Pair,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
