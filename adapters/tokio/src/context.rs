@@ -1,6 +1,7 @@
 //! What all acquires of one lock share.
 
 use std::{
+    any::TypeId,
     fmt, io,
     sync::{
         Arc, OnceLock,
@@ -52,6 +53,10 @@ pub(crate) struct LockContext {
 #[derive(Clone, Default)]
 pub(crate) struct Options {
     pub(crate) clock: Option<Arc<dyn Clock>>,
+    /// The clock's type, if it has no state, so that all its values are the same clock.
+    pub(crate) stateless_clock: Option<TypeId>,
+    /// The semaphore's lock, if this one is a part of a permit.
+    pub(crate) parent: Option<Arc<LockContext>>,
     pub(crate) entropy: Option<Arc<dyn Fn() -> [u8; 16] + Send + Sync>>,
     pub(crate) time_limit: Option<TimeLimit>,
     pub(crate) on_contended: Option<Arc<dyn Fn(Contended) + Send + Sync>>,
@@ -88,6 +93,29 @@ impl LockContext {
 
     pub(crate) fn options(&self) -> Options {
         self.options.as_deref().cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn parent(&self) -> Option<&Self> {
+        self.options.as_ref()?.parent.as_deref()
+    }
+
+    /// Returns whether a lease of `other`, which has the same name, can serve as one of this lock (S46).
+    /// Two wrappers of one store may treat a request differently, so they do not count as equal.
+    pub(crate) fn has_settings_of(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.store, &other.store)
+            && self.config == other.config
+            && self.time_limit() == other.time_limit()
+            && self.clock_id() == other.clock_id()
+    }
+
+    /// Identifies the clock by its type, or else by its address.
+    fn clock_id(&self) -> Result<TypeId, *const ()> {
+        match self.options.as_deref() {
+            Some(Options { clock: Some(clock), stateless_clock, .. }) => {
+                stateless_clock.ok_or(Arc::as_ptr(clock).cast())
+            }
+            _ => Ok(TypeId::of::<SystemClock>()),
+        }
     }
 
     /// Returns random bytes. Nonces and every other random choice come from here.

@@ -39,6 +39,9 @@ async fn record(lease: &LeaseView, detached: bool) {
         let recorded = timeout(limit, try_join_all(records)).await.map(|result| result.map(drop));
         recorded.unwrap_or_else(|_| Err(request::timed_out()))
     };
+    if !detached && lease.is_rushed() {
+        return drop(thread::run_to_end(record));
+    }
     let recorded =
         if context.background { thread::run(record).await.and_then(|it| it) } else { record.await };
     if let Err(error) = recorded {

@@ -16,6 +16,7 @@ mod guard;
 mod identify;
 mod local_queue;
 mod lock;
+mod lock_queue;
 mod lock_request;
 mod machine;
 pub mod metric_names;

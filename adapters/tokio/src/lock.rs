@@ -12,7 +12,8 @@ use crate::{
     error::{AcquireError, LockError},
     guard::Guard,
     identify::identify,
-    local_queue::Mode,
+    local_queue::{Epoch, Mode, Outcomes},
+    lock_queue::Acquire,
 };
 
 /// A named lock in a store.
@@ -20,7 +21,7 @@ use crate::{
 /// A `Lock` is cheap to clone, and many tasks can use it at once. It is not re-entrant: two
 /// acquires in one process exclude each other just as two processes do. With a store from
 /// [`connect`](crate::connect) that has no queue, the waiters of a process queue locally in FIFO order,
-/// and only the first asks the store.
+/// and share one attempt at a time.
 ///
 /// [`with`](Self::with) runs work under the lock and then releases it. [`acquire`](Self::acquire)
 /// returns a guard instead, for a lease that outlives a scope.
@@ -143,6 +144,16 @@ impl Lock {
         &self.context.store
     }
 
+    /// Returns a function that says what has been in the way of this lock since this call, in any mode:
+    /// a holder, a failure, or `None` if the store has not answered. It explains a cancelled wait.
+    #[doc(hidden)]
+    pub fn track_obstacle(
+        &self,
+    ) -> impl Fn() -> Option<Result<Contended, StoreError>> + Send + Sync + use<> {
+        let (outcomes, since) = (Outcomes::of(&self.context), Epoch::begin());
+        move || outcomes.last_obstacle(since)
+    }
+
     /// Acquires the lock, or campaigns if there is a `value` to publish.
     pub(crate) async fn acquire_while(
         &self,
@@ -150,9 +161,16 @@ impl Lock {
         value: Option<Arc<[u8]>>,
     ) -> Result<Guard, AcquireError> {
         let span = tracing::debug_span!("acquire", lock = %self.context.name);
-        let purpose = value.map_or(Purpose::Lock(Mode::Plain), Purpose::Campaign);
-        let (driver, token) =
-            Driver::acquire(&self.context, wait, purpose).instrument(span).await?;
+        let (driver, token) = match value {
+            Some(value) => {
+                Driver::acquire(&self.context, wait, Purpose::Campaign(value))
+                    .instrument(span)
+                    .await?
+            }
+            None => {
+                Acquire::start(&self.context, Mode::Plain, wait)?.granted().instrument(span).await?
+            }
+        };
         if self.context.identity().is_some() {
             Box::pin(identify(driver.view())).await;
         }
@@ -174,7 +192,8 @@ impl Lock {
 /// Puts `store` behind an `Arc`, unless it is behind one already.
 fn shared(store: impl Store) -> Arc<dyn Store> {
     let any: &dyn Any = &store;
-    let known = any.downcast_ref().map(Client::as_store).or_else(|| any.downcast_ref().cloned());
+    let client = any.downcast_ref().or_else(|| any.downcast_ref().map(Arc::<Client>::as_ref));
+    let known = client.map(Client::as_store).or_else(|| any.downcast_ref().cloned());
     known.unwrap_or_else(|| Arc::new(store))
 }
 
@@ -331,7 +350,9 @@ impl LockBuilder {
     ///
     /// [`SystemClock`]: crate::SystemClock
     pub fn clock(mut self, clock: impl Clock) -> Self {
-        self.options.get_or_insert_default().clock = Some(Arc::new(clock));
+        let options = self.options.get_or_insert_default();
+        options.stateless_clock = (size_of_val(&clock) == 0).then(|| clock.type_id());
+        options.clock = Some(Arc::new(clock));
         self
     }
 
@@ -340,7 +361,8 @@ impl LockBuilder {
     ///
     /// It costs one more request after each grant, which is awaited for at most the
     /// [`attempt_timeout`](Self::attempt_timeout). If that request fails, or the store cannot keep the
-    /// record, the lock is acquired all the same.
+    /// record, the lock is acquired all the same. Once a waiter was cancelled during that request, those
+    /// behind it in the local queue no longer wait for theirs.
     #[doc(alias("label", "owner", "holder"))]
     pub fn identify(mut self, label: Option<&str>) -> Self {
         let label = label.map(str::to_owned);

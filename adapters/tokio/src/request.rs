@@ -2,7 +2,7 @@
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
-use tenure_core::{Instant, Leader, NodeReply, NodeRequest, Nonce, Reply, RequestKind};
+use tenure_core::{Failure, Instant, Leader, NodeReply, NodeRequest, Nonce, Reply, RequestKind};
 use tenure_store::{Answer, Call, ErrorKind, NodeCall, Notices, StoreError};
 
 use crate::context::{Contended, LockContext};
@@ -184,6 +184,10 @@ pub(crate) fn timed_out() -> StoreError {
 /// Returns the error of a request that was not sent, because its store is closed.
 pub(crate) fn closed() -> StoreError {
     StoreError::refused("the store is closed: connect again").with_kind(ErrorKind::Closed)
+}
+
+pub(crate) const fn is_permanent(error: &StoreError) -> bool {
+    matches!(error.failure(), Failure::Refused { permanent: true, .. })
 }
 
 /// Returns `error` for another caller, without its source.

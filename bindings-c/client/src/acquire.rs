@@ -1,14 +1,9 @@
-use std::{
-    ffi::c_char,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, ffi::c_char, sync::Arc, time::Duration};
 
 use tenure::{
-    Access, Due, Outcome, Period, Request,
+    Access, AcquireError, Contended, Due, Outcome, Period, Request, StoreError,
     blocking::{Lock, Pending},
 };
-use tenure_support::locked;
 
 use crate::{
     boundary::{Output, array, bytes, call, timeout},
@@ -17,7 +12,6 @@ use crate::{
     error::{Error, Result},
     lease::tenure_client_lease,
     lease_state::{AnyGuard, Lease},
-    obstacle::Progress,
     options::{Settings, tenure_client_options},
     status::tenure_client_status,
     store::tenure_client_store,
@@ -137,11 +131,14 @@ impl tenure_client_member {
 /// A wait for a lease, which a thread or the dispatcher can perform.
 pub(crate) type Acquiring = Pending<'static, Result<tenure_client_lease>>;
 
+/// What is in the way of each lock of a call, in the order in which they are acquired.
+type Obstacles =
+    BTreeMap<Vec<u8>, Box<dyn Fn() -> Option<std::result::Result<Contended, StoreError>> + Send>>;
+
 /// One call that waits for a lease.
 pub(crate) struct Attempt {
     canceller: Arc<Canceller>,
-    /// Begins with the first lock. The callbacks do not keep it beyond the wait.
-    progress: Option<Arc<Mutex<Progress>>>,
+    obstacles: Obstacles,
     at_most: Option<Duration>,
     failure: LastFailure,
     /// The effective grace period, which is the same for all locks of the attempt.
@@ -155,7 +152,7 @@ impl Attempt {
         let at_most = Some(settings.options.at_most_ms).filter(|limit| *limit != 0);
         Self {
             canceller: Arc::clone(&settings.canceller),
-            progress: None,
+            obstacles: Obstacles::new(),
             at_most: at_most.map(Duration::from_millis),
             failure: LastFailure::default(),
             grace: Duration::ZERO,
@@ -164,22 +161,9 @@ impl Attempt {
     }
 
     pub(crate) fn lock(&mut self, settings: &Settings<'_>, name: &[u8]) -> Result<Lock> {
-        let store = &settings.store;
-        let begin = || Arc::new(Mutex::new(store.obstacles.begin_wait(&store.client, name)));
-        let progress = Arc::downgrade(self.progress.get_or_insert_with(begin));
-        let (contended, failure) = (progress.clone(), self.failure.clone());
-        let builder = settings.builder(name).on_contended(move |holder| {
-            if let Some(progress) = contended.upgrade() {
-                locked(&progress).busy(holder);
-            }
-        });
-        let builder = builder.on_failure(move |error| {
-            if let Some(progress) = progress.upgrade() {
-                locked(&progress).failed(error);
-            }
-            failure.record(error);
-        });
-        let lock = builder.build()?;
+        let failure = self.failure.clone();
+        let lock = settings.builder(name).on_failure(move |error| failure.record(error)).build()?;
+        self.obstacles.insert(name.to_vec(), Box::new(lock.as_async().track_obstacle()));
         self.grace = lock.config().grace();
         self.attempt_timeout = lock.config().attempt_timeout();
         Ok(lock)
@@ -191,19 +175,31 @@ impl Attempt {
         grant: impl Future<Output = Result<(AnyGuard, Option<Due>)>> + Send + 'static,
     ) -> Acquiring {
         Pending::new(async move {
-            let progress = self.progress.filter(|_| !self.canceller.token.is_cancelled());
+            let has_begun = !self.canceller.token.is_cancelled();
             let (guard, due) = tokio::select! {
                 biased;
                 () = self.canceller.token.cancelled() => {
-                    return Err(self.canceller.end_wait(progress.map(|it| locked(&it).obstacle())));
+                    return Err(self.canceller.end_wait(has_begun.then(|| explain(&self.obstacles))));
                 }
                 granted = grant => granted?,
             };
-            if let Some(progress) = progress {
-                locked(&progress).granted();
-            }
             let causes = Causes::new(self.failure, self.at_most, self.grace);
             Ok(tenure_client_lease { id: Lease::insert(guard, due, causes, self.attempt_timeout) })
         })
+    }
+}
+
+/// Returns the obstacle of the last lock that has one, since the call has got past the earlier ones.
+fn explain(obstacles: &Obstacles) -> Error {
+    match obstacles.values().rev().find_map(|obstacle| obstacle()) {
+        Some(Ok(holder)) => AcquireError::Busy(holder).into(),
+        Some(Err(error)) => {
+            let message = format!("a request to the store failed: {error}");
+            Error::new(error.kind().into(), message).with_code(error.code())
+        }
+        None => Error::new(
+            tenure_client_status::TENURE_CLIENT_UNREACHABLE,
+            "the store had not answered yet",
+        ),
     }
 }

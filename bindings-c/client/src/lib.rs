@@ -12,7 +12,6 @@ mod ending;
 mod error;
 mod handles;
 mod lease_state;
-mod obstacle;
 mod thread;
 mod trigger;
 

@@ -6,7 +6,6 @@ use crate::{
     boundary::{Output, allocate, call, text},
     error::c_string,
     handles::{self, Object},
-    obstacle::Obstacles,
     status::tenure_client_status,
 };
 
@@ -21,7 +20,6 @@ pub struct tenure_client_store {
 pub(crate) struct OpenStore {
     pub(crate) client: Client,
     pub(crate) warnings: CString,
-    pub(crate) obstacles: Obstacles,
 }
 
 impl Object for OpenStore {
@@ -44,7 +42,7 @@ pub unsafe extern "C" fn tenure_client_connect(
         let client = blocking::connect(url)?;
         let warnings = client.guarantees().findings.iter().map(|finding| format!("{finding}\n"));
         let warnings = c_string(warnings.collect::<String>());
-        let open = OpenStore { client, warnings, obstacles: Obstacles::default() };
+        let open = OpenStore { client, warnings };
         store.write(tenure_client_store { id: handles::insert(open) });
         Ok(())
     })

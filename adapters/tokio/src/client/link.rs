@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     driver::end_leases_of_closed_stores,
+    lock_queue,
     process::{fork::PerProcess, thread},
     request,
 };
@@ -132,6 +133,7 @@ impl Link {
         self.slot.get().closing.cancel();
         let this = Arc::clone(self);
         let closing = thread::run_to_end(async move {
+            lock_queue::wake_all();
             // First, because a session lock ends with its connection.
             end_leases_of_closed_stores().await;
             let slot = this.slot.get();

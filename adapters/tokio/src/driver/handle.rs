@@ -10,9 +10,9 @@ use tokio::runtime::Handle;
 use super::{schedulers, task::LeaseTask, view::LeaseView};
 use crate::{
     context::LockContext,
-    engine::{Engine, Milestone},
+    engine::{Engine, Milestone, Report},
     error::AcquireError,
-    local_queue::Mode,
+    local_queue::{Mode, Outcomes},
     process::thread,
     status::Released,
 };
@@ -28,8 +28,10 @@ pub(crate) struct Driver {
 
 /// What a lease is acquired for.
 pub(crate) enum Purpose {
-    /// A caller's lock. Its waiter takes turns with the others of the process.
+    /// A caller's lock. In a store's queue, it takes turns with the others of the process.
     Lock(Mode),
+    /// The attempt of a local queue, which has no caller yet.
+    Attempt(Outcomes),
     /// A part of a composed lock, whose caller has had its turn.
     Part,
     /// A campaign, with the value to publish.
@@ -60,14 +62,13 @@ impl Driver {
         } else {
             schedulers::of(&Handle::current())
         };
-        let (mode, value) = match purpose {
-            Purpose::Lock(mode) => (Some(mode), None),
-            Purpose::Part => (None, None),
-            Purpose::Campaign(value) => (None, Some(value)),
-        };
+        let value =
+            if let Purpose::Campaign(value) = &purpose { Some(Arc::clone(value)) } else { None };
         let mut engine = Engine::new(Arc::clone(context), entropy, wait, value);
-        if let Some(mode) = mode {
-            engine.queue_locally(mode, wait);
+        match purpose {
+            Purpose::Lock(mode) => engine.queue_locally(mode, wait),
+            Purpose::Attempt(outcomes) => engine.serve_queue(outcomes),
+            Purpose::Part | Purpose::Campaign(_) => {}
         }
         let driver =
             Self { view: LeaseView(LeaseTask::new(Arc::clone(context), engine, scheduler)) };
@@ -77,13 +78,30 @@ impl Driver {
         Ok(driver)
     }
 
-    /// Says whether an earlier part of the caller's wait has found the lock `busy`. If so, that is the
-    /// outcome if the wait ends before the first reply.
-    pub(crate) fn after_busy(self, busy: bool) -> Self {
-        if busy {
-            self.view.with_engine(Engine::assume_busy);
-        }
-        self
+    /// Returns the new reports of a local queue's attempt, and its outcome if it is decided. Until then,
+    /// `cx` is woken at the next report.
+    pub(crate) fn poll_attempt(
+        &self,
+        cx: &Context<'_>,
+    ) -> (Vec<Report>, Option<Result<Token, AcquireError>>) {
+        let news = self.view.with_engine(|engine| (engine.take_reports(), engine.take_outcome()));
+        // The engine is stepped on this thread, so nothing has happened in between.
+        let _ = self.poll(cx, Milestone::Reported);
+        news.unwrap_or_default()
+    }
+
+    /// Asks the store without waiting for the next poll.
+    pub(crate) fn hint(&self) {
+        self.task().hint();
+    }
+
+    /// Makes the lease of a local queue's attempt that of `lock`. See [`Engine::hand_over`].
+    pub(crate) fn hand_over(&self, lock: &Arc<LockContext>, seen: Option<Token>, is_rushed: bool) {
+        self.task().receiver.get_or_init(|| Arc::clone(lock));
+        self.view.with_engine(|engine| {
+            engine.is_rushed = is_rushed;
+            engine.hand_over(lock, seen);
+        });
     }
 
     /// Waits until the acquire is decided, or has found another holder.

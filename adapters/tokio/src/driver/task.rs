@@ -1,11 +1,11 @@
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard, OnceLock},
     task::{Context, Poll, Wake as _, Waker},
     time::Duration,
 };
 
-use tenure_core::{OpId, Reply};
+use tenure_core::{Input, OpId, Reply};
 use tenure_store::StoreError;
 use tenure_support::locked;
 
@@ -24,6 +24,8 @@ use crate::{
 /// One lease as a scheduler sees it: an engine behind a mutex, with its waker and its timer.
 pub(super) struct LeaseTask {
     pub(super) context: Arc<LockContext>,
+    /// The lock that a local queue has handed the lease to. Its settings are those of `context`.
+    pub(super) receiver: OnceLock<Arc<LockContext>>,
     /// The process that owns the lease, if it is driven on Tenure's thread.
     generation: Option<Generation>,
     waker: Arc<LeaseWaker<Self>>,
@@ -47,6 +49,7 @@ impl LeaseTask {
         Arc::new_cyclic(|task| Self {
             generation: context.background.then(Generation::current),
             context,
+            receiver: OnceLock::new(),
             waker: LeaseWaker::new(task.clone(), scheduler),
             state: Mutex::new(State { engine, timer: None, waiter: None, pending_release: None }),
         })
@@ -85,6 +88,10 @@ impl LeaseTask {
     /// Has the engine stepped soon.
     pub(super) fn wake(&self) {
         self.waker.wake_by_ref();
+    }
+
+    pub(super) fn hint(&self) {
+        self.waker.deliver(Input::Hint);
     }
 
     pub(super) fn hand_to_scheduler(&self) {

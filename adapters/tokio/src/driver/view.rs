@@ -29,7 +29,7 @@ const NO_TIME_LEFT: Stopping = Stopping { remaining: Duration::ZERO };
 
 impl LeaseView {
     pub(crate) fn context(&self) -> &Arc<LockContext> {
-        &self.0.context
+        self.0.receiver.get().unwrap_or(&self.0.context)
     }
 
     pub(crate) fn held(&self) -> Option<Held> {
@@ -80,6 +80,11 @@ impl LeaseView {
     /// Keeps `value` until the lease is lost or its release has ended.
     pub(crate) fn keep_until_end(&self, value: Box<dyn Send>) {
         self.with_engine(|engine| engine.publisher().keep_until_end(value));
+    }
+
+    /// See [`Engine::is_rushed`].
+    pub(crate) fn is_rushed(&self) -> bool {
+        self.with_engine(|engine| engine.is_rushed).unwrap_or_default()
     }
 
     pub(crate) fn is_inherited(&self) -> bool {

@@ -80,7 +80,7 @@ impl<J: Job> LeaseWaker<J> {
         }
     }
 
-    fn deliver(self: &Arc<Self>, notice: Input) {
+    pub(super) fn deliver(self: &Arc<Self>, notice: Input) {
         let mut state = locked(&self.state);
         if let Input::SessionLost { nonce } = notice {
             let ended = state.ended_sessions.get_or_insert_default();

@@ -14,7 +14,9 @@ impl Engine {
         }
         match event {
             Event::Acquired { token, basis } => {
-                self.context.remember(token);
+                if self.attempt().is_none() {
+                    self.context.remember(token);
+                }
                 self.token = Some(token);
                 self.publisher.publish(Status::Held { basis });
                 self.announce_grant(token);

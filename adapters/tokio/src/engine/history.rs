@@ -1,21 +1,28 @@
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
-use tenure_core::{DenyReason, Instant, Nonce};
+use tenure_core::{DenyReason, Instant, Nonce, Token};
 use tenure_store::StoreError;
 
-use crate::{context::Contended, error::AcquireError, local_queue::Waiter, status::TokenWentBack};
+use crate::{
+    context::Contended,
+    error::AcquireError,
+    local_queue::{Epoch, Outcomes, Waiter, correct},
+    status::TokenWentBack,
+};
 
 /// What went wrong in one acquire so far. An acquire that succeeds at once allocates it only
-/// if it has a timeout or a `waiter`, or needs the `nonce`.
+/// if it has a timeout or queues, or needs the `nonce`.
 #[derive(Default)]
 pub(super) struct History {
     pub(super) last_error: Option<StoreError>,
     pub(super) contended: Option<Contended>,
     /// Whether `contended` has come from the store, or a writer in the local queue must act as if it had.
     pub(super) was_refused: bool,
-    /// Whether the caller has met another holder, and no request has failed by itself since. The
-    /// machine knows that only of its own requests, and a composed lock runs one after another.
-    pub(super) found_busy: bool,
+    /// What the process's requests have met, and the start of this wait. An acquire that does not queue
+    /// gets it at its first refusal or failure.
+    pub(super) outcomes: Option<(Outcomes, Epoch)>,
+    /// Set until the hand-over, if the acquire belongs to a local queue.
+    pub(super) attempt: Option<Attempt>,
     /// When the caller's wait ends.
     pub(super) until: Option<Instant>,
     /// The place in the local queue, until the wait ends.
@@ -30,13 +37,33 @@ pub(super) struct History {
     pub(super) since: Option<SystemTime>,
 }
 
+#[derive(Default)]
+pub(super) struct Attempt {
+    pub(super) reports: Vec<Report>,
+    /// The highest token that a refusal has named.
+    pub(super) highest_holder: Option<Token>,
+}
+
+/// What an attempt tells its local queue.
+pub(crate) enum Report {
+    Replied {
+        took: Duration,
+    },
+    TimedOut {
+        after: Duration,
+    },
+    Refused(Contended),
+    /// A quorum `is_down` only without a majority.
+    Failed {
+        error: StoreError,
+        is_down: bool,
+    },
+}
+
 impl History {
     /// Returns the denial, if there was one, with what the store said last.
     pub(super) fn take_denial(&mut self) -> Option<AcquireError> {
-        Some(match (self.denial?, self.last_error.take()) {
-            (DenyReason::Failed(_), _) if self.found_busy => {
-                AcquireError::Busy(self.contended.unwrap_or_default())
-            }
+        let error = match (self.denial?, self.last_error.take()) {
             (DenyReason::Busy, _) => AcquireError::Busy(self.contended.unwrap_or_default()),
             (DenyReason::TooLate, _) => AcquireError::TooLate,
             (DenyReason::SessionLost, _) => AcquireError::SessionLost,
@@ -46,6 +73,8 @@ impl History {
                 AcquireError::Failed(StoreError::new(failure, "it did not answer in time"))
             }
             (other, _) => AcquireError::Failed(StoreError::not_sent(format!("denied: {other:?}"))),
-        })
+        };
+        let outcomes = self.outcomes.as_ref().filter(|_| self.until.is_some());
+        Some(correct(error, outcomes.and_then(|(outcomes, since)| outcomes.obstacle(*since))))
     }
 }

@@ -6,7 +6,10 @@ use std::{
 use tenure_core::{Instant, OpId, RequestKind};
 use tenure_store::StoreError;
 
-use crate::request::{Request, Response, ResponseFuture};
+use crate::{
+    local_queue::Epoch,
+    request::{Request, Response, ResponseFuture},
+};
 
 /// The requests of one machine that await a response. Between renewals it takes no memory.
 #[derive(Default)]
@@ -16,6 +19,7 @@ pub(super) struct Entry {
     pub(super) op: OpId,
     pub(super) request: Request,
     pub(super) sent: Instant,
+    pub(super) epoch: Epoch,
     pub(super) respond_by: Instant,
     /// How long to wait for the response if the caller's timeout came first. The release may
     /// overtake the request, and then only this response reveals a grant to undo (S7).

@@ -4,9 +4,12 @@ use std::{task::Context, time::Duration};
 
 use tenure_core::{Input, Instant, Token, Wait, Waiting};
 
-use super::{Engine, Phase, Step, metrics};
+use super::{Engine, Phase, Step, Usage, metrics};
 use crate::{
-    local_queue::{Mode, Turn, Waiter, holders, report_release},
+    local_queue::{
+        Epoch, Mode, Turn, Waiter,
+        holders::{self, Release},
+    },
     status::Status,
 };
 
@@ -24,14 +27,11 @@ impl Engine {
     /// Makes the acquire take turns with the others of its process, if the store is of a kind for that.
     /// A caller that cannot wait always asks the store. Call it before the first step.
     pub(crate) fn queue_locally(&mut self, mode: Mode, wait: Wait) {
-        let waiting = self.context.config.waiting();
-        let races = matches!(waiting, Waiting::Poll | Waiting::PollAndWatch)
-            && mode != Mode::Reader
-            && self.context.store.uses_background_thread();
-        if races {
+        if mode.takes_turns(&self.context) {
             self.announced = Announced::NotYet;
         }
-        if (races || waiting == Waiting::Queue) && (wait == Wait::Forever || self.until().is_some())
+        if self.context.config.waiting() == Waiting::Queue
+            && (wait == Wait::Forever || self.until().is_some())
         {
             self.joins_as = Some(mode);
         }
@@ -42,14 +42,16 @@ impl Engine {
     pub(super) fn wait_for_turn(&mut self, cx: &Context<'_>) -> Option<Step> {
         // Only now, so that one thread creates, uses and frees the queue.
         if let Some(mode) = self.joins_as.take() {
-            self.history.get_or_insert_default().waiter = Some(Waiter::new(&self.context, mode));
+            let outcomes = self.outcomes(Epoch::begin());
+            self.history.get_or_insert_default().waiter =
+                Some(Waiter::new(&self.context, mode, outcomes));
         }
         let until = self.until();
         let waiter =
             self.history.as_mut()?.waiter.as_mut().filter(|_| self.phase == Phase::Active)?;
         let now = self.context.now();
         let time_left = until.map_or(Duration::MAX, |until| until.saturating_since(now));
-        match waiter.turn(cx, time_left, self.in_flight.is_empty()) {
+        match waiter.turn(cx) {
             Turn::Wait(delay) if self.in_flight.is_empty() => {
                 self.adopt_obstacle();
                 let due = now.checked_add(delay.min(time_left));
@@ -71,9 +73,7 @@ impl Engine {
             self.announced = Announced::Held;
             holders::add(&self.context, token);
         }
-        if let Some(queue) = self.take_waiter().and_then(Waiter::granted) {
-            self.publisher.keep_until_end(queue);
-        }
+        self.take_waiter().into_iter().for_each(Waiter::granted);
     }
 
     /// Tells the local waiters if the wait or the lease has ended.
@@ -85,13 +85,16 @@ impl Engine {
         if self.announced == Announced::Held {
             self.announced = Announced::Releasing;
             holders::remove(&self.context, token);
-            report_release(&self.context, false);
+            holders::report(
+                &self.context,
+                Release::Begun { was_used: self.usage != Usage::Acquiring },
+            );
         }
         if self.announced == Announced::Releasing
             && matches!(self.publisher.status(), Status::Lost { .. } | Status::Released)
         {
             self.announced = Announced::Never;
-            report_release(&self.context, true);
+            holders::report(&self.context, Release::Ended);
         }
     }
 
@@ -101,16 +104,12 @@ impl Engine {
             return;
         };
         let history = self.history.get_or_insert_default();
-        history.found_busy = obstacle.is_ok();
         match obstacle {
+            // No callback runs, because on such a store it means that the waiter has its entry.
             Ok(contended) => {
                 history.was_refused |= history.waiter.as_ref().is_some_and(Waiter::needs_turnstile);
                 if history.contended.replace(contended).is_none() {
                     metrics::contended();
-                }
-                // With a queue in the store, the callback means that the waiter has its entry.
-                if is_new && self.context.config.waiting() != Waiting::Queue {
-                    self.context.notify_contended(contended);
                 }
             }
             Err(error) => {

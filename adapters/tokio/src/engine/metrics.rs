@@ -12,7 +12,7 @@ pub(super) fn acquired() {
     metrics::counter!(ACQUIRED).increment(1);
 }
 
-pub(super) fn contended() {
+pub(crate) fn contended() {
     #[cfg(feature = "metrics")]
     metrics::counter!(CONTENDED).increment(1);
 }

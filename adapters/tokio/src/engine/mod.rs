@@ -1,12 +1,13 @@
 //! One machine together with its requests. The engine has no task and no timer of its own.
 
+mod attempt;
 mod closing;
 mod detach;
 mod events;
 mod history;
 mod in_flight;
 mod local_queue;
-mod metrics;
+pub(crate) mod metrics;
 mod obstacles;
 mod publisher;
 mod queries;
@@ -18,6 +19,7 @@ use std::{sync::Arc, time::Duration};
 use tenure_core::{DenyReason, Input, Instant, Nonce, OpId, TimeLimit, Token, Wait};
 use tenure_store::Notices;
 
+pub(crate) use self::history::Report;
 use self::{
     history::History, in_flight::InFlight, local_queue::Announced, publisher::StatusPublisher,
 };
@@ -47,6 +49,9 @@ pub(crate) struct Engine {
     detaching: bool,
     /// Whether the lease is held for a job with a period, and so cannot be detached.
     pub(crate) has_period: bool,
+    /// Whether the caller must get its guard without another round trip. Under overload the first
+    /// waiter is always about to give up, and would waste every grant (L15).
+    pub(crate) is_rushed: bool,
     usage: Usage,
     announced: Announced,
     /// How the first step joins the local queue.
@@ -81,6 +86,8 @@ enum Phase {
 pub(crate) enum Milestone {
     /// As `Decided`, or the store reported another holder.
     Answered,
+    /// As `Decided`, or there is a [`Report`].
+    Reported,
     /// The lease was granted or denied.
     Decided,
     /// The store acknowledged the release, or the lease has expired.
@@ -146,16 +153,11 @@ impl Engine {
             alarm: Instant::NEVER,
             detaching: false,
             has_period: false,
+            is_rushed: false,
             usage: Usage::Acquiring,
             announced: Announced::Never,
             joins_as: None,
         }
-    }
-
-    /// Continues a wait in which the store has reported another holder.
-    pub(crate) fn assume_busy(&mut self) {
-        let history = self.history.get_or_insert_default();
-        history.found_busy = history.last_error.is_none();
     }
 
     /// Stops holding or waiting. The work is told at once, and the release is sent by the next step

@@ -1,12 +1,20 @@
 //! Records and reports what is in an acquire's way: failed requests, and other holders.
 
+use std::mem;
+
 use tenure_core::Instant;
 use tenure_store::{ErrorKind, StoreError};
 
-use super::{Engine, Phase, history::History, in_flight::Entry, metrics, telemetry};
+use super::{
+    Engine, Phase,
+    history::{Attempt, History, Report},
+    in_flight::Entry,
+    metrics, telemetry,
+};
 use crate::{
     context::Contended,
-    request::{self, Request},
+    local_queue::{Epoch, Outcomes, Waiter},
+    request::{self, Request, Response},
     status::Status,
 };
 
@@ -31,31 +39,77 @@ impl Engine {
         let (times, until) =
             ((entry.sent, entry.respond_by), self.until().unwrap_or(Instant::NEVER));
         let is_cut_short = self.context.config.is_cut_short(error.failure(), times, until, now);
-        if request.acquires_or_renews()
-            && let Some(waiter) = self.waiter()
+        let is_waiting = active && self.token.is_none();
+        if is_cut_short
+            && is_waiting
+            && matches!(self.outcomes(entry.epoch).obstacle(Epoch::default()), Some(Ok(_)))
         {
-            waiter.failed(request, &error, is_cut_short);
+            return telemetry::request_failed(&self.context.name, request.name(), &error, false);
         }
-        if let Some(history) = self.history.as_mut().filter(|it| active && it.found_busy) {
-            if is_cut_short {
-                return telemetry::request_failed(
-                    &self.context.name,
-                    request.name(),
-                    &error,
-                    false,
-                );
-            }
-            history.found_busy = false;
+        if !is_cut_short || entry.listen_until.is_some_and(|until| until <= now) {
+            self.share_failure(now, entry, &error);
         }
         let releasing = !active && self.token.is_some() && request.releases();
-        let warn = self.is_news(request, &error);
+        let (warn, has_caller) = (self.is_news(request, &error), self.attempt().is_none());
         let error = &*self.history.get_or_insert_default().last_error.insert(error);
         telemetry::request_failed(&self.context.name, request.name(), error, warn);
-        if active && request.acquires_or_renews() {
+        if has_caller && active && request.acquires_or_renews() {
             self.context.notify_failure(error);
-        } else if releasing {
+        } else if has_caller && releasing {
             self.context.notify_release_failure(error);
         }
+    }
+
+    /// Tells the other waiters of the process of a reply.
+    pub(super) fn share_reply(&mut self, now: Instant, entry: &Entry, response: &Response) {
+        let refusal = response.contended();
+        let is_sharing = self.history.as_ref().is_some_and(|it| it.outcomes.is_some());
+        if !(is_sharing || refusal.is_some()) || !self.asks_store(entry) {
+            return;
+        }
+        self.outcomes(entry.epoch).replied(&self.context, &entry.request, entry.epoch, refusal);
+        if let Some(waiter) = self.waiter() {
+            waiter.replied(response);
+        }
+        if let Some(attempt) = self.attempt() {
+            attempt.reports.push(Report::Replied { took: now.saturating_since(entry.sent) });
+        }
+    }
+
+    /// Tells them of a failure. One that comes after its wait has ended counts too, or a silent store
+    /// would go unnoticed among callers with short timeouts.
+    fn share_failure(&mut self, now: Instant, entry: &Entry, error: &StoreError) {
+        if !self.asks_store(entry) {
+            return;
+        }
+        let outcomes = self.outcomes(entry.epoch);
+        let is_outdated = self.has_ended() && outcomes.has_reply_after(entry.epoch);
+        // A permanent refusal ends its own wait, and may not apply to the others.
+        let is_down = !is_outdated
+            && !request::is_permanent(error)
+            && outcomes.failed(&self.context, &entry.request, error);
+        self.waiter().into_iter().for_each(Waiter::failed);
+        if let Some(Attempt { reports, .. }) = self.attempt() {
+            reports.push(Report::Failed { error: request::copy(error), is_down });
+            // An adapter may give up before the machine does.
+            let after = now.min(entry.respond_by).saturating_since(entry.sent);
+            if is_down && after >= entry.respond_by.saturating_since(entry.sent) / 2 {
+                reports.push(Report::TimedOut { after });
+            }
+        }
+    }
+
+    /// Returns whether `entry` is a waiter's request for the lock, and was not answered locally.
+    fn asks_store(&mut self, entry: &Entry) -> bool {
+        self.token.is_none()
+            && entry.request.acquires_or_renews()
+            && self.waiter().is_none_or(|it| it.is_active())
+    }
+
+    /// Returns the process's outcomes for the lock. At the first call, this wait counts `since` then.
+    pub(super) fn outcomes(&mut self, since: Epoch) -> Outcomes {
+        let outcomes = &mut self.history.get_or_insert_default().outcomes;
+        outcomes.get_or_insert_with(|| (Outcomes::of(&self.context), since)).0.clone()
     }
 
     /// Returns whether a failure should be logged as a warning.
@@ -82,24 +136,26 @@ impl Engine {
         let history = self.history.get_or_insert_default();
         history.was_refused |=
             history.waiter.as_ref().is_none_or(|it| it.is_active() || it.needs_turnstile());
-        // One node's answer says nothing about a majority.
-        history.found_busy |= self.context.store.nodes().is_none();
-        if history.contended.replace(contended).is_none() {
+        if history.contended.replace(contended).is_none() && history.attempt.is_none() {
             metrics::contended();
         }
         // Several nodes may answer the same attempt.
         let attempt = request.quorum_attempt();
         if attempt.is_none() || history.contended_attempt != attempt {
             history.contended_attempt = attempt;
-            self.context.notify_contended(contended);
+            let Some(attempt) = &mut history.attempt else {
+                return self.context.notify_contended(contended);
+            };
+            attempt.highest_holder = attempt.highest_holder.max(contended.holder);
+            attempt.reports.push(Report::Refused(contended));
         }
     }
 
     pub(super) fn forget_failures(&mut self) {
-        self.history = self.history.take().and_then(|history| {
-            let History { token_went_back, nonce, since, .. } = *history;
-            (token_went_back.is_some() || nonce.is_some())
-                .then(|| Box::new(History { token_went_back, nonce, since, ..History::default() }))
+        self.history.take_if(|history| {
+            let History { token_went_back, nonce, since, attempt, .. } = mem::take(&mut **history);
+            **history = History { token_went_back, nonce, since, attempt, ..History::default() };
+            token_went_back.is_none() && nonce.is_none() && history.attempt.is_none()
         });
     }
 }

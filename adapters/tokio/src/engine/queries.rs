@@ -61,6 +61,11 @@ impl Engine {
                 let refused = self.history.as_ref().is_some_and(|it| it.was_refused);
                 refused || self.has_reached(Milestone::Decided)
             }
+            Milestone::Reported => {
+                let attempt = self.history.as_ref().and_then(|it| it.attempt.as_ref());
+                attempt.is_some_and(|it| !it.reports.is_empty())
+                    || self.has_reached(Milestone::Decided)
+            }
             Milestone::Decided => {
                 self.token.is_some() || self.denial().is_some() || self.usage == Usage::Cancelled
             }

@@ -7,6 +7,7 @@ use tenure_store::{ErrorKind, StoreError};
 
 use super::{DueRenewal, Engine, Inbox, Phase, Step, in_flight::Entry, metrics, telemetry};
 use crate::{
+    local_queue::Epoch,
     machine::Output,
     request::{Request, Response},
     sleep,
@@ -93,7 +94,15 @@ impl Engine {
     fn entry(&self, now: Instant, op: OpId, request: Request, respond_by: Instant) -> Entry {
         let full_timeout = request.full_timeout(self.context.config.attempt_timeout());
         let listen_until = full_timeout.and_then(|timeout| now.checked_add(timeout));
-        Entry { op, request, sent: now, respond_by, listen_until, future: None }
+        Entry {
+            op,
+            request,
+            sent: now,
+            epoch: Epoch::current(),
+            respond_by,
+            listen_until,
+            future: None,
+        }
     }
 
     /// Starts a request, or puts a renewal into `batch`. Returns whether there is a future to poll.
@@ -145,9 +154,7 @@ impl Engine {
                 if let Some(held) = self.machine.held(now) {
                     self.publisher.publish_basis(held.basis);
                 }
-                if let Some(waiter) = self.waiter().filter(|_| entry.request.acquires_or_renews()) {
-                    waiter.replied(&entry.request, &response, now.saturating_since(entry.sent));
-                }
+                self.share_reply(now, entry, &response);
                 self.note_contention(&entry.request, contended);
                 telemetry::replied(&self.context.name, entry.request.name(), &response);
             }
@@ -162,7 +169,7 @@ impl Engine {
 
     /// Keeps the nonce of the last grant before the lease is held, which is the lease's own.
     fn note_nonce(&mut self, now: Instant, request: &Request, response: &Response) {
-        if self.context.identity().is_some()
+        if (self.context.identity().is_some() || self.attempt().is_some())
             && self.machine.held(now).is_none()
             && let Some(nonce) = response.granted_nonce().or_else(|| request.quorum_attempt())
         {

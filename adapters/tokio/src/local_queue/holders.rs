@@ -3,16 +3,55 @@
 //! A process may hold a million, so each is known only by a hash. A collision would delay a waiter by
 //! one poll pause.
 
-use std::{collections::HashMap, hash::BuildHasher as _, sync::Mutex};
+use std::{
+    collections::HashMap,
+    hash::BuildHasher as _,
+    mem,
+    sync::{Arc, Mutex},
+    task::{Context, Waker},
+};
 
-use tenure_core::Token;
+use tenure_core::{Access, Token};
 use tenure_support::locked;
 
+use super::registry::{Key, Registered, Registry};
 use crate::{context::LockContext, process::fork::PerProcess};
 
 type Holders = HashMap<u64, Token>;
 
 static HOLDERS: PerProcess<Mutex<Holders>> = PerProcess::new();
+static LISTENERS: Registry<Listener> = Registry::new();
+
+type Listener = Mutex<(Vec<Release>, Option<Waker>)>;
+
+/// A stage of a local holder's release. A loss or a detach passes through both at once.
+#[derive(Clone, Copy)]
+pub(crate) enum Release {
+    Begun { was_used: bool },
+    Ended,
+}
+
+/// Receives the releases of one lock, for as long as it exists.
+pub(crate) struct Releases(Arc<Registered<Listener>>);
+
+impl Releases {
+    pub(crate) fn of(lock: &LockContext) -> Self {
+        Self(LISTENERS.open(Key::new(lock, Access::Exclusive), Mutex::default))
+    }
+
+    /// Returns those that have happened. `cx` is woken at the next.
+    pub(crate) fn take(&self, cx: &Context<'_>) -> Vec<Release> {
+        mem::replace(&mut *locked(&self.0), (Vec::new(), Some(cx.waker().clone()))).0
+    }
+}
+
+pub(crate) fn report(lock: &LockContext, release: Release) {
+    if let Some(listener) = LISTENERS.find(&Key::new(lock, Access::Exclusive)) {
+        let (releases, waker) = &mut *locked(&listener);
+        releases.push(release);
+        waker.take().into_iter().for_each(Waker::wake);
+    }
+}
 
 pub(crate) fn add(lock: &LockContext, token: Token) {
     with_key(lock, |holders, key| holders.insert(key, token));
@@ -30,7 +69,7 @@ pub(crate) fn remove(lock: &LockContext, token: Token) {
     });
 }
 
-pub(super) fn find(lock: &LockContext) -> Option<Token> {
+pub(crate) fn find(lock: &LockContext) -> Option<Token> {
     with_key(lock, |holders, key| holders.get(&key).copied())
 }
 

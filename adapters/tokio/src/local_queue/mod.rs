@@ -1,10 +1,8 @@
-//! The queues in which the waiters of one process take turns to ask the store.
+//! What the waiters of one process share: outcomes, local holders, and their entries in a store's queue.
 //!
-//! They decide only who asks. Each caller gets its own grant from the store, so a mistake here can
-//! cost time, but never exclusion.
+//! It decides only who asks, so a mistake here can cost time, but never exclusion.
 
 mod entries;
-mod hand_offs;
 pub(crate) mod holders;
 mod outcomes;
 mod registry;
@@ -12,7 +10,8 @@ mod waiter;
 mod window;
 
 pub(crate) use self::{
+    outcomes::{Epoch, Obstacle, Outcomes, correct, timeout_error},
     registry::{Key, Registered, Registry},
-    waiter::{Mode, Turn, Waiter, report_release},
+    waiter::{Mode, Turn, Waiter},
     window::Window,
 };

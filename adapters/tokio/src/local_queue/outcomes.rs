@@ -1,80 +1,169 @@
-//! What the waiters that ask the store have learned, for those that do not.
+//! Decides whether a wait that got no grant has met another holder, or a failing store (L16).
 
-use std::time::Duration;
+use std::sync::{
+    Arc, Mutex,
+    atomic::{AtomicU64, Ordering},
+};
 
+use tenure_core::Access;
 use tenure_store::StoreError;
-use tokio::time::Instant;
+use tenure_support::locked;
 
+use super::registry::{Key, Registered, Registry};
 use crate::{
     context::{Contended, LockContext},
-    request::{Request, copy},
+    error::AcquireError,
+    request::{self, Request, copy},
 };
+
+static OUTCOMES: Registry<Mutex<State>> = Registry::new();
+static CALLS: AtomicU64 = AtomicU64::new(0);
 
 /// Another holder, or a failure.
 pub(crate) type Obstacle = Result<Contended, StoreError>;
 
+/// Orders events relative to the start of calls. A time could not, because locks have their own clocks.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Epoch(u64);
+
+impl Epoch {
+    /// Begins a call. Every earlier event has a lower epoch.
+    pub(crate) fn begin() -> Self {
+        Self(CALLS.fetch_add(1, Ordering::Relaxed) + 1)
+    }
+
+    pub(crate) fn current() -> Self {
+        Self(CALLS.load(Ordering::Relaxed))
+    }
+}
+
+/// What this process's requests for one name have met, in any mode.
+#[derive(Clone)]
+pub(crate) struct Outcomes(Arc<Registered<Mutex<State>>>);
+
 #[derive(Default)]
-pub(super) struct Outcomes {
-    obstacle: Option<Obstacle>,
-    /// Rises when the waiters should tell their callers: at each failure, and at the first of many
-    /// refusals.
-    pub(super) version: u64,
-    /// How long the latest reply took.
-    pub(super) round_trip: Duration,
-    /// When the first request since that reply ran out of time.
-    silent_since: Option<Instant>,
-    /// A bit for each node of a quorum whose latest request failed.
+struct State {
+    holder: Option<Contended>,
+    /// When the lock was last known to be held.
+    held_at: Epoch,
+    /// When a caller last began to wait behind others of its process.
+    queued_at: Epoch,
+    /// When the newest request that has a reply was sent.
+    answered_at: Epoch,
+    /// It is set while no majority of the servers answers.
+    failure: Option<StoreError>,
+    /// A bit for each server whose latest request failed.
     failing_nodes: u16,
+    /// Rises at each failure.
+    failures: u64,
 }
 
 impl Outcomes {
-    pub(super) fn obstacle(&self) -> Option<Obstacle> {
-        Some(self.obstacle.as_ref()?.as_ref().copied().map_err(copy))
+    pub(crate) fn of(lock: &LockContext) -> Self {
+        let key = Key::new(lock.parent().unwrap_or(lock), Access::Exclusive);
+        Self(OUTCOMES.open(key, Mutex::default))
     }
 
-    pub(super) fn busy(&mut self, contended: Contended) {
-        self.version += u64::from(!matches!(self.obstacle, Some(Ok(_))));
-        self.obstacle = Some(Ok(contended));
-    }
-
-    pub(super) fn replied(
-        &mut self,
+    /// Records a reply. A refusal shows that the lock was held at some time after it was `sent`.
+    pub(crate) fn replied(
+        &self,
         lock: &LockContext,
         request: &Request,
-        contended: Option<Contended>,
-        took: Duration,
+        sent: Epoch,
+        refusal: Option<Contended>,
     ) {
-        (self.round_trip, self.silent_since) = (took, None);
-        self.failing_nodes &= !node_bit(request);
-        if self.has_majority(lock) {
-            self.obstacle.take_if(|obstacle| obstacle.is_err());
-            contended.into_iter().for_each(|contended| self.busy(contended));
+        let state = &mut *locked(&self.0);
+        state.answered_at = state.answered_at.max(sent);
+        if refusal.is_some() {
+            (state.holder, state.held_at) = (refusal, state.held_at.max(sent));
+            // A quorum asks no further server after a refusal, so this recovery stands for all.
+            if state.failing_nodes & node_bit(request) != 0 {
+                state.failing_nodes = 0;
+            }
+        }
+        state.failing_nodes &= !node_bit(request);
+        if state.has_majority(lock) {
+            state.failure = None;
         }
     }
 
-    /// A request that its caller's timeout has cut short is no failure, unless all have ended that way
-    /// for a whole attempt timeout.
-    pub(super) fn failed(
-        &mut self,
-        lock: &LockContext,
-        request: &Request,
-        error: &StoreError,
-        is_cut_short: bool,
-    ) {
-        let silent_since = self.silent_since.get_or_insert_with(Instant::now);
-        if is_cut_short && silent_since.elapsed() < lock.config.attempt_timeout() {
-            return;
+    /// Records a request that has failed by itself, and not because its caller ran out of time. Returns
+    /// whether the store is down, which a quorum is only without a majority.
+    pub(crate) fn failed(&self, lock: &LockContext, request: &Request, error: &StoreError) -> bool {
+        let state = &mut *locked(&self.0);
+        state.failing_nodes |= node_bit(request);
+        if !state.has_majority(lock) {
+            (state.failure, state.failures) = (Some(copy(error)), state.failures + 1);
         }
-        self.failing_nodes |= node_bit(request);
-        if !self.has_majority(lock) {
-            self.version += 1;
-            self.obstacle = Some(Err(copy(error)));
-        }
+        state.failure.is_some()
     }
 
+    /// Returns whether a request of a later epoch than `sent` has been answered.
+    pub(crate) fn has_reply_after(&self, sent: Epoch) -> bool {
+        locked(&self.0).answered_at > sent
+    }
+
+    /// Records that the lock is held now, or has an entry in the store's queue.
+    pub(crate) fn held(&self, holder: Contended) {
+        let state = &mut *locked(&self.0);
+        (state.holder, state.held_at) = (Some(holder), Epoch::current());
+    }
+
+    /// Records a permit's or a reader's grant, which is in the way only of those who queue behind it.
+    pub(crate) fn shared(&self) {
+        let state = &mut *locked(&self.0);
+        (state.holder, state.answered_at) = (Some(Contended::default()), Epoch::current());
+        (state.failure, state.failing_nodes) = (None, 0);
+    }
+
+    /// Records that a caller waits behind others of its process, instead of asking the store.
+    pub(crate) fn queued(&self) {
+        locked(&self.0).queued_at = Epoch::current();
+    }
+
+    pub(super) fn failures(&self) -> u64 {
+        locked(&self.0).failures
+    }
+
+    /// Returns the current failure, or else a holder that the lock is known to have had `since` a call.
+    pub(crate) fn obstacle(&self, since: Epoch) -> Option<Obstacle> {
+        let state = locked(&self.0);
+        let holder = state.holder.filter(|_| state.held_at >= since);
+        state.failure.as_ref().map(|error| Err(copy(error))).or(holder.map(Ok))
+    }
+
+    /// Like [`obstacle`](Self::obstacle), for a call that has not had the store asked again. If it has
+    /// queued, an answer from before the call counts too.
+    pub(crate) fn last_obstacle(&self, since: Epoch) -> Option<Obstacle> {
+        if self.0.generation.is_inherited() {
+            return None;
+        }
+        let has_queued = locked(&self.0).queued_at >= since;
+        self.obstacle(if has_queued { Epoch::default() } else { since })
+    }
+}
+
+impl State {
     fn has_majority(&self, lock: &LockContext) -> bool {
         let nodes = lock.store.nodes().map_or(1, |nodes| nodes.count());
         2 * self.failing_nodes.count_ones() < nodes.into()
+    }
+}
+
+/// Returns the error of a wait that has timed out behind `obstacle`.
+pub(crate) fn timeout_error(obstacle: Option<Obstacle>) -> AcquireError {
+    obstacle
+        .unwrap_or_else(|| Err(request::timed_out()))
+        .map_or_else(AcquireError::Failed, AcquireError::Busy)
+}
+
+/// Corrects the `error` of a machine whose wait has timed out, and which knew only its own requests.
+pub(crate) fn correct(error: AcquireError, obstacle: Option<Obstacle>) -> AcquireError {
+    match (error, obstacle) {
+        (AcquireError::Failed(error), Some(Ok(holder))) if !request::is_permanent(&error) => {
+            AcquireError::Busy(holder)
+        }
+        (error, _) => error,
     }
 }
 

@@ -50,6 +50,10 @@ impl<Q: Send + Sync> Registry<Q> {
         locked(self.0.get()).get(key)?.upgrade()
     }
 
+    pub(crate) fn all(&self) -> Vec<Arc<Registered<Q>>> {
+        locked(self.0.get()).values().filter_map(Weak::upgrade).collect()
+    }
+
     /// Finds the queue, or creates it.
     pub(crate) fn open(&'static self, key: Key, new: impl FnOnce() -> Q) -> Arc<Registered<Q>> {
         let queues = self.0.get();

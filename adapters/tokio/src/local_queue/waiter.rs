@@ -1,8 +1,7 @@
-//! One acquire among the others of its process for the same lock.
+//! One acquire among the others of its process, on a store that has a queue.
 //!
-//! If the store has no queue, the first waiter asks it, as [`HandOffs`] allows. If it has one, every
-//! waiter needs an entry there, to keep the order among processes. They enqueue a few at a time, and
-//! [`Entries`] decides which of them watch and poll.
+//! Every waiter needs an entry there, to keep the order among processes. They enqueue a few at a time,
+//! and [`Entries`] decides which of them watch and poll.
 
 use std::{
     future::poll_fn,
@@ -21,9 +20,7 @@ use tokio::{sync::Semaphore, time::Instant};
 
 use super::{
     entries::Entries,
-    hand_offs::HandOffs,
-    holders,
-    outcomes::{Obstacle, Outcomes},
+    outcomes::{Epoch, Obstacle, Outcomes},
     registry::{Key, Registered, Registry},
     window::Window,
 };
@@ -50,12 +47,10 @@ pub(crate) enum Mode {
 
 struct Queue {
     window: Window,
-    hand_offs: HandOffs,
     entries: Entries,
-    outcomes: Outcomes,
+    /// Whether the latest outcome was a refusal.
+    was_refused: bool,
     renewing: Option<Arc<Semaphore>>,
-    /// Whether the store has refused a first waiter that does not hold off readers.
-    has_refused_plain: bool,
     /// Until when the others rely on those in the window, and on the active entries. A waiter that is
     /// stepped by its caller may never be polled again.
     window_deadline: Instant,
@@ -69,23 +64,19 @@ pub(crate) struct Waiter {
     lock: Arc<LockContext>,
     queue: Arc<Registered<Mutex<Queue>>>,
     mode: Mode,
-    since: Instant,
+    outcomes: Outcomes,
     waker: Waker,
     stage: Stage,
     /// The nonce of its latest enqueue.
     nonce: Option<Nonce>,
-    /// Whether the lock would come to it from another local caller.
-    follows: bool,
     /// Whether a claim was answered in the store's place.
     missed_claim: bool,
-    reported_version: u64,
+    reported_failures: u64,
 }
 
 #[derive(Clone, Copy)]
 enum Stage {
     Outside,
-    /// It has too little time left for a request, and has made way for the next.
-    Expiring,
     /// It has this ID in the window, and is not admitted yet.
     Behind(u64),
     /// It was admitted at the event `since` of [`Entries`].
@@ -109,26 +100,30 @@ pub(crate) enum Turn {
     Wait(Duration),
 }
 
-/// Tells the waiters for `lock` that a local holder's release has begun or ended.
-pub(crate) fn report_release(lock: &LockContext, has_ended: bool) {
-    if let Some(queue) = QUEUES.find(&Key::new(lock, Access::Exclusive)) {
-        let first = locked(&queue).hand_offs.release(&lock.config, has_ended);
-        first.into_iter().for_each(Waker::wake);
+impl Mode {
+    /// Returns whether the waiters for `lock` share one attempt, and its holders are announced to them.
+    pub(crate) fn takes_turns(self, lock: &LockContext) -> bool {
+        matches!(lock.config.waiting(), Waiting::Poll | Waiting::PollAndWatch)
+            && self != Self::Reader
+            && lock.store.uses_background_thread()
+    }
+
+    /// Returns whether it holds off readers as soon as it has to wait (L10).
+    pub(crate) fn is_eager_writer(self) -> bool {
+        matches!(self, Self::Writer(when) if when != Turnstile::WhenReadersHold)
     }
 }
 
 impl Waiter {
-    pub(crate) fn new(lock: &Arc<LockContext>, mode: Mode) -> Self {
+    pub(crate) fn new(lock: &Arc<LockContext>, mode: Mode, outcomes: Outcomes) -> Self {
         let access = if mode == Mode::Reader { Access::Shared } else { Access::Exclusive };
         let now = Instant::now();
         let queue = QUEUES.open(Key::new(lock, access), || {
             Mutex::new(Queue {
-                window: Window::of(if has_queue(lock) { ENQUEUING } else { 1 }),
-                hand_offs: HandOffs::default(),
+                window: Window::of(ENQUEUING),
                 entries: Entries::default(),
-                outcomes: Outcomes::default(),
+                was_refused: false,
                 renewing: None,
-                has_refused_plain: false,
                 window_deadline: now,
                 entries_deadline: now,
                 activated_at: now,
@@ -138,34 +133,22 @@ impl Waiter {
             lock: Arc::clone(lock),
             queue,
             mode,
-            since: now,
+            outcomes,
             waker: Waker::noop().clone(),
             stage: Stage::Outside,
             nonce: None,
-            follows: false,
             missed_claim: false,
-            reported_version: 0,
+            reported_failures: 0,
         }
     }
 
-    /// Begins a step of a waiter whose caller has `time_left`. It `is_idle` without a request in flight.
-    pub(crate) fn turn(&mut self, cx: &Context<'_>, time_left: Duration, is_idle: bool) -> Turn {
+    /// Begins a step.
+    pub(crate) fn turn(&mut self, cx: &Context<'_>) -> Turn {
         self.waker.clone_from(cx.waker());
         if let Stage::Enqueued { id, .. } = self.stage {
             return self.turn_of_entry(id);
         }
-        if let Some(delay) = self.delay_of_admission() {
-            self.follows = true;
-            return Turn::Wait(self.delay_of_refresh(time_left).min(delay));
-        }
-        if has_queue(&self.lock) {
-            return Turn::Ask;
-        }
-        if is_idle && self.is_too_late(time_left) {
-            self.leave();
-            self.stage = Stage::Expiring;
-        }
-        if self.is_active() { self.turn_of_first(time_left) } else { Turn::Wait(time_left) }
+        self.delay_of_admission().map_or(Turn::Ask, Turn::Wait)
     }
 
     /// Returns whether its requests reach the store.
@@ -175,18 +158,15 @@ impl Waiter {
 
     /// Returns whether it is a writer that cannot leave it to the first waiter to hold off readers (L10).
     pub(crate) fn needs_turnstile(&self) -> bool {
-        match self.mode {
-            Mode::Writer(Turnstile::WhenReadersHold) => locked(&self.queue).has_refused_plain,
-            Mode::Writer(_) => true,
-            Mode::Plain | Mode::Reader => false,
-        }
+        self.mode.is_eager_writer()
     }
 
-    /// Returns what keeps the waiters from the lock, and whether that is new to this one.
+    /// Returns what keeps the waiters from the lock, and whether there is a new failure.
     pub(crate) fn obstacle(&mut self) -> Option<(Obstacle, bool)> {
-        let outcomes = &locked(&self.queue).outcomes;
-        let reported = mem::replace(&mut self.reported_version, outcomes.version);
-        Some((outcomes.obstacle()?, reported != outcomes.version))
+        let failures = self.outcomes.failures();
+        let is_new = mem::replace(&mut self.reported_failures, failures) != failures;
+        self.outcomes.queued();
+        Some((self.outcomes.obstacle(Epoch::default())?, is_new))
     }
 
     /// Answers `request` in the store's place, if it must not be sent now.
@@ -252,27 +232,16 @@ impl Waiter {
         }
     }
 
-    /// Records the response to an acquire, a claim or a renewal.
-    pub(crate) fn replied(&mut self, request: &Request, response: &Response, took: Duration) {
-        if !self.is_active() {
-            return;
-        }
+    /// Records the response to an active waiter's enqueue, claim or renewal.
+    pub(crate) fn replied(&mut self, response: &Response) {
         let is_enqueued =
             matches!(response, Response::Store(Answer { reply: Reply::Enqueued { .. }, .. }));
-        let contended = response.contended().or_else(|| is_enqueued.then(Contended::default));
-        let is_plain = self.mode == Mode::Plain && !has_queue(&self.lock);
-        self.reported_version = self.share(|queue| {
-            queue.outcomes.replied(&self.lock, request, contended, took);
-            if contended.is_some() {
-                queue.hand_offs.refused();
-                queue.entries.granted_readers = 0;
-                let is_new = is_plain && !mem::replace(&mut queue.has_refused_plain, true);
-                queue.outcomes.version += u64::from(is_new);
-            }
-        });
-        // Another process has had its turn. One node's answer does not show that.
-        if contended.is_some() && self.lock.store.nodes().is_none() {
-            self.follows = holders::find(&self.lock).is_some();
+        if is_enqueued {
+            self.outcomes.held(Contended::default());
+        }
+        if is_enqueued || response.contended().is_some() {
+            locked(&self.queue).entries.granted_readers = 0;
+            self.share(true);
         }
         if is_enqueued && let Stage::Asking { id, since } = self.stage {
             let mut queue = locked(&self.queue);
@@ -285,26 +254,18 @@ impl Waiter {
     }
 
     /// Records the failure of such a request.
-    pub(crate) fn failed(&mut self, request: &Request, error: &StoreError, is_cut_short: bool) {
-        if self.is_active() {
-            self.reported_version =
-                self.share(|queue| queue.outcomes.failed(&self.lock, request, error, is_cut_short));
-        }
+    pub(crate) fn failed(&mut self) {
+        self.reported_failures = self.outcomes.failures();
+        self.share(false);
     }
 
-    /// Leaves with a grant. Returns what the holder must keep, so that the hand-offs are remembered while
-    /// nobody waits.
-    pub(crate) fn granted(self) -> Option<Box<dyn Send>> {
+    /// Leaves with a grant.
+    pub(crate) fn granted(self) {
         let mut queue = locked(&self.queue);
         if self.mode == Mode::Reader {
             queue.window.grant(false);
             queue.entries.granted_readers += 1;
         }
-        if has_queue(&self.lock) {
-            return None;
-        }
-        queue.hand_offs.grant(self.follows);
-        self.follows.then(|| Box::new(Arc::clone(&self.queue)) as _)
     }
 
     /// Joins the window if necessary. Returns `None` once the waiter is admitted, and until then the
@@ -333,45 +294,6 @@ impl Waiter {
             self.extend(&mut queue.window_deadline);
         }
         None
-    }
-
-    /// A waiter must not time out on an answer that is older than its call. At half of its timeout, it has
-    /// the first waiter ask again if necessary. Returns the time until then.
-    fn delay_of_refresh(&self, time_left: Duration) -> Duration {
-        if time_left == Duration::MAX || has_queue(&self.lock) {
-            return time_left;
-        }
-        let until_half = time_left.saturating_sub(self.since.elapsed()) / 2;
-        if !until_half.is_zero() {
-            return until_half;
-        }
-        let first = locked(&self.queue).hand_offs.refresh(self.since);
-        first.into_iter().for_each(Waker::wake);
-        time_left
-    }
-
-    /// If callers come faster than grants, the first waiter is always about to time out. Its grant would
-    /// come too late, and so would that of each one after it.
-    fn is_too_late(&self, time_left: Duration) -> bool {
-        let queue = locked(&self.queue);
-        queue.window.has_others()
-            && time_left < queue.outcomes.round_trip.saturating_mul(3).min(self.since.elapsed())
-    }
-
-    fn turn_of_first(&mut self, time_left: Duration) -> Turn {
-        let is_about_to_ask = locked(&self.queue).hand_offs.is_about_to_ask();
-        if is_about_to_ask && let holder @ Some(_) = holders::find(&self.lock) {
-            self.follows = true;
-            self.share(|queue| queue.outcomes.busy(Contended { holder, remaining: None }));
-            locked(&self.queue).hand_offs.wait_for_holder();
-        }
-        let Queue { hand_offs, window, .. } = &mut *locked(&self.queue);
-        let times = (self.since, time_left);
-        match hand_offs.delay(&self.lock.config, times, !window.has_others(), &self.waker) {
-            Duration::ZERO if hand_offs.take_prompt() => Turn::AskNow,
-            Duration::ZERO => Turn::Ask,
-            delay => Turn::Wait(delay),
-        }
     }
 
     fn turn_of_entry(&mut self, id: u64) -> Turn {
@@ -411,27 +333,20 @@ impl Waiter {
         Some(deadline.saturating_duration_since(Instant::now())).filter(|left| !left.is_zero())
     }
 
-    /// Updates the outcomes, wakes those who do not ask if there is news, and returns the version.
-    fn share(&self, update: impl FnOnce(&mut Queue)) -> u64 {
+    /// Wakes those who do not ask: at each failure, and at the first of many refusals.
+    fn share(&self, is_refusal: bool) {
         let mut queue = locked(&self.queue);
-        let before = queue.outcomes.version;
-        update(&mut queue);
-        let version = queue.outcomes.version;
-        let waiting = if version == before { Vec::new() } else { queue.window.waiting() };
+        let is_known = mem::replace(&mut queue.was_refused, is_refusal) && is_refusal;
+        let waiting = if is_known { Vec::new() } else { queue.window.waiting() };
         drop(queue);
         waiting.into_iter().for_each(Waker::wake);
-        version
     }
 
     fn leave(&mut self) {
         let mut queue = locked(&self.queue);
         let next = match mem::replace(&mut self.stage, Stage::Outside) {
-            Stage::Outside | Stage::Expiring => return,
-            Stage::Behind(id) => queue.window.leave(id),
-            Stage::Asking { id, .. } => {
-                queue.hand_offs.first_left();
-                queue.window.leave(id)
-            }
+            Stage::Outside => return,
+            Stage::Behind(id) | Stage::Asking { id, .. } => queue.window.leave(id),
             Stage::Enqueued { id, .. } => queue.entries.remove(id),
         };
         drop(queue);
@@ -446,8 +361,4 @@ impl Drop for Waiter {
             self.leave();
         }
     }
-}
-
-fn has_queue(lock: &LockContext) -> bool {
-    lock.config.waiting() == Waiting::Queue
 }

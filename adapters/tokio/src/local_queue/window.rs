@@ -59,10 +59,6 @@ impl Window {
         self.position(id).is_some_and(|position| position < self.size())
     }
 
-    pub(super) fn has_others(&self) -> bool {
-        self.callers.len() > 1
-    }
-
     /// Returns the wakers of all who wait for their turn.
     pub(super) fn waiting(&mut self) -> Vec<Waker> {
         self.callers.iter_mut().filter_map(|(_, waker)| waker.take()).collect()

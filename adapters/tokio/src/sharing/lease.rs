@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{Failure, LeaseConfig, LeaseConfigBuilder, Role, Token, Wait, Waiting};
+use tenure_core::{LeaseConfig, LeaseConfigBuilder, Role, Token, Wait, Waiting};
 use tenure_store::{Inspection, LockName, Profile, Store, StoreError};
 use tracing::Instrument as _;
 
@@ -12,11 +12,12 @@ use crate::{
     error::{AcquireError, LockError},
     guard::Guard,
     local_queue::Mode,
+    lock_queue::Acquire,
 };
 
 /// Acquires one lease. Its holder is not recorded yet.
 pub(super) async fn acquire(lock: &Arc<LockContext>, wait: Wait) -> Result<Guard, AcquireError> {
-    let (driver, token) = grant(lock, wait, Purpose::Part).await?;
+    let (driver, token) = grant(lock, wait).await?;
     Ok(Guard::new(driver, token))
 }
 
@@ -26,7 +27,8 @@ pub(super) async fn acquire_in_turn(
     mode: Mode,
     wait: Wait,
 ) -> Result<Guard, AcquireError> {
-    let (driver, token) = grant(lock, wait, Purpose::Lock(mode)).await?;
+    let span = tracing::debug_span!("acquire", lock = %lock.name);
+    let (driver, token) = Acquire::start(lock, mode, wait)?.granted().instrument(span).await?;
     Ok(Guard::new(driver, token))
 }
 
@@ -34,10 +36,9 @@ pub(super) async fn acquire_in_turn(
 pub(super) async fn grant(
     lock: &Arc<LockContext>,
     wait: Wait,
-    purpose: Purpose,
 ) -> Result<(Driver, Token), AcquireError> {
     let span = tracing::debug_span!("acquire", lock = %lock.name);
-    Driver::acquire(lock, wait, purpose).instrument(span).await
+    Driver::acquire(lock, wait, Purpose::Part).instrument(span).await
 }
 
 /// Returns how long a caller waits at the slots before it joins their queue: five shortest polls.
@@ -47,10 +48,6 @@ pub(super) fn brief_wait(lock: &LockContext) -> Duration {
 
 pub(super) fn busy() -> AcquireError {
     AcquireError::Busy(Contended::default())
-}
-
-pub(super) const fn is_permanent(error: &StoreError) -> bool {
-    matches!(error.failure(), Failure::Refused { permanent: true, .. })
 }
 
 /// Returns how much of `wait` is left, or `None` if it has no end.

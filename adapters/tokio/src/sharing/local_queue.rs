@@ -13,17 +13,15 @@ use std::{
 
 use futures_util::future::poll_immediate;
 use tenure_core::{Access, Wait};
-use tenure_store::StoreError;
 use tenure_support::locked;
 use tokio::{sync::Semaphore, time::timeout};
 
 use super::lease;
 use crate::{
-    context::{Contended, LockContext, Options},
+    context::{Contended, LockContext},
     error::AcquireError,
     guard::Guard,
-    local_queue::{Key, Registered, Registry, Window},
-    request::{self, copy},
+    local_queue::{Epoch, Key, Obstacle, Outcomes, Registered, Registry, Window, timeout_error},
 };
 
 /// The queues that have a holder or a waiter.
@@ -32,7 +30,6 @@ static QUEUES: Registry<Queue> = Registry::new();
 /// Admits as many callers as the store can grant, in FIFO order. The others send nothing.
 ///
 /// It decides only who asks the store. Each caller gets its own grant there.
-#[derive(Clone)]
 pub(super) struct LocalQueue {
     key: Key,
     places: u32,
@@ -44,16 +41,10 @@ struct Queue {
 }
 
 struct State {
-    /// How many places have no grant.
-    ungranted: u32,
     /// For each slot, how many callers hold it or are asking for it.
     users: Vec<u32>,
     /// The slot that was freed last.
     freed: Option<u32>,
-    /// The outcome of the latest request of an admitted caller.
-    latest: Option<Result<(), StoreError>>,
-    /// How often the store has reported another holder.
-    refusals: u64,
     window: Window,
 }
 
@@ -63,7 +54,8 @@ pub(super) struct Place {
     /// A caller that cannot wait is admitted beyond the limit.
     counted: bool,
     waited: AtomicBool,
-    earlier_refusals: u64,
+    outcomes: Outcomes,
+    since: Epoch,
     granted: bool,
     slot: Mutex<Option<u32>>,
 }
@@ -79,22 +71,6 @@ impl LocalQueue {
         Self { key: Key::new(lock, access), places }
     }
 
-    /// Makes a lock with these `options` report its outcomes. A waiter that times out in the queue can
-    /// then tell a busy lock from a store that fails.
-    pub(super) fn observe(&self, mut options: Options) -> Options {
-        let (queue, callback) = (self.clone(), options.on_contended.take());
-        options.on_contended = Some(Arc::new(move |contended| {
-            queue.record(Ok(()));
-            callback.iter().for_each(|callback| callback(contended));
-        }));
-        let (queue, callback) = (self.clone(), options.on_failure.take());
-        options.on_failure = Some(Arc::new(move |error| {
-            queue.record(Err(copy(error)));
-            callback.iter().for_each(|callback| callback(error));
-        }));
-        options
-    }
-
     /// Waits for a place. A caller with no time left asks the store even if there is none, because a
     /// holder may have lost its grant without knowing yet.
     pub(super) async fn enter(
@@ -105,13 +81,14 @@ impl LocalQueue {
         let queue = self.open();
         let counted = queue.places.try_acquire().map(|place| place.forget()).is_ok();
         let waits = !counted && lease::time_left(lock, wait) != Some(Duration::ZERO);
-        let (waited, earlier_refusals) = (waits.into(), locked(&queue.state).refusals);
+        let (waited, outcomes, since) = (waits.into(), Outcomes::of(lock), Epoch::begin());
         let slot = Mutex::new(None);
-        let mut place = Place { queue, counted, waited, earlier_refusals, granted: false, slot };
+        let mut place = Place { queue, counted, waited, outcomes, since, granted: false, slot };
         if waits {
             // Joins the queue before it reports the wait, so that no later caller overtakes it.
             let mut turn = pin!(place.queue.places.acquire());
             let admitted = poll_immediate(&mut turn).await;
+            place.outcomes.queued();
             lock.notify_contended(Contended::default());
             let admitted = match admitted {
                 Some(admitted) => admitted,
@@ -124,30 +101,9 @@ impl LocalQueue {
 
     fn open(&self) -> Arc<Registered<Queue>> {
         QUEUES.open(self.key.clone(), || {
-            let state = State {
-                ungranted: self.places,
-                users: Vec::new(),
-                freed: None,
-                latest: None,
-                refusals: 0,
-                window: Window::new(),
-            };
+            let state = State { users: Vec::new(), freed: None, window: Window::new() };
             Queue { places: Semaphore::new(self.places as usize), state: Mutex::new(state) }
         })
-    }
-
-    /// Returns whether the store has answered the latest request of an admitted caller.
-    pub(super) fn was_answered(&self) -> bool {
-        matches!(locked(&self.open().state).latest, Some(Ok(())))
-    }
-
-    /// Notes that an admitted caller was refused, or that its request failed.
-    pub(super) fn record(&self, outcome: Result<(), StoreError>) {
-        if let Some(queue) = QUEUES.find(&self.key) {
-            let mut state = locked(&queue.state);
-            state.refusals += u64::from(outcome.is_ok());
-            state.latest = Some(outcome);
-        }
     }
 }
 
@@ -171,16 +127,18 @@ impl Place {
         work: impl Future<Output = T>,
     ) -> Result<T, AcquireError> {
         let Some(time_left) = lease::time_left(lock, wait) else { return Ok(work.await) };
-        timeout(time_left, work).await.map_err(|_| {
-            let state = locked(&self.queue.state);
-            let met_holders = self.waited() || state.refusals != self.earlier_refusals;
-            match &state.latest {
-                _ if state.ungranted == 0 => lease::busy(),
-                Some(Ok(())) if met_holders => lease::busy(),
-                Some(Err(error)) => AcquireError::Failed(copy(error)),
-                Some(Ok(())) | None => AcquireError::Failed(request::timed_out()),
-            }
-        })
+        timeout(time_left, work).await.map_err(|_| timeout_error(self.obstacle()))
+    }
+
+    /// Returns what has been in the caller's way. One holder's token says nothing about the others.
+    pub(super) fn obstacle(&self) -> Option<Obstacle> {
+        Some(self.outcomes.last_obstacle(self.since)?.map(|_| Contended::default()))
+    }
+
+    /// Records that another waiter holds the semaphore's queue.
+    pub(super) fn found_queue_taken(&self) {
+        self.outcomes.shared();
+        self.outcomes.queued();
     }
 
     /// Returns the slot to ask for first: one that no other local caller has or is asking for. It is
@@ -201,9 +159,9 @@ impl Place {
     pub(super) fn keep_for(mut self, guard: &Guard, slot: Option<u32>) {
         let mut state = locked(&self.queue.state);
         state.move_user(&mut locked(&self.slot), slot);
-        state.ungranted -= u32::from(self.counted);
-        (state.latest, self.granted) = (Some(Ok(())), true);
         drop(state);
+        self.granted = true;
+        self.outcomes.shared();
         guard.view().keep_until_end(Box::new(self));
     }
 }
@@ -214,6 +172,7 @@ impl Wanting<'_> {
         poll_fn(|cx| {
             let turn = locked(&self.place.queue.state).window.poll_turn(self.id, cx);
             if turn.is_pending() && !self.place.waited.swap(true, Ordering::Relaxed) {
+                self.place.outcomes.queued();
                 lock.notify_contended(Contended::default());
             }
             turn
@@ -270,7 +229,6 @@ impl Drop for Place {
         let mut next = Vec::new();
         if self.granted {
             (state.freed, next) = (*locked(&self.slot), state.window.free());
-            state.ungranted += u32::from(self.counted);
         }
         state.move_user(&mut locked(&self.slot), None);
         drop(state);

@@ -89,9 +89,7 @@ impl Member {
                 } else {
                     (LockError::NoSharedMode, readers::local_queue(context))
                 };
-                let options = queue.iter().fold(context.options(), |it, queue| queue.observe(it));
-                let shared =
-                    readers::shared(context, behind_turnstile, options).ok_or(missing)??;
+                let shared = readers::shared(context, behind_turnstile).ok_or(missing)??;
                 Some(Step::Shared { lock: Arc::clone(context), shared, queue })
             }
         };

@@ -21,6 +21,8 @@ use super::{
 use crate::{
     context::LockContext,
     error::{AcquireError, LockError},
+    local_queue::correct,
+    request::is_permanent,
 };
 
 const NO_SLOT: u32 = u32::MAX;
@@ -52,7 +54,7 @@ impl Permits {
             lock: Arc::clone(lock),
             plan,
             slot_config: lease::reconfigured(&lock.config, lock.store.profile(), plan.waiting)?,
-            whole: shared.and_then(|shared| WholePermits::new(lock, shared, plan.limit, &queue)),
+            whole: shared.and_then(|shared| WholePermits::new(lock, shared, plan.limit)),
             queue,
             slots: OnceLock::new(),
             last: AtomicU32::new(NO_SLOT),
@@ -67,8 +69,10 @@ impl Permits {
         };
         let place = self.queue.enter(&self.lock, wait).await?;
         let first = place.choose_slot(self.plan.limit, preferred);
+        let can_wait = !self.cannot_wait(wait);
         // Boxed, so that those who wait in the local queue stay small.
         let part = Box::pin(self.ask_store(&place, first, wait)).await.map_err(|error| {
+            let error = if can_wait { correct(error, place.obstacle()) } else { error };
             // What a slot or the queue says about its holder is not about the semaphore.
             if matches!(error, AcquireError::Busy(_)) { lease::busy() } else { error }
         })?;
@@ -82,7 +86,7 @@ impl Permits {
             match self.acquire_whole(whole, place, first, wait).await {
                 // The request names every key of the semaphore, which a proxy or an ACL may refuse.
                 Err(AcquireError::Failed(error))
-                    if lease::is_permanent(&error) && error.kind() != ErrorKind::Closed => {}
+                    if is_permanent(&error) && error.kind() != ErrorKind::Closed => {}
                 result => return result,
             }
         }
@@ -106,7 +110,7 @@ impl Permits {
                 wanting.turn(&self.lock).await;
                 let permit = whole.arrive(first).await;
                 match permit {
-                    Err(AcquireError::Failed(ref error)) if lease::is_permanent(error) => {
+                    Err(AcquireError::Failed(ref error)) if is_permanent(error) => {
                         return permit;
                     }
                     _ if !wanting.asked(permit.is_ok()) => {}
@@ -119,9 +123,7 @@ impl Permits {
     }
 
     async fn acquire_slot(&self, place: &Place, first: u32, wait: Wait) -> Found {
-        let slots = self
-            .slots
-            .get_or_init(|| Slots::new(&self.lock, self.plan, self.slot_config, &self.queue));
+        let slots = self.slots.get_or_init(|| Slots::new(&self.lock, self.plan, self.slot_config));
         if self.cannot_wait(wait) {
             return slots.try_once(first).await;
         }

@@ -12,22 +12,22 @@ use tokio::time::sleep;
 
 use super::{lease, local_queue::LocalQueue};
 use crate::{
-    context::{LockContext, Options},
+    context::LockContext,
     error::{AcquireError, LockError},
     guard::Guard,
+    request::is_permanent,
 };
 
 /// Returns the lock whose leases are shared grants of `lock`, or `None` if the store has no readers.
 pub(super) fn shared(
     lock: &LockContext,
     behind_turnstile: bool,
-    options: Options,
 ) -> Option<Result<Arc<LockContext>, LockError>> {
     let view = lock.store.shared().filter(|_| lock.store.guarantees().sharing != Sharing::None)?;
     let profile = view.profile();
     let turnstile = behind_turnstile.then(|| lease::derived_name(&lock.name, Role::Turnstile));
     let store = Arc::new(Readers { store: Arc::clone(&lock.store), view, turnstile });
-    let mut shared = lock.derive(store, lock.name.clone(), options);
+    let mut shared = lock.derive(store, lock.name.clone(), lock.options());
     if let Some(token) = lock.highest_token() {
         shared.remember(token);
     }
@@ -92,9 +92,7 @@ impl Store for Readers {
             match lease::is_taken(&*self.store, turnstile).await {
                 Ok(true) => Ok(Reply::Busy { retry_after: None, holder: None }.into()),
                 // The acquire was not sent, whatever became of the inspection.
-                Err(error) if !lease::is_permanent(&error) => {
-                    Err(error.with_failure(Failure::NotSent))
-                }
+                Err(error) if !is_permanent(&error) => Err(error.with_failure(Failure::NotSent)),
                 // A store that refuses the turnstile's name refuses it to writers as well.
                 Ok(false) | Err(_) => self.view.execute(call).await,
             }

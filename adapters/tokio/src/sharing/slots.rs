@@ -17,7 +17,7 @@ use tokio::{
 
 use super::{
     lease::{self, busy},
-    local_queue::{LocalQueue, Place},
+    local_queue::Place,
 };
 use crate::{
     context::{Contended, LockContext, Options},
@@ -25,6 +25,7 @@ use crate::{
     error::AcquireError,
     guard::Guard,
     identify::identify,
+    local_queue::timeout_error,
 };
 
 /// The slots of a semaphore: one ordinary lock each (S38).
@@ -35,7 +36,6 @@ pub(super) struct Slots {
     short: Option<Vec<Slot>>,
     plan: SlotPlan,
     queue: Arc<LockContext>,
-    local: LocalQueue,
 }
 
 type Slot = (u32, Arc<LockContext>);
@@ -43,13 +43,9 @@ type Slot = (u32, Arc<LockContext>);
 pub(super) type Found = Result<(u32, Guard), AcquireError>;
 
 impl Slots {
-    pub(super) fn new(
-        lock: &Arc<LockContext>,
-        plan: SlotPlan,
-        config: LeaseConfig,
-        local: &LocalQueue,
-    ) -> Self {
-        let options = local.observe(Options { on_contended: None, ..lock.options() });
+    pub(super) fn new(lock: &Arc<LockContext>, plan: SlotPlan, config: LeaseConfig) -> Self {
+        let options =
+            Options { on_contended: None, parent: Some(Arc::clone(lock)), ..lock.options() };
         let derive = |role, options| {
             lock.derive(Arc::clone(&lock.store), lease::derived_name(&lock.name, role), options)
         };
@@ -72,7 +68,6 @@ impl Slots {
             short,
             plan,
             queue: Arc::new(lease::for_ordering(lock, Role::Queue(plan.limit), options.clone())),
-            local: local.clone(),
         }
     }
 
@@ -99,7 +94,7 @@ impl Slots {
         }
         let arrive = async {
             if arrival == Arrival::InspectQueue && self.is_queue_taken().await {
-                self.local.record(Ok(()));
+                place.found_queue_taken();
                 return Err(busy());
             }
             self.try_each(first).await
@@ -125,8 +120,7 @@ impl Slots {
         let mut waits = Vec::new();
         for (number, slot) in starting_at(&self.slots, first) {
             waits.push(Box::pin(async move {
-                let refused = answered.load(Ordering::Relaxed) > 0;
-                let driver = Driver::start(slot, wait, Purpose::Part)?.after_busy(refused);
+                let driver = Driver::start(slot, wait, Purpose::Part)?;
                 driver.answered().await;
                 if answered.fetch_add(1, Ordering::Relaxed) + 1 == self.plan.limit {
                     full.notify_one();
@@ -176,7 +170,7 @@ impl Slots {
         loop {
             let turn = tokio::select! {
                 biased;
-                turn = self.wait_for(&self.queue, wait) => turn?,
+                turn = lease::acquire(&self.queue, wait) => turn?,
                 found = self.try_now_and_then(first) => return Ok(found),
             };
             let lost = async {
@@ -211,9 +205,9 @@ impl Slots {
             };
             match timeout(time_left(), exchange).await {
                 Ok(Ok(found)) => return Ok(found),
-                Err(_) if self.local.was_answered() => return Err(busy()),
+                Err(_) => return Err(timeout_error(None)),
                 // With the full TTL, it cannot be overtaken again (L13).
-                Ok(Err(_)) | Err(_) => {}
+                Ok(Err(_)) => {}
             }
         }
         self.wait_for_any(&self.slots, first, wait).await
@@ -223,17 +217,9 @@ impl Slots {
     async fn wait_for_any(&self, slots: &[Slot], first: u32, wait: Wait) -> Found {
         let mut waits = Vec::new();
         for (number, slot) in starting_at(slots, first) {
-            waits.push(Box::pin(async move { Ok((*number, self.wait_for(slot, wait).await?)) }));
+            waits.push(Box::pin(async move { Ok((*number, lease::acquire(slot, wait).await?)) }));
         }
         select_all(waits).await.0
-    }
-
-    /// Acquires `lock` for a caller that got no slot on arrival.
-    async fn wait_for(&self, lock: &Arc<LockContext>, wait: Wait) -> Result<Guard, AcquireError> {
-        let driver =
-            Driver::start(lock, wait, Purpose::Part)?.after_busy(self.local.was_answered());
-        let token = driver.granted().await?;
-        Ok(Guard::new(driver, token))
     }
 
     /// Tries the slots once in each TTL. A suspended waiter keeps the queue if it is a session lock.

@@ -14,13 +14,13 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{holding::Part, lease, local_queue::LocalQueue};
+use super::{holding::Part, lease};
 use crate::{
     context::{LockContext, Options},
-    driver::Purpose,
     error::AcquireError,
     guard::Guard,
     process::{fork::Generation, thread},
+    request::is_permanent,
 };
 
 /// Acquires the permits of one semaphore.
@@ -29,7 +29,6 @@ pub(super) struct WholePermits {
     /// Has the settings of a permit's lease, and remembers its tokens.
     shared: Arc<LockContext>,
     limit: u32,
-    local: LocalQueue,
 }
 
 impl WholePermits {
@@ -38,15 +37,9 @@ impl WholePermits {
         lock: &Arc<LockContext>,
         shared: &Arc<LockContext>,
         limit: u32,
-        local: &LocalQueue,
     ) -> Option<Self> {
         lock.store.permits()?;
-        Some(Self {
-            lock: Arc::clone(lock),
-            shared: Arc::clone(shared),
-            limit,
-            local: local.clone(),
-        })
+        Some(Self { lock: Arc::clone(lock), shared: Arc::clone(shared), limit })
     }
 
     /// Asks once, for a caller that cannot wait. It takes any free slot, so that a dead waiter never
@@ -114,18 +107,18 @@ impl WholePermits {
             permit: Mutex::new(PermitLease::new(self.limit, first, takes_last_slot)),
             broken: OnceLock::new(),
         });
-        let mut options = self.local.observe(self.lock.options());
+        let mut options = Options { parent: Some(Arc::clone(&self.lock)), ..self.lock.options() };
         let (report, asked) = (options.on_failure.take(), Arc::clone(&store));
         options.on_failure = Some(Arc::new(move |error| {
             // After such a refusal the parts are acquired separately, which reports its own failures.
-            if !lease::is_permanent(error) || locked(&asked.permit).slot().is_some() {
+            if !is_permanent(error) || locked(&asked.permit).slot().is_some() {
                 report.iter().for_each(|report| report(error));
             }
         }));
         let lock = Arc::new(self.shared.derive(store.clone(), self.lock.name.clone(), options));
         self.shared.highest_token().into_iter().for_each(|token| lock.remember(token));
 
-        let (driver, token) = lease::grant(&lock, wait, Purpose::Part).await?;
+        let (driver, token) = lease::grant(&lock, wait).await?;
         self.shared.remember(token);
         let slot = locked(&store.permit).slot().unwrap_or_else(|| unreachable!("it was granted"));
         lock.set_slot(lease::derived_name(&lock.name, Role::Slot(slot.number)), slot.token);

@@ -7,11 +7,11 @@ use tokio::time::{sleep, timeout};
 use super::lease;
 use crate::{
     context::LockContext,
-    driver::{Driver, Purpose},
     error::AcquireError,
     guard::Guard,
     identify::identify,
-    local_queue::Mode,
+    local_queue::{Epoch, Mode, Outcomes, correct},
+    lock_queue::Acquire,
     request,
 };
 
@@ -33,18 +33,17 @@ pub(super) async fn acquire(
     let time_left = lease::time_left(lock, wait).unwrap_or(Duration::MAX);
     // A request that blocks in the store is never refused, so one that does not block goes first.
     let blocks = lock.config.waiting() == Waiting::Block && !time_left.is_zero();
-    let mut busy = false;
+    let outcomes = blocks.then(|| (Outcomes::of(lock), Epoch::begin()));
     if blocks {
         let tried = timeout(time_left, lease::acquire(lock, Wait::Once)).await;
-        match tried.map_err(|_| AcquireError::Failed(request::timed_out()))? {
-            Ok(guard) => return Ok(guard),
-            Err(error) => busy = error.kind() == ErrorKind::Busy,
+        if let Ok(guard) = tried.map_err(|_| AcquireError::Failed(request::timed_out()))? {
+            return Ok(guard);
         }
     }
     let wait = if time_left.is_zero() { Wait::Once } else { wait };
-    let driver = Driver::start(lock, wait, Purpose::Lock(Mode::Writer(when)))?.after_busy(busy);
+    let acquire = Acquire::start(lock, Mode::Writer(when), wait)?;
     if !blocks {
-        driver.answered().await;
+        acquire.answered().await;
     }
     let mut held = None;
     let keep_readers_out = async {
@@ -55,14 +54,18 @@ pub(super) async fn acquire(
     };
     let granted = tokio::select! {
         biased;
-        granted = driver.granted() => granted,
+        granted = acquire.granted() => granted,
         never = keep_readers_out => match never {},
     };
-    if let Some(held) = held {
+    let is_rushed = || granted.as_ref().is_ok_and(|(driver, _)| driver.view().is_rushed());
+    if let Some(held) = held.filter(|_| !is_rushed()) {
         // Awaited, so that the readers who are woken by the writer's release find it free.
         let _ = timeout(turnstile.config.attempt_timeout(), held.clean_up()).await;
     }
-    granted.map(|token| Guard::new(driver, token))
+    let obstacle = || outcomes.and_then(|(outcomes, since)| outcomes.obstacle(since));
+    granted
+        .map(|(driver, token)| Guard::new(driver, token))
+        .map_err(|error| correct(error, obstacle()))
 }
 
 async fn until_readers_hold(lock: &LockContext) {

@@ -24,7 +24,11 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
                 "L16",
                 format_args!("the lock was free for {call:?}"),
             );
-            let must_be_told = call.caller.mode.is_exclusive() && !scenario.store.has_queue();
+            // Otherwise the only refusal may be another caller's.
+            let must_be_told = call.caller.mode.is_exclusive()
+                && !scenario.store.has_queue()
+                && scenario.fault == Fault::None
+                && call.ended > call.caller.at + 4 * scenario.round_trip;
             report.require(
                 call.was_told_busy || !must_be_told,
                 "L16",

@@ -1,0 +1,51 @@
+//! An acquire that a local queue runs for whichever of its waiters remains.
+
+use std::{mem, sync::Arc};
+
+use tenure_core::{Event, Token};
+
+use super::{
+    Engine,
+    history::{Attempt, Report},
+    local_queue::Announced,
+    telemetry,
+};
+use crate::{
+    context::LockContext,
+    local_queue::{Epoch, Outcomes},
+    status::TokenWentBack,
+};
+
+impl Engine {
+    /// Makes the engine report to a queue, instead of to its lock. Call it before the first step.
+    pub(crate) fn serve_queue(&mut self, outcomes: Outcomes) {
+        self.announced = Announced::NotYet;
+        let history = self.history.get_or_insert_default();
+        history.outcomes = Some((outcomes, Epoch::current()));
+        history.attempt = Some(Attempt::default());
+    }
+
+    pub(crate) fn take_reports(&mut self) -> Vec<Report> {
+        self.attempt().map(|attempt| mem::take(&mut attempt.reports)).unwrap_or_default()
+    }
+
+    /// Makes the granted lease that of `lock`, which had `seen` that token at its call. The machine, and
+    /// so the nonce, the token and the deadline, stay as they are (S46).
+    pub(crate) fn hand_over(&mut self, lock: &Arc<LockContext>, seen: Option<Token>) {
+        self.context = Arc::clone(lock);
+        let (Some(got), Some(history)) = (self.token, &mut self.history) else { return };
+        lock.remember(got);
+        let seen = history.attempt.take().and_then(|attempt| attempt.highest_holder).max(seen);
+        let went_back = seen.filter(|seen| got <= *seen).map(|seen| TokenWentBack { seen, got });
+        let was_logged = mem::replace(&mut history.token_went_back, went_back).is_some();
+        history.nonce.take_if(|_| lock.identity().is_none());
+        self.forget_failures();
+        if let Some(TokenWentBack { seen, got }) = went_back.filter(|_| !was_logged) {
+            telemetry::record(Event::TokenWentBack { seen, got }, &lock.name, None, None);
+        }
+    }
+
+    pub(super) fn attempt(&mut self) -> Option<&mut Attempt> {
+        self.history.as_mut()?.attempt.as_mut()
+    }
+}

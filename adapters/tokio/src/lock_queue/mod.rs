@@ -1,0 +1,61 @@
+//! The exclusive waiters of one process for a lock whose store has no queue.
+//!
+//! One task on Tenure's thread serves each name that has waiters. It runs one attempt at a time, which
+//! belongs to no caller, and hands the running lease to the first waiter with equal settings (S46).
+
+mod mailbox;
+mod pause;
+mod queue;
+mod task;
+mod waiters;
+
+use std::sync::Arc;
+
+use tenure_core::{Token, Wait};
+
+use self::mailbox::Call;
+pub(crate) use self::mailbox::wake_all;
+use crate::{
+    context::LockContext,
+    driver::{Driver, Purpose},
+    error::AcquireError,
+    local_queue::Mode,
+};
+
+/// A caller's acquire of one lock. It is cancel-safe.
+pub(crate) enum Acquire {
+    Queued(Call),
+    /// It has an attempt of its own.
+    Direct(Driver),
+}
+
+impl Acquire {
+    /// Joins the queue, if the lock has one. A caller that cannot wait always asks the store.
+    pub(crate) fn start(
+        lock: &Arc<LockContext>,
+        mode: Mode,
+        wait: Wait,
+    ) -> Result<Self, AcquireError> {
+        let can_wait =
+            || wait == Wait::Forever || matches!(wait, Wait::Until(end) if end > lock.now());
+        if mode.takes_turns(lock) && can_wait() {
+            return Call::join(lock, mode, wait, task::serve).map(Self::Queued);
+        }
+        Driver::start(lock, wait, Purpose::Lock(mode)).map(Self::Direct)
+    }
+
+    /// Waits until the acquire is decided, or a writer should hold off readers (L10).
+    pub(crate) async fn answered(&self) {
+        match self {
+            Self::Queued(call) => call.answered().await,
+            Self::Direct(driver) => driver.answered().await,
+        }
+    }
+
+    pub(crate) async fn granted(self) -> Result<(Driver, Token), AcquireError> {
+        match self {
+            Self::Queued(call) => call.granted().await,
+            Self::Direct(driver) => driver.granted().await.map(|token| (driver, token)),
+        }
+    }
+}
