@@ -52,6 +52,11 @@ impl Entries {
         self.dormant.pop_first().map(|(_, waker)| waker)
     }
 
+    /// Returns whether enough entries seem to be ahead of this one that it would be dormant.
+    pub(super) fn is_far_back(&self, id: u64) -> bool {
+        self.confirmed.get(&id).is_some_and(|requested| *requested > self.last_active())
+    }
+
     /// Removes an entry, and returns the wakers of those that become active.
     pub(super) fn remove(&mut self, id: u64) -> Vec<Waker> {
         self.activate(id);

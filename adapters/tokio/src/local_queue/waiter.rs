@@ -262,10 +262,16 @@ impl Waiter {
     /// Leaves with a grant.
     pub(crate) fn granted(self) {
         let mut queue = locked(&self.queue);
+        // The store has lost or moved the entries before it, so a dormant one is probably next.
+        let is_early =
+            matches!(self.stage, Stage::Enqueued { id, .. } if queue.entries.is_far_back(id));
+        let next = is_early.then(|| queue.entries.activate_oldest()).flatten();
         if self.mode == Mode::Reader {
             queue.window.grant(false);
             queue.entries.granted_readers += 1;
         }
+        drop(queue);
+        next.into_iter().for_each(Waker::wake);
     }
 
     /// Joins the window if necessary. Returns `None` once the waiter is admitted, and until then the
