@@ -168,7 +168,10 @@ impl Lock {
                     .await?
             }
             None => {
-                Acquire::start(&self.context, Mode::Plain, wait)?.granted().instrument(span).await?
+                Acquire::start(&self.context, Mode::Plain, wait, false)?
+                    .granted()
+                    .instrument(span)
+                    .await?
             }
         };
         if self.context.identity().is_some() {

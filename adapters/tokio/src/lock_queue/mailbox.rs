@@ -44,6 +44,8 @@ pub(super) struct Caller {
     pub(super) since: Epoch,
     pub(super) lock: Arc<LockContext>,
     pub(super) mode: Mode,
+    /// Whether it acquires another lock after this one, within the same timeout.
+    pub(super) needs_more: bool,
     /// The middle and the end of its timeout.
     pub(super) timeout: Option<(Instant, Instant)>,
     /// The lock's highest token at the call.
@@ -80,6 +82,7 @@ impl Call {
         lock: &Arc<LockContext>,
         mode: Mode,
         wait: Wait,
+        needs_more: bool,
         serve: fn(Mailbox, Arc<LockContext>) -> F,
     ) -> Result<Self, AcquireError> {
         let runtime = thread::runtime().map_err(AcquireError::Failed)?;
@@ -90,7 +93,15 @@ impl Call {
             None
         };
         let (since, seen, reply) = (Epoch::begin(), lock.highest_token(), Mutex::default());
-        let caller = Arc::new(Caller { since, lock: Arc::clone(lock), mode, timeout, seen, reply });
+        let caller = Arc::new(Caller {
+            since,
+            lock: Arc::clone(lock),
+            mode,
+            needs_more,
+            timeout,
+            seen,
+            reply,
+        });
         let mailbox = MAILBOXES.open(Key::new(lock, Access::Exclusive), Mutex::default);
         let mut mail = locked(&mailbox);
         mail.messages.push(Message::Join(Arc::clone(&caller)));

@@ -31,15 +31,17 @@ pub(crate) enum Acquire {
 
 impl Acquire {
     /// Joins the queue, if the lock has one. A caller that cannot wait always asks the store.
+    /// A multi-lock `needs_more` locks after each member but the last.
     pub(crate) fn start(
         lock: &Arc<LockContext>,
         mode: Mode,
         wait: Wait,
+        needs_more: bool,
     ) -> Result<Self, AcquireError> {
         let can_wait =
             || wait == Wait::Forever || matches!(wait, Wait::Until(end) if end > lock.now());
         if mode.takes_turns(lock) && can_wait() {
-            return Call::join(lock, mode, wait, task::serve).map(Self::Queued);
+            return Call::join(lock, mode, wait, needs_more, task::serve).map(Self::Queued);
         }
         Driver::start(lock, wait, Purpose::Lock(mode)).map(Self::Direct)
     }

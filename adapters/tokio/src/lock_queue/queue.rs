@@ -180,9 +180,11 @@ impl Queue {
 
     /// Gives the lease to the first waiter with its settings that has not been cancelled, or releases it.
     fn hand_over(&mut self, driver: Driver, token: Token) {
+        let receiver =
+            if self.has_wasted_grant { Waiters::receiver_with_time } else { Waiters::receiver };
         let mut lease = Some(driver);
         while let Some(caller) =
-            lease.as_ref().and_then(|it| self.waiters.receiver(it.view().context())).cloned()
+            lease.as_ref().and_then(|it| receiver(&self.waiters, it.view().context())).cloned()
         {
             self.waiters.remove(caller.since);
             caller.finish(|| {

@@ -67,6 +67,14 @@ impl Waiters {
         self.iter().find(|caller| caller.lock.has_settings_of(lock))
     }
 
+    /// Like [`receiver`](Self::receiver), but passes over the multi-locks that have used half of their
+    /// timeouts. Under overload, the first one never has time left for its other members (L15).
+    pub(super) fn receiver_with_time(&self, lock: &LockContext) -> Option<&Arc<Caller>> {
+        let has_time = |it: &&Waiter| !(it.caller.needs_more && it.is_past_half);
+        let mut callers = self.by_call.values().filter(has_time).map(|waiter| &waiter.caller);
+        callers.find(|caller| caller.lock.has_settings_of(lock)).or_else(|| self.receiver(lock))
+    }
+
     /// Tells all waiters of each failure, and of the first of many holders. Returns whether it did.
     pub(super) fn notify_all(&mut self, obstacle: Obstacle) -> bool {
         let is_new = obstacle.is_err() || !matches!(self.obstacle, Some(Ok(_)));

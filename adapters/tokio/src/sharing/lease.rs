@@ -26,9 +26,11 @@ pub(super) async fn acquire_in_turn(
     lock: &Arc<LockContext>,
     mode: Mode,
     wait: Wait,
+    needs_more: bool,
 ) -> Result<Guard, AcquireError> {
     let span = tracing::debug_span!("acquire", lock = %lock.name);
-    let (driver, token) = Acquire::start(lock, mode, wait)?.granted().instrument(span).await?;
+    let (driver, token) =
+        Acquire::start(lock, mode, wait, needs_more)?.granted().instrument(span).await?;
     Ok(Guard::new(driver, token))
 }
 

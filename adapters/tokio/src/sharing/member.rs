@@ -132,16 +132,18 @@ impl Member {
 }
 
 impl Step {
-    pub(super) async fn acquire(&self, wait: Wait) -> Result<Part, AcquireError> {
+    pub(super) async fn acquire(&self, wait: Wait, needs_more: bool) -> Result<Part, AcquireError> {
         match self {
-            Self::Exclusive(lock) => {
-                lease::acquire_in_turn(lock, Mode::Plain, wait).await.map(Part::Exclusive)
-            }
+            Self::Exclusive(lock) => lease::acquire_in_turn(lock, Mode::Plain, wait, needs_more)
+                .await
+                .map(Part::Exclusive),
             Self::Writer { lock, turnstile, when } => {
-                writer::acquire(lock, turnstile, *when, wait).await.map(Part::Exclusive)
+                writer::acquire(lock, turnstile, *when, wait, needs_more).await.map(Part::Exclusive)
             }
             Self::Shared { shared, queue: None, .. } => {
-                lease::acquire_in_turn(shared, Mode::Reader, wait).await.map(Part::Shared)
+                lease::acquire_in_turn(shared, Mode::Reader, wait, needs_more)
+                    .await
+                    .map(Part::Shared)
             }
             Self::Shared { lock, shared, queue: Some(queue) } => {
                 readers::acquire(lock, shared, queue, wait).await.map(Part::Shared)

@@ -10,6 +10,7 @@ use crate::{
     engine::Usage,
     error::{AcquireError, LockError},
     identify::identify,
+    local_queue::correct,
     process::thread,
 };
 
@@ -122,8 +123,17 @@ impl MultiLock {
 
     /// Acquires every lease in turn. Returns `false` if one that is held ends before the last.
     async fn fill(&self, guard: &mut MultiGuard, waits: &[Wait]) -> Result<bool, AcquireError> {
+        let mut obstacles = Vec::new();
         for &position in self.order.iter() {
-            for step in self.members[position].steps.iter() {
+            let member = &self.members[position];
+            // The wait for one lease can leave too little time to ask for the next.
+            if matches!(waits[position], Wait::Until(_))
+                && self.order.len() * member.steps.len() > 1
+            {
+                obstacles.push(member.lock().track_obstacle());
+            }
+            let needs_more = self.order.last() != Some(&position);
+            for step in member.steps.iter() {
                 // A store may have granted a permit's shared hold with its slot.
                 if guard.holdings()[position].read_token().is_some() {
                     break;
@@ -134,10 +144,11 @@ impl MultiLock {
                 }
                 let part = tokio::select! {
                     biased;
-                    part = step.acquire(waits[position]) => part?,
+                    part = step.acquire(waits[position], needs_more) => part,
                     _ = guard.view().wait_stopping() => return Ok(false),
                 };
-                guard.add(position, part);
+                let obstacle = || obstacles.iter().rev().find_map(|obstacle| obstacle());
+                guard.add(position, part.map_err(|error| correct(error, obstacle()))?);
             }
         }
         let view = guard.view();

@@ -29,6 +29,7 @@ pub(super) async fn acquire(
     turnstile: &Arc<LockContext>,
     when: Turnstile,
     wait: Wait,
+    needs_more: bool,
 ) -> Result<Guard, AcquireError> {
     let time_left = lease::time_left(lock, wait).unwrap_or(Duration::MAX);
     // A request that blocks in the store is never refused, so one that does not block goes first.
@@ -41,7 +42,7 @@ pub(super) async fn acquire(
         }
     }
     let wait = if time_left.is_zero() { Wait::Once } else { wait };
-    let acquire = Acquire::start(lock, Mode::Writer(when), wait)?;
+    let acquire = Acquire::start(lock, Mode::Writer(when), wait, needs_more)?;
     if !blocks {
         acquire.answered().await;
     }

@@ -1,6 +1,6 @@
 //! Runs a scenario.
 
-use std::{future::ready, sync::Arc};
+use std::{future::ready, mem, sync::Arc};
 
 use futures_util::future::try_join_all;
 use tenure::{Client, Lock};
@@ -120,6 +120,8 @@ async fn hold_other_locks(world: Arc<World>, client: Client, process: usize) {
         let name = format!("other-{process}-{number}");
         caller::builder(&world, &client, &name, Settings::Usual).build().expect("valid settings")
     });
+    // The library knows a store by its address, so no later run may reuse one whose leases were cut off.
+    mem::forget(Arc::downgrade(locks[0].store()));
     let Ok(guards) = try_join_all(locks.iter().map(Lock::acquire)).await else { return };
     world.time.sleep(2 * Settings::Usual.ttl()).await;
     let is_kept = guards.iter().all(|guard| guard.check().is_ok());

@@ -225,8 +225,9 @@ impl Scenario {
                 (self.round_trip, self.processes) = (100 * MILLIS, random.pick(&[1, 1, 2]));
                 let limit = random.pick(&[5, 10, 20]) * self.round_trip;
                 let wait = random.pick(&[Wait::Timeout(limit), Wait::Cancel(limit)]);
+                let is_pair = wait == Wait::Timeout(20 * self.round_trip) && random.coin();
                 let caller = Caller {
-                    mode: random.pick(&EXCLUSIVE),
+                    mode: if is_pair { Mode::Pair } else { random.pick(&EXCLUSIVE) },
                     wait,
                     has_label: random.coin(),
                     ..plain

@@ -53,7 +53,7 @@ fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mu
         return;
     }
     // A composed lock first releases its parts.
-    let on_time = limit..=limit + 2 * scenario.round_trip + MILLIS;
+    let on_time = limit..=limit + 3 * scenario.round_trip + MILLIS;
     report.require(
         on_time.contains(&(call.ended - call.caller.at)),
         "C5",
