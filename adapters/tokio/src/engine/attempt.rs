@@ -10,18 +10,14 @@ use super::{
     local_queue::Announced,
     telemetry,
 };
-use crate::{
-    context::LockContext,
-    local_queue::{Epoch, Outcomes},
-    status::TokenWentBack,
-};
+use crate::{context::LockContext, local_queue::Outcomes, status::TokenWentBack};
 
 impl Engine {
     /// Makes the engine report to a queue, instead of to its lock. Call it before the first step.
     pub(crate) fn serve_queue(&mut self, outcomes: Outcomes) {
         self.announced = Announced::NotYet;
         let history = self.history.get_or_insert_default();
-        history.outcomes = Some((outcomes, Epoch::current()));
+        history.outcomes = Some(outcomes);
         history.attempt = Some(Attempt::default());
     }
 

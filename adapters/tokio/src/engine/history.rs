@@ -18,9 +18,11 @@ pub(super) struct History {
     pub(super) contended: Option<Contended>,
     /// Whether `contended` has come from the store, or a writer in the local queue must act as if it had.
     pub(super) was_refused: bool,
-    /// What the process's requests have met, and the start of this wait. An acquire that does not queue
+    /// What the process's requests have met. An acquire that does not queue
     /// gets it at its first refusal or failure.
-    pub(super) outcomes: Option<(Outcomes, Epoch)>,
+    pub(super) outcomes: Option<Outcomes>,
+    /// The start of a wait that has a timeout.
+    pub(super) began: Epoch,
     /// Set until the hand-over, if the acquire belongs to a local queue.
     pub(super) attempt: Option<Attempt>,
     /// When the caller's wait ends.
@@ -75,6 +77,6 @@ impl History {
             (other, _) => AcquireError::Failed(StoreError::not_sent(format!("denied: {other:?}"))),
         };
         let outcomes = self.outcomes.as_ref().filter(|_| self.until.is_some());
-        Some(correct(error, outcomes.and_then(|(outcomes, since)| outcomes.obstacle(*since))))
+        Some(correct(error, outcomes.and_then(|outcomes| outcomes.obstacle(self.began))))
     }
 }

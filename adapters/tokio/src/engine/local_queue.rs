@@ -7,7 +7,7 @@ use tenure_core::{Input, Instant, Token, Wait, Waiting};
 use super::{Engine, Phase, Step, Usage, metrics};
 use crate::{
     local_queue::{
-        Epoch, Mode, Turn, Waiter,
+        Mode, Turn, Waiter,
         holders::{self, Release},
     },
     status::Status,
@@ -42,7 +42,7 @@ impl Engine {
     pub(super) fn wait_for_turn(&mut self, cx: &Context<'_>) -> Option<Step> {
         // Only now, so that one thread creates, uses and frees the queue.
         if let Some(mode) = self.joins_as.take() {
-            let outcomes = self.outcomes(Epoch::begin());
+            let outcomes = self.outcomes();
             self.history.get_or_insert_default().waiter =
                 Some(Waiter::new(&self.context, mode, outcomes));
         }

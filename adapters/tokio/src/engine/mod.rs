@@ -25,7 +25,7 @@ use self::{
 };
 use crate::{
     context::LockContext,
-    local_queue::Mode,
+    local_queue::{Epoch, Mode},
     machine::{self, Machine},
     status::Stopping,
 };
@@ -136,9 +136,11 @@ impl Engine {
         let now = context.now();
         machine.handle(now, Input::Acquire { entropy, wait });
         let history = match wait {
-            Wait::Until(end) if end > now => {
-                Some(Box::new(History { until: Some(end), ..History::default() }))
-            }
+            Wait::Until(end) if end > now => Some(Box::new(History {
+                until: Some(end),
+                began: Epoch::begin(),
+                ..History::default()
+            })),
             Wait::Until(_) | Wait::Once | Wait::Forever | _ => None,
         };
         Self {

@@ -42,7 +42,7 @@ impl Engine {
         let is_waiting = active && self.token.is_none();
         if is_cut_short
             && is_waiting
-            && matches!(self.outcomes(entry.epoch).obstacle(Epoch::default()), Some(Ok(_)))
+            && matches!(self.outcomes().obstacle(Epoch::default()), Some(Ok(_)))
         {
             return telemetry::request_failed(&self.context.name, request.name(), &error, false);
         }
@@ -67,7 +67,7 @@ impl Engine {
         if !(is_sharing || refusal.is_some()) || !self.asks_store(entry) {
             return;
         }
-        self.outcomes(entry.epoch).replied(&self.context, &entry.request, entry.epoch, refusal);
+        self.outcomes().replied(&self.context, &entry.request, entry.epoch, refusal);
         if let Some(waiter) = self.waiter() {
             waiter.replied(response);
         }
@@ -82,7 +82,7 @@ impl Engine {
         if !self.asks_store(entry) {
             return;
         }
-        let outcomes = self.outcomes(entry.epoch);
+        let outcomes = self.outcomes();
         let is_outdated = self.has_ended() && outcomes.has_reply_after(entry.epoch);
         // A permanent refusal ends its own wait, and may not apply to the others.
         let is_down = !is_outdated
@@ -106,10 +106,10 @@ impl Engine {
             && self.waiter().is_none_or(|it| it.is_active())
     }
 
-    /// Returns the process's outcomes for the lock. At the first call, this wait counts `since` then.
-    pub(super) fn outcomes(&mut self, since: Epoch) -> Outcomes {
+    /// Returns the process's outcomes for the lock.
+    pub(super) fn outcomes(&mut self) -> Outcomes {
         let outcomes = &mut self.history.get_or_insert_default().outcomes;
-        outcomes.get_or_insert_with(|| (Outcomes::of(&self.context), since)).0.clone()
+        outcomes.get_or_insert_with(|| Outcomes::of(&self.context)).clone()
     }
 
     /// Returns whether a failure should be logged as a warning.
