@@ -70,8 +70,12 @@ impl Driver {
             Purpose::Attempt(outcomes) => engine.serve_queue(outcomes),
             Purpose::Part | Purpose::Campaign(_) => {}
         }
-        let driver =
-            Self { view: LeaseView(LeaseTask::new(Arc::clone(context), engine, scheduler)) };
+        let driver = Self {
+            view: LeaseView(
+                LeaseTask::new(Arc::clone(context), engine, scheduler),
+                Arc::clone(context),
+            ),
+        };
         if context.background {
             driver.task().wake();
         }
@@ -96,8 +100,13 @@ impl Driver {
     }
 
     /// Makes the lease of a local queue's attempt that of `lock`. See [`Engine::hand_over`].
-    pub(crate) fn hand_over(&self, lock: &Arc<LockContext>, seen: Option<Token>, is_rushed: bool) {
-        self.task().receiver.get_or_init(|| Arc::clone(lock));
+    pub(crate) fn hand_over(
+        &mut self,
+        lock: &Arc<LockContext>,
+        seen: Option<Token>,
+        is_rushed: bool,
+    ) {
+        self.view.1 = Arc::clone(lock);
         self.view.with_engine(|engine| {
             engine.is_rushed = is_rushed;
             engine.hand_over(lock, seen);

@@ -1,6 +1,6 @@
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::{Arc, Mutex, MutexGuard, OnceLock},
+    sync::{Arc, Mutex, MutexGuard},
     task::{Context, Poll, Wake as _, Waker},
     time::Duration,
 };
@@ -24,8 +24,6 @@ use crate::{
 /// One lease as a scheduler sees it: an engine behind a mutex, with its waker and its timer.
 pub(super) struct LeaseTask {
     pub(super) context: Arc<LockContext>,
-    /// The lock that a local queue has handed the lease to. Its settings are those of `context`.
-    pub(super) receiver: OnceLock<Arc<LockContext>>,
     /// The process that owns the lease, if it is driven on Tenure's thread.
     generation: Option<Generation>,
     waker: Arc<LeaseWaker<Self>>,
@@ -49,7 +47,6 @@ impl LeaseTask {
         Arc::new_cyclic(|task| Self {
             generation: context.background.then(Generation::current),
             context,
-            receiver: OnceLock::new(),
             waker: LeaseWaker::new(task.clone(), scheduler),
             state: Mutex::new(State { engine, timer: None, waiter: None, pending_release: None }),
         })

@@ -22,14 +22,18 @@ use crate::{
 ///
 /// In a forked child, the lease of the parent counts as lost, and its state is never touched.
 #[derive(Clone)]
-pub(crate) struct LeaseView(pub(super) Arc<LeaseTask>);
+pub(crate) struct LeaseView(
+    pub(super) Arc<LeaseTask>,
+    /// The caller's lock. After a hand-over the task has another, with equal settings.
+    pub(super) Arc<LockContext>,
+);
 
 const FORKED: Status = Status::Lost { reason: LossReason::Forked };
 const NO_TIME_LEFT: Stopping = Stopping { remaining: Duration::ZERO };
 
 impl LeaseView {
-    pub(crate) fn context(&self) -> &Arc<LockContext> {
-        self.0.receiver.get().unwrap_or(&self.0.context)
+    pub(crate) const fn context(&self) -> &Arc<LockContext> {
+        &self.1
     }
 
     pub(crate) fn held(&self) -> Option<Held> {

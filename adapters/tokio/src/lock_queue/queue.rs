@@ -188,7 +188,7 @@ impl Queue {
         {
             self.waiters.remove(caller.since);
             caller.finish(|| {
-                let driver = lease.take()?;
+                let mut driver = lease.take()?;
                 driver.hand_over(&caller.lock, caller.seen, self.has_wasted_grant);
                 Some(Ok((driver, token)))
             });

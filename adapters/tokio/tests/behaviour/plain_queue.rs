@@ -10,7 +10,7 @@ use std::{
 
 use futures_lite::future::poll_once;
 use futures_util::future::join_all;
-use tenure::{AcquireError, Client, ErrorKind, Guard, Lock, LockBuilder, Member, MultiLock};
+use tenure::{AcquireError, Client, ErrorKind, Guard, Lock, LockBuilder, Member, MultiLock, Store};
 use tenure_core::{Role, Waiting};
 use tenure_memory::{Fault, Gate, Kind, MemoryStore};
 use tokio::{
@@ -253,4 +253,48 @@ async fn a_broken_lease_is_noticed_although_no_waiter_stays_for_a_poll_pause() {
         }
     };
     soon(join_all([0, 70, 140].map(|offset| caller(offset * MS)))).await;
+}
+
+#[tokio::test]
+async fn an_attempt_passes_to_the_next_waiter_unless_its_store_is_wrapped() {
+    for is_wrapped in [false, true] {
+        let ((store, client), gate) = (store(Waiting::Poll), Gate::new());
+        let first = lock(&client);
+        let same: Arc<dyn Store> = Arc::clone(first.store());
+        let next = if is_wrapped {
+            Lock::builder(Arc::new(same), "a")
+        } else {
+            Lock::builder(Arc::new(client), "a")
+        };
+        let next =
+            next.ttl(HOUR).attempt_timeout(60 * SECOND).poll_pause(HOUR, HOUR).build().unwrap();
+        store.fail_next_of(Kind::Acquire, Fault::HoldRequest(gate.clone()));
+        let (mut cancelled, mut waiting) = (Box::pin(first.acquire()), Box::pin(next.acquire()));
+        while store.requests(Kind::Acquire) == 0 {
+            assert!(timeout(MS, &mut cancelled).await.is_err());
+        }
+        assert!(poll_once(&mut waiting).await.is_none());
+        drop(cancelled);
+        if !is_wrapped {
+            gate.open();
+        }
+        let guard = soon(waiting).await.unwrap();
+        assert_eq!(store.requests(Kind::Acquire), if is_wrapped { 2 } else { 1 });
+        assert_eq!([first.highest_token(), next.highest_token()], [None, Some(guard.token())]);
+        gate.open();
+    }
+}
+
+#[tokio::test]
+async fn a_callback_that_panics_keeps_no_waiter_from_the_lock() {
+    let (_, client) = store(Waiting::Poll);
+    let holder = lock(&client).acquire().await.unwrap();
+    let first = waiting(builder(&client)).await;
+    let panics = builder(&client).on_contended(|_| panic!("on purpose")).build().unwrap();
+    let mut second = Box::pin(panics.acquire());
+    assert!(poll_once(&mut second).await.is_none());
+    let third = waiting(builder(&client)).await;
+    drop((first, holder));
+    assert!(soon(second).await.is_ok());
+    assert!(soon(third).await.is_ok());
 }
