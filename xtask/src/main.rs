@@ -95,7 +95,7 @@ Single steps
                           the behaviour suite on every store, on one, or on a current server
                           (etcd-3.5, mysql-9, postgres-18, redis-8, valkey-9)
   sim [ARGS]              the simulator (`sim --help`)
-  sim-sharing [ARGS]      the simulator of reader-writer locks, semaphores and multi-locks
+  sim-sharing [ARGS]      the simulator of waiters, reader-writer locks, semaphores and multi-locks
   model [ARGS]            the model checker (`model --help`)
   sabotage [NAME…]        check that the simulator detects each listed mutant, or the named ones
   store-mutants [STORE [TEXT]]

@@ -1,5 +1,7 @@
 //! The simulator.
 
+use std::path::PathBuf;
+
 use anyhow::Result;
 
 use crate::{
@@ -29,6 +31,11 @@ pub(crate) fn rule_steps(report: &mut Report, seeds: u32) {
 
 /// Passes the arguments on to the simulator of shared locks, semaphores and multi-locks.
 pub(crate) fn sharing_with(args: &[&str]) -> Result<()> {
+    run(command(build_sharing()?).args(args))
+}
+
+/// Builds that simulator, and returns its path.
+pub(crate) fn build_sharing() -> Result<PathBuf> {
     build(&["tenure-sim-sharing"])?;
-    run(command(target().join("debug/tenure-sim-sharing")).args(args))
+    Ok(target().join("debug/tenure-sim-sharing"))
 }

@@ -14,7 +14,7 @@ use crate::{
     report::{self, Report},
     servers, setup,
     shell::{cargo, command, follow, output, root, run, success, target},
-    wasm,
+    sim, wasm,
 };
 
 /// A benchmark appends its figures, as Markdown, to the string.
@@ -43,6 +43,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("contended", &["redis", "postgres", "etcd", "zookeeper"], contended),
     ("sharing", &["redis", "zookeeper"], sharing),
     ("crowd", &["redis"], crowd),
+    ("served", &[], served),
     ("throttled", &["redis", "etcd", "zookeeper"], throttled),
 ];
 
@@ -159,6 +160,11 @@ fn crowd(printed: &mut String) -> Result<()> {
     let mut bench = program("crowd");
     bench.arg(redis.port().to_string());
     record(bench.env("NODE_PATH", root().join("bindings-wasm/node_modules")), printed)
+}
+
+/// The callers that are served under overload, in virtual time.
+fn served(printed: &mut String) -> Result<()> {
+    record(command(sim::build_sharing()?).arg("--overload"), printed)
 }
 
 /// Many waiters on each server that has a queue, with a CPU limit.

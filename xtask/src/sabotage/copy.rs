@@ -29,6 +29,9 @@ const SHARING_MEMBERS: [&str; 6] = [
 /// The file that both simulators compile.
 const RANDOM: &str = "tests/sim/src/random.rs";
 
+/// The part of the etcd adapter that the simulator of shared locks compiles.
+const ETCD_ATTEMPTS: &str = "adapters/etcd/src/attempts";
+
 /// A small workspace with one simulator and all of its mutants.
 pub(super) struct Copy {
     folder: PathBuf,
@@ -88,7 +91,7 @@ impl Copy {
             Simulator::Machines => (&MEMBERS[..], Vec::new()),
             Simulator::Sharing => (&SHARING_MEMBERS[..], vec![PathBuf::from(RANDOM)]),
         };
-        for member in members {
+        for member in members.iter().chain((!machines).then_some(&ETCD_ATTEMPTS)) {
             files_below(root(), Path::new(member), &mut files)?;
             self.remove_what_is_gone(Path::new(member))?;
         }

@@ -20,6 +20,9 @@ const CONTROL: u64 = 2_000;
 /// Both numbers for the simulator of shared locks, whose seeds take much longer.
 const SHARING_SEEDS: u64 = 200;
 
+/// Both numbers for its simulation of waiters.
+const WAITING_SEEDS: u64 = 2_000;
+
 /// Seeds that may break something else before the hunt is called off.
 const ASTRAY: usize = 100;
 
@@ -40,6 +43,7 @@ pub(super) struct Kill {
 /// With no mutant chosen everything passes.
 pub(super) fn control(copy: &Copy) -> Result<()> {
     if copy.simulator == Simulator::Sharing {
+        run(copy.sim().args(["--waiting", "--seeds", &WAITING_SEEDS.to_string()]))?;
         return run(copy.sim().args(["--seeds", &SHARING_SEEDS.to_string()]));
     }
     run(copy.sim().args(["--seeds", &CONTROL.to_string()]))?;
@@ -76,25 +80,27 @@ fn by_simulation(copy: &Copy, mutant: &Mutant) -> Result<Kill> {
     }
     let by = mutant.killed_by.join(" or ");
     if others.is_empty() {
-        bail!("{} seeds broke nothing; {by} was to be broken", seeds(copy));
+        bail!("{} seeds broke nothing; {by} was to be broken", seeds(mutant));
     }
     bail!("{astray} seeds broke {others:?}; {by} was to be broken")
 }
 
-const fn seeds(copy: &Copy) -> u64 {
-    match copy.simulator {
+const fn seeds(mutant: &Mutant) -> u64 {
+    match mutant.simulator {
         Simulator::Machines => SEEDS,
+        Simulator::Sharing if mutant.waiting => WAITING_SEEDS,
         Simulator::Sharing => SHARING_SEEDS,
     }
 }
 
 /// Returns the invariants that the next failing seed breaks, and that seed.
 fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(Vec<String>, u64)>> {
-    let seeds = seeds(copy).saturating_sub(first);
+    let seeds = seeds(mutant).saturating_sub(first);
     let mut sim = copy.sim();
     sim.args(["--expect-failure", "--first", &first.to_string(), "--seeds", &seeds.to_string()]);
     let own = OWN_SIMULATIONS.iter().filter(|(path, _)| mutant.file.starts_with(path));
     sim.args(own.map(|(_, flag)| flag));
+    sim.args(mutant.waiting.then_some("--waiting"));
     if mutant.by_harm_alone {
         sim.arg("--by-harm-alone");
     }

@@ -33,6 +33,9 @@ pub(crate) struct Mutant {
     /// The simulator that must detect it.
     #[serde(default)]
     pub(super) simulator: Simulator,
+    /// Whether the simulator of shared locks needs `--waiting` to detect it.
+    #[serde(default)]
+    pub(super) waiting: bool,
     /// The test of the core that kills it, as `file::name`; otherwise the simulator does.
     pub(crate) test: Option<String>,
 }

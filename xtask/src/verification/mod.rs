@@ -24,7 +24,14 @@ const FOLDER: &str = "docs/verification";
 /// themselves.
 const PARTS: &[Part] = &[
     Part { name: "simulation", commands: &["cargo xtask sim --seeds 100000"], keep: |_| true },
-    Part { name: "sharing", commands: &["cargo xtask sim-sharing --seeds 1000"], keep: |_| true },
+    Part {
+        name: "sharing",
+        commands: &[
+            "cargo xtask sim-sharing --seeds 1000",
+            "cargo xtask sim-sharing --waiting --seeds 10000",
+        ],
+        keep: |_| true,
+    },
     Part {
         name: "periods",
         commands: &[

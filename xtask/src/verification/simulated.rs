@@ -56,7 +56,8 @@ pub(super) fn values(values: &mut Values) -> Result<()> {
 
 fn sharing(values: &mut Values) -> Result<()> {
     let sharing = transcript("sharing")?;
-    let run = sharing.runs.first().context("nothing was simulated")?;
+    let [run, waiting] = &sharing.runs[..] else { bail!("two runs were expected") };
+    tally(waiting, ["waiting.command", "waiting.seeds", "waiting.table"], values)?;
     tally(run, ["sharing.command", "sharing.seeds", "sharing.table"], values)?;
     values.insert("sharing.origin", sharing.origin);
     Ok(())

@@ -50,7 +50,7 @@ fn cost_of_fault(scenario: &Scenario, history: &History) -> (Micros, Micros) {
         Fault::Lossy | Fault::Outage { .. } => (retried, ttl),
         // A waiter checks at intervals of up to half a TTL whether a TTL has passed.
         Fault::WakeUps if scenario.store.has_queue() => (0, history.losses.min(2) * ttl * 3 / 2),
-        Fault::Displace { .. } => (0, scenario.processes as u64 * ttl * 3 / 2),
+        Fault::Displace { .. } => (0, (scenario.processes as u64 + 1) * ttl * 3 / 2),
         Fault::WakeUps | Fault::Break(_) => (0, 0),
         Fault::Death(_) | Fault::Close(_) => (0, ttl),
     }

@@ -7,7 +7,7 @@ use crate::{
     time::MILLIS,
     waiting::{
         history::{CallRecord, History, Outcome, overlap},
-        scenario::{Fault, POLL, Scenario, Wait, Workload},
+        scenario::{Fault, POLL, Scenario, StoreKind, Wait, Workload},
     },
 };
 
@@ -59,8 +59,14 @@ fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mu
         "C5",
         format_args!("{call:?}"),
     );
-    let round_trips =
-        if call.caller.mode.is_exclusive() && !scenario.store.has_queue() { 5 } else { 12 };
+    let round_trips = match scenario.store {
+        StoreKind::Polled | StoreKind::Notifying if call.caller.mode.is_exclusive() => 4,
+        StoreKind::Polled
+        | StoreKind::Notifying
+        | StoreKind::Quorum
+        | StoreKind::Queue
+        | StoreKind::Etcd => 12,
+    };
     let is_short = limit < round_trips * scenario.round_trip;
     report.require(
         call.outcome == BUSY || is_short,

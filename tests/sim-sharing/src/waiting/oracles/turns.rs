@@ -114,7 +114,8 @@ fn check_requests(scenario: &Scenario, history: &History, report: &mut Report) {
                     .any(|it| (hold.end..hold.end + scenario.round_trip).contains(&it.at))
             })
             .count() as u64;
-        [count + held.map(|time| time / POLL).sum::<u64>() + early, count + early, early]
+        let checks: u64 = held.map(|time| time / POLL).sum();
+        [count + checks + early, count + checks + early, early]
     } else {
         return;
     };
