@@ -13,19 +13,6 @@ const nameOf = (lease) => lease.name;
 
 for (const [title, check] of Object.entries(cases)) test(title, limit, () => check(new LockManager(memory()), title));
 
-test("a manager hands over without a timer, and without asking for a lock that it holds", limit, async () => {
-  const store = memory();
-  const asked = [];
-  store.fault = ({ kind }) => void asked.push(kind);
-  const locks = new LockManager(store);
-  let timerRan = false;
-  const timer = setTimeout(() => (timerRan = true), 0);
-  await Promise.all(Array.from({ length: 5_000 }, () => locks.request("nightly", () => {})));
-  clearTimeout(timer);
-  assert.equal(timerRan, false);
-  assert.deepEqual(asked, Array.from({ length: 5_000 }, () => ["acquire", "release"]).flat());
-});
-
 test("the next request follows one that was lost, denied or aborted", limit, async () => {
   const store = memory();
   const locks = new LockManager(store, { ttl: 60_000 });

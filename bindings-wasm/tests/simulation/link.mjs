@@ -1,0 +1,64 @@
+// The network between one process and the store.
+import { StoreError } from "tenure";
+
+import { between, chance, now, sleep } from "./time.mjs";
+
+export class Link {
+  /** `refused`, `silent`, `spikes` or `justLate`, while the link has that fault. */
+  fault;
+  /** Delays the next reply, in ms. */
+  stall = 0;
+  /** Selects requests that never arrive. */
+  loses;
+  /** The acquires and releases that were sent. */
+  requests = 0;
+
+  /** `wakeUps` is `prompt`, `late`, `lost` or `none`. Some stores ignore a call's signal, and so deliver late replies. */
+  constructor({ roundTrip, wakeUps, heedsSignal = true }) {
+    Object.assign(this, { roundTrip, wakeUps, heedsSignal });
+  }
+
+  /** Returns `server` as a store at the other end of this link. */
+  to(server) {
+    const { readers, turnstile } = server.sharing;
+    const waiting = this.wakeUps === "none" ? "poll" : "pollAndWatch";
+    const mode = (store) => ({ waiting, ask: (call) => this.#ask(store, call) });
+    const inspect = (read) => (name, call) => this.#send(call, () => read(name));
+    return {
+      ...mode(server),
+      isTaken: inspect(server.isTaken),
+      sharing: { readers: mode(readers), turnstile: { ...turnstile, hasReaders: inspect(turnstile.hasReaders) } },
+    };
+  }
+
+  #ask(store, call) {
+    const { lock, request } = call;
+    if (request.kind === "acquire" || request.kind === "release") this.requests++;
+    const hint = () => {
+      if (this.fault || (this.wakeUps === "lost" && chance(0.7))) return;
+      setTimeout(call.hint, this.roundTrip / 2 + (this.wakeUps === "late" ? between(0, 500) : 0));
+    };
+    const whenAborted = (listener) => call.whenAborted(listener);
+    return this.#send(call, () => store.ask({ lock, request, hint, whenAborted, link: this }));
+  }
+
+  #send(call, execute) {
+    return new Promise((resolve, reject) => {
+      if (this.heedsSignal) call.whenAborted?.(() => reject(call.reason));
+      if (!call.whenAborted) call.signal.addEventListener("abort", () => reject(call.signal.reason));
+      if (this.fault !== "silent" && !this.loses?.(call.request)) this.#travel(call, execute).then(resolve, reject);
+    });
+  }
+
+  async #travel(call, execute) {
+    const { fault, stall } = this;
+    const oneWay = () => this.roundTrip / 2 + (fault === "spikes" && chance(0.2) ? between(0, 3_000) : 0);
+    this.stall = 0;
+    await sleep(oneWay());
+    if (fault === "refused") throw new StoreError({ kind: "notSent" }, "the connection was refused");
+    const reply = await execute();
+    const isLate = fault === "justLate" && call.respondBy;
+    await sleep(isLate ? call.respondBy / 1_000 - now() + between(-3, 3) : oneWay() + stall);
+    return reply;
+  }
+}

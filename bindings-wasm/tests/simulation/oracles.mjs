@@ -1,0 +1,77 @@
+// What must hold for the record of a `World`. The numbers are those of docs/invariants.md.
+import assert from "node:assert/strict";
+
+import { LOCK } from "./world.mjs";
+
+/** The longest pause between two polls, in ms. */
+export const POLL = 1_000;
+
+/** The longest pause for other processes, in ms. */
+export const longestPause = ({ wakeUps }) => (wakeUps === "none" ? POLL : 100);
+
+/** Checks what holds whatever the network does. */
+export async function checkAlways(world) {
+  checkLeases(world);
+  checkOrder(world);
+  checkBusy(world);
+  for (const { locks } of world.processes) assert.deepEqual(await locks.query(), { held: [], pending: [] });
+}
+
+function checkLeases({ calls, served, grants }) {
+  for (const { error } of calls) if (error && !/^(Timeout|LeaseLost|LeaseDenied)Error$/.test(error.name)) throw error;
+  let highest = 0n;
+  for (const { number, overlaps, token, tokenWentBack, ttl = 30_000 } of served) {
+    assert.ok(!overlaps, `call ${number} ran beside another holder`);
+    if (!token) continue;
+    assert.ok(token > highest && !tokenWentBack, `the token of call ${number} did not rise`);
+    highest = token;
+    const grant = grants.find((one) => one.lock === LOCK && one.token === token);
+    assert.equal(grant.ttl, ttl, `call ${number} got a lease with another TTL`);
+  }
+}
+
+/** The waiters of a process that have equal settings are served in order. */
+function checkOrder({ processes, served }) {
+  for (const process of processes) {
+    const latest = new Map();
+    for (const { ttl, number } of served.filter((call) => call.process === process && !call.ifAvailable)) {
+      assert.ok(number > (latest.get(ttl) ?? -1), `call ${number} was overtaken`);
+      latest.set(ttl, number);
+    }
+  }
+}
+
+/** L16: a request gets `null` only if the store had a grant at some time during the call. */
+function checkBusy({ calls, grants }) {
+  for (const { number, from, until } of calls.filter(({ outcome }) => outcome === "busy")) {
+    const wasHeld = grants.some((grant) => grant.from <= until && grant.until >= from);
+    assert.ok(wasHeld, `L16: call ${number} found a free lock busy`);
+  }
+}
+
+/** L14: from `calm` on, the lock is not free for long while somebody waits. */
+export function checkProgress({ calls, grants }, calm) {
+  let last = { until: calm };
+  for (const next of [...grants, { from: Infinity }]) {
+    for (const { number, from, until, process, ifAvailable } of calls) {
+      const { link } = process;
+      const idle = Math.min(until, next.from) - Math.max(from, last.until);
+      // In a Worker, a release does not prompt a request that polls already.
+      const isLocal = last.link === link && !process.isWorker;
+      // A reader is not woken when the turnstile is released.
+      const isTold = last.isReleased && last.lock === LOCK && (link.wakeUps === "prompt" || isLocal);
+      const delay = ifAvailable ? 0 : isTold ? longestPause(link) : POLL;
+      assert.ok(idle <= 4 * link.roundTrip + delay, `L14: call ${number} waited ${idle} ms for a free lock`);
+    }
+    if (next.until > last.until) last = next;
+  }
+}
+
+/** Without faults, no error is reported, every grant is released, and an abort takes only as long as its clean-up. */
+export function checkHealthy({ calls, grants }) {
+  for (const { number, outcome, error, failures, until, settled, process } of calls) {
+    assert.ok(failures === 0 && (outcome === "aborted" ? !error.cause : !error), `call ${number} reported a failure`);
+    if (error) assert.ok(settled - until <= 4 * process.link.roundTrip, `call ${number} rejected late`);
+  }
+  for (const { lock, isReleased } of grants) assert.ok(isReleased, `a grant of "${lock}" was not released`);
+}
