@@ -1,6 +1,6 @@
 // Acquires single leases for one manager, exclusive or shared, as the core's plan says.
 import { planAccess } from "./access.js";
-import type { PartOptions } from "./acquisition.js";
+import type { Acquisition, PartOptions } from "./acquisition.js";
 import type { Answered } from "./answered.js";
 import { toTiming } from "./arguments.js";
 import { Driver, type Timing, configFor } from "./driver.js";
@@ -8,10 +8,11 @@ import { ErrorReporter } from "./error-reporter.js";
 import { outlastingFirstConnect } from "./first-connect.js";
 import type { Hold, WaiterEntry } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
-import { LockRequest, type Role, type Shared } from "./lock-request.js";
+import { LockRequest, type Shared } from "./lock-request.js";
 import { wasm } from "./module.js";
 import type { ManagerOptions } from "./options.js";
 import { type AnyReply, type Protocol, locking } from "./protocol.js";
+import type { Role } from "./role.js";
 import type { Store } from "./store.js";
 import { outlastingFailover } from "./stores/self-check.js";
 import { TokenHistory } from "./token-history.js";
@@ -67,16 +68,16 @@ export class Acquirer {
   hold(name: string, hold: Hold, options: PartOptions): Promise<HeldLease | null> {
     if (hold.kind === "shared") {
       this.#readers ??= locking(hold.behindTurnstile ? behindTurnstile(this.store) : this.store.sharing!.readers);
-      return this.plain(name, options, this.#readers, { shared: true });
+      return this.plain(name, options, this.#readers, { shared: true, takesTurns: true });
     }
-    if (!hold.turnstile || options.ifAvailable) return this.plain(name, options);
-    const { acquisition } = options;
+    if (!hold.turnstile || options.ifAvailable) return this.plain(name, options, undefined, { takesTurns: true });
     // The writer's own requests report a store that fails.
-    const take = (turnstile: string, signal: AbortSignal) => {
+    const take = (turnstile: string, signal: AbortSignal, acquisition: Acquisition) => {
       const role = { hidden: true, timing: this.waiterTiming(options) };
       return this.plain(turnstile, { signal, acquisition, onError() {} }, this.#exclusive, role);
     };
-    return this.plain(name, options, this.#exclusive, new WaitingWriter(this.store, name, hold.turnstile, take));
+    const writer = new WaitingWriter(this.store, name, hold.turnstile, options.acquisition, take);
+    return this.plain(name, options, this.#exclusive, writer);
   }
 }
 

@@ -52,6 +52,10 @@ export class Acquisition implements Member {
     return this.#controller.signal;
   }
 
+  get parts(): Iterable<Part> {
+    return this.#parts;
+  }
+
   /** An error that one of its requests has not recovered from. */
   get lastError(): unknown {
     return [...this.#parts].find((part) => part.lastError !== undefined)?.lastError;

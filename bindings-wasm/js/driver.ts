@@ -70,13 +70,15 @@ interface Flight {
 export class Driver implements Caller {
   readonly lock: string;
   readonly hint = (byTimer?: boolean) => (byTimer === true ? this.#wake("hint") : this.handle({ kind: "hint" }));
-  readonly #protocol: Protocol;
+  #protocol: Protocol;
   #listener: Listener;
   readonly #machine: AnyMachine;
   readonly #alarm = new Alarm(() => this.#ring());
   readonly #flights = new Set<Flight>();
   /** The last error of each node that has not replied since, oldest first. */
   #errors: Map<number | undefined, unknown> | undefined;
+  /** The nodes whose latest request for the lock timed out. */
+  #slowNodes: Set<number | undefined> | undefined;
   #watch: Flight | undefined;
   #finished: AbortController | undefined;
   /** The time of the machine's last input. It is behind the clock while `#lags` is set. */
@@ -120,6 +122,11 @@ export class Driver implements Caller {
     return [...(this.#errors?.values() ?? [])].filter(isPermanent).length > (this.store.quorum?.size ?? Infinity) / 2;
   }
 
+  /** Whether its latest request for the lock timed out, in a quorum on most nodes. */
+  get isTimingOut(): boolean {
+    return (this.#slowNodes?.size ?? 0) > (this.store.quorum?.size ?? 1) / 2;
+  }
+
   /** When the driver's timer runs next, or `Infinity`. */
   get due(): Instant {
     return this.#alarm.due;
@@ -152,6 +159,17 @@ export class Driver implements Caller {
 
   pollLimit(): LimitStep {
     return this.#machine.pollLimit(clock.now());
+  }
+
+  /** Returns how long to leave the lock free after local waiters have passed it on for `elapsed`, if at all. */
+  pauseForOthers(elapsed: Micros): Micros | undefined {
+    return this.#stopped ? undefined : this.#machine.pauseForOthers(elapsed);
+  }
+
+  /** Goes on for another caller, whose `protocol` must have the same machine and store. */
+  reassign(protocol: Protocol, listener: Listener): void {
+    this.#protocol = protocol;
+    this.#listener = listener;
   }
 
   handle(input: AnyInput): void {
@@ -342,7 +360,7 @@ export class Driver implements Caller {
       const message = `the store's reply is not valid: ${(cause as Error).message}`;
       return this.#fail(flight, new StoreError({ kind: "unknown" }, message, { cause }), true);
     }
-    this.#flights.delete(flight);
+    this.#settle(flight);
     // Clean-up can succeed although the request that mattered failed.
     if (flight.call.request.kind !== "release") this.#errors?.delete(flight.node);
     this.#listener.replied(reply);
@@ -350,7 +368,7 @@ export class Driver implements Caller {
   }
 
   #fail(flight: Flight, error: unknown, malformed: boolean): void {
-    if (!this.#flights.delete(flight) || this.#stopped) return;
+    if (!this.#settle(flight) || this.#stopped) return;
     const { op, node, call } = flight;
     this.#record(node, error);
     try {
@@ -360,6 +378,16 @@ export class Driver implements Caller {
       this.handle({ kind: "failed", op, failure: { kind: "unknown" } });
     }
     this.#listener.failed(error, call.request, malformed);
+  }
+
+  /** Ends a flight, and returns `false` if it had ended before. */
+  #settle(flight: Flight): boolean {
+    if (!this.#flights.delete(flight)) return false;
+    const { call, node } = flight;
+    if (call.request.kind === "release" || call.request.kind === "watch") return true;
+    if (call.reason) (this.#slowNodes ??= new Set()).add(node);
+    else this.#slowNodes?.delete(node);
+    return true;
   }
 
   #record(node: number | undefined, error: unknown): void {

@@ -1,6 +1,8 @@
-// Orders the requests that one manager makes for one name. Only the first competes at the store, and the next starts as
-// soon as that one is over. The store still decides who holds the lock, so safety does not depend on this queue.
+// Orders the requests that one manager makes for one name. Only the first, the head, competes at the store. If it gives
+// up, a later one continues its attempt, and otherwise the next starts when it is over. The store still decides who holds
+// the lock, so safety does not depend on this queue.
 import { clock } from "./clock.js";
+import { PauseForOthers } from "./pause-for-others.js";
 import type { Instant } from "./vocabulary.js";
 
 const { Cloudflare } = globalThis as { Cloudflare?: { compatibilityFlags?: Record<string, boolean> } };
@@ -21,6 +23,12 @@ const CHECK_INTERVAL = 1_000;
 const CANCELLED_AFTER = 2_000_000;
 
 export interface Queued {
+  readonly isShared: boolean;
+  /** Whether it waits, and the store does not answer within the timeout that its TTL gives. */
+  readonly isTimingOut: boolean;
+  /** Whether its attempt at the store can pass to and from other requests. */
+  readonly sharesAttempt: boolean;
+  hasTimingOf(other: this): boolean;
   /** Starts competing at the store. */
   start(): void;
   /** Says that the lock may have become free. */
@@ -32,33 +40,47 @@ export interface Queued {
 }
 
 export class LocalQueue<Request extends Queued> {
+  readonly pause = new PauseForOthers();
+  /** The latest error of any request, unless the store has replied since. */
+  lastError: unknown;
   /** The requests that have not started, and how to start each. */
   readonly #waiting = new Map<Request, Turn>();
+  /** Requests with `ifAvailable` that await the outcome of a head's request. */
+  readonly #tries = new Map<Request, Turn>();
   readonly #started = new Set<Request>();
-  #head: Request | undefined;
-  /** When the head must have started. */
-  #headDue = 0;
+  /** The requests that hold back later ones, and when each must have started. Only timeouts make it more than one. */
+  readonly #heads = new Map<Request, Instant>();
 
   get isEmpty(): boolean {
     return this.#started.size === 0 && this.#waiting.size === 0;
   }
 
+  /** Whether a request waits behind the head, or asks beside it. */
   get hasWaiters(): boolean {
-    return this.#waiting.size > 0;
+    return this.#waiting.size > 0 || this.#heads.size > 1;
   }
 
-  /** The request that holds back later ones. */
+  get waiting(): Request[] {
+    return [...this.#waiting.keys()];
+  }
+
+  /** The first request that holds back later ones. */
   get head(): Request | undefined {
-    const head = this.#head;
-    if (head && seemsCancelled(head.due === Infinity ? this.#headDue : head.due)) {
+    for (const [head, startBy] of this.#heads) {
+      if (!seemsCancelled(head.due === Infinity ? startBy : head.due)) continue;
       head.forget();
       this.remove(head);
     }
-    return this.#head;
+    return this.#heads.keys().next().value;
+  }
+
+  someStarted(test: (request: Request) => unknown): boolean {
+    for (const request of this.#started) if (test(request)) return true;
+    return false;
   }
 
   add(request: Request): void {
-    if (this.head && CAN_WAKE) {
+    if (this.head && CAN_WAKE && !this.#mayStart(request)) {
       this.#waiting.set(request, this.#turn(request));
     } else {
       this.#promote(request, IN_WORKER ? clock.now() : 0);
@@ -66,17 +88,46 @@ export class LocalQueue<Request extends Queued> {
     }
   }
 
-  /** Starts `request` now, without regard to the others. */
-  bypass(request: Request): void {
+  /** Starts `request` without regard to the others: now, or if `isDeferred`, at the next `startTries`. */
+  bypass(request: Request, isDeferred: boolean): void {
     this.#started.add(request);
-    request.start();
+    if (isDeferred && CAN_WAKE) this.#tries.set(request, this.#turn(request));
+    else request.start();
+  }
+
+  startTries(): void {
+    for (const turn of this.#tries.values()) turn.begin();
+    this.#tries.clear();
+  }
+
+  /**
+   * Puts the first waiter with the timing of `head` in its place, and returns it without starting it. Readers and
+   * writers keep their order. In a Worker there is none, because timers and sockets end with their HTTP request.
+   */
+  replace(head: Request): Request | undefined {
+    if (IN_WORKER || !head.sharesAttempt) return undefined;
+    for (const next of this.#waiting.keys()) {
+      if (!next.sharesAttempt || next.isShared !== head.isShared) break;
+      if (!next.hasTimingOf(head)) continue;
+      this.#waiting.delete(next);
+      this.#heads.delete(head);
+      this.#promote(next, 0);
+      return next;
+    }
+    return undefined;
   }
 
   /** Lets the next request start, although `request` is not over. */
   pass(request: Request): void {
-    if (this.#head !== request) return;
-    this.#head = undefined;
+    if (!this.#heads.delete(request)) return;
+    this.advance();
+    if (this.#heads.size === 0) this.startTries();
+  }
+
+  /** Starts the first waiter that no head holds back. */
+  advance(): void {
     for (const [next, turn] of this.#waiting) {
+      if (!this.#mayStart(next)) continue;
       this.#waiting.delete(next);
       if (seemsCancelled(turn.due)) {
         next.forget();
@@ -90,8 +141,9 @@ export class LocalQueue<Request extends Queued> {
   }
 
   remove(request: Request): void {
-    this.#waiting.get(request)?.cancelChecks();
+    (this.#waiting.get(request) ?? this.#tries.get(request))?.cancelChecks();
     this.#waiting.delete(request);
+    this.#tries.delete(request);
     this.#started.delete(request);
     this.pass(request);
   }
@@ -101,10 +153,15 @@ export class LocalQueue<Request extends Queued> {
     if (!IN_WORKER) this.#started.values().next().value?.hint();
   }
 
-  #promote(request: Request, due: Instant): void {
-    this.#head = request;
+  /** A TTL that is too short for the link must not block requests with another one. */
+  #mayStart(request: Request): boolean {
+    for (const head of this.#heads.keys()) if (!head.isTimingOut || head.hasTimingOf(request)) return false;
+    return true;
+  }
+
+  #promote(request: Request, startBy: Instant): void {
+    this.#heads.set(request, startBy);
     this.#started.add(request);
-    this.#headDue = due;
   }
 
   /** A promise's callback runs in the context that created it. It also keeps a long queue from growing the stack. */

@@ -1,17 +1,19 @@
 // One request for one lock, from the wait to the end of its lease.
 import { whenAborted } from "./abort.js";
 import type { Acquisition, Part, PartOptions } from "./acquisition.js";
+import { Alarm } from "./alarm.js";
 import { toTiming } from "./arguments.js";
 import { Driver, type DriverEvent, type Listener, type Timing } from "./driver.js";
 import { entropy } from "./entropy.js";
 import type { ErrorReporter } from "./error-reporter.js";
 import { AccessDenied, LeaseDeniedError, LeaseLostError, abortReason, isPermanent } from "./errors.js";
 import { HeldLease, type TokenWentBack } from "./held-lease.js";
-import { LocalQueue, type Queued } from "./local-queue.js";
+import { IN_WORKER, LocalQueue, type Queued } from "./local-queue.js";
 import type { LockOptions, ManagerOptions } from "./options.js";
 import { type PageWatcher, isPageLeft, unwatchPage, watchPage } from "./page.js";
 import type { AnyReply, AnyRequest, Protocol } from "./protocol.js";
-import type { PermitStore, Store } from "./store.js";
+import type { Role } from "./role.js";
+import type { Store } from "./store.js";
 import type { TokenHistory } from "./token-history.js";
 import type { Instant, Token } from "./vocabulary.js";
 
@@ -38,44 +40,33 @@ export interface Listed {
   readonly token?: Token | undefined;
 }
 
-/** What distinguishes a request from that for a plain lock. */
-export interface Role {
-  readonly shared?: boolean;
-  /**
-   * Set for a permit that is one lease. It stays out of the manager's queue for the name, where it would hold back
-   * readers while it waits for a slot. Its caller has another way after a permanent refusal, so that is not reported.
-   */
-  readonly permit?: PermitStore;
-  /** Replaces the caller's timing, for a waiter's entry. */
-  readonly timing?: Timing | undefined;
-  /** `query()` omits it. */
-  readonly hidden?: boolean;
-  /** Called whenever the store finds the lock taken. */
-  busy?(holder: Token | undefined): void;
-  /** Called whenever it turns out to be behind another request, of this manager or at the store. */
-  mustWait?(): void;
-  /** Called when the wait has ended, in any way. */
-  waited?(): void;
+/** A wait at the store. It outlives the request that began it, if another can use its grant. */
+interface Attempt {
+  readonly driver: Driver;
+  readonly role: Role;
+  /** Set once the store has replied, or a request has failed. */
+  hasOutcome: boolean;
+  malformed: number;
+  tokenWentBack?: TokenWentBack;
+  quorumWatch?: AbortController;
 }
 
 export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued {
   readonly name: string;
-  readonly role: Role;
   readonly #shared: Shared;
   readonly #store: Store;
   readonly #options: LockOptions;
-  readonly #acquisition: Acquisition;
-  readonly #createDriver: () => Driver;
+  readonly #protocol: Protocol;
+  readonly #timing: Timing;
   readonly #resolve: (lease: HeldLease | null) => void;
   readonly #reject: (error: unknown) => void;
-  #driver: Driver;
+  #acquisition: Acquisition;
+  #attempt: Attempt;
   /** While its page is left, a wait is `suspended`: it is in no queue, neither here nor at the store. */
   #state: "queued" | "waiting" | "suspended" | "held" | "over" = "queued";
   #lease: HeldLease | undefined;
-  #tokenWentBack: TokenWentBack | undefined;
-  #quorumWatch: AbortController | undefined;
+  #pauseAlarm: Alarm | undefined;
   #unlisten: (() => void) | undefined;
-  #malformed = 0;
   #failedReleases = 0;
 
   /** Makes the request. It ends with one call of `resolve` or `reject`. */
@@ -90,16 +81,31 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
   ) {
     const { signal, ifAvailable, onError = shared.defaults.onError } = options;
     this.name = name;
-    this.role = role;
     this.#shared = shared;
     this.#store = protocol.store;
     this.#options = { signal, ifAvailable, onError };
     this.#acquisition = options.acquisition;
     this.#resolve = resolve;
     this.#reject = reject;
-    const timing = role.timing ?? toTiming(options, shared.defaults);
-    this.#createDriver = () => new Driver(protocol, name, timing, this);
-    this.#driver = this.#createDriver();
+    this.#protocol = protocol;
+    this.#timing = role.timing ?? toTiming(options, shared.defaults);
+    this.#attempt = this.#createAttempt(role);
+  }
+
+  get role(): Role {
+    return this.#attempt.role;
+  }
+
+  get isShared(): boolean {
+    return Boolean(this.role.shared);
+  }
+
+  get isTimingOut(): boolean {
+    return this.#state === "waiting" && this.#driver.isTimingOut;
+  }
+
+  get sharesAttempt(): boolean {
+    return Boolean(this.role.takesTurns) && !this.#options.ifAvailable && this.#store.waiting !== "queue";
   }
 
   get isHeld(): boolean {
@@ -115,7 +121,12 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
   }
 
   get due(): Instant {
-    return this.#driver.due;
+    return Math.min(this.#driver.due, this.#pauseAlarm?.due ?? Infinity);
+  }
+
+  hasTimingOf(other: LockRequest): boolean {
+    const [a, b] = [this.#timing, other.#timing];
+    return a.term === b.term && a.grace === b.grace;
   }
 
   enter(): void {
@@ -148,6 +159,15 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
   start(): void {
     if (this.#state !== "queued") return;
     if (isPageLeft()) return this.pageLeft();
+    if (this.#options.ifAvailable && this.#isHeldLocally()) {
+      this.#resolve(null);
+      return this.#withdraw();
+    }
+    const pauseEnd = this.sharesAttempt ? this.#queue?.pause.end : undefined;
+    if (pauseEnd !== undefined) {
+      (this.#pauseAlarm ??= new Alarm(() => this.start())).set(pauseEnd);
+      return this.#queue!.startTries();
+    }
     this.#state = "waiting";
     const seen = this.#shared.tokens.highest(this.name);
     if (seen !== undefined) this.#driver.remember(seen);
@@ -188,7 +208,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
   event(event: DriverEvent): void {
     switch (event.kind) {
       case "tokenWentBack":
-        this.#tokenWentBack = { seen: event.seen, got: event.got };
+        this.#attempt.tokenWentBack = { seen: event.seen, got: event.got };
         return;
       case "acquired":
         return this.#acquired(event.token);
@@ -204,6 +224,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
       case "released":
         // After failures, the caller may have stopped waiting for this release.
         if (this.isHeld && this.#driver.releaseFoundGone()) return this.event({ kind: "lost", reason: "gone" });
+        if (this.isHeld && !this.isShared && this.#queue?.hasWaiters) this.#queue.pause.released(this.#driver);
         this.#end();
         break;
       case "closed":
@@ -218,21 +239,23 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
     this.#shared.errors.succeeded();
     // It may have been forgotten although it was only late.
     if (this.#state !== "over") this.#shared.requests.add(this);
+    this.#recordOutcome();
     if (this.#state !== "waiting") return;
     workingStores.add(this.#store);
     // The store's own queue keeps the order from here on, also among other clients.
     if (kind === "enqueued") this.#queue?.pass(this);
     if (kind === "busy" || kind === "enqueued") this.role.mustWait?.();
     if (reply.kind === "busy") this.role.busy?.("holder" in reply ? reply.holder : undefined);
-    if (kind === "busy" && !this.#options.ifAvailable && this.#store.quorum?.watch && !this.#quorumWatch) {
-      this.#quorumWatch = new AbortController();
-      this.#store.quorum.watch(this.name, this.#driver.hint, this.#quorumWatch.signal);
+    if (kind === "busy" && !this.#options.ifAvailable && this.#store.quorum?.watch && !this.#attempt.quorumWatch) {
+      this.#attempt.quorumWatch = new AbortController();
+      this.#store.quorum.watch(this.name, this.#driver.hint, this.#attempt.quorumWatch.signal);
     }
   }
 
   failed(error: unknown, { kind }: AnyRequest, malformed: boolean): void {
+    this.#recordOutcome();
     if (this.#state === "waiting" && malformed && !workingStores.has(this.#store)) {
-      if (++this.#malformed === MAX_MALFORMED) {
+      if (++this.#attempt.malformed === MAX_MALFORMED) {
         this.#reject(new LeaseDeniedError(this.name, "failed", { cause: error }));
         this.#withdraw();
       }
@@ -249,11 +272,33 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
     }
     if (this.role.permit && kind === "acquire" && isPermanent(error)) return;
     const context = { lock: this.name, request: kind };
-    this.#shared.errors.failed(error, context, this.#options.onError, this.#state === "waiting");
+    const isWaiting = this.#state === "waiting";
+    // In a Worker, the hooks of the others would run in this HTTP request.
+    const affected = [this, ...((isWaiting && !IN_WORKER && this.#queue?.waiting) || [])];
+    for (const onError of new Set(affected.map((request) => request.#options.onError))) {
+      this.#shared.errors.failed(error, context, onError, isWaiting);
+    }
+  }
+
+  get #driver(): Driver {
+    return this.#attempt.driver;
   }
 
   get #queue(): LocalQueue<LockRequest> | undefined {
     return this.role.permit ? undefined : this.#shared.queues.get(this.name);
+  }
+
+  #createAttempt(role: Role): Attempt {
+    return { driver: new Driver(this.#protocol, this.name, this.#timing, this), role, hasOutcome: false, malformed: 0 };
+  }
+
+  #recordOutcome(): void {
+    this.#attempt.hasOutcome = true;
+    const queue = this.#queue;
+    if (!queue || this.#state === "over") return;
+    queue.lastError = this.lastError;
+    if (this.isTimingOut) queue.advance();
+    if (!this.isHeld) queue.startTries();
   }
 
   #joinQueue(): void {
@@ -264,55 +309,79 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
     if (this.role.mustWait && queue.head) this.role.mustWait();
     const ahead = this.#options.ifAvailable ? queue.head : undefined;
     if (!ahead || (ahead.#lease?.releasing && !queue.hasWaiters)) return queue.add(this);
-    if (ahead.role.shared && this.role.shared) return queue.bypass(this);
-    // An earlier request proves that the lock is taken only while the store answers and its lease is valid.
-    if (ahead.#driver.lastError !== undefined || ahead.#hasExpired()) return queue.bypass(this);
-    this.#resolve(null);
-    this.#withdraw();
+    // It must not race an earlier request that is about to get the lock.
+    const isUndecided = ahead.#lease?.releasing ?? (!ahead.#attempt.hasOutcome && queue.pause.end === undefined);
+    queue.bypass(this, isUndecided && !(ahead.isShared && this.isShared));
   }
 
-  #hasExpired(): boolean {
-    return this.#state === "held" && !this.#lease?.releasing && !this.#driver.held();
+  /**
+   * Only a valid lease proves that the lock is taken, and only while the store answers (L16). A reader may join other
+   * readers, unless a writer is ahead of it.
+   */
+  #isHeldLocally(): boolean {
+    const head = this.#queue?.head;
+    if (!head || head === this || (head.isShared && this.isShared)) return false;
+    return this.#queue!.someStarted((other) => other.isHeld && other.lastError === undefined && other.#driver.held());
   }
 
   #acquired(token: Token): void {
     this.#stopWaiting();
     this.#state = "held";
     this.#shared.tokens.record(this.name, token);
-    this.#lease = new HeldLease(this.name, token, this.#driver, this.#tokenWentBack);
+    this.#lease = new HeldLease(this.name, token, this.#driver, this.#attempt.tokenWentBack);
     this.#resolve(this.#lease);
+    if (this.sharesAttempt) this.#queue?.pause.granted();
     if (this.role.shared || this.#store.waiting === "queue") this.#queue?.pass(this);
   }
 
   readonly #abort = () => {
-    // A request that has not started is kept waiting by whatever keeps the first one waiting.
-    const first = this.#state === "queued" ? (this.#queue?.head ?? this) : this;
-    this.cancel(abortReason(this.#options.signal!, first.#driver.lastError));
+    // Until it has an outcome of its own, it is kept waiting by whatever has kept the others waiting.
+    const cause = this.#attempt.hasOutcome ? this.lastError : (this.lastError ?? this.#queue?.lastError);
+    const successor = this.#state === "waiting" && this.#queue?.replace(this);
+    if (successor) this.#handOver(successor);
+    this.cancel(abortReason(this.#options.signal!, cause));
   };
+
+  /**
+   * Exchanges the running attempt and its turnstile for the unused attempt of `successor`. Under overload the head is
+   * always about to give up, so an attempt that ended with it would serve nobody (L15).
+   */
+  #handOver(successor: LockRequest): void {
+    [this.#attempt, successor.#attempt] = [successor.#attempt, this.#attempt];
+    [this.#state, successor.#state] = ["queued", "waiting"];
+    for (const request of [this, successor]) request.#driver.reassign(request.#protocol, request);
+    successor.role.movedTo?.(successor.#acquisition);
+    for (const part of this.#acquisition.parts) {
+      if (!(part instanceof LockRequest && part.role.hidden)) continue;
+      this.#acquisition.delete(part);
+      (part.#acquisition = successor.#acquisition).add(part);
+    }
+  }
 
   /** Gives up before the grant. */
   #withdraw(): void {
     const started = this.#state === "waiting";
     this.#end();
-    if (started) this.#driver.handle({ kind: "cancel" });
-    else this.#driver.stop();
+    if (!started) return this.#driver.stop();
+    // The tries would otherwise wait for as long as one head after another gives up.
+    this.#queue?.startTries();
+    this.#driver.handle({ kind: "cancel" });
   }
 
   /** Cancels the attempt at the store. The next one gets a new driver, so that it need not wait for the clean-up. */
   #replaceDriver(): void {
-    const driver = this.#driver;
+    const [driver, acquisition] = [this.#driver, this.#acquisition];
     const cleanUp: Part = { lastError: undefined, cancel() {}, abandon: () => undefined, stop: () => driver.abandon() };
-    this.#driver = this.#createDriver();
-    this.#quorumWatch?.abort();
-    this.#quorumWatch = undefined;
-    this.#acquisition.add(cleanUp);
+    this.#attempt.quorumWatch?.abort();
+    this.#attempt = this.#createAttempt(this.role);
+    acquisition.add(cleanUp);
     driver.unref();
-    driver.cancel({ event() {}, replied() {}, failed() {}, stopped: () => this.#acquisition.delete(cleanUp) });
+    driver.cancel({ event() {}, replied() {}, failed() {}, stopped: () => acquisition.delete(cleanUp) });
   }
 
   #stopWaiting(): void {
     this.#unlisten?.();
-    this.#quorumWatch?.abort();
+    this.#attempt.quorumWatch?.abort();
     this.role.waited?.();
   }
 
@@ -327,6 +396,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
   }
 
   #leaveQueue(): void {
+    this.#pauseAlarm?.clear();
     const queue = this.#queue;
     queue?.remove(this);
     if (queue?.isEmpty) this.#shared.queues.delete(this.name);

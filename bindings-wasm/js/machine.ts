@@ -70,6 +70,11 @@ export abstract class Machine<Input, Output> {
     return this.#raw.grace();
   }
 
+  /** @internal */
+  pauseForOthers(elapsed: Micros): Micros | undefined {
+    return this.#raw.pause_for_others(elapsed);
+  }
+
   /** Counts a time limit from `now`. @internal */
   startLimit(now: Instant, limit: Micros, hasOwnGrace: boolean): void {
     this.#raw.start_limit(now, limit, hasOwnGrace);

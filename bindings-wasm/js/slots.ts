@@ -8,9 +8,9 @@ import { askDirectly } from "./direct-request.js";
 import type { Timing } from "./driver.js";
 import type { Arrival, SlotPlan } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
-import type { Role } from "./lock-request.js";
 import type { LockOptions } from "./options.js";
 import type { Protocol } from "./protocol.js";
+import type { Role } from "./role.js";
 import { pollInTurn } from "./slot-poller.js";
 
 /** How long a newcomer waits at the slots after all have refused, in ms. */

@@ -129,6 +129,11 @@ impl RawMachine {
         self.config.grace().to_js()
     }
 
+    /// Returns how long to leave the lock free after passing it on locally for `micros`, if at all.
+    pub fn pause_for_others(&self, micros: f64) -> JsValue {
+        self.config.pause_for_others(Duration::from_micros(micros as u64)).to_js()
+    }
+
     /// Starts a time limit of `micros` with the lease's grace period. If the caller chose that and it
     /// does not fit, it is shortened like the default.
     pub fn start_limit(&mut self, now: f64, micros: f64, has_own_grace: bool) {
