@@ -119,6 +119,12 @@ fn check_guard(world: &World, id: usize, lock: &Lock, guard: &MultiGuard) {
     let is_own = went_back.map(|it| it.seen) == seen && highest == seen.or(holding.token());
     report.require(is_own, "S46", format_args!("call {id} has {went_back:?} and {highest:?}"));
 
+    let may_be_lost = world.scenario.fault != Fault::None;
+    report.require(
+        held.is_some() || may_be_lost,
+        "S46",
+        format_args!("call {id} has no valid lease"),
+    );
     let Some(Basis::Term { until }) = held else { return };
     let until = until.as_micros().saturating_sub(offset(world, caller.settings));
     let left = until.saturating_sub(report.now);

@@ -241,7 +241,10 @@ impl Scenario {
                 self.callers = vec![Caller { wait: Wait::Timeout(stall * 5 / 3), ..plain }; 30];
             }
             Workload::ShortTimeouts => {
-                self.round_trip = 2 * MILLIS;
+                self.round_trip = random.pick(&[2, 2, 100]) * MILLIS;
+                if random.chance(250_000) {
+                    self.fault = Fault::Close(time(random, SECONDS..3 * SECONDS));
+                }
                 self.callers =
                     vec![Caller { hold: random.pick(&[200, 1_300]) * MILLIS, ..plain }; 15];
                 if random.coin() {

@@ -6,7 +6,7 @@ use crate::{
     report::{Report, Seen},
     time::MILLIS,
     waiting::{
-        history::{CallRecord, History, Outcome, overlap},
+        history::{CallRecord, History, Outcome},
         scenario::{Fault, POLL, Scenario, StoreKind, Wait, Workload},
     },
 };
@@ -75,31 +75,42 @@ fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mu
     );
 }
 
-/// A wait that lies inside an outage reports it, unless another caller of its process has a grant or an
-/// entry from before, and no request has failed yet.
+/// A wait that ends in an outage reports it once a request must have failed, or if nothing else can
+/// have shown it a holder.
 fn check_outage(scenario: &Scenario, history: &History, call: &CallRecord, report: &mut Report) {
     let Fault::Outage { during, is_silent } = &scenario.fault else { return };
-    if call.caller.at < during.start + scenario.round_trip || call.ended >= during.end {
-        return;
-    }
+    let (start, ttl, is_exclusive) = (
+        during.start + scenario.round_trip,
+        scenario.longest_ttl(),
+        call.caller.mode.is_exclusive(),
+    );
     let local = history.calls.iter().filter(|it| it.caller.process == call.caller.process);
     let is_behind_holder = local
         .filter_map(CallRecord::hold)
-        .any(|hold| overlap(&(0..hold.end + 1), &call.wait()) && hold.start < during.end);
-    let until_failure =
-        POLL + if *is_silent { scenario.longest_ttl() / 6 } else { scenario.longest_ttl() / 12 };
-    let must_have_failed = call.ended > call.caller.at + until_failure + 2 * MILLIS;
-    if call.caller.mode.is_exclusive() && must_have_failed
-        || !is_behind_holder && (call.caller.mode.is_exclusive() || must_have_failed)
-    {
+        .any(|hold| hold.start <= call.ended && hold.end >= call.caller.at);
+    let has_no_evidence = call.caller.at >= start && !is_behind_holder;
+    // A local release puts the next check off, and a waiter in a store's queue may only renew its entry.
+    let until_request =
+        if scenario.store.has_queue() { ttl / 3 } else { POLL * (1 + u64::from(is_behind_holder)) };
+    let must_have_failed = call.ended
+        > call.caller.at.max(start) + until_request + if *is_silent { ttl / 6 } else { ttl / 12 };
+    let must_report = if is_exclusive {
+        has_no_evidence || must_have_failed
+    } else {
+        has_no_evidence && must_have_failed
+    };
+    if must_report && call.ended < during.end {
         report.count_if(true, Seen::OutageReported);
         report.require(
             call.outcome != BUSY,
             "L16",
             format_args!("the store was down for {call:?}"),
         );
-    }
-    if call.caller.mode.is_exclusive() && must_have_failed {
-        report.require(call.was_told_failure, "L16", format_args!("no callback for {call:?}"));
+        let must_be_told = is_exclusive && must_have_failed;
+        report.require(
+            call.was_told_failure || !must_be_told,
+            "L16",
+            format_args!("no callback for {call:?}"),
+        );
     }
 }
