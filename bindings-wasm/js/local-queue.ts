@@ -26,6 +26,8 @@ export interface Queued {
   readonly isShared: boolean;
   /** Whether it waits, and the store does not answer within the timeout that its TTL gives. */
   readonly isTimingOut: boolean;
+  /** Whether it has stopped asking for that reason, until it is started again. */
+  readonly hasYielded: boolean;
   /** Whether its attempt at the store can pass to and from other requests. */
   readonly sharesAttempt: boolean;
   hasTimingOf(other: this): boolean;
@@ -72,6 +74,10 @@ export class LocalQueue<Request extends Queued> {
       this.remove(head);
     }
     return this.#heads.keys().next().value;
+  }
+
+  someHead(test: (request: Request) => unknown): boolean {
+    return [...this.#heads.keys()].some(test);
   }
 
   someStarted(test: (request: Request) => unknown): boolean {
@@ -121,7 +127,9 @@ export class LocalQueue<Request extends Queued> {
   pass(request: Request): void {
     if (!this.#heads.delete(request)) return;
     this.advance();
-    if (this.#heads.size === 0) this.startTries();
+    const heads = [...this.#heads.keys()];
+    if (heads.every((head) => head.hasYielded)) for (const head of heads) head.start();
+    if (heads.length === 0) this.startTries();
   }
 
   /** Starts the first waiter that no head holds back. */
@@ -150,7 +158,8 @@ export class LocalQueue<Request extends Queued> {
 
   /** Tells the first request at the store that the lock may be free. */
   hint(): void {
-    if (!IN_WORKER) this.#started.values().next().value?.hint();
+    if (IN_WORKER) return;
+    for (const request of this.#started) if (!request.hasYielded) return request.hint();
   }
 
   /** A TTL that is too short for the link must not block requests with another one. */

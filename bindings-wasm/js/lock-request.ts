@@ -53,6 +53,7 @@ interface Attempt {
 
 export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued {
   readonly name: string;
+  hasYielded = false;
   readonly #shared: Shared;
   readonly #store: Store;
   readonly #options: LockOptions;
@@ -101,7 +102,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
   }
 
   get isTimingOut(): boolean {
-    return this.#state === "waiting" && this.#driver.isTimingOut;
+    return this.hasYielded || (this.#state === "waiting" && this.#driver.isTimingOut);
   }
 
   get sharesAttempt(): boolean {
@@ -145,7 +146,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
       return;
     }
     const started = this.#state === "waiting";
-    this.#state = "suspended";
+    [this.#state, this.hasYielded] = ["suspended", false];
     this.#leaveQueue();
     if (started) this.#replaceDriver();
   }
@@ -168,7 +169,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
       (this.#pauseAlarm ??= new Alarm(() => this.start())).set(pauseEnd);
       return this.#queue!.startTries();
     }
-    this.#state = "waiting";
+    [this.#state, this.hasYielded] = ["waiting", false];
     const seen = this.#shared.tokens.highest(this.name);
     if (seen !== undefined) this.#driver.remember(seen);
     const wait = { kind: this.#options.ifAvailable ? "once" : "forever" } as const;
@@ -250,6 +251,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
       this.#attempt.quorumWatch = new AbortController();
       this.#store.quorum.watch(this.name, this.#driver.hint, this.#attempt.quorumWatch.signal);
     }
+    this.#yieldIfTooSlow();
   }
 
   failed(error: unknown, { kind }: AnyRequest, malformed: boolean): void {
@@ -278,6 +280,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
     for (const onError of new Set(affected.map((request) => request.#options.onError))) {
       this.#shared.errors.failed(error, context, onError, isWaiting);
     }
+    this.#yieldIfTooSlow();
   }
 
   get #driver(): Driver {
@@ -299,6 +302,22 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
     queue.lastError = this.lastError;
     if (this.isTimingOut) queue.advance();
     if (!this.isHeld) queue.startTries();
+  }
+
+  /**
+   * Stops asking if its requests time out while those of a waiter with a longer TTL are answered. Its grants would come
+   * too late, and keep the lock from that waiter (L14).
+   */
+  #yieldIfTooSlow(): void {
+    if (IN_WORKER || this.#state !== "waiting" || !this.isTimingOut || !this.sharesAttempt) return;
+    const isBetter = (other: LockRequest) =>
+      other.#attempt.hasOutcome &&
+      !other.isTimingOut &&
+      other.isShared === this.isShared &&
+      (other.#timing.term ?? Infinity) > (this.#timing.term ?? Infinity);
+    if (!this.#queue?.someHead(isBetter)) return;
+    [this.#state, this.hasYielded] = ["queued", true];
+    this.#replaceDriver();
   }
 
   #joinQueue(): void {

@@ -105,9 +105,8 @@ scenario("L14: waiters whose TTL is too short for the link do not block the othe
 
 scenario("L14: nor do the grants that reach them too late", 15, async (world) => {
   const process = world.process(network({ roundTrip: 400 }));
-  // Those grants keep the lock taken for most of the time, so the other waiter may need many polls.
   const short = world.call(process, { ttl: 2_000 });
-  assert.equal((await world.call(process, { timeout: 300_000 })).outcome, "served");
+  assert.equal((await world.call(process, { timeout: 4_000 })).outcome, "served");
   await Promise.all([short, process.locks.close()]);
 });
 
