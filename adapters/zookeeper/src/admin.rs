@@ -28,7 +28,7 @@ impl Admin for Shared {
                      record for a leader's ID: use another layout for locks",
                 ));
             }
-            let Some((session, place)) = self.attempts.place(layout, nonce, token) else {
+            let Some((session, place)) = self.attempts.holder_node(layout, nonce, token) else {
                 return Ok(());
             };
             let connection = session.connection();

@@ -24,7 +24,7 @@ use crate::{
     session::Session,
 };
 
-/// What is under way or held, by nonce.
+/// The attempts that wait for a lock or hold one, by nonce.
 #[derive(Default)]
 pub(crate) struct Attempts {
     records: Mutex<Records>,
@@ -62,30 +62,31 @@ struct Record {
     attempt: Attempt,
     notices: Notices,
     watch: Option<Watch>,
-    /// When its machine last asked for it.
-    asked: Instant,
-    /// It is to be removed. Nothing is taken for it any more.
-    given_up: bool,
+    /// When its state machine last made a request.
+    last_request: Instant,
+    /// Its node is being deleted, so only a release may send operations.
+    releasing: bool,
 }
 
-/// What came of a conversation.
+/// The result of a request.
 pub(crate) struct Outcome {
     pub(crate) reply: Reply,
-    /// What the term counts from, if that is earlier than the request.
+    /// When the TTL started, if that was before the request.
     pub(crate) as_of: Option<Instant>,
-    /// Resolves when it is worth asking again.
+    /// The watch on the predecessor's node.
     pub(crate) watcher: Option<OneshotWatcher>,
-    /// It is worth asking again now.
+    /// There is no predecessor to watch, so the waiter should claim at once.
     pub(crate) woken: bool,
 }
 
 impl Attempts {
-    /// The session that `nonce` has a record in.
+    /// Returns the attempt's session.
     pub(crate) fn session_of(&self, nonce: Nonce) -> Option<Arc<Session>> {
         Some(Arc::clone(&self.records().get(&nonce)?.session))
     }
 
-    /// Begins a record, or goes on with one. What another session may have left counts as unresolved.
+    /// Registers an attempt, or resumes it. In a new session its state is unresolved, because the
+    /// previous session may have left a node.
     pub(crate) fn begin(
         &self,
         nonce: Nonce,
@@ -103,10 +104,10 @@ impl Attempts {
             attempt: Attempt::Fresh,
             notices: notices.clone(),
             watch: None,
-            asked: now,
-            given_up: false,
+            last_request: now,
+            releasing: false,
         });
-        (record.asked, record.given_up) = (now, false);
+        (record.last_request, record.releasing) = (now, false);
         if !Arc::ptr_eq(&record.session, session) {
             record.session = Arc::clone(session);
             record.attempt = Attempt::Unresolved;
@@ -114,49 +115,53 @@ impl Attempts {
         record.attempt
     }
 
-    /// What is known of an attempt that its machine asks for.
-    pub(crate) fn known(&self, nonce: Nonce, now: Instant) -> Option<(Arc<Session>, Attempt)> {
+    /// Records that the attempt is still in use, and returns its session and state.
+    pub(crate) fn touch(&self, nonce: Nonce, now: Instant) -> Option<(Arc<Session>, Attempt)> {
         let mut records = self.records();
         let record = records.get_mut(&nonce)?;
-        record.asked = now;
+        record.last_request = now;
         Some((Arc::clone(&record.session), record.attempt))
     }
 
-    /// The node of a holder's place, and the session that it lives in. `None` if it has none any more.
-    pub(crate) fn place(
+    /// Returns a holder's session and node, or `None` if it no longer has that grant.
+    pub(crate) fn holder_node(
         &self,
         layout: Layout,
         nonce: Nonce,
         granted: Token,
     ) -> Option<(Arc<Session>, NodePath)> {
         let records = self.records();
-        let record = records.get(&nonce).filter(|record| !record.given_up)?;
+        let record = records.get(&nonce).filter(|record| !record.releasing)?;
         let Attempt::Placed { number, token, .. } = record.attempt else { return None };
-        let place = match record.mode {
+        let node = match record.mode {
             Mode::Exclusive => leader::place(layout, &record.lock, nonce, number),
             Mode::Shared => leader::reader_place(layout, &record.lock, nonce, number),
         };
-        (token == granted).then(|| (Arc::clone(&record.session), place))
+        (token == granted).then(|| (Arc::clone(&record.session), node))
     }
 
-    /// The same, of an attempt that is to be undone.
-    pub(crate) fn give_up(&self, nonce: Nonce, now: Instant) -> Option<(Arc<Session>, Attempt)> {
+    /// Marks the attempt as releasing, cancels its watch, and returns its session and state.
+    pub(crate) fn begin_release(
+        &self,
+        nonce: Nonce,
+        now: Instant,
+    ) -> Option<(Arc<Session>, Attempt)> {
         let mut records = self.records();
         let record = records.get_mut(&nonce)?;
-        (record.asked, record.given_up) = (now, true);
+        (record.last_request, record.releasing) = (now, true);
         record.watch = None;
         Some((Arc::clone(&record.session), record.attempt))
     }
 
-    /// Hints the attempt when `watcher` sees something.
+    /// Wakes the waiter when `watcher` flag.
     pub(crate) fn watch(&self, nonce: Nonce, watcher: OneshotWatcher) {
         if let Some(record) = self.records().get_mut(&nonce) {
             let notices = record.notices.clone();
             let fired = Arc::new(AtomicBool::new(false));
-            let fires = Arc::clone(&fired);
+            let flag = Arc::clone(&fired);
             let task = tokio::spawn(async move {
                 watcher.changed().await;
-                fires.store(true, Ordering::Release);
+                flag.store(true, Ordering::Release);
                 notices.hint();
             });
             record.watch =
@@ -184,47 +189,47 @@ impl Attempts {
         }
     }
 
-    /// What is still there although its machine has not asked for it in a whole term: by then its
-    /// deadline has passed, whether or not it was given up.
-    pub(crate) fn overdue(
+    /// Marks the attempts without a request for a whole TTL as releasing, and returns them. Their
+    /// deadlines have passed.
+    pub(crate) fn mark_abandoned(
         &self,
         session: SessionId,
         now: Instant,
     ) -> Vec<(Nonce, LockPath, Mode, Attempt)> {
-        let overdue = |record: &Record| {
+        let abandoned = |record: &Record| {
             record.session.connection().session().id == session.id
-                && now.saturating_since(record.asked) > session.term
+                && now.saturating_since(record.last_request) > session.term
         };
         let mut records = self.records();
-        let overdue = records.iter_mut().filter(|(_, record)| overdue(record));
-        let given_up = overdue.map(|(&nonce, record)| {
-            record.given_up = true;
+        let abandoned = records.iter_mut().filter(|(_, record)| abandoned(record));
+        let marked = abandoned.map(|(&nonce, record)| {
+            record.releasing = true;
             (nonce, record.lock, record.mode, record.attempt)
         });
-        given_up.collect()
+        marked.collect()
     }
 
-    /// The session is over, and all that lived in it.
-    pub(crate) fn end_of(&self, session: i64) {
+    /// Removes the attempts of a session that has ended, and notifies them.
+    pub(crate) fn session_ended(&self, session: i64) {
         let ended: Vec<_> = self
             .records()
             .extract_if(|_, record| record.session.connection().session().id == session)
             .collect();
-        // Outside of the lock: what a notice sets off is not ours.
+        // The callbacks run arbitrary code, so the mutex is not held.
         ended.iter().for_each(|(nonce, record)| record.notices.session_lost(*nonce));
     }
 
-    /// Holds a conversation about an attempt, to its end. May be dropped at any time.
+    /// Sends a request's operations until it is done. The future may be dropped at any time.
     ///
     /// # Errors
     ///
-    /// No answer came, or the server would not.
+    /// No response arrived, or the server refused an operation.
     pub(crate) async fn run(
         &self,
         session: &Session,
         (mut conversation, mut step): (Conversation, Step),
     ) -> Result<Outcome, StoreError> {
-        let place = session.connection().place();
+        let server = session.connection().server();
         let (mut as_of, mut watcher, mut refused) = (None, None, None);
         let result = loop {
             let operation = match &step {
@@ -232,18 +237,18 @@ impl Attempts {
                 Step::Done(result) => break *result,
             };
             let sending = {
-                // Under the lock, so that a release is sent after all that it must undo.
+                // Sending under the mutex orders a release after the operations that it must undo.
                 let mut records = self.records();
-                if !note(&mut records, &conversation) {
+                if !save_progress(&mut records, &conversation) {
                     let text = "the attempt was cancelled or restarted meanwhile";
-                    return Err(StoreError::unknown(format!("{place}: {text}")));
+                    return Err(StoreError::unknown(format!("{server}: {text}")));
                 }
                 session.send(operation)
             };
-            let response = sending.await.map_err(|error| unanswered(&place, &error))?;
+            let response = sending.await.map_err(|error| unanswered(&server, &error))?;
             step = match response {
-                Response::Created { number, stat, as_of: counted } => {
-                    as_of = counted;
+                Response::Created { number, stat, as_of: ttl_start } => {
+                    as_of = ttl_start;
                     conversation.next(Answer::created(number, stat))
                 }
                 Response::Children(children) => {
@@ -255,8 +260,8 @@ impl Attempts {
                     watcher = stat.is_some().then_some(watched);
                     conversation.next(Answer::Exists(stat))
                 }
-                Response::Checked { as_of: counted } => {
-                    as_of = counted;
+                Response::Checked { as_of: ttl_start } => {
+                    as_of = ttl_start;
                     conversation.next(Answer::Done)
                 }
                 Response::Done => conversation.next(Answer::Done),
@@ -266,9 +271,9 @@ impl Attempts {
                 }
             };
         };
-        settle(&mut self.records(), &conversation);
+        finish(&mut self.records(), &conversation);
         let reply = result
-            .map_err(|trouble| with_node(from_trouble(&place, trouble), refused.as_deref()))?;
+            .map_err(|trouble| with_node(from_trouble(&server, trouble), refused.as_deref()))?;
         Ok(Outcome { reply, as_of, watcher, woken: conversation.woken() })
     }
 
@@ -277,11 +282,11 @@ impl Attempts {
     }
 }
 
-/// Keeps what is known before more is sent. Whether that may be.
-fn note(records: &mut Records, conversation: &Conversation) -> bool {
+/// Saves the attempt's state. Returns `false` if the request was superseded and must stop.
+fn save_progress(records: &mut Records, conversation: &Conversation) -> bool {
     let is_release = matches!(conversation.request(), RequestKind::Release { .. });
     match records.get_mut(&conversation.request().nonce()) {
-        Some(record) if is_release == record.given_up => {
+        Some(record) if is_release == record.releasing => {
             record.attempt = conversation.attempt();
             true
         }
@@ -290,9 +295,9 @@ fn note(records: &mut Records, conversation: &Conversation) -> bool {
     }
 }
 
-/// Keeps what is known at the end.
-fn settle(records: &mut Records, conversation: &Conversation) {
-    if note(records, conversation) && conversation.attempt() == Attempt::Fresh {
+/// Saves the attempt's final state, and removes its record if it has no node.
+fn finish(records: &mut Records, conversation: &Conversation) {
+    if save_progress(records, conversation) && conversation.attempt() == Attempt::Fresh {
         records.remove(&conversation.request().nonce());
     }
 }

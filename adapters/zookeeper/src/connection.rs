@@ -28,10 +28,10 @@ pub(crate) struct Connection {
     clients: Clients,
     /// No further login will be tried.
     is_abandoned: AtomicBool,
-    /// Where it leads, for errors.
-    place: String,
+    /// The servers' address, for errors.
+    server: String,
     acls: Acls<'static>,
-    /// What the nodes say to a person.
+    /// The data of queue entries, which identifies this process to an operator.
     label: Vec<u8>,
     pulse: Mutex<Pulse>,
 }
@@ -65,17 +65,17 @@ pub(crate) enum Response {
     Refused(ErrorCode),
 }
 
-/// An operation that was sent, and whose answer is out.
+/// The response to an operation that was already sent.
 pub(crate) type PendingResponse<'a> =
     Pin<Box<dyn Future<Output = Result<Response, Error>> + Send + 'a>>;
 
 impl Connection {
     pub(crate) fn new(client: Client, address: &Address, pulse: Pulse) -> Self {
-        let (place, acls) = (address.to_string(), address.acls);
-        // What the node of a latch says is its value.
+        let (server, acls) = (address.to_string(), address.acls);
+        // A latch's node holds the leader's value instead.
         let label = if address.layout == Layout::Latch { Vec::new() } else { label() };
         let (clients, is_abandoned) = (Clients::of(client), AtomicBool::new(false));
-        Self { clients, is_abandoned, place, acls, label, pulse: Mutex::new(pulse) }
+        Self { clients, is_abandoned, server, acls, label, pulse: Mutex::new(pulse) }
     }
 
     pub(crate) fn session(&self) -> Session {
@@ -108,8 +108,8 @@ impl Connection {
         &self.label
     }
 
-    pub(crate) fn place(&self) -> &str {
-        &self.place
+    pub(crate) fn server(&self) -> &str {
+        &self.server
     }
 
     pub(crate) fn is_over(&self) -> bool {
@@ -127,24 +127,23 @@ impl Connection {
     ///
     /// # Errors
     ///
-    /// It has none in time, or its login is refused. Whatever was to be sent has not been.
+    /// It did not connect in time, or its login was refused. The request was not sent.
     pub(crate) async fn ready(&self, limit: Duration) -> Result<(), StoreError> {
         let settled = |state| state != SessionState::Disconnected;
         let client = self.client();
         let mut state = client.state();
         if !settled(state) {
             state = timeout(limit, wait_for(client, settled)).await.map_err(|_| {
-                StoreError::not_sent(format!("{}: no connection within {limit:?}", self.place))
+                StoreError::not_sent(format!("{}: no connection within {limit:?}", self.server))
             })?;
         }
         if state == SessionState::AuthFailed && !self.is_over() {
-            return Err(not_resumed(&self.place));
+            return Err(not_resumed(&self.server));
         }
         Ok(())
     }
 
-    /// Sends an operation: it has left for the server's queue when this returns. What is called for later
-    /// is executed later.
+    /// Queues an operation before it returns, so operations execute in the order of the calls.
     pub(crate) fn send<'a>(&'a self, operation: &'a Operation) -> PendingResponse<'a> {
         let path = operation.path();
         match operation {
@@ -158,7 +157,7 @@ impl Connection {
                     Ok(Response::Created { number, stat: convert_stat(&stat), as_of })
                 })
             }
-            // Only this takes several operations, and is of no use to others before it is done.
+            // This takes several requests, but no other operation depends on their order.
             Operation::MakeFolder(_) => self.answered(now(), async move {
                 let options = CreateMode::Container.with_acls(self.acls);
                 self.client().mkdir(path, &options).await.map(|()| Response::Done)
@@ -176,9 +175,9 @@ impl Connection {
                 })
             }
             Operation::Look(_) => {
-                let looked = self.client().check_stat(path);
+                let checked = self.client().check_stat(path);
                 self.answered(now(), async move {
-                    Ok(Response::Exists(looked.await?.map(|stat| convert_stat(&stat))))
+                    Ok(Response::Exists(checked.await?.map(|stat| convert_stat(&stat))))
                 })
             }
             Operation::Watch(_) => {
@@ -196,8 +195,7 @@ impl Connection {
         }
     }
 
-    /// Checks, as [`send`](Self::send) does, that these nodes are there: in one transaction, which is refused
-    /// if any is not.
+    /// Checks that all these nodes exist, in one transaction. It is ordered like [`send`](Self::send).
     pub(crate) fn check<'a>(&'a self, paths: &[&str]) -> PendingResponse<'a> {
         let mut check = self.client().new_multi_writer();
         let added = paths.iter().try_for_each(|path| check.add_check_version(path, -1));
@@ -246,7 +244,7 @@ impl Connection {
         })
     }
 
-    /// When a write is sent, and what its acknowledgement counts from if that is earlier.
+    /// Returns the current time, and the TTL's start for a write sent now, if that is earlier.
     fn about_to_write(&self) -> (Instant, Option<Instant>) {
         let sent = now();
         (sent, locked(&self.pulse).as_of(sent))
@@ -276,7 +274,7 @@ fn convert_stat(stat: &zookeeper_client::Stat) -> Stat {
     Stat { czxid: stat.czxid, ephemeral_owner: stat.ephemeral_owner }
 }
 
-/// Which host, and which process there.
+/// Returns the host name and process ID.
 fn label() -> Vec<u8> {
     #[cfg(unix)]
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();

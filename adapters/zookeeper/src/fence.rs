@@ -59,7 +59,7 @@ impl ZooKeeperStore {
     ) -> Result<(), FenceError> {
         let session = self.session().await?;
         let path = LockPath::of(resource).fence();
-        let place = format!("{}: fence {path}", session.connection().place());
+        let place = format!("{}: fence {path}", session.connection().server());
         for _ in 0..ROUNDS {
             match attempt(session.connection(), &path, token, writes).await {
                 Ok(()) => return Ok(()),
@@ -80,7 +80,7 @@ impl ZooKeeperStore {
     ) -> Result<(), FenceError> {
         let (session, resource) = (self.session().await?, LockPath::of(resource));
         let offer = read_fence::offer(session.connection(), &resource, token, installs);
-        let place = || format!("{}: fence {}", session.connection().place(), resource.fence());
+        let place = || format!("{}: fence {}", session.connection().server(), resource.fence());
         self.0
             .with_timeout(&resource.fence().to_string(), offer)
             .await?
@@ -126,7 +126,7 @@ impl Fences for ZooKeeperStore {
             let session = self.session().await?;
             let connection = session.connection();
             let reset = self.0.with_timeout(&path, reset(connection, &path, expected, new)).await?;
-            reset.ok_or_else(|| no_fence(&format!("{}: fence {path}", connection.place())))
+            reset.ok_or_else(|| no_fence(&format!("{}: fence {path}", connection.server())))
         })
     }
 }

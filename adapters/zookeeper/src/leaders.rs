@@ -15,7 +15,7 @@ impl Leaders for ZooKeeperStore {
     ) -> Proclaiming<'a> {
         Box::pin(async move {
             let layout = self.0.sessions.address().layout;
-            let place = self.0.attempts.place(layout, leader.nonce, leader.token);
+            let place = self.0.attempts.holder_node(layout, leader.nonce, leader.token);
             let (session, place) = place.ok_or_else(StoreError::deposed)?;
             session.connection().ready(timeouts::DEFAULT).await?;
             let node = LockPath::of(lock.as_bytes()).leader();

@@ -96,13 +96,13 @@ impl ZooKeeperStore {
         Ok(Self(Arc::new(Shared { sessions, attempts, guarantees, scope }), Mode::Exclusive))
     }
 
-    /// A session for what is no lock.
+    /// Returns a session for requests that belong to no lock.
     pub(crate) async fn session(&self) -> Result<Arc<Session>, StoreError> {
         self.0.any_session().await
     }
 }
 
-/// What the first server says that can be reached.
+/// Returns the settings of the first server that responds.
 async fn survey(address: &Address, limit: Duration) -> Survey {
     if address.is_tls() {
         return Survey::default();
@@ -123,12 +123,12 @@ impl Shared {
         let known = match call.request {
             RequestKind::Enqueue { term, .. } => {
                 let session = self.session(nonce, term, limit).await?;
-                // No record is begun for what is never sent.
+                // Connect first, so that a request that is never sent leaves no record.
                 session.connection().ready(limit).await?;
                 let attempt = self.attempts.begin(nonce, &session, lock, mode, call.notices, now());
                 Some((session, attempt))
             }
-            RequestKind::Release { .. } => self.attempts.give_up(nonce, now()),
+            RequestKind::Release { .. } => self.attempts.begin_release(nonce, now()),
             RequestKind::Unwatch { .. } => {
                 self.attempts.unwatch(nonce);
                 None
@@ -138,9 +138,11 @@ impl Shared {
             | RequestKind::Renew { .. }
             | RequestKind::Watch { .. }
             | RequestKind::Disconnect { .. }
-            | _ => self.attempts.known(nonce, now()),
+            | _ => self.attempts.touch(nonce, now()),
         };
-        let Some((session, attempt)) = known else { return self.unknown(lock, call.request) };
+        let Some((session, attempt)) = known else {
+            return self.answer_unknown(lock, call.request);
+        };
         session.connection().ready(limit).await?;
         if let RequestKind::Claim { term, .. } = call.request
             && self.attempts.watch_replaces_poll(nonce, term)
@@ -167,7 +169,7 @@ impl Shared {
         })
     }
 
-    /// The session that `nonce` is in, or else one of this term.
+    /// Returns the attempt's session if it is still open, or else one with this TTL.
     async fn session(
         &self,
         nonce: Nonce,
@@ -186,11 +188,11 @@ impl Shared {
         Ok(session)
     }
 
-    /// Nothing is there of this nonce, so there is nothing to send.
-    fn unknown(&self, lock: LockPath, request: RequestKind) -> Result<Answer, StoreError> {
-        let nowhere = SessionId { id: 0, term: Duration::ZERO };
+    /// Answers for an unknown attempt, which has no node, without contacting the server.
+    fn answer_unknown(&self, lock: LockPath, request: RequestKind) -> Result<Answer, StoreError> {
+        let no_session = SessionId { id: 0, term: Duration::ZERO };
         let layout = self.sessions.address().layout;
-        match start(layout, &lock, nowhere, Attempt::Fresh, request).1 {
+        match start(layout, &lock, no_session, Attempt::Fresh, request).1 {
             Step::Done(Ok(reply)) => Ok(reply.into()),
             Step::Done(Err(trouble)) => Err(StoreError::new(trouble.failure(), trouble)),
             Step::Send(_) => Err(StoreError::not_sent("nothing is known of this attempt")),

@@ -38,7 +38,7 @@ async fn report_end(connection: Arc<Connection>, address: Address, attempts: Wea
     }
     connection.abandon();
     if let Some(attempts) = attempts.upgrade() {
-        attempts.end_of(connection.session().id);
+        attempts.session_ended(connection.session().id);
     }
 }
 
@@ -62,7 +62,7 @@ async fn maintain(
             session.connection().heartbeat().await;
         }
         let id = session.connection().session();
-        for (nonce, lock, mode, attempt) in attempts.overdue(id, now()) {
+        for (nonce, lock, mode, attempt) in attempts.mark_abandoned(id, now()) {
             let release = mode.start(layout, &lock, id, attempt, RequestKind::Release { nonce });
             // After a failure, the next tick tries again.
             let _ = attempts.run(&session, release).await;
