@@ -3,7 +3,8 @@
 -- server's time if ARGV[5] is given.
 --
 -- The queue is a list of nonces, each with its client and for how many ms the lock is handed to it. That a place is
--- still kept, a key of its own says; it lives beside the queue, has those ms as its value, and expires.
+-- still kept, a key of its own says; it lives beside the queue, has those ms as its value, and expires. A second
+-- key marks a waiter whose client was subscribed to this server at the waiter's latest request.
 --
 -- It runs twice in each turn of a lock. A function that shared these variables would be put together anew every time.
 local call, try, sub = redis.call, redis.pcall, string.sub
@@ -13,7 +14,7 @@ local verb, nonce, client, term, clock = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARG
 local prefix = sub(counter, 1, string.find(counter, '__tenure:1:', 1, true) - 1)
 local tag = sub(queue, #prefix + 18, #prefix + 24)
 
-local PLACE, TURN = '__tenure:1:place:', '__tenure:1:turn:'
+local PLACE, MARK, TURN = '__tenure:1:place:', '__tenure:1:subscribed:', '__tenure:1:turn:'
 -- Whoever is handed the lock has it for so many ms, and for a term once it claims or renews it.
 local HANDED = '5000'
 -- The next in line looks after so many ms whether its call was lost, those behind it later.
@@ -36,13 +37,14 @@ if verb == 'release' and not ours then
     if handed.err then return fault(handed) end
     local waited = call('LREM', queue, '1', nonce .. client .. handed)
     call('DEL', place)
+    try('DEL', prefix .. MARK .. tag .. nonce)
     return waited == 1 and 'released' or 'gone'
 end
 
 -- It is given back, or its term ran out, or somebody freed it who knows of no queue. It goes to the first waiter whose
 -- place is still kept, who alone is called.
 if verb == 'release' or not value then
-    local first, token
+    local first, called, token
     repeat
         first = try('LPOP', queue)
         if not first or first.err then
@@ -52,11 +54,14 @@ if verb == 'release' or not value then
         local next = sub(first, 1, 32)
         -- A place that is out of reach counts as kept, and runs out where it is.
         local kept = try('DEL', prefix .. PLACE .. tag .. next) ~= 0
+        called = sub(first, 33, 48)
+        -- Skip a waiter that has lost its subscription. Unlike PUBLISH, NUMSUB does not count pattern subscribers.
+        local marked = try('DEL', prefix .. MARK .. tag .. next) == 1
+        if marked and called ~= client and try('PUBSUB', 'NUMSUB', prefix .. TURN .. called)[2] == 0 then kept = false end
         if kept then value, token = grant(lock, counter, next, sub(first, 49), clock) end
     until kept
 
     if token then
-        local called = sub(first, 33, 48)
         -- The server writes first to whom it had something for last. With something for us already, the next
         -- hears of its turn before we hear that we are done, and a lock goes round a fifth faster.
         if verb == 'release' and called ~= client then try('PUBLISH', prefix .. TURN .. client, '') end
@@ -110,7 +115,20 @@ else
     ahead = kept == 1 and call('LPOS', queue, entry)
     if not ahead then return 'gone' end
 end
--- It is gone a second after the last place, whoever dies, and so need not be put off for every one.
+-- A counter with a hash tag may be in a cluster, where a node counts only its own subscribers and locks move.
+if not string.find(counter, '{', 1, true) then
+    local mark = prefix .. MARK .. tag .. nonce
+    local subscribers = try('PUBSUB', 'NUMSUB', prefix .. TURN .. client)[2] or 0
+    if subscribers == 0 then
+        try('DEL', mark)
+    elseif verb == 'claim' then
+        -- A poll normally writes nothing.
+        try('SET', mark, '1', 'NX', 'PX', term)
+    else
+        try('SET', mark, '1', 'PX', term)
+    end
+end
+-- The queue is gone a second after the last place, whoever dies, and so need not be put off for every one.
 if verb ~= 'claim' and call('PTTL', queue) < millis then call('PEXPIRE', queue, millis + 1000) end
 if verb == 'renew' then return 'renewed' end
 

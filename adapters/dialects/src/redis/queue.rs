@@ -7,11 +7,16 @@
 //! | the lock's name | the same as without a queue, so both kinds of client exclude each other |
 //! | [`key_prefix`] and the lock's name | the waiters in order; expires 1 s after the last entry |
 //! | `__tenure:1:place:{tag}:` and a nonce | marks a waiter as alive; expires with its TTL |
+//! | `__tenure:1:subscribed:{tag}:` and a nonce | marks a waiter as subscribed; expires with its TTL |
 //!
 //! A release atomically hands the lock to the first waiter, and notifies only that waiter, on the
 //! channel of its [`Client`]. The waiter holds the lock for [`HANDED`], and for a full TTL once it
 //! claims or renews it. If it does neither, the lock passes to the next waiter. Waiters also poll,
 //! so a lost notification only causes a delay.
+//!
+//! A waiter is skipped if its client was subscribed at the waiter's latest request and no longer is.
+//! Its next claim or renewal gets [`Reply::Gone`]. This does not apply in a cluster, or under a
+//! prefix with a hash tag.
 //!
 //! A client without a queue can take the lock only when it is free. After such a client releases
 //! it, the first waiter notices within half a second.

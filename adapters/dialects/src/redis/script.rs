@@ -76,7 +76,7 @@ impl Script {
     /// Enqueues for, claims, renews or releases a fair lock.
     pub const QUEUE: Self = script!(
         concat!(include_str!("grant.lua"), include_str!("queue.lua")),
-        "8c908afa155f3c2051d9a2acd303926bebc57be6"
+        "0968fcb67196f83f1e66fab90d99883570caecb4"
     );
 
     /// Reads the state of a lock.

@@ -16,7 +16,12 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use crate::{cluster::until, renewals::scripts, support::Server};
+use crate::{
+    asking::{connect, run},
+    cluster::until,
+    renewals::scripts,
+    support::Server,
+};
 
 const CLIENTS: usize = 20;
 const WAITERS_PER_CLIENT: usize = 25;
@@ -136,5 +141,32 @@ async fn who_is_killed_holds_nobody_up_for_long_and_leaves_nothing() {
         victim.shutdown_background();
     }
     timeout(LIMIT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
+    nothing_is_left(&server).await;
+}
+
+#[tokio::test]
+async fn waiters_that_were_skipped_while_disconnected_enqueue_again() {
+    let server = Server::start(&[]);
+    run(&server, "ACL SETUSER app on >pw ~* &* +@all").await;
+    let first = lock(&server).await.acquire().await.unwrap();
+    let store = connect(format!("redis://app:pw@127.0.0.1:{}?queue=fair", server.port())).await;
+    // Most entries are dormant, and none is renewed within the limit.
+    let lock = Lock::builder(store, "room").ttl(LIMIT * 30).build().unwrap();
+    let room = Arc::<Room>::default();
+    let visit = |_| tokio::spawn(Arc::clone(&room).visit(lock.clone()));
+    let visits: Vec<_> = (0..WAITERS_PER_CLIENT).map(visit).collect();
+    until("all wait", async || waiting(&server).await == visits.len()).await;
+
+    let mut admin = redis::Client::open(server.url()).unwrap().get_connection().unwrap();
+    let max_clients = |limit: u32| redis::cmd("CONFIG").arg(("SET", "maxclients", limit)).clone();
+    max_clients(1).exec(&mut admin).unwrap();
+    redis::cmd("CLIENT").arg(("KILL", "USER", "app")).exec(&mut admin).unwrap();
+    first.release().await;
+    let keys: Vec<String> = redis::cmd("KEYS").arg("*").query(&mut admin).unwrap();
+    assert_eq!(keys, ["__tenure:1:token"]);
+    max_clients(100).exec(&mut admin).unwrap();
+
+    timeout(LIMIT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
+    drop(lock);
     nothing_is_left(&server).await;
 }

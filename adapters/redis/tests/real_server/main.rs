@@ -16,6 +16,7 @@ mod lease;
 mod permits;
 mod prefix;
 mod queue;
+mod queue_simulation;
 mod renewals;
 mod scripts;
 mod sentinel;

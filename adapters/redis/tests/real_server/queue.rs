@@ -12,7 +12,7 @@ use tenure_servers::redis_cluster;
 use tenure_store::{Call, ConnectError, LockName, Notices, Store as _};
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use crate::{asking::*, support::Server};
+use crate::{asking::*, cluster::until, support::Server};
 
 const fn claim(byte: u8) -> RequestKind {
     RequestKind::Claim { nonce: nonce(byte), term: TERM }
@@ -64,7 +64,8 @@ async fn a_release_hands_the_lock_to_the_first_and_calls_nobody_else() {
     let ((first, mut first_hints), (second, mut second_hints)) = (hints(), hints());
     assert_eq!(ask(&store, &lock, enqueue(1)).await.unwrap(), granted(1, 1));
     wait(&store, &lock, 2, &first).await;
-    wait(&fair(&server).await, &lock, 9, &deaf()).await;
+    let other = fair(&server).await;
+    wait(&other, &lock, 9, &deaf()).await;
     wait(&store, &lock, 3, &second).await;
 
     assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
@@ -104,6 +105,49 @@ async fn who_left_or_died_is_passed_over() {
     silent(&mut hints);
     assert_eq!(ask(&store, &lock, claim(4)).await.unwrap(), called(4, 2));
     assert_eq!(ask(&store, &lock, renew(3)).await.unwrap(), Reply::Gone);
+}
+
+#[tokio::test]
+async fn a_release_skips_all_disconnected_waiters_at_once() {
+    for options in ["", "&prefix=shop:&tokens=clock"] {
+        let server = Server::start(&[]);
+        let url =
+            format!("{}?queue=fair{options}", url_with_the_rights_of_the_readme(&server).await);
+        run(&server, "ACL SETUSER app +exists +lpop +lpos +lrange +lrem +rpush").await;
+        if !options.is_empty() {
+            run(&server, "ACL SETUSER app resetkeys resetchannels ~shop:* &shop:*").await;
+        }
+        let (store, lock) = (connect(&url).await, name("lock:nightly"));
+        ask(&store, &lock, enqueue(1)).await.unwrap();
+        for byte in 2..10 {
+            wait(&connect(&url).await, &lock, byte, &deaf()).await;
+        }
+        wait(&store, &lock, 10, &deaf()).await;
+        let channels = async || server.raw::<Vec<String>>(&["PUBSUB", "CHANNELS"]).await;
+        until("one subscriber", async || channels().await.len() == 1).await;
+        ask(&store, &lock, release(1)).await.unwrap();
+        let reply = ask(&store, &lock, claim(10)).await.unwrap();
+        assert!(matches!(reply, Reply::Granted { .. }), "{reply:?}");
+        assert_eq!(server.raw::<u64>(&["DBSIZE"]).await, 2, "the lock and the counter");
+    }
+}
+
+#[tokio::test]
+async fn a_waiter_is_not_skipped_after_its_slot_has_moved_away_from_its_subscription() {
+    let nodes = redis_cluster::start(3, &[]).unwrap();
+    for (lock, options) in [("nightly", ""), ("shop", "&prefix={shop}:")] {
+        let (slot, lock) = (slot(lock.as_bytes()), name(lock));
+        let home = usize::from(slot) * 3 / 16_384;
+        let url = format!("redis://127.0.0.1:{}?queue=fair{options}", nodes[home].port());
+        let (owner, waiter) = (connect(&url).await, connect(&url).await);
+        let (notices, mut hints) = hints();
+        ask(&owner, &lock, enqueue(1)).await.unwrap();
+        wait(&waiter, &lock, 2, &notices).await;
+        redis_cluster::move_slot(&nodes, &nodes[home], &nodes[(home + 1) % 3], slot).unwrap();
+        ask(&owner, &lock, release(1)).await.unwrap();
+        hinted(&mut hints).await;
+        assert_eq!(ask(&waiter, &lock, claim(2)).await.unwrap(), called(2, 2));
+    }
 }
 
 #[tokio::test]

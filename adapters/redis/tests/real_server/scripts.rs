@@ -5,6 +5,7 @@
 //! - a Redis command, or `deny COMMAND…` to forbid commands to the scripts;
 //! - a script in lower case, its keys, a comma and its arguments;
 //! - `pcall` or `call` and a command, which runs with the substitutes for disabled commands;
+//! - `subscribe` and a channel, which has a subscriber until the end of the case;
 //! - `messages`, which returns what was published since the last time.
 //!
 //! After `=>` follows the expected reply, in which `A..B` is a range of numbers and `-CODE` an error.
@@ -47,7 +48,7 @@ fn run_cases(name: &str) {
     let server = Server::start(&[]);
     cases = cases.replace("$port", &server.port().to_string());
     let open = || redis::Client::open(server.url()).unwrap().get_connection().unwrap();
-    let (mut admin, mut user, mut subscriber) = (open(), open(), open());
+    let (mut admin, mut user, mut subscriber, mut waiter) = (open(), open(), open(), open());
     send(&mut admin, "ACL SETUSER app on nopass ~* &* +@all".split(' '));
     send(&mut user, ["AUTH", "app", "any"]);
     let mut subscriber = subscriber.as_pubsub();
@@ -66,6 +67,7 @@ fn run_cases(name: &str) {
         send(&mut admin, ["FLUSHALL"]);
         send(&mut admin, ["ACL", "SETUSER", "app", "+@all"]);
         messages(&mut admin);
+        let mut waiter = waiter.as_pubsub();
         for line in case.lines().filter(|line| !line.starts_with('#')) {
             let (command, expected) =
                 line.split_once(" =>").map_or((line, None), |(c, e)| (c, Some(e)));
@@ -73,6 +75,7 @@ fn run_cases(name: &str) {
             let words: Vec<_> = words.iter().map(String::as_str).collect();
             let reply = match words[0] {
                 "messages" => messages(&mut admin),
+                "subscribe" => waiter.subscribe(words[1]).map(|()| String::new()).unwrap(),
                 "deny" => {
                     let rules: Vec<_> = words[1..].iter().map(|name| format!("-{name}")).collect();
                     let rules = rules.iter().map(String::as_str);

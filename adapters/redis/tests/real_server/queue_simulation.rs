@@ -1,0 +1,205 @@
+//! Random histories of the fair queue's script, with clients that disconnect, reconnect, die, or run a
+//! released version. Keys expire only when the test deletes them, so a seed repeats exactly.
+
+use fastrand::Rng;
+use redis::{Commands as _, Connection, PubSub, cmd, pipe};
+use tenure_dialects::redis::Script;
+
+use crate::support::Server;
+
+const RELEASED: &str = include_str!("scripts/released_queue.lua");
+const QUEUE: &str = "__tenure:1:queue:{tag1}:L";
+const CLIENTS: usize = 5;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Attempt {
+    nonce: u128,
+    client: usize,
+}
+
+impl Attempt {
+    fn key(self, kind: &str) -> String {
+        format!("__tenure:1:{kind}:{{tag1}}:{:032x}", self.nonce)
+    }
+}
+
+struct Client<'a> {
+    subscriber: PubSub<'a>,
+    is_released: bool,
+    is_subscribed: bool,
+    is_dead: bool,
+}
+
+struct World<'a> {
+    seed: u64,
+    redis: &'a mut Connection,
+    /// The hashes of the current and the released script.
+    scripts: &'a [String; 2],
+    in_cluster: bool,
+    clients: Vec<Client<'a>>,
+    /// The expected queue, and whether each waiter's latest request marked it as subscribed.
+    queue: Vec<(Attempt, bool)>,
+    holder: Option<Attempt>,
+    token: u64,
+    skipped: usize,
+}
+
+impl World<'_> {
+    fn set_subscribed(&mut self, client: usize, subscribed: bool) {
+        let channel = format!("__tenure:1:turn:{client:016x}");
+        let Client { subscriber, is_subscribed, .. } = &mut self.clients[client];
+        *is_subscribed = subscribed;
+        if subscribed { subscriber.subscribe(channel) } else { subscriber.unsubscribe(channel) }
+            .unwrap();
+    }
+
+    /// Returns the first waiter that `client` must not skip.
+    fn next_holder(&mut self, client: usize) -> Option<Attempt> {
+        let is_released = self.clients[client].is_released;
+        while !self.queue.is_empty() {
+            let (next, is_marked) = self.queue.remove(0);
+            if is_released {
+                // That script leaves the mark to expire.
+                self.redis.del::<_, ()>(next.key("subscribed")).unwrap();
+            }
+            let is_alive = next.client == client || self.clients[next.client].is_subscribed;
+            if is_released || is_alive || !is_marked {
+                return Some(next);
+            }
+            self.skipped += 1;
+        }
+        None
+    }
+
+    /// Applies a request to the model, and returns the first word of its reply.
+    fn predict(&mut self, verb: &str, attempt: Attempt) -> &'static str {
+        let releases = verb == "release";
+        if self.holder == releases.then_some(attempt) {
+            let newcomer = (verb == "enqueue").then_some(attempt);
+            self.holder = self.next_holder(attempt.client).or(newcomer);
+            self.token += u64::from(self.holder.is_some());
+            if releases {
+                return "released";
+            }
+        }
+        if self.holder == Some(attempt) {
+            return if verb == "renew" { "renewed" } else { "granted" };
+        }
+        let client = &self.clients[attempt.client];
+        let entry = (attempt, client.is_subscribed && !client.is_released && !self.in_cluster);
+        match self.queue.iter().position(|(queued, _)| *queued == attempt) {
+            Some(index) if releases => drop(self.queue.remove(index)),
+            Some(index) => self.queue[index] = entry,
+            None if verb == "enqueue" => self.queue.push(entry),
+            None => return "gone",
+        }
+        match verb {
+            "enqueue" => "queued",
+            "claim" => "wait",
+            "renew" => "renewed",
+            _ => "released",
+        }
+    }
+
+    /// Runs a request, and checks its reply, the holder, its token, the order and the keys.
+    fn request(&mut self, verb: &str, attempt: Attempt) {
+        let context = format!("seed {}: {verb} of {attempt:?}", self.seed);
+        let previous = self.holder;
+        let expected = self.predict(verb, attempt);
+        let script = &self.scripts[usize::from(self.clients[attempt.client].is_released)];
+        let counter = if self.in_cluster { "__tenure:1:token:{tag1}" } else { "__tenure:1:token" };
+        let ids = (format!("{:032x}", attempt.nonce), format!("{:016x}", attempt.client));
+        let mut step = pipe();
+        step.atomic().cmd("TIME");
+        step.cmd("EVALSHA").arg((script, 3, "L", counter, QUEUE, verb, ids, 86_400_000));
+        step.cmd("PEXPIRETIME").arg("L").persist("L").ignore().get("L");
+        step.lrange(QUEUE, 0, -1).keys("*:subscribed:*");
+        type Replies = ((i64, i64), String, i64, Option<String>, Vec<String>, Vec<String>);
+        let (now, reply, expiry, value, entries, marks): Replies = step.query(self.redis).unwrap();
+
+        let holder = self.holder.map(|holder| format!("{:032x}:{}", holder.nonce, self.token));
+        assert_eq!(value, holder, "{context}");
+        assert_eq!(reply.split(' ').next(), Some(expected), "{context}");
+        if self.holder.is_some() && self.holder != previous {
+            assert!(expiry >= now.0 * 1000 + now.1 / 1000 + 5000, "{context}: a short hand-off");
+        }
+        let queue =
+            self.queue.iter().map(|(it, _)| format!("{:032x}{:016x}5000", it.nonce, it.client));
+        assert_eq!(entries, queue.collect::<Vec<_>>(), "{context}");
+        for mark in marks {
+            let is_queued = self.queue.iter().any(|(it, _)| it.key("subscribed") == mark);
+            assert!(is_queued, "{context}: {mark} is left behind");
+        }
+    }
+
+    fn run(&mut self, rng: &mut Rng) {
+        for client in 0..CLIENTS {
+            self.set_subscribed(client, rng.u8(..4) > 0);
+        }
+        for _ in 0..150 {
+            // Few nonces, so that requests are repeated, and skipped waiters come back.
+            let client = rng.usize(..CLIENTS);
+            let attempt = Attempt { nonce: client as u128 * 3 + rng.u128(..3), client };
+            match (rng.u8(..100), self.holder) {
+                (0..15, Some(holder)) if !self.clients[holder.client].is_dead => {
+                    self.request("release", holder);
+                }
+                (0..22, _) => {
+                    self.redis.del::<_, ()>("L").unwrap();
+                    self.holder = None;
+                }
+                _ if self.clients[client].is_dead => {}
+                (22..24, _) => {
+                    self.set_subscribed(client, false);
+                    self.clients[client].is_dead = true;
+                }
+                (24..40, _) => self.set_subscribed(client, rng.bool()),
+                (40..75, _) => self.request("enqueue", attempt),
+                _ => self.request(rng.choice(["claim", "renew", "release"]).unwrap(), attempt),
+            }
+        }
+        while let Some(attempt) = self.holder.or_else(|| Some(self.queue.first()?.0)) {
+            self.request("release", attempt);
+        }
+        let keys: Vec<String> = self.redis.keys("*").unwrap();
+        assert!(keys.iter().all(|key| key.contains(":token")), "seed {}: {keys:?}", self.seed);
+    }
+}
+
+#[test]
+fn exactly_the_waiters_that_lost_their_subscription_are_skipped() {
+    let server = Server::start(&[]);
+    let open = || redis::Client::open(server.url()).unwrap().get_connection().unwrap();
+    let (mut redis, mut monitor, mut subscribers) =
+        (open(), open(), [(); CLIENTS].map(|()| open()));
+    let load = |source| cmd("SCRIPT").arg("LOAD").arg(source).query(&mut redis).unwrap();
+    let scripts = [Script::QUEUE.source, RELEASED].map(load);
+    // With a pattern subscriber, every `PUBLISH` has a receiver.
+    let mut monitor = monitor.as_pubsub();
+    monitor.psubscribe("*").unwrap();
+    let mut skipped = 0;
+    for seed in 0..100 {
+        cmd("FLUSHALL").exec(&mut redis).unwrap();
+        let mut rng = Rng::with_seed(seed);
+        let clients = subscribers.iter_mut().map(|connection| Client {
+            subscriber: connection.as_pubsub(),
+            is_released: rng.u8(..4) == 0,
+            is_subscribed: false,
+            is_dead: false,
+        });
+        let mut world = World {
+            seed,
+            redis: &mut redis,
+            scripts: &scripts,
+            in_cluster: seed % 10 == 9,
+            clients: clients.collect(),
+            queue: Vec::new(),
+            holder: None,
+            token: 0,
+            skipped: 0,
+        };
+        world.run(&mut rng);
+        skipped += world.skipped;
+    }
+    assert!(skipped >= 50, "only {skipped} waiters were skipped");
+}
