@@ -153,7 +153,7 @@ impl Attempts {
         Some((Arc::clone(&record.session), record.attempt))
     }
 
-    /// Wakes the waiter when `watcher` flag.
+    /// Wakes the waiter when `watcher` fires.
     pub(crate) fn watch(&self, nonce: Nonce, watcher: OneshotWatcher) {
         if let Some(record) = self.records().get_mut(&nonce) {
             let notices = record.notices.clone();
