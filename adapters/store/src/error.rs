@@ -1,4 +1,4 @@
-use std::{error::Error, fmt};
+use std::{error::Error, fmt, sync::Arc};
 
 use tenure_core::Failure;
 
@@ -8,12 +8,12 @@ use crate::ErrorKind;
 ///
 /// It combines a [`Failure`], which tells the state machine whether the store may have executed the
 /// request, with an [`ErrorKind`] and a message. The message must not contain a secret.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct StoreError {
     failure: Failure,
     kind: ErrorKind,
     code: Option<Box<str>>,
-    source: Box<dyn Error + Send + Sync>,
+    source: Arc<dyn Error + Send + Sync>,
 }
 
 impl StoreError {
@@ -22,7 +22,7 @@ impl StoreError {
     pub fn new(failure: Failure, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         let refused = matches!(failure, Failure::Refused { .. });
         let kind = if refused { ErrorKind::Other } else { ErrorKind::Unreachable };
-        Self { failure, kind, code: None, source: source.into() }
+        Self { failure, kind, code: None, source: Arc::from(source.into()) }
     }
 
     /// Creates an error for a request that never left this host.

@@ -189,9 +189,3 @@ pub(crate) fn closed() -> StoreError {
 pub(crate) const fn is_permanent(error: &StoreError) -> bool {
     matches!(error.failure(), Failure::Refused { permanent: true, .. })
 }
-
-/// Returns `error` for another caller, without its source.
-pub(crate) fn copy(error: &StoreError) -> StoreError {
-    let copy = StoreError::new(error.failure(), error.to_string()).with_kind(error.kind());
-    error.code().into_iter().fold(copy, StoreError::with_code)
-}

@@ -36,17 +36,7 @@ impl Attempts {
         if renewals.len() > 1 {
             match self.send_batch(transport, renewals, deadline).await {
                 Ok(replies) => return replies,
-                Err(BatchError::Transport(error)) => {
-                    let copy = |_| {
-                        let copy = StoreError::new(error.failure(), error.to_string())
-                            .with_kind(error.kind());
-                        Err(match error.code() {
-                            Some(code) => copy.with_code(code),
-                            None => copy,
-                        })
-                    };
-                    return renewals.iter().map(copy).collect();
-                }
+                Err(BatchError::Transport(error)) => return vec![Err(error); renewals.len()],
                 // One renewal or the batch's size may be the cause, so each is sent alone.
                 Err(BatchError::Rejected) => {}
             }

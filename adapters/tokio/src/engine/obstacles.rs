@@ -90,7 +90,7 @@ impl Engine {
             && outcomes.failed(&self.context, &entry.request, error);
         self.waiter().into_iter().for_each(Waiter::failed);
         if let Some(Attempt { reports, .. }) = self.attempt() {
-            reports.push(Report::Failed { error: request::copy(error), is_down });
+            reports.push(Report::Failed { error: error.clone(), is_down });
             // An adapter may give up before the machine does.
             let after = now.min(entry.respond_by).saturating_since(entry.sent);
             if is_down && after >= entry.respond_by.saturating_since(entry.sent) / 2 {

@@ -13,7 +13,7 @@ use super::registry::{Key, Registered, Registry};
 use crate::{
     context::{Contended, LockContext},
     error::AcquireError,
-    request::{self, Request, copy},
+    request::{self, Request},
 };
 
 static OUTCOMES: Registry<Mutex<State>> = Registry::new();
@@ -93,7 +93,7 @@ impl Outcomes {
         let state = &mut *locked(&self.0);
         state.failing_nodes |= node_bit(request);
         if !state.has_majority(lock) {
-            (state.failure, state.failures) = (Some(copy(error)), state.failures + 1);
+            (state.failure, state.failures) = (Some(error.clone()), state.failures + 1);
         }
         state.failure.is_some()
     }
@@ -129,7 +129,7 @@ impl Outcomes {
     pub(crate) fn obstacle(&self, since: Epoch) -> Option<Obstacle> {
         let state = locked(&self.0);
         let holder = state.holder.filter(|_| state.held_at >= since);
-        state.failure.as_ref().map(|error| Err(copy(error))).or(holder.map(Ok))
+        state.failure.clone().map(Err).or(holder.map(Ok))
     }
 
     /// Like [`obstacle`](Self::obstacle), for a call that has not had the store asked again. If it has

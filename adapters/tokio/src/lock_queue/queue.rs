@@ -169,7 +169,7 @@ impl Queue {
                 (Ok(holder), self.waiters.notify_all(Ok(holder)))
             }
             Report::Failed { error, is_down } => {
-                let was_told = is_down && self.waiters.notify_all(Err(request::copy(&error)));
+                let was_told = is_down && self.waiters.notify_all(Err(error.clone()));
                 (Err(error), was_told)
             }
         };
