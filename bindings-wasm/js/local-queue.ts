@@ -127,9 +127,12 @@ export class LocalQueue<Request extends Queued> {
   pass(request: Request): void {
     if (!this.#heads.delete(request)) return;
     this.advance();
-    const heads = [...this.#heads.keys()];
-    if (heads.every((head) => head.hasYielded)) for (const head of heads) head.start();
-    if (heads.length === 0) this.startTries();
+    for (const head of this.#heads.keys()) {
+      // A writer must not yield to a reader, which its turnstile may hold off.
+      const isStandIn = (other: Request) => !other.hasYielded && other.isShared === head.isShared;
+      if (head.hasYielded && !this.someHead(isStandIn)) head.start();
+    }
+    if (this.#heads.size === 0) this.startTries();
   }
 
   /** Starts the first waiter that no head holds back. */

@@ -73,7 +73,7 @@ scenario("L14, L16: mixed callers on a healthy store", 60, async (world) => {
   checkHealthy(world);
 });
 
-scenario("L14, L16: mixed callers during and after faults", 60, withFaults);
+scenario("L14, L16: mixed callers during and after faults", 120, withFaults);
 
 test("a seed repeats its run", async () => {
   const run = async () => {
