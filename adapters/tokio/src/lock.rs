@@ -364,8 +364,8 @@ impl LockBuilder {
     ///
     /// It costs one more request after each grant, which is awaited for at most the
     /// [`attempt_timeout`](Self::attempt_timeout). If that request fails, or the store cannot keep the
-    /// record, the lock is acquired all the same. Once a waiter was cancelled during that request, those
-    /// behind it in the local queue no longer wait for theirs.
+    /// record, the lock is acquired all the same. Once a waiter was cancelled during that request, the
+    /// next ones in the local queue do not wait for theirs.
     #[doc(alias("label", "owner", "holder"))]
     pub fn identify(mut self, label: Option<&str>) -> Self {
         let label = label.map(str::to_owned);

@@ -1,9 +1,15 @@
-use std::{collections::BTreeMap, ffi::c_char, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    ffi::c_char,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use tenure::{
     Access, AcquireError, Contended, Due, Outcome, Period, Request, StoreError,
     blocking::{Lock, Pending},
 };
+use tenure_support::locked;
 
 use crate::{
     boundary::{Output, array, bytes, call, timeout},
@@ -139,6 +145,8 @@ type Obstacles =
 pub(crate) struct Attempt {
     canceller: Arc<Canceller>,
     obstacles: Obstacles,
+    /// The name of the lock at which the call last met a holder or a failure.
+    reached: Arc<Mutex<Vec<u8>>>,
     at_most: Option<Duration>,
     failure: LastFailure,
     /// The effective grace period, which is the same for all locks of the attempt.
@@ -153,6 +161,7 @@ impl Attempt {
         Self {
             canceller: Arc::clone(&settings.canceller),
             obstacles: Obstacles::new(),
+            reached: Arc::default(),
             at_most: at_most.map(Duration::from_millis),
             failure: LastFailure::default(),
             grace: Duration::ZERO,
@@ -162,7 +171,15 @@ impl Attempt {
 
     pub(crate) fn lock(&mut self, settings: &Settings<'_>, name: &[u8]) -> Result<Lock> {
         let failure = self.failure.clone();
-        let lock = settings.builder(name).on_failure(move |error| failure.record(error)).build()?;
+        let (reached, own) = (Arc::clone(&self.reached), name.to_vec());
+        let reach = move || locked(&reached).clone_from(&own);
+        let contended = reach.clone();
+        let builder = settings.builder(name).on_contended(move |_| contended());
+        let builder = builder.on_failure(move |error| {
+            reach();
+            failure.record(error);
+        });
+        let lock = builder.build()?;
         self.obstacles.insert(name.to_vec(), Box::new(lock.as_async().track_obstacle()));
         self.grace = lock.config().grace();
         self.attempt_timeout = lock.config().attempt_timeout();
@@ -179,7 +196,8 @@ impl Attempt {
             let (guard, due) = tokio::select! {
                 biased;
                 () = self.canceller.token.cancelled() => {
-                    return Err(self.canceller.end_wait(has_begun.then(|| explain(&self.obstacles))));
+                    let explain = || explain(&self.obstacles, locked(&self.reached).clone());
+                    return Err(self.canceller.end_wait(has_begun.then(explain)));
                 }
                 granted = grant => granted?,
             };
@@ -189,9 +207,9 @@ impl Attempt {
     }
 }
 
-/// Returns the obstacle of the last lock that has one, since the call has got past the earlier ones.
-fn explain(obstacles: &Obstacles) -> Error {
-    match obstacles.values().rev().find_map(|obstacle| obstacle()) {
+/// Returns the first obstacle from the lock that the call has `reached` on.
+fn explain(obstacles: &Obstacles, reached: Vec<u8>) -> Error {
+    match obstacles.range(reached..).find_map(|(_, obstacle)| obstacle()) {
         Some(Ok(holder)) => AcquireError::Busy(holder).into(),
         Some(Err(error)) => {
             let message = format!("a request to the store failed: {error}");

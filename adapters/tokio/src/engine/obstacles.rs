@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use tenure_core::Instant;
+use tenure_core::{Instant, NodeRequest};
 use tenure_store::{ErrorKind, StoreError};
 
 use super::{
@@ -84,10 +84,10 @@ impl Engine {
         }
         let outcomes = self.outcomes();
         let is_outdated = self.has_ended() && outcomes.has_reply_after(entry.epoch);
-        // A permanent refusal ends its own wait, and may not apply to the others.
-        let is_down = !is_outdated
-            && !request::is_permanent(error)
-            && outcomes.failed(&self.context, &entry.request, error);
+        // A single server's permanent refusal ends its own wait, and may not apply to the others.
+        let is_final = request::is_permanent(error) && self.context.store.nodes().is_none();
+        let is_down =
+            !is_outdated && !is_final && outcomes.failed(&self.context, &entry.request, error);
         self.waiter().into_iter().for_each(Waiter::failed);
         if let Some(Attempt { reports, .. }) = self.attempt() {
             reports.push(Report::Failed { error: error.clone(), is_down });
@@ -101,8 +101,9 @@ impl Engine {
 
     /// Returns whether `entry` is a waiter's request for the lock, and was not answered locally.
     fn asks_store(&mut self, entry: &Entry) -> bool {
+        let raises = matches!(entry.request, Request::Node { kind: NodeRequest::Raise { .. }, .. });
         self.token.is_none()
-            && entry.request.acquires_or_renews()
+            && (raises || entry.request.acquires_or_renews())
             && self.waiter().is_none_or(|it| it.is_active())
     }
 

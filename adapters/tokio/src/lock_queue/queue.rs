@@ -23,6 +23,10 @@ use crate::{
     request,
 };
 
+/// How many grants are rushed after a caller has given up between its grant and its guard. A lasting
+/// overload wastes one more each time.
+const RUSHED_GRANTS: u8 = 20;
+
 pub(super) struct Queue {
     /// Any lock of this store and name.
     lock: Arc<LockContext>,
@@ -35,8 +39,8 @@ pub(super) struct Queue {
     pause: Pause,
     /// The attempt timeout with which a request has timed out, and how long that request had.
     too_short: Option<(Duration, Duration)>,
-    /// Whether a caller has given up between its grant and its guard.
-    has_wasted_grant: bool,
+    /// What is left of [`RUSHED_GRANTS`].
+    rushed_grants: u8,
 }
 
 struct Attempt {
@@ -64,7 +68,7 @@ impl Queue {
             holder: None,
             pause: Pause::default(),
             too_short: None,
-            has_wasted_grant: false,
+            rushed_grants: 0,
             lock,
         }
     }
@@ -117,7 +121,9 @@ impl Queue {
         self.attempt.take_if(|_| self.pause.due().is_some());
         match release {
             Release::Begun { was_used } => {
-                self.has_wasted_grant |= !was_used;
+                if !was_used {
+                    self.rushed_grants = RUSHED_GRANTS;
+                }
                 self.holder = self.holder.map(|_| Holder { checked_at: now });
             }
             Release::Ended => {
@@ -180,8 +186,9 @@ impl Queue {
 
     /// Gives the lease to the first waiter with its settings that has not been cancelled, or releases it.
     fn hand_over(&mut self, driver: Driver, token: Token) {
-        let receiver =
-            if self.has_wasted_grant { Waiters::receiver_with_time } else { Waiters::receiver };
+        let is_rushed = self.rushed_grants > 0;
+        self.rushed_grants -= u8::from(is_rushed);
+        let receiver = if is_rushed { Waiters::receiver_with_time } else { Waiters::receiver };
         let mut lease = Some(driver);
         while let Some(caller) =
             lease.as_ref().and_then(|it| receiver(&self.waiters, it.view().context())).cloned()
@@ -189,7 +196,7 @@ impl Queue {
             self.waiters.remove(caller.since);
             caller.finish(|| {
                 let mut driver = lease.take()?;
-                driver.hand_over(&caller.lock, caller.seen, self.has_wasted_grant);
+                driver.hand_over(&caller.lock, caller.seen, is_rushed);
                 Some(Ok((driver, token)))
             });
         }
@@ -218,7 +225,12 @@ impl Queue {
                 && self.waiters.first().is_some_and(|it| it.since == caller.since);
             match used {
                 Used::Half => is_urgent |= doubts || !matches!(obstacle, Some(Ok(_))),
-                Used::All => self.fail(&caller, timeout_error(obstacle)),
+                Used::All => {
+                    if obstacle.is_none() {
+                        caller.notify(&Err(request::timed_out()));
+                    }
+                    self.fail(&caller, timeout_error(obstacle));
+                }
             }
         }
         is_urgent

@@ -30,10 +30,10 @@ pub(super) async fn serve(mailbox: Mailbox, lock: Arc<LockContext>) {
         let messages = mem::take(&mut mail.messages);
         drop(mail);
         for message in messages {
-            match message {
+            drop(catch_unwind(AssertUnwindSafe(|| match message {
                 Message::Join(caller) => queue.join(caller),
                 Message::Leave(id, _delays_exit) => queue.leave(id),
-            }
+            })));
         }
         let due = catch_unwind(AssertUnwindSafe(|| queue.step(cx)));
         if let Some(due) = due.unwrap_or_else(|_| Some(Instant::now() + RETRY)) {

@@ -41,6 +41,8 @@ struct Queue {
 }
 
 struct State {
+    /// How many places have no grant.
+    ungranted: u32,
     /// For each slot, how many callers hold it or are asking for it.
     users: Vec<u32>,
     /// The slot that was freed last.
@@ -88,6 +90,10 @@ impl LocalQueue {
             // Joins the queue before it reports the wait, so that no later caller overtakes it.
             let mut turn = pin!(place.queue.places.acquire());
             let admitted = poll_immediate(&mut turn).await;
+            // Nobody asks the store while all places have grants, so an old failure would stay.
+            if locked(&place.queue.state).ungranted == 0 {
+                place.outcomes.shared();
+            }
             place.outcomes.queued();
             lock.notify_contended(Contended::default());
             let admitted = match admitted {
@@ -101,7 +107,12 @@ impl LocalQueue {
 
     fn open(&self) -> Arc<Registered<Queue>> {
         QUEUES.open(self.key.clone(), || {
-            let state = State { users: Vec::new(), freed: None, window: Window::new() };
+            let state = State {
+                ungranted: self.places,
+                users: Vec::new(),
+                freed: None,
+                window: Window::new(),
+            };
             Queue { places: Semaphore::new(self.places as usize), state: Mutex::new(state) }
         })
     }
@@ -159,6 +170,7 @@ impl Place {
     pub(super) fn keep_for(mut self, guard: &Guard, slot: Option<u32>) {
         let mut state = locked(&self.queue.state);
         state.move_user(&mut locked(&self.slot), slot);
+        state.ungranted -= u32::from(self.counted);
         drop(state);
         self.granted = true;
         self.outcomes.shared();
@@ -229,6 +241,7 @@ impl Drop for Place {
         let mut next = Vec::new();
         if self.granted {
             (state.freed, next) = (*locked(&self.slot), state.window.free());
+            state.ungranted += u32::from(self.counted);
         }
         state.move_user(&mut locked(&self.slot), None);
         drop(state);

@@ -123,13 +123,18 @@ impl MultiLock {
 
     /// Acquires every lease in turn. Returns `false` if one that is held ends before the last.
     async fn fill(&self, guard: &mut MultiGuard, waits: &[Wait]) -> Result<bool, AcquireError> {
-        let mut obstacles = Vec::new();
+        let time_left = || lease::time_left(self.members[0].lock().context(), waits[0]);
+        let (half, mut obstacles) = (time_left().map(|left| left / 2), Vec::new());
         for &position in self.order.iter() {
             let member = &self.members[position];
-            // The wait for one lease can leave too little time to ask for the next.
+            // The wait for one lease can leave too little time to ask for the next. Its obstacle
+            // is then the cause, if it has taken half of the timeout.
             if matches!(waits[position], Wait::Until(_))
                 && self.order.len() * member.steps.len() > 1
             {
+                if time_left() > half {
+                    obstacles.clear();
+                }
                 obstacles.push(member.lock().track_obstacle());
             }
             let needs_more = self.order.last() != Some(&position);

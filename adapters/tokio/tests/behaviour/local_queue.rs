@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use tenure::{AcquireError, ErrorKind, Lock, Semaphore};
+use tenure::{AcquireError, ErrorKind, Lock, MultiLock, Semaphore};
 use tenure_core::Waiting;
 use tenure_memory::{Fault, Gate, Kind};
 use tokio::time::{sleep, timeout};
@@ -177,4 +177,30 @@ async fn each_store_name_and_limit_has_its_own_queue() {
         held.push(permits.acquire_timeout(SECOND).await.unwrap());
     }
     assert!(held.iter().all(|permit| permit.check().is_ok()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failure_of_an_earlier_call_does_not_hide_the_local_holders() {
+    let world = World::new(Waiting::Poll);
+    let semaphore = world.semaphore(1);
+    let _held = semaphore.acquire().await.unwrap();
+    world.store.fail_next(Fault::NotSent);
+    assert_eq!(semaphore.try_acquire().await.unwrap_err().kind(), ErrorKind::Unreachable);
+    assert!(is_busy(semaphore.acquire_timeout(SECOND).await));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_multi_lock_is_busy_if_a_holder_has_cost_most_of_its_time_and_otherwise_unanswered() {
+    for (hold, expected) in [(10 * MS, ErrorKind::Unreachable), (600 * MS, ErrorKind::Busy)] {
+        let (world, silent) = (World::new(Waiting::PollAndWatch), World::new(Waiting::Poll));
+        silent.store.fail_all(Some(Fault::HoldRequest(Gate::new())));
+        let both = MultiLock::new([world.lock("a"), silent.lock("b")]).unwrap();
+        let holder = world.lock("a").acquire().await.unwrap();
+        let release = async {
+            sleep(hold).await;
+            holder.release().await
+        };
+        let (result, _) = tokio::join!(both.acquire_timeout(SECOND), release);
+        assert_eq!(result.unwrap_err().kind(), expected);
+    }
 }
