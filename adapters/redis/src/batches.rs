@@ -27,7 +27,7 @@ use tokio::{
 
 use crate::{
     conversation::answer,
-    failure::{copy, error_in, server_error, trouble_error},
+    failure::{error_in, server_error, trouble_error},
     key_options::KeyOptions,
     session::Session,
 };
@@ -113,7 +113,7 @@ impl Shared {
         let Some(command) = pack(keys, &entries) else { return finish(entries, |_| None) };
         let value = match self.session.send(&command, None).await {
             Ok(value) => value,
-            Err(error) => return finish(entries, |_| Some(Err(copy(&error)))),
+            Err(error) => return finish(entries, |_| Some(Err(error.clone()))),
         };
         let garbled = || trouble_error(address, Trouble::Garbled, None);
         let outcome = batch::read(answer(&value, &mut line), entries.len());
@@ -126,7 +126,7 @@ impl Shared {
             }
             Outcome::Unknown => {
                 let error = error_in(&value).map_or_else(garbled, |it| server_error(address, &it));
-                finish(entries, |_| Some(Err(copy(&error).with_failure(Failure::Unknown))));
+                finish(entries, |_| Some(Err(error.clone().with_failure(Failure::Unknown))));
             }
             Outcome::Refused | Outcome::Unsupported => finish(entries, |_| None),
             Outcome::NotLoaded => {

@@ -16,7 +16,7 @@ use tokio::{sync::OnceCell, task::JoinSet, time::Instant};
 use crate::{
     address::Address,
     batches::Batches,
-    failure::{before_request, copy, error_in, is_permanent, server_error},
+    failure::{before_request, error_in, is_permanent, server_error},
     fallback::{Fallbacks, Request},
     session::Session,
     settings::Report,
@@ -143,7 +143,7 @@ impl Connection {
                 settled => Ok(settled),
             }
         };
-        once.get_or_try_init(subscribe).await?.as_ref().copied().map_err(copy)
+        once.get_or_try_init(subscribe).await?.clone()
     }
 
     pub(crate) fn needs_subscription(&self) -> bool {

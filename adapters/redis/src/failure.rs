@@ -111,15 +111,7 @@ pub(crate) fn timed_out(address: &Address, limit: Duration) -> StoreError {
 
 /// Reclassifies an error that occurred while preparing for the caller's request, which was not sent.
 pub(crate) fn before_request(error: StoreError) -> StoreError {
-    if error.failure() == Failure::Unknown { copy_as(Failure::NotSent, &error) } else { error }
-}
-
-pub(crate) fn copy(error: &StoreError) -> StoreError {
-    copy_as(error.failure(), error)
-}
-
-fn copy_as(failure: Failure, error: &StoreError) -> StoreError {
-    like(error, failure, error.to_string())
+    if error.failure() == Failure::Unknown { error.with_failure(Failure::NotSent) } else { error }
 }
 
 /// Combines the errors of several hosts. The kind is that of the most specific one, and the result is

@@ -10,7 +10,7 @@ use tenure_store::{Renewal, Renewing, StoreError};
 
 use crate::{
     conversation::{self, Route as _, answer},
-    failure::{copy, trouble_error},
+    failure::trouble_error,
     fallback::Request,
     key_options::{KeyOptions, packed},
     server::Server,
@@ -35,7 +35,7 @@ impl Renewals {
         let outcomes = match self.send_batch(renewals, time_left).await {
             Ok(Some(outcomes)) => outcomes,
             Ok(None) => renewals.iter().map(|_| None).collect(),
-            Err(error) => return renewals.iter().map(|_| Err(copy(&error))).collect(),
+            Err(error) => return renewals.iter().map(|_| Err(error.clone())).collect(),
         };
         let singles = renewals.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_none());
         let singles = singles.map(|(renewal, _)| self.renew_one(renewal, time_left));

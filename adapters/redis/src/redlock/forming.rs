@@ -7,7 +7,7 @@ use tenure_store::{ConnectError, StoreError};
 use tenure_support::timeouts;
 
 use super::node::Node;
-use crate::failure::{combine, copy};
+use crate::failure::combine;
 
 /// How often the servers are looked at: after each of two steps, and once more for a client that was
 /// faster.
@@ -28,7 +28,7 @@ pub(super) async fn gather(
 ) -> Result<Formed, ConnectError> {
     let census = async |(node, error): (&Node, &Option<StoreError>)| match error {
         None => node.census(timeouts::DEFAULT).await,
-        Some(error) => Err(copy(error)),
+        Some(error) => Err(error.clone()),
     };
     for _ in 0..LOOKS {
         let censuses = join_all(nodes.iter().zip(connect_errors).map(census)).await;

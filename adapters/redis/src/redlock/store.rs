@@ -24,7 +24,7 @@ use super::{
     node::Node,
     self_check::check_each,
 };
-use crate::{failure::copy, self_check::lower, url::Url};
+use crate::{self_check::lower, url::Url};
 
 /// A store that holds each lock on a majority of up to nine independent Redis servers (RedLock),
 /// with fencing tokens. Clones share one connection to each server.
@@ -291,7 +291,7 @@ async fn check(nodes: &[Node]) -> Result<(Guarantees, Vec<Option<StoreError>>), 
     let mut all = Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::Keeps, Fairness::None);
     let checks = check_each(nodes).await;
     let error = |checked: &Result<_, _>| match checked {
-        Err(ConnectError::Unreachable(error)) => Some(copy(error)),
+        Err(ConnectError::Unreachable(error)) => Some(error.clone()),
         Ok(_) | Err(_) => None,
     };
     let errors = checks.iter().map(error).collect();

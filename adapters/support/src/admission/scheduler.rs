@@ -351,8 +351,7 @@ fn reply_timeout(time_left: Duration) -> Duration {
 
 fn fail(members: Vec<Pending>, error: &StoreError) {
     for pending in members {
-        let copy = StoreError::new(error.failure(), error.to_string()).with_kind(error.kind());
-        let _ = pending.reply.send(Err(error.code().into_iter().fold(copy, StoreError::with_code)));
+        let _ = pending.reply.send(Err(error.clone()));
     }
 }
 

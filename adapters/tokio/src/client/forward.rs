@@ -277,6 +277,5 @@ fn supported<T>(feature: Option<T>) -> Result<T, StoreError> {
 
 /// Returns `error` as the result of each renewal.
 fn for_each<T>(renewals: &[Renewal<'_>], error: &StoreError) -> Vec<Result<T, StoreError>> {
-    let copy = || StoreError::new(error.failure(), error.to_string()).with_kind(error.kind());
-    renewals.iter().map(|_| Err(copy())).collect()
+    renewals.iter().map(|_| Err(error.clone())).collect()
 }
