@@ -1,11 +1,11 @@
 //! Finds a process's queue for a store, a name and a mode.
 
 use std::{
-    collections::HashMap,
     ops::Deref,
     sync::{Arc, Mutex, Weak},
 };
 
+use foldhash::HashMap;
 use tenure_core::Access;
 use tenure_store::LockName;
 use tenure_support::locked;
@@ -48,10 +48,6 @@ impl<Q: Send + Sync> Registry<Q> {
 
     pub(crate) fn find(&self, key: &Key) -> Option<Arc<Registered<Q>>> {
         locked(self.0.get()).get(key)?.upgrade()
-    }
-
-    pub(crate) fn all(&self) -> Vec<Arc<Registered<Q>>> {
-        locked(self.0.get()).values().filter_map(Weak::upgrade).collect()
     }
 
     /// Finds the queue, or creates it.

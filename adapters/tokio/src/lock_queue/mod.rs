@@ -1,9 +1,9 @@
 //! The exclusive waiters of one process for a lock whose store has no queue.
 //!
-//! One task on Tenure's thread serves each name that has waiters. It runs one attempt at a time, which
+//! Each name that has waiters has a queue on Tenure's thread. It runs one attempt at a time, which
 //! belongs to no caller, and hands the running lease to the first waiter with equal settings (S46).
 
-mod mailbox;
+mod caller;
 mod pause;
 mod queue;
 mod task;
@@ -13,8 +13,8 @@ use std::sync::Arc;
 
 use tenure_core::{Token, Wait};
 
-use self::mailbox::Call;
-pub(crate) use self::mailbox::wake_all;
+use self::caller::Call;
+pub(crate) use self::task::wake_all;
 use crate::{
     context::LockContext,
     driver::{Driver, Purpose},
@@ -41,7 +41,8 @@ impl Acquire {
         let can_wait =
             || wait == Wait::Forever || matches!(wait, Wait::Until(end) if end > lock.now());
         if mode.takes_turns(lock) && can_wait() {
-            return Call::join(lock, mode, wait, needs_more, task::serve).map(Self::Queued);
+            let mailbox = task::mailbox().map_err(AcquireError::Failed)?;
+            return Ok(Self::Queued(Call::join(mailbox, lock, mode, wait, needs_more)));
         }
         Driver::start(lock, wait, Purpose::Lock(mode)).map(Self::Direct)
     }

@@ -6,7 +6,7 @@ use tenure_core::{Token, Wait};
 use tokio::time::Instant;
 
 use super::{
-    mailbox::Caller,
+    caller::Caller,
     pause::Pause,
     waiters::{Used, Waiters},
 };

@@ -1,54 +1,130 @@
-//! Steps a queue until it is idle.
+//! The task on Tenure's thread that steps every queue.
+//!
+//! With a task for each queue, the runtime would start them one at a time, and their requests would
+//! not share a batch.
 
 use std::{
-    future::poll_fn,
-    mem,
+    collections::hash_map::Entry,
     panic::{AssertUnwindSafe, catch_unwind},
     pin::Pin,
-    sync::Arc,
-    task::Poll,
+    sync::{Arc, Mutex},
+    task::{Context, Wake, Waker},
     time::Duration,
 };
 
+use foldhash::HashMap;
+use tenure_core::Access;
+use tenure_store::StoreError;
 use tenure_support::locked;
-use tokio::time::{Instant, Sleep, sleep_until};
+use tokio::{
+    runtime::Id,
+    sync::mpsc::{UnboundedReceiver, unbounded_channel},
+    task::{coop::unconstrained, yield_now},
+    time::{Instant, Sleep, sleep_until},
+};
 
 use super::{
-    mailbox::{Mailbox, Message},
+    caller::{Mailbox, Message},
     queue::Queue,
 };
-use crate::context::LockContext;
+use crate::{
+    local_queue::Key,
+    process::{fork::PerProcess, thread},
+};
 
 /// The pause before the next step after a panic, such as that of a lock's clock.
 const RETRY: Duration = Duration::from_millis(1);
 
-pub(super) async fn serve(mailbox: Mailbox, lock: Arc<LockContext>) {
-    let (mut queue, mut alarm) = (Queue::new(lock), None::<Pin<Box<Sleep>>>);
-    poll_fn(|cx| {
-        let mut mail = locked(&mailbox);
-        mail.task = Some(cx.waker().clone());
-        let messages = mem::take(&mut mail.messages);
-        drop(mail);
-        for message in messages {
-            drop(catch_unwind(AssertUnwindSafe(|| match message {
-                Message::Join(caller) => queue.join(caller),
-                Message::Leave(id, _delays_exit) => queue.leave(id),
-            })));
+/// How many messages are handled before the task yields.
+const MESSAGES_PER_TURN: usize = 1_024;
+
+struct Running {
+    queue: Queue,
+    waker: Waker,
+    alarm: Option<Pin<Box<Sleep>>>,
+}
+
+struct QueueWaker(Mailbox, Key);
+
+/// Returns the task's mailbox, and starts the task if necessary.
+pub(super) fn mailbox() -> Result<Mailbox, StoreError> {
+    /// Only simulations have more than one runtime.
+    static MAILBOXES: PerProcess<Mutex<Vec<(Id, Mailbox)>>> = PerProcess::new();
+    let (runtime, mut all) = (thread::runtime()?, locked(MAILBOXES.get()));
+    if let Some((_, mailbox)) = all.iter().find(|(id, _)| *id == runtime.id()) {
+        return Ok(mailbox.clone());
+    }
+    let (mailbox, messages) = unbounded_channel();
+    runtime.spawn(unconstrained(serve(mailbox.clone(), messages)));
+    all.retain(|(_, mailbox)| !mailbox.is_closed());
+    all.push((runtime.id(), mailbox.clone()));
+    Ok(mailbox)
+}
+
+/// Makes each queue check whether its store was closed.
+pub(crate) fn wake_all() {
+    if let Ok(mailbox) = mailbox() {
+        drop(mailbox.send(Message::WakeAll));
+    }
+}
+
+async fn serve(mailbox: Mailbox, mut messages: UnboundedReceiver<Message>) {
+    let (mut queues, mut batch) = (HashMap::default(), Vec::new());
+    loop {
+        messages.recv_many(&mut batch, MESSAGES_PER_TURN).await;
+        for message in batch.drain(..) {
+            // One queue's panic must not end the others. The panic hook has reported it.
+            drop(catch_unwind(AssertUnwindSafe(|| handle(&mut queues, &mailbox, message))));
         }
-        let due = catch_unwind(AssertUnwindSafe(|| queue.step(cx)));
-        if let Some(due) = due.unwrap_or_else(|_| Some(Instant::now() + RETRY)) {
-            let alarm = alarm.get_or_insert_with(|| Box::pin(sleep_until(due)));
-            alarm.as_mut().reset(due);
-            if alarm.as_mut().poll(cx).is_ready() {
-                cx.waker().wake_by_ref();
-            }
+        if queues.is_empty() {
+            queues.shrink_to(MESSAGES_PER_TURN);
         }
-        let mut mail = locked(&mailbox);
-        if !queue.is_idle() || !mail.messages.is_empty() {
-            return Poll::Pending;
+        if !messages.is_empty() {
+            yield_now().await;
         }
-        mail.task = None;
-        Poll::Ready(())
-    })
-    .await;
+    }
+}
+
+fn handle(queues: &mut HashMap<Key, Box<Running>>, mailbox: &Mailbox, message: Message) {
+    let key = match &message {
+        Message::Join(caller) | Message::Leave(caller, _) => {
+            Key::new(&caller.lock, Access::Exclusive)
+        }
+        Message::Wake(key) => key.clone(),
+        Message::WakeAll => return queues.values().for_each(|it| it.waker.wake_by_ref()),
+    };
+    let mut entry = match (queues.entry(key), &message) {
+        (Entry::Occupied(entry), _) => entry,
+        (Entry::Vacant(entry), Message::Join(caller)) => {
+            let waker = Arc::new(QueueWaker(mailbox.clone(), entry.key().clone())).into();
+            let queue = Queue::new(Arc::clone(&caller.lock));
+            entry.insert_entry(Box::new(Running { queue, waker, alarm: None }))
+        }
+        (Entry::Vacant(_), _) => return,
+    };
+    let Running { queue, waker, alarm } = &mut **entry.get_mut();
+    let cx = &mut Context::from_waker(waker);
+    let due = catch_unwind(AssertUnwindSafe(|| {
+        match message {
+            Message::Join(caller) => queue.join(caller),
+            Message::Leave(caller, _delays_exit) => queue.leave(caller.since),
+            Message::Wake(_) | Message::WakeAll => {}
+        }
+        queue.step(cx)
+    }));
+    if queue.is_idle() {
+        entry.remove();
+    } else if let Some(due) = due.unwrap_or_else(|_| Some(Instant::now() + RETRY)) {
+        let alarm = alarm.get_or_insert_with(|| Box::pin(sleep_until(due)));
+        alarm.as_mut().reset(due);
+        if alarm.as_mut().poll(cx).is_ready() {
+            waker.wake_by_ref();
+        }
+    }
+}
+
+impl Wake for QueueWaker {
+    fn wake(self: Arc<Self>) {
+        drop(self.0.send(Message::Wake(self.1.clone())));
+    }
 }

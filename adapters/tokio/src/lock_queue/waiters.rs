@@ -8,7 +8,7 @@ use std::{
 
 use tokio::time::Instant;
 
-use super::mailbox::Caller;
+use super::caller::Caller;
 use crate::{
     context::LockContext,
     local_queue::{Epoch, Mode, Obstacle},

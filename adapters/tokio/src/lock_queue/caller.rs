@@ -1,4 +1,4 @@
-//! What passes between the callers, on any thread, and the task of their queue.
+//! What passes between the callers, on any thread, and their queue.
 
 use std::{
     future::poll_fn,
@@ -8,34 +8,28 @@ use std::{
     task::{Poll, Waker},
 };
 
-use tenure_core::{Access, Instant, Token, Wait};
+use tenure_core::{Instant, Token, Wait};
 use tenure_support::locked;
+use tokio::sync::mpsc::UnboundedSender;
 
 use crate::{
     context::LockContext,
     driver::Driver,
     engine::metrics,
     error::AcquireError,
-    local_queue::{Epoch, Key, Mode, Obstacle, Registered, Registry},
-    process::{exit::PendingRelease, thread},
+    local_queue::{Epoch, Key, Mode, Obstacle},
+    process::{exit::PendingRelease, fork::Generation, thread},
 };
 
-static MAILBOXES: Registry<Mutex<Mail>> = Registry::new();
-
-pub(super) type Mailbox = Arc<Registered<Mutex<Mail>>>;
+pub(super) type Mailbox = UnboundedSender<Message>;
 type Decision = Result<(Driver, Token), AcquireError>;
-
-#[derive(Default)]
-pub(super) struct Mail {
-    pub(super) messages: Vec<Message>,
-    /// `None` while the queue has no task.
-    pub(super) task: Option<Waker>,
-}
 
 pub(super) enum Message {
     Join(Arc<Caller>),
     /// An exit waits until the attempt has been given up, if it has no other waiter.
-    Leave(Epoch, PendingRelease),
+    Leave(Arc<Caller>, PendingRelease),
+    Wake(Key),
+    WakeAll,
 }
 
 /// A waiter, as its queue sees it.
@@ -67,25 +61,17 @@ struct Reply {
 pub(crate) struct Call {
     mailbox: Mailbox,
     caller: Arc<Caller>,
-}
-
-/// Makes each queue check whether its store was closed.
-pub(crate) fn wake_all() {
-    for mailbox in MAILBOXES.all() {
-        locked(&mailbox).task.iter().for_each(Waker::wake_by_ref);
-    }
+    generation: Generation,
 }
 
 impl Call {
-    /// Joins the queue of `lock`, and spawns `serve` if it has no task.
-    pub(super) fn join<F: Future<Output = ()> + Send + 'static>(
+    pub(super) fn join(
+        mailbox: Mailbox,
         lock: &Arc<LockContext>,
         mode: Mode,
         wait: Wait,
         needs_more: bool,
-        serve: fn(Mailbox, Arc<LockContext>) -> F,
-    ) -> Result<Self, AcquireError> {
-        let runtime = thread::runtime().map_err(AcquireError::Failed)?;
+    ) -> Self {
         let timeout = if let Wait::Until(end) = wait {
             let now = lock.now();
             Some((now.checked_add(end.saturating_since(now) / 2).unwrap_or(end), end))
@@ -102,16 +88,8 @@ impl Call {
             seen,
             reply,
         });
-        let mailbox = MAILBOXES.open(Key::new(lock, Access::Exclusive), Mutex::default);
-        let mut mail = locked(&mailbox);
-        mail.messages.push(Message::Join(Arc::clone(&caller)));
-        let task = mail.task.replace(Waker::noop().clone());
-        drop(mail);
-        match task {
-            Some(task) => task.wake(),
-            None => drop(runtime.spawn(serve(Arc::clone(&mailbox), Arc::clone(lock)))),
-        }
-        Ok(Self { mailbox, caller })
+        drop(mailbox.send(Message::Join(Arc::clone(&caller))));
+        Self { mailbox, caller, generation: Generation::current() }
     }
 
     pub(super) async fn answered(&self) {
@@ -126,7 +104,7 @@ impl Call {
     /// Returns `None` in a forked child.
     fn wait_for<T>(&self, find: fn(&mut Reply) -> Option<T>) -> impl Future<Output = Option<T>> {
         poll_fn(move |cx| {
-            if self.mailbox.generation.is_inherited() {
+            if self.generation.is_inherited() {
                 return Poll::Ready(None);
             }
             let mut reply = locked(&self.caller.reply);
@@ -142,16 +120,16 @@ impl Call {
 
 impl Drop for Call {
     fn drop(&mut self) {
-        if self.mailbox.generation.is_inherited() {
-            return mem::forget((Arc::clone(&self.mailbox), Arc::clone(&self.caller)));
+        if self.generation.is_inherited() {
+            return mem::forget(Arc::clone(&self.caller));
         }
         let ended = Reply { has_ended: true, ..Reply::default() };
         let reply = mem::replace(&mut *locked(&self.caller.reply), ended);
-        if !reply.has_ended
-            && let Mail { messages, task: Some(task) } = &mut *locked(&self.mailbox)
-        {
-            messages.push(Message::Leave(self.caller.since, PendingRelease::begin()));
-            task.wake_by_ref();
+        if !reply.has_ended {
+            drop(
+                self.mailbox
+                    .send(Message::Leave(Arc::clone(&self.caller), PendingRelease::begin())),
+            );
         }
     }
 }
