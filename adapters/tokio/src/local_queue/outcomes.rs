@@ -129,7 +129,7 @@ impl Outcomes {
     pub(crate) fn obstacle(&self, since: Epoch) -> Option<Obstacle> {
         let state = locked(&self.0);
         let holder = state.holder.filter(|_| state.held_at >= since);
-        state.failure.clone().map(Err).or(holder.map(Ok))
+        state.failure.clone().map(Err).or_else(|| holder.map(Ok))
     }
 
     /// Like [`obstacle`](Self::obstacle), for a call that has not had the store asked again. If it has

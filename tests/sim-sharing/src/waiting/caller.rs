@@ -116,7 +116,7 @@ fn check_guard(world: &World, id: usize, lock: &Lock, guard: &MultiGuard) {
         (holding.token_went_back(), lock.highest_token(), guard.held());
     let State { servers, report, .. } = &mut *world.state();
     let seen = caller.has_seen_higher.then_some(HIGHER);
-    let is_own = went_back.map(|it| it.seen) == seen && highest == seen.or(holding.token());
+    let is_own = went_back.map(|it| it.seen) == seen && highest == seen.or_else(|| holding.token());
     report.require(is_own, "S46", format_args!("call {id} has {went_back:?} and {highest:?}"));
 
     let may_be_lost = world.scenario.fault != Fault::None;

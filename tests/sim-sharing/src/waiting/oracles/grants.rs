@@ -21,7 +21,7 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
             let why = format_args!("{call:?} follows {earlier:?}");
             report.require(call.token().is_none() || earlier.token() < call.token(), "S36", why);
             if overlap(hold, earlier_hold) {
-                report.require(call.token().or(earlier.token()).is_none(), "S33", why);
+                report.require(call.token().or_else(|| earlier.token()).is_none(), "S33", why);
                 permits += u32::from(earlier.caller.mode == Mode::Permit);
             }
         }
