@@ -132,7 +132,7 @@ impl Outcomes {
         state.failure.clone().map(Err).or_else(|| holder.map(Ok))
     }
 
-    /// Like [`obstacle`](Self::obstacle), for a call that has not had the store asked again. If it has
+    /// Like [`obstacle`](Self::obstacle), for a cancelled call, which had no deadline by which to ask. If it has
     /// queued, an answer from before the call counts too.
     pub(crate) fn last_obstacle(&self, since: Epoch) -> Option<Obstacle> {
         if self.0.generation.is_inherited() {

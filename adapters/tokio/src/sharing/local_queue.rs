@@ -92,7 +92,7 @@ impl LocalQueue {
             let admitted = poll_immediate(&mut turn).await;
             // Nobody asks the store while all places have grants, so an old failure would stay.
             if locked(&place.queue.state).ungranted == 0 {
-                place.outcomes.shared();
+                place.found_busy();
             }
             place.outcomes.queued();
             lock.notify_contended(Contended::default());
@@ -143,13 +143,15 @@ impl Place {
 
     /// Returns what has been in the caller's way. One holder's token says nothing about the others.
     pub(super) fn obstacle(&self) -> Option<Obstacle> {
-        Some(self.outcomes.last_obstacle(self.since)?.map(|_| Contended::default()))
+        // Behind others, it relies on the first one's latest answer.
+        let since = if self.waited() { Epoch::default() } else { self.since };
+        Some(self.outcomes.obstacle(since)?.map(|_| Contended::default()))
     }
 
-    /// Records that another waiter holds the semaphore's queue.
-    pub(super) fn found_queue_taken(&self) {
+    /// Records that another waiter holds the semaphore's queue, or this process every place.
+    pub(super) fn found_busy(&self) {
         self.outcomes.shared();
-        self.outcomes.queued();
+        self.outcomes.held(Contended::default());
     }
 
     /// Returns the slot to ask for first: one that no other local caller has or is asking for. It is

@@ -10,7 +10,7 @@ use crate::{
     engine::Usage,
     error::{AcquireError, LockError},
     identify::identify,
-    local_queue::correct,
+    local_queue::{Epoch, Outcomes, correct},
     process::thread,
 };
 
@@ -135,7 +135,7 @@ impl MultiLock {
                 if time_left() > half {
                     obstacles.clear();
                 }
-                obstacles.push(member.lock().track_obstacle());
+                obstacles.push((Outcomes::of(member.lock().context()), Epoch::begin()));
             }
             let needs_more = self.order.last() != Some(&position);
             for step in member.steps.iter() {
@@ -152,7 +152,8 @@ impl MultiLock {
                     part = step.acquire(waits[position], needs_more) => part,
                     _ = guard.view().wait_stopping() => return Ok(false),
                 };
-                let obstacle = || obstacles.iter().rev().find_map(|obstacle| obstacle());
+                let obstacle =
+                    || obstacles.iter().rev().find_map(|(it, since)| it.obstacle(*since));
                 guard.add(position, part.map_err(|error| correct(error, obstacle()))?);
             }
         }

@@ -94,7 +94,7 @@ impl Slots {
         }
         let arrive = async {
             if arrival == Arrival::InspectQueue && self.is_queue_taken().await {
-                place.found_queue_taken();
+                place.found_busy();
                 return Err(busy());
             }
             self.try_each(first).await

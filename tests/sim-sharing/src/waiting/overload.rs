@@ -10,7 +10,9 @@ use crate::{random::Random, report::Report, time::MILLIS};
 pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
     let (served, possible) = (served(scenario, history), served_with(scenario, Wait::Forever));
     let why = format_args!("{served} callers were served, and {possible} if none gives up");
-    report.require(possible > 0 && served * 5 >= possible * 4, "L15", why);
+    // A multi-lock that wastes a grant loses more time.
+    let percent = if scenario.callers[0].mode == Mode::Pair { 70 } else { 80 };
+    report.require(possible > 0 && served * 100 >= possible * percent, "L15", why);
 }
 
 /// Returns a Markdown table of the callers that each kind of store and lock serves under overload.

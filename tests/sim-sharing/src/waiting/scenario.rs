@@ -243,7 +243,8 @@ impl Scenario {
             Workload::ShortTimeouts => {
                 self.round_trip = random.pick(&[2, 2, 100]) * MILLIS;
                 if random.chance(250_000) {
-                    self.fault = Fault::Close(time(random, SECONDS..3 * SECONDS));
+                    // The first pause after each of the holds below.
+                    self.fault = Fault::Close(random.pick(&[1_300, 2_700]) * MILLIS);
                 }
                 self.callers =
                     vec![Caller { hold: random.pick(&[200, 1_300]) * MILLIS, ..plain }; 15];

@@ -7,7 +7,7 @@ use crate::{
     time::MILLIS,
     waiting::{
         history::{CallRecord, History, Outcome},
-        scenario::{Fault, POLL, Scenario, StoreKind, Wait, Workload},
+        scenario::{Fault, Mode, POLL, Scenario, StoreKind, Wait, Workload},
     },
 };
 
@@ -84,10 +84,16 @@ fn check_outage(scenario: &Scenario, history: &History, call: &CallRecord, repor
         scenario.longest_ttl(),
         call.caller.mode.is_exclusive(),
     );
-    let local = history.calls.iter().filter(|it| it.caller.process == call.caller.process);
-    let is_behind_holder = local
-        .filter_map(CallRecord::hold)
-        .any(|hold| hold.start <= call.ended && hold.end >= call.caller.at);
+    let mut local = history.calls.iter().filter(|it| it.caller.process == call.caller.process);
+    let is_behind_holder = local.any(|it| {
+        // It may have its grant, and be stuck in the request for its record or its turnstile.
+        let may_be_stuck = (it.caller.has_label || it.caller.mode != Mode::Plain)
+            && it.caller.at < start
+            && it.ended >= call.caller.at
+            && it.id != call.id;
+        may_be_stuck
+            || it.hold().is_some_and(|hold| hold.start <= call.ended && hold.end >= call.caller.at)
+    });
     let has_no_evidence = call.caller.at >= start && !is_behind_holder;
     // A local release puts the next check off, and a waiter in a store's queue may only renew its entry.
     let until_request =

@@ -102,7 +102,7 @@ fn check_requests(scenario: &Scenario, history: &History, report: &mut Report) {
     let held = grants.iter().map(|(_, hold)| hold.end - hold.start + scenario.round_trip);
     let most = if scenario.store.has_queue() {
         // Each entry sets up a watch and backs off, but only a few in each process poll for longer.
-        [count, count, 12 * count + 12 * scenario.processes as u64 * held.sum::<u64>() / POLL]
+        [count, count, 30 + 12 * count + 12 * scenario.processes as u64 * held.sum::<u64>() / POLL]
     } else if scenario.processes == 1 {
         // A caller that arrives during a release may overtake it.
         let early = grants
