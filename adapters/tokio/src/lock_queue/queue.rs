@@ -241,8 +241,9 @@ impl Queue {
         // While requests time out, the first waiter that allows them more time takes over.
         let too_short = self.too_short.map(|(timeout, _)| timeout);
         let suits = |lock: &LockContext| Some(lock.config.attempt_timeout()) > too_short;
-        let caller =
-            self.waiters.iter().find(|it| suits(&it.lock)).or_else(|| self.waiters.first())?;
+        let caller = too_short
+            .and_then(|timeout| self.waiters.first_with_more_than(timeout))
+            .or_else(|| self.waiters.first())?;
         let caller = Arc::clone(caller);
         let overtakes = self.waiters.first()?.since != caller.since;
         self.attempt.take_if(|attempt| {

@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
     sync::Arc,
+    time::Duration,
 };
 
 use tokio::time::Instant;
@@ -21,6 +22,8 @@ pub(super) struct Waiters {
     /// Whether each writer was told to hold off readers.
     writers: BTreeMap<Epoch, bool>,
     alarms: BTreeSet<(Instant, Epoch)>,
+    /// No waiter has a longer attempt timeout.
+    longest_timeout: Duration,
     /// What all were told last.
     obstacle: Option<Obstacle>,
 }
@@ -43,6 +46,7 @@ impl Waiters {
         let (id, alarm) = (caller.since, caller.timeout.map(|_| Instant::now()));
         self.alarms.extend(alarm.map(|alarm| (alarm, id)));
         self.writers.extend((caller.mode != Mode::Plain).then_some((id, false)));
+        self.longest_timeout = self.longest_timeout.max(caller.lock.config.attempt_timeout());
         self.by_call.insert(id, Waiter { caller, alarm, is_past_half: false });
     }
 
@@ -60,6 +64,12 @@ impl Waiters {
 
     pub(super) fn first(&self) -> Option<&Arc<Caller>> {
         self.iter().next()
+    }
+
+    /// Returns the first waiter whose attempt timeout is longer than `timeout`.
+    pub(super) fn first_with_more_than(&self, timeout: Duration) -> Option<&Arc<Caller>> {
+        let mut callers = self.iter().take_while(|_| self.longest_timeout > timeout);
+        callers.find(|caller| caller.lock.config.attempt_timeout() > timeout)
     }
 
     /// Returns the waiter that a lease with the settings of `lock` goes to.
