@@ -52,7 +52,7 @@ fn fault(table: &str, number: &str) -> Option<String> {
 
 /// The number of every rule.
 pub(crate) fn numbers() -> impl Iterator<Item = String> {
-    let series = [('S', 45), ('L', 13), ('D', 8), ('C', 6)];
+    let series = [('S', 46), ('L', 17), ('D', 8), ('C', 6)];
     series.into_iter().flat_map(|(letter, last)| (1..=last).map(move |n| format!("{letter}{n}")))
 }
 
