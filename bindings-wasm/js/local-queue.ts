@@ -28,6 +28,9 @@ export interface Queued {
   readonly isTimingOut: boolean;
   /** Whether it has stopped asking for that reason, until it is started again. */
   readonly hasYielded: boolean;
+  /** Whether it has yielded, and `other` was made later. Such requests could otherwise overtake it forever. */
+  yieldedBefore(other: this): boolean;
+  readonly isAborted: boolean;
   /** Whether its attempt at the store can pass to and from other requests. */
   readonly sharesAttempt: boolean;
   hasTimingOf(other: this): boolean;
@@ -114,7 +117,7 @@ export class LocalQueue<Request extends Queued> {
     if (IN_WORKER || !head.sharesAttempt) return undefined;
     for (const next of this.#waiting.keys()) {
       if (!next.sharesAttempt || next.isShared !== head.isShared) break;
-      if (!next.hasTimingOf(head)) continue;
+      if (next.isAborted || !next.hasTimingOf(head)) continue;
       this.#waiting.delete(next);
       this.#heads.delete(head);
       this.#promote(next, 0);
@@ -167,7 +170,9 @@ export class LocalQueue<Request extends Queued> {
 
   /** A TTL that is too short for the link must not block requests with another one. */
   #mayStart(request: Request): boolean {
-    for (const head of this.#heads.keys()) if (!head.isTimingOut || head.hasTimingOf(request)) return false;
+    for (const head of this.#heads.keys()) {
+      if (!head.isTimingOut || head.hasTimingOf(request) || head.yieldedBefore(request)) return false;
+    }
     return true;
   }
 

@@ -22,6 +22,8 @@ const MAX_MALFORMED = 3;
 
 const workingStores = new WeakSet<Store>();
 
+let requestCount = 0;
+
 /** What the requests of one manager share. */
 export interface Shared {
   readonly defaults: ManagerOptions;
@@ -53,7 +55,7 @@ interface Attempt {
 
 export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued {
   readonly name: string;
-  hasYielded = false;
+  readonly #number = ++requestCount;
   readonly #shared: Shared;
   readonly #store: Store;
   readonly #options: LockOptions;
@@ -68,6 +70,8 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
   #lease: HeldLease | undefined;
   #pauseAlarm: Alarm | undefined;
   #unlisten: (() => void) | undefined;
+  /** The number of the latest request when it stopped asking, or `Infinity`. */
+  #yieldedAt = Infinity;
   #failedReleases = 0;
 
   /** Makes the request. It ends with one call of `resolve` or `reject`. */
@@ -125,6 +129,18 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
     return Math.min(this.#driver.due, this.#pauseAlarm?.due ?? Infinity);
   }
 
+  get hasYielded(): boolean {
+    return this.#yieldedAt < Infinity;
+  }
+
+  get isAborted(): boolean {
+    return Boolean(this.#options.signal?.aborted);
+  }
+
+  yieldedBefore(other: LockRequest): boolean {
+    return this.#yieldedAt < other.#number;
+  }
+
   hasTimingOf(other: LockRequest): boolean {
     const [a, b] = [this.#timing, other.#timing];
     return a.term === b.term && a.grace === b.grace;
@@ -146,7 +162,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
       return;
     }
     const started = this.#state === "waiting";
-    [this.#state, this.hasYielded] = ["suspended", false];
+    [this.#state, this.#yieldedAt] = ["suspended", Infinity];
     this.#leaveQueue();
     if (started) this.#replaceDriver();
   }
@@ -169,7 +185,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
       (this.#pauseAlarm ??= new Alarm(() => this.start())).set(pauseEnd);
       return this.#queue!.startTries();
     }
-    [this.#state, this.hasYielded] = ["waiting", false];
+    [this.#state, this.#yieldedAt] = ["waiting", Infinity];
     const seen = this.#shared.tokens.highest(this.name);
     if (seen !== undefined) this.#driver.remember(seen);
     const wait = { kind: this.#options.ifAvailable ? "once" : "forever" } as const;
@@ -316,7 +332,7 @@ export class LockRequest implements Listed, Listener, PageWatcher, Part, Queued 
       other.isShared === this.isShared &&
       (other.#timing.term ?? Infinity) > (this.#timing.term ?? Infinity);
     if (!this.#queue?.someHead(isBetter)) return;
-    [this.#state, this.hasYielded] = ["queued", true];
+    [this.#state, this.#yieldedAt] = ["queued", requestCount];
     this.#replaceDriver();
   }
 

@@ -110,6 +110,27 @@ scenario("L14: nor do the grants that reach them too late", 15, async (world) =>
   await Promise.all([short, process.locks.close()]);
 });
 
+scenario("L14: a waiter that has yielded is served once the link suits it", 5, async (world) => {
+  const process = world.process(network({ roundTrip: 700 }));
+  const short = world.call(process, { ttl: 3_000, timeout: 10_000 });
+  const crowd = world.crowd(process, 3, 20_000, { hold: 200 });
+  await sleep(3_000);
+  process.link.roundTrip = 20;
+  assert.equal((await short).outcome, "served");
+  await crowd;
+});
+
+scenario("waiters that share a signal have released a late grant when the first rejects", 1, async (world) => {
+  const { locks } = world.process(network({ roundTrip: 100, heedsSignal: false }));
+  const controller = new AbortController();
+  const [first, second] = [0, 1].map(() => assert.rejects(locks.acquire("lock", { signal: controller.signal })));
+  await sleep(60);
+  controller.abort();
+  await first;
+  assert.ok(world.grants[0].isReleased);
+  await second;
+});
+
 scenario("L15: overload costs only the excess", 16, async (world) => {
   const link = network({ roundTrip: oneOf(20, 100), recordsHolders: chance(0.5) });
   const { roundTrip } = link;
