@@ -73,6 +73,6 @@ mod tests {
 
     #[test]
     fn all_numbers_are_asked_for() {
-        assert_eq!(numbers().count(), 72);
+        assert_eq!(numbers().count(), 77);
     }
 }
