@@ -125,9 +125,14 @@ impl LeaseConfig {
 
     /// Returns the requested TTL. Deadlines are computed from the TTL that the store grants.
     #[must_use]
-    #[doc(alias("ttl"))]
-    pub const fn term(&self) -> Duration {
+    pub const fn ttl(&self) -> Duration {
         self.term.get()
+    }
+
+    /// Another name for [`ttl`](Self::ttl).
+    #[must_use]
+    pub const fn term(&self) -> Duration {
+        self.ttl()
     }
 
     /// Returns the grace period: how long before the deadline the machine reports `Stopping`.
