@@ -113,6 +113,9 @@ pub enum Reply {
         retry_after: Option<Duration>,
     },
     /// The lease or the queue entry was extended for another `term`. Answers `Renew`.
+    ///
+    /// A store's renewals must either keep every earlier promise, or always set exactly the
+    /// requested TTL. This reply can be lost, so the holder would not learn of any other reduction.
     Renewed {
         /// The TTL that the store granted, counted from when this request was sent.
         term: Duration,

@@ -184,8 +184,9 @@ impl Lease {
         self.phase = Phase::Held(holding);
         self.claim = RequestState::Idle;
         self.watch = RequestState::Idle;
-        // If a renewal of the queue entry is in flight, it now counts as the lease's renewal.
-        if !self.ttl_request.is_in_flight() {
+        // A renewal of the queue entry that is in flight now counts as the lease's renewal, unless
+        // the grant has a TTL of its own. The store may then have extended only the entry (D3).
+        if !self.ttl_request.is_in_flight() || matches!(promise, Promise::Term(_)) {
             self.ttl_request = RequestState::At(self.first_renewal(sent, ttl));
         }
     }

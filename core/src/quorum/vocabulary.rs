@@ -149,7 +149,8 @@ pub enum NodeReply {
         /// The node's counter.
         counter: Token,
     },
-    /// The lock was extended for another `term`. Answers `Renew`.
+    /// The lock was extended for another `term`. Answers `Renew`. The rule of
+    /// [`Reply::Renewed`](crate::Reply::Renewed) applies to each node.
     Renewed {
         /// The granted TTL.
         term: Duration,
