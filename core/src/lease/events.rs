@@ -74,11 +74,11 @@ impl Events {
         if let Some(reason) = self.denied.take() {
             return Some(Event::Denied { reason });
         }
-        if core::mem::take(&mut self.closed) {
-            return Some(Event::Closed);
-        }
         if core::mem::take(&mut self.in_use) {
             return Some(Event::Denied { reason: DenyReason::InUse });
+        }
+        if core::mem::take(&mut self.closed) {
+            return Some(Event::Closed);
         }
         None
     }

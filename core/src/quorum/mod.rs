@@ -209,13 +209,13 @@ impl<const N: usize> Quorum<N> {
                 Output::Wait(timer) => break timer.unwrap_or(Instant::NEVER),
             }
         };
-        let is_clean = self.nodes.iter().all(Node::is_clean);
-        if let Some(generation) = self.closing.take_if(|_| is_clean) {
-            return QuorumOutput::Event { generation, event: Event::Closed };
-        }
         if core::mem::take(&mut self.in_use) {
             let (generation, reason) = (self.lease.generation(), DenyReason::InUse);
             return QuorumOutput::Event { generation, event: Event::Denied { reason } };
+        }
+        let is_clean = self.nodes.iter().all(Node::is_clean);
+        if let Some(generation) = self.closing.take_if(|_| is_clean) {
+            return QuorumOutput::Event { generation, event: Event::Closed };
         }
         if let Some(request) = self.next_request() {
             return request;
