@@ -20,6 +20,8 @@ pub(super) struct Holding {
     grace_start: Instant,
     /// When the lease ends. This and `grace_start` apply only if [`Self::has_deadline`].
     deadline: Instant,
+    /// See [`Lease::round_trip`].
+    round_trip: Micros,
     /// The number of consecutive failed renewals.
     failures: u32,
     /// Whether the grace period has begun.
@@ -115,9 +117,11 @@ impl Lease {
     /// Returns when a grant is due for renewal: after a third of its TTL, or halfway to its grace
     /// period if that is earlier.
     pub(super) fn renewal_time(&self, sent: Instant, ttl: Micros) -> Instant {
-        sent.timer_after(
-            LeaseConfig::renewal_interval(ttl).min(self.time_before_grace(ttl).divided_by(2)),
-        )
+        sent.timer_after(self.renewal_delay(ttl))
+    }
+
+    fn renewal_delay(&self, ttl: Micros) -> Micros {
+        LeaseConfig::renewal_interval(ttl).min(self.time_before_grace(ttl).divided_by(2))
     }
 
     /// Returns when to renew a new grant.
@@ -171,6 +175,7 @@ impl Lease {
             validity,
             grace_start: Instant::ZERO,
             deadline: Instant::ZERO,
+            round_trip: self.round_trip(sent, ttl),
             failures: 0,
             stopping: false,
             renewed_for_detach: false,
@@ -200,8 +205,33 @@ impl Lease {
         if matches!(holding.validity, Validity::Term(granted) if granted > ttl) {
             holding.set_deadline(holding.deadline.min(end), grace);
         }
-        let nonce = holding.nonce;
-        Some(self.send(RequestKind::Renew { nonce, term: ttl.get() }))
+        let (nonce, round_trip) = (holding.nonce, holding.round_trip);
+        // Leave time for a second attempt, unless replies are too slow for two. The factor allows
+        // for a quorum, which gives each node half of the timeout.
+        let timeout = self.time_for_two_attempts().divided_by(2);
+        let timeout = timeout.max(round_trip.times(5).divided_by(2)).max(Micros(1));
+        let respond_by = self.request_deadline().min(self.now.timer_after(timeout));
+        Some(self.send_by(RequestKind::Renew { nonce, term: ttl.get() }, respond_by))
+    }
+
+    /// Returns how long a reply took that granted less than the requested TTL. For a full grant it
+    /// makes no difference, and is zero so that equivalent states compare equal.
+    fn round_trip(&self, sent: Instant, ttl: Micros) -> Micros {
+        if ttl < self.config.timing().ttl { self.now.since(sent) } else { Micros::ZERO }
+    }
+
+    /// Returns the time in which a renewal and its first retry must fit (D7). It is unlimited after
+    /// a failure, and for a session lock.
+    ///
+    /// The configuration leaves enough time for the requested TTL, but a store may grant less.
+    fn time_for_two_attempts(&self) -> Micros {
+        let Phase::Held(Holding {
+            validity: Validity::Term(ttl), failures: 0, grace_start, ..
+        }) = self.phase
+        else {
+            return Micros(u64::MAX);
+        };
+        self.time_before_grace(ttl).minus(self.renewal_delay(ttl)).max(grace_start.since(self.now))
     }
 
     pub(super) fn renewal_answered(&mut self, reply: Reply, sent: Instant) {
@@ -235,9 +265,10 @@ impl Lease {
         let floor = self.earliest_renewal(ttl);
         self.ttl_request = RequestState::At(next.max(floor));
 
-        let grace = self.config.timing().grace;
+        let (grace, round_trip) = (self.config.timing().grace, self.round_trip(sent, ttl));
         let Phase::Held(holding) = &mut self.phase else { return };
         holding.validity = validity;
+        holding.round_trip = round_trip;
         holding.set_deadline(deadline, grace);
         if core::mem::take(&mut holding.failures) > 0 {
             self.events.recovered();
@@ -248,6 +279,7 @@ impl Lease {
     /// (S11). A session lock is lost at once if the outcome is unknown. A permanent refusal is
     /// retried only with `retry_refusals`.
     pub(super) fn renewal_failed(&mut self, failure: Failure) {
+        let longest_pause = self.time_for_two_attempts().divided_by(8);
         let (config, jitter) = (&self.config, &mut self.jitter);
         let Phase::Held(holding) = &mut self.phase else { return };
         // The session may have ended, and then no TTL keeps other clients out.
@@ -265,7 +297,7 @@ impl Lease {
                 holding.set_deadline(start.deadline_after(config.usable_micros(ttl)), grace);
             }
         }
-        let pause = retry_pause(config, jitter, holding.failures);
+        let pause = retry_pause(config, jitter, holding.failures).min(longest_pause);
         holding.failures = holding.failures.saturating_add(1);
         self.ttl_request = match config.effective_failure(failure) {
             Failure::Refused { permanent: true, .. } => RequestState::Idle,

@@ -513,9 +513,12 @@ impl Lease {
     }
 
     fn send(&mut self, kind: RequestKind) -> (Output, SentRequest) {
-        let respond_by =
-            self.now.timer_after(self.config.timing().attempt_timeout).min(self.phase_timer());
-        self.send_by(kind, respond_by)
+        self.send_by(kind, self.request_deadline())
+    }
+
+    /// Returns when a request that is sent now times out.
+    fn request_deadline(&self) -> Instant {
+        self.now.timer_after(self.config.timing().attempt_timeout).min(self.phase_timer())
     }
 
     fn send_by(&mut self, kind: RequestKind, respond_by: Instant) -> (Output, SentRequest) {
