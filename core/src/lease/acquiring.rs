@@ -33,6 +33,8 @@ pub(super) struct Acquiring {
     /// Whether a request with this nonce has an unknown outcome, so the store may have granted it.
     pub(super) unresolved: bool,
     pub(super) entry: Option<QueueEntry>,
+    /// Whether a caller that tries only once has already lost a queue entry.
+    pub(super) lost_entry: bool,
     /// The number of consecutive failed requests.
     pub(super) failures: u16,
     /// The last pause between two polls.
@@ -59,6 +61,7 @@ impl Acquiring {
             first_sent: None,
             unresolved: false,
             entry: None,
+            lost_entry: false,
             failures: 0,
             last_pause: Micros::ZERO,
             hinted: false,
@@ -71,6 +74,13 @@ impl Acquiring {
     /// Returns whether `nonce` is the current attempt's, and has been sent.
     pub(super) fn has_sent(&self, nonce: Nonce) -> bool {
         self.nonce == nonce && self.first_sent.is_some()
+    }
+
+    /// Returns whether the nonce is still worth retrying at `retry`. A grant counts from its first
+    /// send (D2), so that ends after half of the usable TTL.
+    pub(super) fn is_fresh(&self, retry: Instant, config: &LeaseConfig) -> bool {
+        let half = config.usable_micros(config.timing().ttl).divided_by(2);
+        self.first_sent.is_some_and(|sent| retry.since(sent) < half)
     }
 
     /// Returns the deadline of the wait or that of the queue entry, whichever is earlier.
@@ -296,14 +306,11 @@ impl Lease {
     /// (S10). This applies even to a caller that tries only once. A session is closed instead.
     pub(super) fn attempt_failed(&mut self, failure: Failure) {
         let retry = self.next_retry(failure);
-        // A grant counts from the nonce's first send (D2). Once half of the usable TTL has passed,
-        // the nonce is no longer worth retrying.
-        let half = self.config.usable_micros(self.config.timing().ttl).divided_by(2);
         let session = self.is_session_store();
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
         acquiring.found_busy = false;
         acquiring.deny_reason = DenyReason::Failed(failure);
-        let nonce_is_fresh = acquiring.first_sent.is_some_and(|sent| retry.since(sent) < half);
+        let nonce_is_fresh = acquiring.is_fresh(retry, &self.config);
         if acquiring.entry.is_some() {
             let unknown = failure == Failure::Unknown;
             if acquiring.once && (!nonce_is_fresh || unknown && session) {

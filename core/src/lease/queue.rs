@@ -85,10 +85,16 @@ impl Lease {
         }
     }
 
-    /// Cleans up the entry, and joins the queue again with a new nonce.
+    /// Cleans up the entry, and joins the queue again with a new nonce. A caller that tries only
+    /// once gives up at its second lost entry (L19).
     fn entry_lost(&mut self, action: Action) {
         let retry = self.next_poll(None);
         self.restart_attempt(retry, Some(action));
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return };
+        if acquiring.once && core::mem::replace(&mut acquiring.lost_entry, true) {
+            let reason = acquiring.deny_reason;
+            self.deny(reason);
+        }
     }
 
     /// Handles the reply to a claim. A TTL counts from the entry's last renewal, or from `sent` if
@@ -127,16 +133,19 @@ impl Lease {
     /// Repeats a claim whose grant is already due for renewal.
     ///
     /// A store may hand the lock to the next waiter with a short TTL, and give it the full TTL at
-    /// the next claim. The first repeat is immediate, and later ones back off.
+    /// the next claim. The first repeat is immediate, and later ones back off. A caller that tries
+    /// only once gives up when it would stop retrying a failed request (L19).
     fn claim_again(&mut self) {
         let retry = self.next_retry(Failure::Unknown);
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
         let previous = core::mem::replace(&mut acquiring.deny_reason, DenyReason::TooLate);
-        self.claim = if previous == DenyReason::TooLate {
-            RequestState::At(retry)
+        if previous != DenyReason::TooLate {
+            self.claim = RequestState::Due;
+        } else if acquiring.once && !acquiring.is_fresh(retry, &self.config) {
+            self.deny(DenyReason::TooLate);
         } else {
-            RequestState::Due
-        };
+            self.claim = RequestState::At(retry);
+        }
     }
 
     fn not_yet(&mut self, retry_after: Option<Duration>) {
