@@ -38,6 +38,8 @@ enum State {
     Working,
     /// The holder has been told to stop, because of the limit or by the lease.
     Warned,
+    /// The limit has been reported as a loss, and the lease is not released yet.
+    Reached,
     Ended,
 }
 
@@ -84,7 +86,7 @@ impl TimeLimit {
         }
     }
 
-    /// Ends the limit, because the lease was released. It reports nothing more.
+    /// Ends the limit, because the lease was released or detached. It reports nothing more.
     pub const fn cancel(&mut self) {
         self.state = State::Ended;
     }
@@ -103,7 +105,7 @@ impl TimeLimit {
             _ if self.end == Instant::NEVER => None,
             State::Working => Some(self.end.before(self.grace)),
             State::Warned => Some(self.end),
-            State::Ended => None,
+            State::Reached | State::Ended => None,
         }
     }
 
@@ -115,7 +117,7 @@ impl TimeLimit {
             self.state = State::Warned;
             return Some(Event::Stopping { until: self.end });
         }
-        self.state = State::Ended;
+        self.state = State::Reached;
         Some(Event::Lost { reason: LossReason::TimeLimit })
     }
 
@@ -130,12 +132,18 @@ impl TimeLimit {
     }
 
     /// Adjusts an event of the lease, or drops one that would undo or repeat the warning.
-    /// [`Event::Acquired`] starts the limit.
+    ///
+    /// [`Event::Acquired`] acts like [`start`](Self::start), so another lease's grant gives a warned
+    /// holder no more time. After [`cancel`](Self::cancel), or a lease's `Lost` or `Released`, it
+    /// starts a new limit instead.
     pub fn filter(&mut self, now: Instant, event: Event) -> Option<Event> {
         let working = self.state == State::Working;
         match event {
             Event::Acquired { token, basis } => {
-                (self.state, self.end) = (State::Working, now.timer_after(self.limit));
+                if self.state == State::Ended {
+                    (self.state, self.end) = (State::Working, Instant::NEVER);
+                }
+                self.start(now);
                 Some(Event::Acquired { token, basis: self.cap(basis) })
             }
             Event::AtRisk => working.then_some(event),
