@@ -13,6 +13,9 @@ use crate::{
     micros::Micros,
 };
 
+/// Limits how often an observer asks while a dead leader's TTL runs out.
+const SHORTEST_PAUSE: Micros = Micros(10_000);
+
 /// The state of an election, apart from its lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Announcements {
@@ -176,9 +179,16 @@ impl Announcements {
         self.look = self.after_pause(None, config);
         let Timing { ttl, .. } = config.timing();
         let ttl = remaining.map_or(ttl, Micros::of);
-        let until = pending.sent.deadline_after(config.usable_micros(ttl));
+        let usable = config.usable_micros(ttl);
+        let until = pending.sent.deadline_after(usable);
         self.observation =
             leader.filter(|_| self.now < until).map(|leader| Observation { leader, until });
+        if self.observation.is_some() {
+            // The leader's TTL may be shorter than this observer's pause (L9).
+            let halfway = pending.sent.timer_after(usable.divided_by(2));
+            let refresh = halfway.max(self.now.timer_after(SHORTEST_PAUSE));
+            self.look = RequestState::At(refresh.min(self.look.next_timer()));
+        }
     }
 
     fn failed(&mut self, op: OpId, failure: Failure, config: &LeaseConfig) {
