@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use super::vocabulary::{ElectionInput, Leader};
 use crate::{
-    Failure, Input, Instant, LeaseConfig, Nonce, OpId, Token,
+    Event, Failure, Input, Instant, LeaseConfig, Nonce, OpId, Token,
     config::Timing,
     lease::{
         relative,
@@ -102,9 +102,14 @@ impl Announcements {
         }
     }
 
-    /// Schedules publishing the value, because the lock was acquired.
-    pub(super) const fn elected(&mut self) {
-        self.proclaim = RequestState::Due;
+    /// Schedules publishing the value after a grant. It does so again after an outage, because a
+    /// failover can keep the lock and lose the value (L9).
+    pub(super) const fn lock_reported(&mut self, event: Event) {
+        if matches!(event, Event::Acquired { .. }) {
+            self.proclaim = RequestState::Due;
+        } else if matches!(event, Event::Recovered { .. }) && self.proclaim.is_idle() {
+            self.proclaim.expedite();
+        }
     }
 
     /// Returns the next output, after `lock` has returned `Wait(lock_timer)`.

@@ -9,7 +9,7 @@ pub use vocabulary::{ElectionInput, ElectionOutput, Leader};
 
 use self::announcements::{Announcements, Lock, Next};
 use crate::{
-    Event, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Token,
+    Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Token,
     lease::request::SentRequest,
 };
 
@@ -125,8 +125,8 @@ impl Election {
         let timer = match self.lease.poll() {
             Output::Wait(timer) => timer,
             output @ (Output::Event { .. } | Output::Request { .. }) => {
-                if let Output::Event { event: Event::Acquired { .. }, .. } = output {
-                    self.announcements.elected();
+                if let Output::Event { event, .. } = output {
+                    self.announcements.lock_reported(event);
                 }
                 return ElectionOutput::Lease(output);
             }

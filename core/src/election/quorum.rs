@@ -5,8 +5,8 @@ use super::{
     vocabulary::{ElectionInput, Leader},
 };
 use crate::{
-    Event, Held, Input, Instant, LeaseConfig, Nonce, OpId, Quorum, QuorumInput, QuorumOutput,
-    Token, lease::request::SentRequest,
+    Held, Input, Instant, LeaseConfig, Nonce, OpId, Quorum, QuorumInput, QuorumOutput, Token,
+    lease::request::SentRequest,
 };
 
 /// An [`Election`](crate::Election) whose lock is a [`Quorum`] of `N` nodes.
@@ -145,8 +145,8 @@ impl<const N: usize> QuorumElection<N> {
         let timer = match self.quorum.poll() {
             QuorumOutput::Wait(timer) => timer,
             output @ (QuorumOutput::Event { .. } | QuorumOutput::Request { .. }) => {
-                if let QuorumOutput::Event { event: Event::Acquired { .. }, .. } = output {
-                    self.announcements.elected();
+                if let QuorumOutput::Event { event, .. } = output {
+                    self.announcements.lock_reported(event);
                 }
                 return QuorumElectionOutput::Quorum(output);
             }
