@@ -35,6 +35,8 @@ pub struct PermitLease {
     holds_queue: bool,
     /// The nonce of the latest acquire. The lease accepts a grant for no other.
     attempt: Option<Nonce>,
+    /// Whether the lease or the network repeated that acquire. A copy may have taken another slot.
+    repeated: bool,
     /// What that nonce was granted, with the token of the shared grant.
     grant: Option<(SlotGrant, Token)>,
 }
@@ -96,7 +98,7 @@ impl PermitLease {
     #[must_use]
     pub fn new(limit: u32, first: u32, holds_queue: bool) -> Self {
         let first = first.checked_rem(limit).unwrap_or(0);
-        Self { limit, first, holds_queue, attempt: None, grant: None }
+        Self { limit, first, holds_queue, attempt: None, repeated: false, grant: None }
     }
 
     /// Derives the slot's nonce from the lease's. They must differ, because a store may key its
@@ -109,12 +111,14 @@ impl PermitLease {
     /// Returns what to send for a request of the lease. Call it in the order of the requests.
     pub fn request(&mut self, kind: RequestKind) -> PermitRequest {
         let is_acquire = matches!(kind, RequestKind::Acquire { .. });
-        if is_acquire && self.attempt != Some(kind.nonce()) {
-            (self.attempt, self.grant) = (Some(kind.nonce()), None);
+        if is_acquire {
+            self.repeated = self.attempt.replace(kind.nonce()) == Some(kind.nonce());
+            self.grant = self.grant.filter(|_| self.repeated);
         }
-        // Once a slot is granted, renew and release only that slot. Otherwise the store could renew
-        // a different slot while the holder's expires.
-        let known = self.slot().filter(|_| !is_acquire && self.attempt == Some(kind.nonce()));
+        // Once a slot is granted, renew only that slot. Otherwise the store could renew a different
+        // slot while the holder's expires.
+        let searches = is_acquire || self.repeated && matches!(kind, RequestKind::Release { .. });
+        let known = self.slot().filter(|_| !searches && self.attempt == Some(kind.nonce()));
         let (first, count) = known.map_or((self.first, self.limit), |slot| (slot.number, 1));
         PermitRequest { kind, limit: self.limit, first, count, holds_queue: self.holds_queue }
     }
@@ -130,7 +134,10 @@ impl PermitLease {
         }
         match slot.filter(|slot| slot.number < self.limit) {
             Some(slot) if *self.grant.get_or_insert((slot, token)) == (slot, token) => reply,
-            Some(_) | None => Reply::Busy { retry_after: None, holder: None },
+            Some(_) | None => {
+                self.repeated = true;
+                Reply::Busy { retry_after: None, holder: None }
+            }
         }
     }
 
