@@ -46,6 +46,10 @@ impl Cleanups {
         self.entries.iter().all(Option::is_none)
     }
 
+    pub(crate) fn is_full(&self) -> bool {
+        self.entries.iter().all(Option::is_some)
+    }
+
     /// Adds a cleanup, or makes the existing one for `nonce` due again. `in_flight` says whether
     /// the request of the first cleanup is in flight.
     pub(crate) fn add(&mut self, nonce: Nonce, action: Action, in_flight: bool) {

@@ -500,7 +500,7 @@ impl Lease {
         {
             return Some(self.send(RequestKind::Unwatch { nonce }).0);
         }
-        if self.ttl_request == RequestState::Due {
+        if self.ttl_request == RequestState::Due && !self.waits_for_cleanups() {
             return self.send_ttl_request();
         }
         if self.claim == RequestState::Due {
@@ -510,6 +510,14 @@ impl Lease {
             return self.send_watch();
         }
         None
+    }
+
+    /// Returns whether a new attempt must wait, because its cleanup would replace another. A session
+    /// lock has no TTL, so it would stay for as long as its connection (L8).
+    fn waits_for_cleanups(&self) -> bool {
+        self.is_session_store()
+            && self.cleanups.is_full()
+            && matches!(&self.phase, Phase::Acquiring(it) if !it.once && !it.has_sent(it.nonce))
     }
 
     fn send(&mut self, kind: RequestKind) -> (Output, SentRequest) {
