@@ -279,7 +279,7 @@ impl Lease {
     /// (S11). A session lock is lost at once if the outcome is unknown. A permanent refusal is
     /// retried only with `retry_refusals`.
     pub(super) fn renewal_failed(&mut self, failure: Failure) {
-        let longest_pause = self.time_for_two_attempts().divided_by(8);
+        let longest_pause = self.time_for_two_attempts().divided_by(4);
         let (config, jitter) = (&self.config, &mut self.jitter);
         let Phase::Held(holding) = &mut self.phase else { return };
         // The session may have ended, and then no TTL keeps other clients out.
