@@ -6,17 +6,21 @@
 
 mod canonical;
 mod node;
+mod release;
 mod round;
+mod sending;
 mod vocabulary;
 
 pub use vocabulary::{NodeReply, NodeRequest, QuorumInput, QuorumOutput};
 
-use self::node::{Goal, Node, Round, Vote};
+use self::{
+    node::{Goal, Node, Round, Vote},
+    release::Releasing,
+};
 use crate::{
     DenyReason, Event, Failure, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output,
-    Reply, RequestKind, Token,
+    RequestKind, Token,
     lease::request::{RequestState, SentRequest},
-    micros::Micros,
 };
 
 /// The client-side state machine for a lock kept on `N` independent stores (nodes), as in RedLock.
@@ -80,16 +84,6 @@ pub struct Quorum<const N: usize> {
     closing: Option<u32>,
     /// Whether `Denied { InUse }` is pending, for an `Acquire` that came during `closing`.
     in_use: bool,
-}
-
-/// The inner lease's release, and the nodes that have acknowledged it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Releasing<const N: usize> {
-    parent: OpId,
-    nonce: Nonce,
-    acknowledged: [bool; N],
-    /// How many of those did not have the lock.
-    gone: u8,
 }
 
 impl<const N: usize> Quorum<N> {
@@ -242,13 +236,7 @@ impl<const N: usize> Quorum<N> {
                 let goal = Goal::Renew { token };
                 self.start_round(Round { parent, nonce, ttl, until, goal, probing: false });
             }
-            RequestKind::Release { nonce } => {
-                let targets = self.release_nonce(nonce);
-                let acknowledged = targets.map(|is_target| !is_target);
-                let gone = acknowledged.iter().filter(|&&done| done).count() as u8;
-                self.releasing = Some(Releasing { parent, nonce, acknowledged, gone });
-                self.release_acknowledged();
-            }
+            RequestKind::Release { nonce } => self.start_release(parent, nonce),
             RequestKind::Enqueue { .. }
             | RequestKind::Claim { .. }
             | RequestKind::Disconnect { .. }
@@ -294,78 +282,9 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
-    /// Schedules a release of `nonce` on every node where it may be the owner, and returns those
-    /// nodes.
-    fn release_nonce(&mut self, nonce: Nonce) -> [bool; N] {
-        if self.round.is_some_and(|round| round.nonce == nonce) {
-            self.end_round();
-        }
-        let current = self.current == Some(nonce);
-        if current {
-            self.current = None;
-        }
-        let mut targets = [true; N];
-        for (node, is_target) in self.nodes.iter_mut().zip(&mut targets) {
-            if current {
-                *is_target = node.may_own;
-                node.reset_ownership();
-            }
-            if *is_target {
-                node.schedule_cleanup(nonce);
-            }
-        }
-        targets
-    }
-
     fn end_round(&mut self) {
         self.round = None;
         self.nodes.iter_mut().for_each(Node::abandon_request);
-    }
-
-    fn next_request(&mut self) -> Option<QuorumOutput> {
-        let (now, config) = (self.now, *self.lease.config());
-        for index in 0..N {
-            let node = self.nodes.get_mut(index)?;
-            if !node.release.is_in_flight()
-                && let Some(cleanup) = node.cleanups.start_next(now, || config.max_lifetime())
-            {
-                let respond_by = now.timer_after(config.timing().attempt_timeout);
-                let kind = NodeRequest::Release { nonce: cleanup.nonce };
-                let (request, pending) = self.send(index, kind, respond_by);
-                self.nodes.get_mut(index)?.release = pending.into();
-                return Some(request);
-            }
-            let node = self.nodes.get(index)?;
-            if node.request == RequestState::Due
-                && let Some(round) = self.round
-            {
-                // A node gets only part of the round's remaining time. If it does not reply, there
-                // is still time for the other nodes or the second phase.
-                let divisor = if round.probing { 8 } else { 2 };
-                let timeout = round.until.since(now).divided_by(divisor).max(Micros(1));
-                let respond_by = now.timer_after(timeout);
-                let kind = round.request(node.rejoining);
-                let (request, pending) = self.send(index, kind, respond_by);
-                let node = self.nodes.get_mut(index)?;
-                node.request = pending.into();
-                if let NodeRequest::Lock { .. } = kind {
-                    node.lock_sent();
-                }
-                return Some(request);
-            }
-        }
-        None
-    }
-
-    fn send(
-        &mut self,
-        index: usize,
-        kind: NodeRequest,
-        respond_by: Instant,
-    ) -> (QuorumOutput, SentRequest) {
-        let node = u8::try_from(index).unwrap_or(u8::MAX);
-        let (op, pending) = self.allocate_op(node, respond_by);
-        (QuorumOutput::Request { node, op, kind, respond_by }, pending)
     }
 
     pub(crate) const fn lease(&self) -> &Lease {
@@ -426,44 +345,6 @@ impl<const N: usize> Quorum<N> {
         match op.sequence.checked_rem(Self::NODES) {
             Some(index) => index as usize,
             None => 0,
-        }
-    }
-
-    fn release_answered(&mut self, index: usize, reply: NodeReply) {
-        if !matches!(reply, NodeReply::Released | NodeReply::Gone) {
-            return self.release_failed(index, Failure::Unknown);
-        }
-        let Some(node) = self.nodes.get_mut(index) else { return };
-        let gone = reply == NodeReply::Gone && node.cleanups.sent_once().is_some();
-        let Some(cleanup) = node.cleanups.acknowledged() else { return };
-        if let Some(releasing) = self.releasing.as_mut().filter(|all| all.nonce == cleanup.nonce)
-            && let Some(acknowledged) = releasing.acknowledged.get_mut(index)
-        {
-            // Count each node once, even if a late grant caused a second release.
-            releasing.gone = releasing.gone.saturating_add(u8::from(gone && !*acknowledged));
-            *acknowledged = true;
-            self.release_acknowledged();
-        }
-    }
-
-    /// Answers the inner lease's release once a majority has acknowledged it.
-    fn release_acknowledged(&mut self) {
-        let acknowledged = |releasing: &mut Releasing<N>| {
-            releasing.acknowledged.iter().filter(|&&done| done).count() >= Self::MAJORITY
-        };
-        if let Some(Releasing { parent: op, gone, .. }) = self.releasing.take_if(acknowledged) {
-            let had_no_majority = usize::from(gone) > N.saturating_sub(Self::MAJORITY);
-            let reply = if had_no_majority { Reply::Gone } else { Reply::Released };
-            self.lease.handle(self.now, Input::Reply { op, reply, as_of: None });
-        }
-    }
-
-    fn release_failed(&mut self, index: usize, failure: Failure) {
-        let (now, config) = (self.now, *self.lease.config());
-        if let Some(node) = self.nodes.get_mut(index) {
-            node.cleanups.failed(config.effective_failure(failure), false, now, |failures| {
-                config.retry_pause(failures)
-            });
         }
     }
 

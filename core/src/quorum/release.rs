@@ -1,0 +1,86 @@
+//! Releases a nonce on the nodes, and counts their acknowledgements.
+
+use super::{NodeReply, Quorum};
+use crate::{Failure, Input, Nonce, OpId, Reply};
+
+/// The inner lease's release, and the nodes that have acknowledged it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Releasing<const N: usize> {
+    pub(super) parent: OpId,
+    nonce: Nonce,
+    acknowledged: [bool; N],
+    /// How many of those did not have the lock.
+    gone: u8,
+}
+
+impl<const N: usize> Quorum<N> {
+    /// Turns the inner lease's release into releases on the nodes.
+    pub(super) fn start_release(&mut self, parent: OpId, nonce: Nonce) {
+        let targets = self.release_nonce(nonce);
+        let acknowledged = targets.map(|is_target| !is_target);
+        let gone = acknowledged.iter().filter(|&&done| done).count() as u8;
+        self.releasing = Some(Releasing { parent, nonce, acknowledged, gone });
+        self.release_acknowledged();
+    }
+
+    /// Schedules a release of `nonce` on every node where it may be the owner, and returns those
+    /// nodes.
+    pub(super) fn release_nonce(&mut self, nonce: Nonce) -> [bool; N] {
+        if self.round.is_some_and(|round| round.nonce == nonce) {
+            self.end_round();
+        }
+        let current = self.current == Some(nonce);
+        if current {
+            self.current = None;
+        }
+        let mut targets = [true; N];
+        for (node, is_target) in self.nodes.iter_mut().zip(&mut targets) {
+            if current {
+                *is_target = node.may_own;
+                node.reset_ownership();
+            }
+            if *is_target {
+                node.schedule_cleanup(nonce);
+            }
+        }
+        targets
+    }
+
+    pub(super) fn release_answered(&mut self, index: usize, reply: NodeReply) {
+        if !matches!(reply, NodeReply::Released | NodeReply::Gone) {
+            return self.release_failed(index, Failure::Unknown);
+        }
+        let Some(node) = self.nodes.get_mut(index) else { return };
+        let gone = reply == NodeReply::Gone && node.cleanups.sent_once().is_some();
+        let Some(cleanup) = node.cleanups.acknowledged() else { return };
+        if let Some(releasing) = self.releasing.as_mut().filter(|all| all.nonce == cleanup.nonce)
+            && let Some(acknowledged) = releasing.acknowledged.get_mut(index)
+        {
+            // Count each node once, even if a late grant caused a second release.
+            releasing.gone = releasing.gone.saturating_add(u8::from(gone && !*acknowledged));
+            *acknowledged = true;
+            self.release_acknowledged();
+        }
+    }
+
+    /// Answers the inner lease's release once a majority has acknowledged it.
+    fn release_acknowledged(&mut self) {
+        let acknowledged = |releasing: &mut Releasing<N>| {
+            releasing.acknowledged.iter().filter(|&&done| done).count() >= Self::MAJORITY
+        };
+        if let Some(Releasing { parent: op, gone, .. }) = self.releasing.take_if(acknowledged) {
+            let had_no_majority = usize::from(gone) > N.saturating_sub(Self::MAJORITY);
+            let reply = if had_no_majority { Reply::Gone } else { Reply::Released };
+            self.lease.handle(self.now, Input::Reply { op, reply, as_of: None });
+        }
+    }
+
+    pub(super) fn release_failed(&mut self, index: usize, failure: Failure) {
+        let (now, config) = (self.now, *self.lease.config());
+        if let Some(node) = self.nodes.get_mut(index) {
+            node.cleanups.failed(config.effective_failure(failure), false, now, |failures| {
+                config.retry_pause(failures)
+            });
+        }
+    }
+}
