@@ -279,6 +279,9 @@ impl<const N: usize> Quorum<N> {
 
     /// Returns the failure to report to the inner lease. It is permanent only if permanent refusals
     /// alone rule out a majority. Otherwise it is the node failure with the least certain outcome.
+    ///
+    /// If so many nodes have certainly not executed a `Lock` that no majority remains, the others'
+    /// outcomes make no difference, and do not count (L19).
     fn worst_failure(&self) -> Failure {
         let failures = self.nodes.iter().filter_map(|node| match node.vote {
             Vote::Failed(failure) => Some(failure),
@@ -303,6 +306,10 @@ impl<const N: usize> Quorum<N> {
             Failure::NotSent => 2,
             Failure::Refused { permanent: true, .. } => 3,
         };
+        let is_certain = |failure: &Failure| *failure != Failure::Unknown;
+        let is_decided = matches!(self.round, Some(Round { goal: Goal::Lock { .. }, .. }))
+            && failures.clone().filter(is_certain).count() > N.saturating_sub(Self::MAJORITY);
+        let failures = failures.filter(|failure| !is_decided || is_certain(failure));
         let mut worst = failures.min_by_key(certainty).unwrap_or(Failure::Unknown);
         if let Failure::Refused { permanent, .. } = &mut worst {
             // The other nodes may form a majority on a retry.
