@@ -113,10 +113,10 @@ impl Node {
         self.unresolved = false;
     }
 
-    pub(super) const fn is_awaited(&self) -> bool {
-        matches!(self.vote, Vote::Pending)
-            && !matches!(self.request, RequestState::Idle)
-            && !self.unresponsive
+    /// Returns whether the round waits for this node's vote. Even an unresponsive node is asked
+    /// first, because only a reply shows that it has recovered (L18).
+    pub(super) fn is_awaited(&self) -> bool {
+        self.request == RequestState::Due || self.request.is_in_flight() && !self.unresponsive
     }
 
     pub(super) fn is_clean(&self) -> bool {
