@@ -87,7 +87,8 @@ pub enum Event {
         /// The token granted.
         got: Token,
     },
-    /// Cleanup in the store has finished or timed out. The generation is over.
+    /// Cleanup in the store has finished or timed out, for a [`Quorum`](crate::Quorum) on a
+    /// majority of its nodes. The generation is over.
     Closed,
 }
 

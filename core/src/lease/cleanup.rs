@@ -50,6 +50,16 @@ impl Cleanups {
         self.entries.iter().all(Option::is_some)
     }
 
+    /// Returns whether any cleanup has failed.
+    pub(crate) fn any_failed(&self) -> bool {
+        self.entries.iter().flatten().any(|cleanup| cleanup.failures > 0)
+    }
+
+    /// Returns whether only retries remain.
+    pub(crate) fn all_failed(&self) -> bool {
+        self.entries.iter().flatten().all(|cleanup| cleanup.failures > 0)
+    }
+
     /// Adds a cleanup, or makes the existing one for `nonce` due again. `in_flight` says whether
     /// the request of the first cleanup is in flight.
     pub(crate) fn add(&mut self, nonce: Nonce, action: Action, in_flight: bool) {

@@ -43,6 +43,10 @@ use crate::{
 /// An unresponsive node causes only a short delay. Once a majority has replied, that node's timeout
 /// is cut to an eighth of the attempt timeout. Later attempts do not wait for it until it responds.
 ///
+/// [`Event::Closed`] comes once a majority of the nodes has nothing left to release, and the release
+/// was tried on each other node. That takes one attempt timeout when a node falls silent, and none
+/// while its releases keep failing. They are retried for a TTL if you continue to drive the machine.
+///
 /// # Contention
 ///
 /// A waiter's first attempt, and every fourth after it, goes to all nodes. The other attempts ask
@@ -80,7 +84,7 @@ pub struct Quorum<const N: usize> {
     busy_rounds: u8,
     /// The node that a waiter *probes*: it asks this node alone before it asks the others.
     probe_node: u8,
-    /// The generation whose `Closed` is held back until every node's cleanups have finished.
+    /// The generation whose `Closed` is held back. See [`Self::try_to_close`].
     closing: Option<u32>,
     /// Whether `Denied { InUse }` is pending, for an `Acquire` that came during `closing`.
     in_use: bool,
@@ -207,8 +211,7 @@ impl<const N: usize> Quorum<N> {
             let (generation, reason) = (self.lease.generation(), DenyReason::InUse);
             return QuorumOutput::Event { generation, event: Event::Denied { reason } };
         }
-        let is_clean = self.nodes.iter().all(Node::is_clean);
-        if let Some(generation) = self.closing.take_if(|_| is_clean) {
+        if let Some(generation) = self.try_to_close() {
             return QuorumOutput::Event { generation, event: Event::Closed };
         }
         if let Some(request) = self.next_request() {

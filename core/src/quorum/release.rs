@@ -1,7 +1,7 @@
 //! Releases a nonce on the nodes, and counts their acknowledgements.
 
-use super::{NodeReply, Quorum};
-use crate::{Failure, Input, Nonce, OpId, Reply};
+use super::{NodeReply, Quorum, node::Node};
+use crate::{Failure, Input, Nonce, OpId, Reply, lease::request::RequestState};
 
 /// The inner lease's release, and the nodes that have acknowledged it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -73,6 +73,24 @@ impl<const N: usize> Quorum<N> {
             let reply = if had_no_majority { Reply::Gone } else { Reply::Released };
             self.lease.handle(self.now, Input::Reply { op, reply, as_of: None });
         }
+    }
+
+    /// Returns the generation that is closing, once a majority is clean and every release that
+    /// remains has been tried (L18).
+    pub(super) fn try_to_close(&mut self) -> Option<u32> {
+        self.closing?;
+        if self.nodes.iter().filter(|node| node.is_clean()).count() < Self::MAJORITY {
+            return None;
+        }
+        for index in 0..N {
+            // A node that keeps failing is sent each release, but its reply is not awaited.
+            let Node { release, cleanups, .. } = self.nodes.get_mut(index)?;
+            if release.is_in_flight() && cleanups.any_failed() && !cleanups.all_failed() {
+                *release = RequestState::Idle;
+                self.release_failed(index, Failure::Unknown);
+            }
+        }
+        self.closing.take_if(|_| self.nodes.iter().all(|node| node.cleanups.all_failed()))
     }
 
     pub(super) fn release_failed(&mut self, index: usize, failure: Failure) {
