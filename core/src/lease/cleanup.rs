@@ -1,5 +1,6 @@
 //! Removal of what a finished attempt or lease may have left in the store.
 
+use super::request::RequestState;
 use crate::{Failure, Instant, Nonce, micros::Micros};
 
 /// The nonces that are no longer used, but may still have a grant or a queue entry in the store.
@@ -50,6 +51,11 @@ impl Cleanups {
         self.entries.iter().all(Option::is_some)
     }
 
+    /// Returns whether the application's release of `nonce` is unfinished.
+    pub(crate) fn is_requested(&self, nonce: Nonce) -> bool {
+        self.entries.iter().flatten().any(|cleanup| cleanup.requested && cleanup.nonce == nonce)
+    }
+
     /// Returns whether any cleanup has failed.
     pub(crate) fn any_failed(&self) -> bool {
         self.entries.iter().flatten().any(|cleanup| cleanup.failures > 0)
@@ -93,9 +99,15 @@ impl Cleanups {
         }
     }
 
-    /// Adds the release that the application asked for, before all others.
-    pub(crate) fn add_requested(&mut self, nonce: Nonce) {
+    /// Adds the release that the application asked for, before all others. If another cleanup's
+    /// `request` is in flight, it is abandoned, and sent again later.
+    pub(crate) fn add_requested(&mut self, nonce: Nonce, request: &mut RequestState) {
+        if core::mem::take(request).is_in_flight() {
+            self.interrupt();
+        }
         self.drop_nonce(nonce);
+        // A quorum's node may still have the release of an earlier generation.
+        self.entries.iter_mut().flatten().for_each(|cleanup| cleanup.requested = false);
         let free = self.entries.iter().position(Option::is_none);
         let last = self.entries.len().saturating_sub(1);
         if let Some(shifted) = self.entries.get_mut(..=free.unwrap_or(last)) {
@@ -192,8 +204,7 @@ impl Cleanups {
         };
     }
 
-    /// Abandons the request in flight, which is sent again later.
-    pub(crate) fn interrupt(&mut self) {
+    fn interrupt(&mut self) {
         if let Some(cleanup) = self.entries.first_mut().and_then(Option::as_mut) {
             cleanup.retry_at = Instant::ZERO;
         }

@@ -194,6 +194,11 @@ impl Lease {
         matches!(self.ttl_request, RequestState::InFlight { sequence, .. } if sequence == op.sequence)
     }
 
+    /// Returns whether the application has released `nonce`, and awaits the result.
+    pub(crate) fn is_releasing(&self, nonce: Nonce) -> bool {
+        self.cleanups.is_requested(nonce)
+    }
+
     /// Processes one input at the host's time `now`. This never fails or rejects an input.
     ///
     /// Time advances before the input is applied, so a reply that arrives at the deadline is too
@@ -289,12 +294,7 @@ impl Lease {
                 self.events.discard_holding_events();
                 self.end();
                 self.phase = Phase::Ending { deadline };
-                // The application's release does not wait behind another cleanup.
-                if self.release.is_in_flight() {
-                    self.cleanups.interrupt();
-                    self.release = RequestState::Idle;
-                }
-                self.cleanups.add_requested(nonce);
+                self.cleanups.add_requested(nonce, &mut self.release);
             }
             Phase::Closed | Phase::Ending { .. } => {}
         }

@@ -33,13 +33,16 @@ impl<const N: usize> Quorum<N> {
         if current {
             self.current = None;
         }
+        let is_requested = current && self.lease.is_releasing(nonce);
         let mut targets = [true; N];
         for (node, is_target) in self.nodes.iter_mut().zip(&mut targets) {
             if current {
                 *is_target = node.may_own;
                 node.reset_ownership();
             }
-            if *is_target {
+            if *is_target && is_requested {
+                node.cleanups.add_requested(nonce, &mut node.release);
+            } else if *is_target {
                 node.schedule_cleanup(nonce);
             }
         }
