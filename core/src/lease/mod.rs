@@ -403,6 +403,16 @@ impl Lease {
         }
     }
 
+    /// Ends the cleanup of `nonce`, which a quorum's nodes have acknowledged, even if its request
+    /// has timed out.
+    pub(crate) fn release_confirmed(&mut self, nonce: Nonce) {
+        let dropped = self.cleanups.drop_nonce(nonce);
+        self.cleanups_dropped(dropped);
+        if dropped.requested {
+            self.events.released(true);
+        }
+    }
+
     fn release_failed(&mut self, failure: Failure) {
         let session = self.is_session_store();
         let (config, jitter) = (&self.config, &mut self.jitter);

@@ -17,6 +17,11 @@ impl<const N: usize> Quorum<N> {
     /// Turns the inner lease's release into releases on the nodes.
     pub(super) fn start_release(&mut self, parent: OpId, nonce: Nonce) {
         let targets = self.release_nonce(nonce);
+        if let Some(releasing) = self.releasing.as_mut().filter(|it| it.nonce == nonce) {
+            // This is a retry, and the earlier acknowledgements still count.
+            releasing.parent = parent;
+            return;
+        }
         let acknowledged = targets.map(|is_target| !is_target);
         let gone = acknowledged.iter().filter(|&&done| done).count() as u8;
         self.releasing = Some(Releasing { parent, nonce, acknowledged, gone });
@@ -71,10 +76,13 @@ impl<const N: usize> Quorum<N> {
         let acknowledged = |releasing: &mut Releasing<N>| {
             releasing.acknowledged.iter().filter(|&&done| done).count() >= Self::MAJORITY
         };
-        if let Some(Releasing { parent: op, gone, .. }) = self.releasing.take_if(acknowledged) {
+        if let Some(Releasing { parent: op, nonce, gone, .. }) =
+            self.releasing.take_if(acknowledged)
+        {
             let had_no_majority = usize::from(gone) > N.saturating_sub(Self::MAJORITY);
             let reply = if had_no_majority { Reply::Gone } else { Reply::Released };
             self.lease.handle(self.now, Input::Reply { op, reply, as_of: None });
+            self.lease.release_confirmed(nonce);
         }
     }
 
