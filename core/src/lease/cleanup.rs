@@ -204,6 +204,12 @@ impl Cleanups {
         };
     }
 
+    /// Drops the cleanup whose request was sent last.
+    pub(crate) const fn give_up(&mut self) {
+        let [first, ..] = &mut self.entries;
+        *first = None;
+    }
+
     fn interrupt(&mut self) {
         if let Some(cleanup) = self.entries.first_mut().and_then(Option::as_mut) {
             cleanup.retry_at = Instant::ZERO;

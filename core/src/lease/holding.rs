@@ -196,6 +196,14 @@ impl Lease {
         }
     }
 
+    /// Returns the nonce and token if a `Renew` may be sent now without changing the lease: it is
+    /// not stopping, and the requested TTL would not shorten it (D4).
+    pub(crate) fn renewable_grant(&self) -> Option<(Nonce, Token)> {
+        let Phase::Held(holding) = &self.phase else { return None };
+        let renewed = self.deadline(self.now, self.config.timing().ttl);
+        self.grant().filter(|_| !holding.stopping && holding.deadline <= renewed)
+    }
+
     pub(super) fn send_renewal(&mut self) -> Option<(Output, SentRequest)> {
         // A renewal resets the TTL to the configured one, which may be less than what remains.
         // Shorten the deadline now, because the reply could be lost (D4).

@@ -51,11 +51,20 @@ impl RequestState {
         matches!(*self, Self::InFlight { respond_by, .. } if respond_by <= now)
     }
 
+    /// If the request in flight has reached its timeout, returns it and becomes idle.
+    pub(crate) fn expire(&mut self, now: Instant) -> Option<SentRequest> {
+        self.take_if(|pending| pending.respond_by <= now)
+    }
+
     /// If `op` is the request in flight, returns it and becomes idle.
     pub(crate) fn complete(&mut self, op: OpId) -> Option<SentRequest> {
+        self.take_if(|pending| pending.matches(op))
+    }
+
+    fn take_if(&mut self, is_over: impl FnOnce(SentRequest) -> bool) -> Option<SentRequest> {
         let Self::InFlight { sequence, sent, respond_by } = *self else { return None };
         let pending = SentRequest { sequence, sent, respond_by };
-        if !pending.matches(op) {
+        if !is_over(pending) {
             return None;
         }
         *self = Self::Idle;

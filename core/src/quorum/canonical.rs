@@ -18,8 +18,10 @@ impl<const N: usize> Quorum<N> {
         if let Some(releasing) = &mut relative.releasing {
             releasing.parent = OpId { generation: 0, sequence: 0, ..releasing.parent };
         }
-        // Scaled like the sequence numbers from `allocate_op`.
-        let sequence = self.sequence.wrapping_mul(Self::NODES);
+        // The next number that `allocate_op` can return. No difference from it is 0, which
+        // `abandoned` uses for "none".
+        let sequence = self.sequence.wrapping_add(1).wrapping_mul(Self::NODES);
+        relative.last_polled = self.last_polled.map(|last| sequence.wrapping_sub(last));
         for node in &mut relative.nodes {
             node.request = node.request.relative(sequence, now);
             if node.abandoned != 0 {

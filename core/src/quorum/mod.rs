@@ -73,6 +73,8 @@ pub struct Quorum<const N: usize> {
     lease: Lease,
     now: Instant,
     sequence: u32,
+    /// The sequence number of the request that the last `poll` returned, if it returned one.
+    last_polled: Option<u32>,
     /// The highest token counter that any node has reported.
     counter: Option<Token>,
     /// The nonce that is being acquired, or is held.
@@ -114,6 +116,7 @@ impl<const N: usize> Quorum<N> {
             lease: Lease::new(config.with_polling(), instance),
             now: Instant::ZERO,
             sequence: 0,
+            last_polled: None,
             counter: None,
             current: None,
             round: None,
@@ -194,6 +197,7 @@ impl<const N: usize> Quorum<N> {
 
     /// Returns the next output. See [`Lease::poll`].
     pub fn poll(&mut self) -> QuorumOutput {
+        self.last_polled = None;
         let lease_timer = loop {
             match self.lease.poll() {
                 Output::Event { generation, event: Event::Closed } => {
@@ -223,9 +227,8 @@ impl<const N: usize> Quorum<N> {
         QuorumOutput::Wait((timer != Instant::NEVER).then_some(timer))
     }
 
-    /// Turns the inner lease's request `parent` into requests to the nodes. `poll` returns the
-    /// first of these requests before the next `handle`, so it has the same send time as `parent`.
-    /// The inner lease counts its deadline from that time.
+    /// Turns the inner lease's request `parent` into requests to the nodes. None of them is sent
+    /// before `parent`, from whose send time the inner lease counts its deadline.
     fn start(&mut self, parent: OpId, kind: RequestKind, until: Instant) {
         match kind {
             RequestKind::Acquire { nonce, term: ttl, .. } => {
@@ -258,6 +261,7 @@ impl<const N: usize> Quorum<N> {
         for (index, node) in self.nodes.iter_mut().enumerate() {
             node.abandon_request();
             node.abandoned = 0;
+            node.skipped = false;
             node.rejoining = renews && node.vote == Vote::Gone;
             node.unresponsive &= !renews && responsive >= Self::MAJORITY;
             node.vote = Vote::Pending;
@@ -315,6 +319,11 @@ impl<const N: usize> Quorum<N> {
         let index = Self::node_of(op);
         let Some(node) = self.nodes.get_mut(index) else { return };
         node.unresponsive = false;
+        node.stalled = false;
+        if self.round.is_none() && node.request.complete(op).is_some() {
+            // A skipped node's reply is treated like any that comes after its round.
+            node.abandoned = op.sequence;
+        }
         if node.request.complete(op).is_some() {
             self.voted(index, reply);
         } else if node.release.complete(op).is_some() {
@@ -337,10 +346,11 @@ impl<const N: usize> Quorum<N> {
         }
         let index = Self::node_of(op);
         let Some(node) = self.nodes.get_mut(index) else { return };
-        if node.request.complete(op).is_some() {
+        if let Some(request) = node.request.complete(op) {
+            self.note_stall(index, request);
             self.vote_failed(index, failure);
-        } else if node.release.complete(op).is_some() {
-            self.release_failed(index, failure);
+        } else if let Some(request) = node.release.complete(op) {
+            self.release_unanswered(index, request, failure);
         }
     }
 
@@ -373,14 +383,13 @@ impl<const N: usize> Quorum<N> {
             if dropped.first {
                 node.release = RequestState::Idle;
             }
-            if node.release.timed_out(now) {
-                node.release = RequestState::Idle;
-                self.release_failed(index, Failure::Unknown);
+            if let Some(request) = node.release.expire(now) {
+                self.release_unanswered(index, request, Failure::Unknown);
             }
             let Some(node) = self.nodes.get_mut(index) else { return };
-            if node.request.timed_out(now) {
-                node.request = RequestState::Idle;
+            if let Some(request) = node.request.expire(now) {
                 node.unresponsive = true;
+                self.note_stall(index, request);
                 self.vote_failed(index, Failure::Unknown);
             }
         }

@@ -29,6 +29,10 @@ pub(super) struct Node {
     /// Whether a request timed out, and the node has not replied since. An acquire does not wait
     /// for such a node, provided that a majority is responsive.
     pub(super) unresponsive: bool,
+    /// Whether a blocking driver waited in vain for this node, and the node has not replied since.
+    pub(super) stalled: bool,
+    /// Whether the round ended before the driver had polled this node's request.
+    pub(super) skipped: bool,
     /// The sequence number of the request that the last round did not wait for, or 0.
     pub(super) abandoned: u32,
     /// Separate from `request`, so that a release never waits for a round.
@@ -66,6 +70,8 @@ impl Node {
         unresolved: false,
         rejoining: false,
         unresponsive: false,
+        stalled: false,
+        skipped: false,
         abandoned: 0,
         release: RequestState::Idle,
         cleanups: Cleanups::NONE,
@@ -98,7 +104,13 @@ impl Node {
             self.mark_unresolved();
             self.abandoned = sequence;
         }
+        self.skipped |= matches!(self.request, RequestState::Due);
         self.request = RequestState::Idle;
+    }
+
+    /// Sets `stalled`, and returns its previous value.
+    pub(super) const fn mark_stalled(&mut self) -> bool {
+        core::mem::replace(&mut self.stalled, true)
     }
 
     /// Schedules a release of `nonce` on this node.

@@ -1,7 +1,10 @@
 //! Releases a nonce on the nodes, and counts their acknowledgements.
 
 use super::{NodeReply, Quorum, node::Node};
-use crate::{Failure, Input, Nonce, OpId, Reply, lease::request::RequestState};
+use crate::{
+    Failure, Input, Nonce, OpId, Reply,
+    lease::request::{RequestState, SentRequest},
+};
 
 /// The inner lease's release, and the nodes that have acknowledged it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -104,7 +107,25 @@ impl<const N: usize> Quorum<N> {
         self.closing.take_if(|_| self.nodes.iter().all(|node| node.cleanups.all_failed()))
     }
 
-    pub(super) fn release_failed(&mut self, index: usize, failure: Failure) {
+    /// Handles a release that failed or timed out.
+    ///
+    /// Retries to a node that keeps stalling the driver would take up all of its time, so the lock
+    /// is left to expire there. The inner lease still retries until a majority has acknowledged.
+    pub(super) fn release_unanswered(
+        &mut self,
+        index: usize,
+        request: SentRequest,
+        failure: Failure,
+    ) {
+        if self.note_stall(index, request)
+            && let Some(node) = self.nodes.get_mut(index)
+        {
+            return node.cleanups.give_up();
+        }
+        self.release_failed(index, failure);
+    }
+
+    fn release_failed(&mut self, index: usize, failure: Failure) {
         let (now, config) = (self.now, *self.lease.config());
         if let Some(node) = self.nodes.get_mut(index) {
             node.cleanups.failed(config.effective_failure(failure), false, now, |failures| {

@@ -5,20 +5,26 @@ use core::time::Duration;
 use super::{
     NodeReply, NodeRequest, Quorum,
     node::{Goal, Node, Round, Vote},
+    sending::SHORT_TIMEOUT_DIVISOR,
 };
-use crate::{Failure, Input, Reply, Token, lease::request::RequestState};
+use crate::{Failure, Input, Nonce, Reply, Token, lease::request::RequestState};
 
 impl Round {
     /// Returns the request for one node. See [`Node::rejoining`].
     pub(super) const fn request(&self, rejoining: bool) -> NodeRequest {
-        let (nonce, ttl) = (self.nonce, self.ttl);
-        match self.goal {
-            Goal::Lock { guess } => NodeRequest::Lock { nonce, term: ttl, guess },
-            Goal::Raise { token, .. } => NodeRequest::Raise { nonce, token },
-            Goal::Renew { token } if rejoining => {
+        self.goal.request(self.nonce, self.ttl, rejoining)
+    }
+}
+
+impl Goal {
+    pub(super) const fn request(self, nonce: Nonce, ttl: Duration, rejoining: bool) -> NodeRequest {
+        match self {
+            Self::Lock { guess } => NodeRequest::Lock { nonce, term: ttl, guess },
+            Self::Raise { token, .. } => NodeRequest::Raise { nonce, token },
+            Self::Renew { token } if rejoining => {
                 NodeRequest::Lock { nonce, term: ttl, guess: token }
             }
-            Goal::Renew { .. } => NodeRequest::Renew { nonce, term: ttl },
+            Self::Renew { .. } => NodeRequest::Renew { nonce, term: ttl },
         }
     }
 }
@@ -96,9 +102,7 @@ impl<const N: usize> Quorum<N> {
             return self.end_probe(round, matches!(vote, Vote::Failed(_)));
         }
         let tally = self.tally();
-        if matches!(round.goal, Goal::Lock { .. })
-            && tally.locked.saturating_add(tally.busy) >= Self::MAJORITY
-        {
+        if self.majority_answered_lock() {
             self.shorten_timeouts(round);
         }
         match round.goal {
@@ -106,6 +110,13 @@ impl<const N: usize> Quorum<N> {
             Goal::Raise { token, min_ttl } => self.decide_raise(round, token, min_ttl, tally),
             Goal::Renew { .. } => self.decide_renewal(round, tally),
         }
+    }
+
+    /// Returns whether a majority has answered the first phase of an acquire.
+    pub(super) fn majority_answered_lock(&self) -> bool {
+        let Tally { locked, busy, .. } = self.tally();
+        matches!(self.round, Some(Round { goal: Goal::Lock { .. }, .. }))
+            && locked.saturating_add(busy) >= Self::MAJORITY
     }
 
     /// Sends the round to the other nodes. If the probe `failed`, later rounds probe the next node.
@@ -127,8 +138,9 @@ impl<const N: usize> Quorum<N> {
     /// slow node, the nodes that it has locked block all other clients.
     fn shorten_timeouts(&mut self, round: Round) {
         for node in &mut self.nodes {
-            node.request
-                .shorten_timeout(|sent| sent.timer_after(round.until.since(sent).divided_by(8)));
+            node.request.shorten_timeout(|sent| {
+                sent.timer_after(round.until.since(sent).divided_by(SHORT_TIMEOUT_DIVISOR))
+            });
         }
     }
 

@@ -1,56 +1,103 @@
 //! Chooses the next request to a node, and its timeout.
+//!
+//! Most drivers poll all requests at once, and then the order makes no difference. A *blocking*
+//! driver waits for each result before it polls again (C7). Two rules exist for it:
+//!
+//! - A silent node holds up every other request. After it has [stalled](Node::stalled) the driver
+//!   once, it is asked last, and its releases get a short timeout.
+//! - A round is decided before every node has been asked. The [skipped](Node::skipped) nodes are
+//!   asked afterwards, so that the lease does not depend on a bare majority.
 
-use super::{NodeRequest, Quorum, QuorumOutput};
+use super::{
+    NodeRequest, Quorum, QuorumOutput,
+    node::{Goal, Node},
+};
 use crate::{
-    Instant,
     lease::request::{RequestState, SentRequest},
     micros::Micros,
 };
 
+/// A request that the outcome is unlikely to depend on gets an eighth of the time.
+pub(super) const SHORT_TIMEOUT_DIVISOR: u64 = 8;
+
 impl<const N: usize> Quorum<N> {
     pub(super) fn next_request(&mut self) -> Option<QuorumOutput> {
-        let (now, config) = (self.now, *self.lease.config());
         for index in 0..N {
-            let node = self.nodes.get_mut(index)?;
-            if !node.release.is_in_flight()
-                && let Some(cleanup) = node.cleanups.start_next(now, || config.max_lifetime())
+            if !self.nodes.get(index)?.stalled
+                && let Some(request) = self.send_release(index).or_else(|| self.send_vote(index))
             {
-                let respond_by = now.timer_after(config.timing().attempt_timeout);
-                let kind = NodeRequest::Release { nonce: cleanup.nonce };
-                let (request, pending) = self.send(index, kind, respond_by);
-                self.nodes.get_mut(index)?.release = pending.into();
-                return Some(request);
-            }
-            let node = self.nodes.get(index)?;
-            if node.request == RequestState::Due
-                && let Some(round) = self.round
-            {
-                // A node gets only part of the round's remaining time. If it does not reply, there
-                // is still time for the other nodes or the second phase.
-                let divisor = if round.probing { 8 } else { 2 };
-                let timeout = round.until.since(now).divided_by(divisor).max(Micros(1));
-                let respond_by = now.timer_after(timeout);
-                let kind = round.request(node.rejoining);
-                let (request, pending) = self.send(index, kind, respond_by);
-                let node = self.nodes.get_mut(index)?;
-                node.request = pending.into();
-                if let NodeRequest::Lock { .. } = kind {
-                    node.lock_sent();
-                }
                 return Some(request);
             }
         }
-        None
+        let vote = (0..N).find_map(|index| self.send_vote(index));
+        vote.or_else(|| (0..N).find_map(|index| self.send_release(index)))
+    }
+
+    /// Marks the node as stalled if its request has failed slowly, and the driver has not polled
+    /// since that request. Returns whether it had stalled the driver before as well.
+    pub(super) fn note_stall(&mut self, index: usize, request: SentRequest) -> bool {
+        let slow = self.config().timing().attempt_timeout.divided_by(32);
+        self.last_polled == Some(request.sequence)
+            && self.now.since(request.sent) >= slow
+            && self.nodes.get_mut(index).is_some_and(Node::mark_stalled)
+    }
+
+    fn send_release(&mut self, index: usize) -> Option<QuorumOutput> {
+        let config = self.lease.config();
+        let node = self.nodes.get_mut(index).filter(|node| !node.release.is_in_flight())?;
+        let cleanup = node.cleanups.start_next(self.now, || config.max_lifetime())?;
+        let divisor = if node.stalled { SHORT_TIMEOUT_DIVISOR } else { 1 };
+        let timeout = config.timing().attempt_timeout.divided_by(divisor);
+        let (request, pending) =
+            self.send(index, NodeRequest::Release { nonce: cleanup.nonce }, timeout);
+        self.nodes.get_mut(index)?.release = pending.into();
+        Some(request)
+    }
+
+    /// Sends the node's request of the current round, or of the last one if that skipped it.
+    fn send_vote(&mut self, index: usize) -> Option<QuorumOutput> {
+        let (kind, timeout) = self.due_request(index).or_else(|| self.skipped_request(index))?;
+        let (request, pending) = self.send(index, kind, timeout);
+        let node = self.nodes.get_mut(index)?;
+        node.request = pending.into();
+        if let NodeRequest::Lock { .. } = kind {
+            node.lock_sent();
+        }
+        Some(request)
+    }
+
+    fn due_request(&self, index: usize) -> Option<(NodeRequest, Micros)> {
+        let node = self.nodes.get(index).filter(|node| node.request == RequestState::Due)?;
+        let round = self.round?;
+        // A node gets only part of the round's remaining time. If it does not reply, there is still
+        // time for the other nodes or the second phase.
+        let is_short = round.probing || node.stalled && self.majority_answered_lock();
+        let divisor = if is_short { SHORT_TIMEOUT_DIVISOR } else { 2 };
+        Some((round.request(node.rejoining), round.until.since(self.now).divided_by(divisor)))
+    }
+
+    fn skipped_request(&mut self, index: usize) -> Option<(NodeRequest, Micros)> {
+        let node = self.nodes.get_mut(index).filter(|node| node.skipped && self.round.is_none())?;
+        node.skipped = false;
+        let (nonce, token) = self.lease.renewable_grant()?;
+        // No round counts the reply.
+        node.mark_unresolved();
+        let timing = self.lease.config().timing();
+        let needs_lock = node.rejoining || !node.may_own;
+        let request = Goal::Renew { token }.request(nonce, timing.ttl.get(), needs_lock);
+        Some((request, timing.attempt_timeout.divided_by(SHORT_TIMEOUT_DIVISOR)))
     }
 
     fn send(
         &mut self,
         index: usize,
         kind: NodeRequest,
-        respond_by: Instant,
+        timeout: Micros,
     ) -> (QuorumOutput, SentRequest) {
         let node = u8::try_from(index).unwrap_or(u8::MAX);
+        let respond_by = self.now.timer_after(timeout.max(Micros(1)));
         let (op, pending) = self.allocate_op(node, respond_by);
+        self.last_polled = Some(op.sequence);
         (QuorumOutput::Request { node, op, kind, respond_by }, pending)
     }
 }
