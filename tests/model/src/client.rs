@@ -3,8 +3,8 @@ use tenure_core::{Event, Instant, Leader, LeaseConfig, OpId, Token, Wait};
 use crate::{
     machine::{Machine, News, Said},
     search::fingerprint,
-    story::Story,
-    tokens_told::TokensTold,
+    trace::Story,
+    token_history::TokensTold,
     violation::{Violation, ensure},
 };
 

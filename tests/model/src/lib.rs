@@ -10,13 +10,13 @@ mod naive;
 mod rows;
 mod search;
 mod store;
-mod story;
+mod trace;
 mod timed;
 mod tokens;
-mod tokens_told;
+mod token_history;
 mod violation;
 
 pub use rows::{ROWS, Row};
 pub use search::{Ending, Found};
-pub use story::Story;
+pub use trace::Story;
 pub use violation::Violation;

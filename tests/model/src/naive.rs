@@ -1,7 +1,7 @@
 use crate::{
     search::{World, fingerprint},
-    story::Story,
-    tokens_told::TokensTold,
+    trace::Story,
+    token_history::TokensTold,
     violation::Violation,
 };
 use tenure_core::Token;

@@ -7,7 +7,7 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
-use crate::{story::Story, violation::Violation};
+use crate::{trace::Story, violation::Violation};
 
 /// A world that can be explored.
 pub(crate) trait World: Clone {

@@ -6,8 +6,8 @@ use crate::{
     machine::{Machine as _, News},
     search::{World, fingerprint},
     store::{Memory, Rule, Store},
-    story::Story,
-    tokens_told::TokensTold,
+    trace::Story,
+    token_history::TokensTold,
     violation::Violation,
 };
 

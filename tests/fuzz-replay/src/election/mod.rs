@@ -2,13 +2,13 @@
 //!
 //! The `lease` and `quorum` targets check the lock. This one checks what an election adds.
 
-mod judge;
+mod oracle;
 mod machines;
 
 use tenure_core::{ElectionInput, Input, Leader, Nonce, OpId};
 
 use self::{
-    judge::Judge,
+    oracle::Judge,
     machines::{Machine, OnLease, OnQuorum, Step},
 };
 use crate::source::Source;

@@ -2,7 +2,7 @@ use tenure_core::{
     Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Promise, Reply, RequestKind,
 };
 
-use super::{calm, judge::Judge};
+use super::{recovery, oracle::Judge};
 use crate::source::Source;
 
 const INSTANCE: u32 = 1;
@@ -46,7 +46,7 @@ pub fn walk(bytes: &[u8], mut seen: impl FnMut(Step)) -> (LeaseConfig, u32) {
         }
         seen((now, input, outputs));
     }
-    calm::closes_and_grants_again(lease, judge, now);
+    recovery::closes_and_grants_again(lease, judge, now);
     (config, INSTANCE)
 }
 

@@ -1,6 +1,6 @@
 //! [`Quorum`](tenure_core::Quorum) under any sequence of inputs.
 
-mod judge;
+mod oracle;
 mod walk;
 
 pub(crate) use walk::input;

@@ -5,7 +5,7 @@ use tenure_core::{
     Wait,
 };
 
-use super::judge::{Judge, nonce_of};
+use super::oracle::{Judge, nonce_of};
 use crate::source::Source;
 
 const INSTANCE: u32 = 1;

@@ -2,7 +2,7 @@ use tenure_core::{
     Assurance, Input, Instant, Lease, Output, Promise, Reply, RequestKind, Token, Wait,
 };
 
-use super::judge::Judge;
+use super::oracle::Judge;
 
 /// Whatever has happened, once every request is answered the machine closes, and can be used again.
 pub(super) fn closes_and_grants_again(lease: Lease, judge: Judge, now: Instant) {
