@@ -24,7 +24,7 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     figures::write("model-deep", &log)
 }
 
-/// Every world of the ordinary run.
+/// Explores every model with the regular state limits.
 pub(crate) fn step(report: &mut Report) {
-    report.step("model: every world", || run_with(&[]));
+    report.step("model: regular run", || run_with(&[]));
 }

@@ -59,7 +59,7 @@ fn check_headers(operation: &Operation) {
     assert!(!headers.contains('\r') && headers.lines().all(is_ours), "{headers:?}");
 }
 
-/// The responses that are read without a conversation.
+/// Checks the parsers that read a single response, outside a conversation.
 fn reads_alone(status: u16, answer: Answer<'_>) {
     if Sight::read(answer) == Ok(Sight::Free) {
         assert!(matches!(status, 200 | 404), "status {status} means a free lock");

@@ -7,7 +7,7 @@ use tenure_core::{
 
 use crate::source::{Deductions, Source};
 
-/// Any values: what is accepted keeps D1 and D7.
+/// Builds a configuration from arbitrary values. If it is accepted, it must satisfy D1 and D7.
 pub(crate) fn target(bytes: &[u8]) {
     let mut source = Source::new(bytes);
     let mut deductions = Deductions {
@@ -53,35 +53,36 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
-/// What is true of every configuration that was accepted, wherever it came from.
+/// Checks the properties of every accepted configuration, whether built or deserialised.
 pub(crate) fn is_sound(config: &LeaseConfig) {
     let term = config.term();
     assert!((LeaseConfig::MIN_TERM..=LeaseConfig::MAX_TERM).contains(&term), "{config:?}");
-    assert!(!config.attempt_timeout().is_zero(), "no time to answer: {config:?}");
+    assert!(!config.attempt_timeout().is_zero(), "the attempt timeout is zero: {config:?}");
     let (floor, ceiling) = config.poll_pause();
     assert!(floor >= Duration::from_millis(1) && floor <= ceiling, "{config:?}");
     let available = config.usable(term);
     assert!(available < term || available == term && config.drift().ppm() == 0, "{config:?}");
     let needed = term / 3 + config.attempt_timeout() * 2 + config.grace();
-    // A third of a term of whole microseconds need not be whole.
+    // Allow 1 µs for rounding, because the core divides the TTL in whole microseconds.
     assert!(needed <= available + Duration::from_micros(1), "D7: {config:?}");
     assert_eq!(config.worst_case().is_some(), config.assurance() == Assurance::Term);
     if let Some(worst) = config.worst_case() {
         assert!(worst.warning <= worst.loss && worst.loss <= worst.takeover, "{worst:?}");
         assert!(!worst.to_string().is_empty());
     }
-    assert_eq!(LeaseConfigBuilder::from(*config).build(), Ok(*config), "it cannot be built again");
+    assert_eq!(LeaseConfigBuilder::from(*config).build(), Ok(*config), "rebuilding changed it");
 }
 
 fn keeps_d1(config: &LeaseConfig, deductions: Deductions, other: Duration) {
     for term in [config.term(), other, Duration::ZERO, Duration::MAX] {
         let usable = config.usable(term);
         assert!(usable.as_nanos() <= deductions.usable(term), "D1: {usable:?} of {term:?}");
-        assert!(usable <= config.usable(Duration::MAX), "a longer term gives less: {term:?}");
+        assert!(usable <= config.usable(Duration::MAX), "usable time is not monotonic: {term:?}");
     }
 }
 
-/// D7 in practice: the first renewal is lost, the second is answered at the last moment.
+/// Checks D7 on a `Lease`: the first renewal is lost, and the second succeeds just before its
+/// timeout.
 fn survives_one_lost_renewal(config: &LeaseConfig) {
     let mut lease = Lease::new(*config, 1);
     lease.handle(Instant::ZERO, Input::Acquire { entropy: [1; 16], wait: Wait::Once });
@@ -101,7 +102,7 @@ fn survives_one_lost_renewal(config: &LeaseConfig) {
                     return;
                 }
                 if session {
-                    // There, silence is a loss.
+                    // A timeout would end a session lease, so fail the request just before it.
                     now = Instant::from_micros(respond_by.as_micros() - 1);
                     lease.handle(now, Input::Failed { op, failure: Failure::NotSent });
                 }
@@ -115,7 +116,7 @@ fn survives_one_lost_renewal(config: &LeaseConfig) {
                 assert!(!ends, "D7: {event:?} after one lost renewal of {config:?}");
             }
             Output::Wait(alarm) => {
-                now = alarm.expect("a renewal to come");
+                now = alarm.expect("a renewal timer");
                 lease.handle(now, Input::Tick);
             }
         }

@@ -6,7 +6,7 @@ use tenure_dialects::redis::{
 
 use crate::source::Source;
 
-/// Hostile answers to every request.
+/// Arbitrary Redis responses to lock, inspect and fence requests.
 pub(crate) fn target(bytes: &[u8]) {
     let mut source = Source::new(bytes);
     match source.below(8) {
@@ -46,6 +46,7 @@ fn asks(mut source: Source<'_>) {
     }
 }
 
+/// Only an `Unwatch` or a permanent refusal may finish without a command.
 fn nothing_is_sent(kind: RequestKind, lock: &[u8], result: Result<Reply, Trouble>) {
     let never = Failure::Refused { permanent: true, retry_after: None };
     let reserved = is_reserved(lock);
@@ -54,13 +55,14 @@ fn nothing_is_sent(kind: RequestKind, lock: &[u8], result: Result<Reply, Trouble
             assert!(reply == Reply::Released && matches!(kind, RequestKind::Unwatch { .. }))
         }
         Err(trouble) => {
-            assert_eq!(trouble.failure(), never, "it was not sent");
+            assert_eq!(trouble.failure(), never, "an unsent request must be refused permanently");
             assert_eq!(trouble == Trouble::ReservedName, reserved);
         }
     }
 }
 
-/// The lock's name and the nonce are words of their own, whatever bytes they are made of.
+/// Checks the command's arguments: the lock's name and the nonce are passed unchanged, the TTL is
+/// not rounded up, and in a cluster both keys share a slot.
 fn is_asked(layout: Layout, lock: &[u8], kind: RequestKind, command: &Command<'_>) {
     assert!(!is_reserved(lock), "a reserved name was used");
     let args: Vec<&[u8]> = command.args().collect();
@@ -80,7 +82,9 @@ fn is_asked(layout: Layout, lock: &[u8], kind: RequestKind, command: &Command<'_
     }
 }
 
-/// Hands over the answers until it is over. Returns the last one.
+/// Feeds responses to the conversation until it ends. Returns the last response and the result.
+///
+/// The only follow-up command allowed is one `EVAL` of the same script after `NOSCRIPT`.
 fn talk<'v, A: tenure_dialects::redis::Ask>(
     conversation: &mut Conversation<'_, A>,
     command: &Command<'_>,
@@ -94,12 +98,12 @@ fn talk<'v, A: tenure_dialects::redis::Ask>(
             Step::Done(result) => return (answer, result),
             Step::Send(command) => {
                 let args: Vec<_> = command.args().map(<[u8]>::to_vec).collect();
-                assert!(!handed_over, "a script is handed over once");
+                assert!(!handed_over, "the script's source was sent twice");
                 assert!(matches!(answer, Answer::Error(line) if line.starts_with(b"NOSCRIPT")));
                 let script = Script::ALL.iter().find(|script| script.sha1.as_bytes() == last[1]);
                 assert_eq!(args[0], b"EVAL");
                 assert_eq!(script.map(|script| script.source.as_bytes()), Some(&args[1][..]));
-                assert_eq!(args[2..], last[2..], "it is asked something else");
+                assert_eq!(args[2..], last[2..], "the retry has different arguments");
                 handed_over = true;
                 last = args;
             }
@@ -107,7 +111,8 @@ fn talk<'v, A: tenure_dialects::redis::Ask>(
     }
 }
 
-/// What the stream holds next, as RESP or, where it is none, as the text of an answer.
+/// Reads the next response as RESP. If that fails, reads one line: an error if it starts with `!`,
+/// and text otherwise.
 fn next_answer<'v>(stream: &mut &'v [u8]) -> Answer<'v> {
     match resp::decode(stream) {
         Ok(Some((value, used))) => {
@@ -128,7 +133,7 @@ fn next_answer<'v>(stream: &mut &'v [u8]) -> Answer<'v> {
     }
 }
 
-/// A reply that fits the request and says no more than the answer does.
+/// Checks that `reply` matches both the request and the server's response.
 fn is_earned(kind: RequestKind, answer: Answer<'_>, reply: Reply) {
     let text = match answer {
         Answer::Text(text) => String::from_utf8(text.to_vec()).expect("only digits and words"),
@@ -143,8 +148,8 @@ fn is_earned(kind: RequestKind, answer: Answer<'_>, reply: Reply) {
             RequestKind::Acquire { nonce: asked, term, .. },
             Reply::Granted { nonce, token, promise: Promise::Term(granted) },
         ) => {
-            assert_eq!(nonce, asked, "S6: a grant for somebody else");
-            assert!(granted <= term, "D1: more than was asked for");
+            assert_eq!(nonce, asked, "S6: a grant for another nonce");
+            assert!(granted <= term, "D1: the TTL is longer than requested");
             assert!(
                 text.trim_start_matches("granted ").trim_start_matches('0') == token.to_string()
             );
@@ -161,7 +166,8 @@ fn is_earned(kind: RequestKind, answer: Answer<'_>, reply: Reply) {
     }
 }
 
-/// S10: what is not known to have been refused may have been executed.
+/// Checks S10: only the codes in [`REFUSALS`] may count as refusals. Any other failure is
+/// `Unknown`, because the command may have taken effect.
 fn is_classed(answer: Answer<'_>, trouble: Trouble) {
     let failure = trouble.failure();
     let Answer::Error(line) = answer else {
@@ -172,14 +178,14 @@ fn is_classed(answer: Answer<'_>, trouble: Trouble) {
     match failure {
         Failure::Refused { .. } => {
             let known = REFUSALS.iter().any(|known| known.as_bytes() == code);
-            assert!(known, "{} is taken for a refusal", line.escape_ascii());
+            assert!(known, "{} was classified as a refusal", line.escape_ascii());
         }
         Failure::Unknown => {}
-        other => panic!("{other:?}, though it was sent"),
+        other => panic!("{other:?} for a command that was sent"),
     }
 }
 
-/// Errors before which the server has executed nothing that counts.
+/// The error codes that the dialect may take to mean that the command had no effect.
 const REFUSALS: [&str; 23] = [
     "NOSCRIPT",
     "READONLY",
@@ -230,7 +236,7 @@ fn fences(mut source: Source<'_>) {
         (Answer::Text(text), Ok(Ok(()))) => assert_eq!(text, accepted.as_bytes()),
         (Answer::Text(text), Ok(Err(stale))) => {
             assert!(text.starts_with(b"stale ") && stale.highest > stale.offered);
-            assert_eq!(stale.offered, token, "T2: of somebody else");
+            assert_eq!(stale.offered, token, "T2: the error names another token");
         }
         (answer, Ok(verdict)) => panic!("{answer:?} became {verdict:?}"),
         (answer, Err(trouble)) => is_classed(answer, trouble),

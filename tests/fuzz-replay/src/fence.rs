@@ -6,7 +6,7 @@ use crate::source::Source;
 
 const PLACES: usize = 4;
 
-/// `Fence` and `FenceMap` against the obvious.
+/// Compares `Fence` and `FenceMap` with a reference model.
 pub(crate) fn target(bytes: &[u8]) {
     let mut source = Source::new(bytes);
     let mut fence = Fence::new();
@@ -42,7 +42,7 @@ pub(crate) fn target(bytes: &[u8]) {
                         assert!(!raised && !full && kind != 4 && stale.offered == token);
                         assert_eq!(Some(stale.highest), many[&key].highest);
                     }
-                    Err(other) => panic!("unheard of: {other:?}"),
+                    Err(other) => panic!("unknown error: {other:?}"),
                 }
             }
         }

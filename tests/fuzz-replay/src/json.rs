@@ -58,7 +58,7 @@ fn agrees(json: Option<Json<'_>>, value: &Value) {
     }
 }
 
-/// Other parsers read what we write.
+/// Checks our Base64 and string encoders against `base64` and `serde_json`.
 fn round_trips(bytes: &[u8]) {
     assert_eq!(Encoded(bytes.iter()).to_string(), format!("\"{}\"", BASE64_STANDARD.encode(bytes)));
     let mut written = String::new();

@@ -1,12 +1,13 @@
-//! What the fuzz targets run, and how it is judged.
+//! The fuzz targets and their checks.
 //!
-//! Each target is a function of bytes that panics if anything is not as it must be. `fuzz/` hands it
-//! bytes from libFuzzer; this crate's tests hand it the committed corpora and every input that once
-//! found a fault.
+//! Each target takes bytes and panics if a check fails. `fuzz/` calls it with inputs from
+//! libFuzzer. This crate's tests call it with the committed corpora and regression inputs.
+//!
+//! Labels such as S3 refer to `docs/invariants.md`.
 
 #![expect(
     clippy::wildcard_enum_match_arm,
-    reason = "the core's enums may grow, and most judgements are about one or two of their cases"
+    reason = "the core's enums may grow, and most checks concern one or two variants"
 )]
 
 #[cfg(test)]
@@ -17,7 +18,7 @@ mod azure_blob;
 mod config;
 mod conversation;
 mod detach;
-// The dialects keep it private, and it depends on nothing.
+// This module is private to `tenure-dialects` and self-contained, so it is included by path.
 #[path = "../../../adapters/dialects/src/json.rs"]
 mod dialect_json;
 mod election;
@@ -47,11 +48,11 @@ mod zookeeper;
 pub struct Target {
     /// The name of its corpus, and of its file in `fuzz/fuzz_targets`.
     pub name: &'static str,
-    /// Runs it. Panics at a fault.
+    /// Runs the target on one input. Panics if a check fails.
     pub run: fn(&[u8]),
 }
 
-/// All of them.
+/// All fuzz targets.
 pub const TARGETS: [Target; 22] = [
     Target { name: "lease", run: lease::target },
     Target { name: "quorum", run: quorum::target },
@@ -77,11 +78,11 @@ pub const TARGETS: [Target; 22] = [
     Target { name: "ticket", run: ticket::target },
 ];
 
-/// Runs the target of this name.
+/// Runs the target called `name` on one input.
 ///
 /// # Panics
 ///
-/// At a fault, and if there is no such target.
+/// Panics if a check fails or the target does not exist.
 pub fn run(name: &str, bytes: &[u8]) {
     let target = TARGETS.iter().find(|target| target.name == name);
     (target.expect("a target of this name").run)(bytes);

@@ -1,6 +1,6 @@
 use tenure_core::{DenyReason, Event, Held, Instant, Token};
 
-/// The order of events, generation by generation, and what it says of what is held.
+/// Checks the order of events in each generation (C1), and that `held` agrees with them.
 #[derive(Debug, Default)]
 pub(crate) struct Order {
     generation: u32,
@@ -8,13 +8,13 @@ pub(crate) struct Order {
     token: Option<Token>,
 }
 
-/// What the application was told in this generation.
+/// The state of the current generation, as the application sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Told {
     acquired: bool,
     at_risk: bool,
     stopping: Option<Instant>,
-    /// It was given back; `Released` follows when that is over.
+    /// Whether the application has released the lease. `Released` may not have been reported yet.
     given_back: bool,
     ended: bool,
     closed: bool,
@@ -34,15 +34,16 @@ impl Default for Told {
 }
 
 impl Order {
-    /// `held`: at `now`, the instant of the last `handle`.
+    /// Checks and records an event. `now` is the time of the last input, and `held` the result of
+    /// `held(now)`.
     pub(crate) fn hear(&mut self, generation: u32, event: Event, now: Instant, held: Option<Held>) {
         if event == (Event::Denied { reason: DenyReason::InUse }) {
-            assert!(generation >= self.generation, "a generation that is long over was in use");
+            assert!(generation >= self.generation, "`InUse` for an earlier generation");
             return;
         }
         if generation != self.generation {
             assert!(self.told.closed, "a new generation before the last one closed");
-            assert_eq!(generation, self.generation.wrapping_add(1), "a generation was left out");
+            assert_eq!(generation, self.generation.wrapping_add(1), "a generation was skipped");
             self.generation = generation;
             self.told = Told { ended: false, closed: false, ..Told::default() };
         }
@@ -83,16 +84,17 @@ impl Order {
                 assert!(told.ended && held.is_none(), "{event:?} after {told:?}");
                 self.told.closed = true;
             }
-            other => panic!("unheard of: {other:?}"),
+            other => panic!("unknown event: {other:?}"),
         }
     }
 
-    /// The application gives back what it was told that it has.
+    /// Records a `Release` or `Cancel` input, if the application holds the lease.
     pub(crate) const fn give_back(&mut self) {
         self.told.given_back |= self.holds();
     }
 
-    /// Everything was polled: what is held is what was told.
+    /// Checks that `held` matches the events exactly. This applies once all of them have been
+    /// polled.
     pub(crate) fn settled(&self, held: Option<Held>) {
         assert_eq!(held.is_some(), self.holds(), "S21: {held:?} after {:?}", self.told);
         if let Some(held) = held {
@@ -100,7 +102,8 @@ impl Order {
         }
     }
 
-    /// At any instant, whatever was polled.
+    /// Checks that an ended or released lease is not held (S5). This applies even with events
+    /// pending.
     pub(crate) fn claims(&self, held: Option<Held>) {
         let over = (self.told.ended || self.told.given_back) && !self.told.closed;
         assert!(held.is_none() || !over, "S5: {held:?} after {:?}", self.told);

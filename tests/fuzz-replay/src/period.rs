@@ -98,7 +98,7 @@ fn any_call(source: &mut Source<'_>) -> PeriodCall {
     }
 }
 
-/// Mostly a few whole seconds, so that times meet.
+/// Returns a time, usually a small number of whole seconds so that equal times are likely.
 fn time(source: &mut Source<'_>) -> Duration {
     match source.below(16) {
         0 => source.span(),

@@ -53,7 +53,7 @@ fn entries(list: &ReaderList) -> Vec<Entry> {
     list.readers().map(|reader| (reader.nonce, reader.token, reader.expires_at)).collect()
 }
 
-/// Returns one request, or once enough acquires to come near the limit.
+/// Returns one request or, at most once per input, enough acquires to nearly fill the list.
 fn requests(source: &mut Source<'_>, model: &[Entry], filled: &mut bool) -> Vec<Request> {
     let (nonce, token) = match model.get(usize::from(source.any::<u8>())) {
         Some(&(nonce, token, _)) => (nonce, token),

@@ -56,7 +56,8 @@ fn run<R>(
     }
 }
 
-/// What is written is valid JSON and reads back, and a version adds no header.
+/// Checks that a written record is valid JSON and round-trips, and that its version cannot inject a
+/// header.
 fn check_request(exchange: &Exchange<'_>) {
     let (Operation::Create(record) | Operation::Replace(record, _)) = exchange.operation else {
         return;

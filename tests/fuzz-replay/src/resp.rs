@@ -6,7 +6,8 @@ use tenure_dialects::redis::{
 
 use crate::source::Source;
 
-/// Any bytes, in any pieces.
+/// The RESP decoder and encoder on arbitrary bytes. The first byte chooses where to truncate the
+/// rest.
 pub(crate) fn target(bytes: &[u8]) {
     let Some((&cut, stream)) = bytes.split_first() else { return };
     arrives_in_pieces(stream, usize::from(cut));
@@ -16,7 +17,8 @@ pub(crate) fn target(bytes: &[u8]) {
     assert!(!ErrorReply::read(stream).to_string().is_empty());
 }
 
-/// What is whole is read the same whatever comes after it; what is cut wants more.
+/// Checks that trailing bytes do not affect a complete value, and that a truncated value is
+/// reported as incomplete.
 fn arrives_in_pieces(stream: &[u8], cut: usize) {
     let whole = decode(stream);
     let cuts = [cut % (stream.len() + 1), cut / 16, cut % 16, stream.len().saturating_sub(1)];
@@ -24,11 +26,11 @@ fn arrives_in_pieces(stream: &[u8], cut: usize) {
         let piece = decode(&stream[..cut.min(stream.len())]);
         match whole {
             Ok(Some((value, used))) if cut < used => {
-                assert_eq!(piece, Ok(None), "a piece of {value:?}");
+                assert_eq!(piece, Ok(None), "a prefix of {value:?}");
             }
             Ok(Some(_)) => assert_eq!(piece, whole),
             Ok(None) => assert_eq!(piece, Ok(None)),
-            Err(_) => assert!(!matches!(piece, Ok(Some(_))), "{piece:?} became nothing"),
+            Err(_) => assert!(!matches!(piece, Ok(Some(_))), "more bytes made {piece:?} invalid"),
         }
     }
 }
@@ -48,7 +50,7 @@ fn walk(value: &Value<'_>) {
     }
 }
 
-/// A command of any words reads back as an array of them.
+/// Checks that an encoded command decodes to its arguments, and has exactly the predicted length.
 fn encodes(stream: &[u8]) {
     let mut source = Source::new(stream);
     let mut words = Vec::new();
@@ -57,11 +59,11 @@ fn encodes(stream: &[u8]) {
     }
     let args = || words.iter().copied();
     let mut buffer = vec![0xff; encoded_len(args()) + 1];
-    let written = encode(args(), &mut buffer).expect("room enough");
+    let written = encode(args(), &mut buffer).expect("the buffer is large enough");
     let written = written.to_vec();
     assert_eq!(written.len() + 1, buffer.len(), "the length was wrong");
     assert_eq!(buffer.last(), Some(&0xff), "written past the end");
-    let (value, used) = decode(&written).expect("RESP").expect("whole");
+    let (value, used) = decode(&written).expect("RESP").expect("a complete value");
     assert_eq!(used, written.len());
     let Value::Array(items) = value else { panic!("{value:?}") };
     assert!(items.iter().eq(args().map(Value::Text)));

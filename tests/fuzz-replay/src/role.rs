@@ -1,6 +1,6 @@
 use tenure_core::Role;
 
-/// Any name splits into parts that spell it again, and any derived name gives its parts back.
+/// Checks that `Role::split` and appending a role's suffix are inverses, for any name.
 pub(crate) fn target(name: &[u8]) {
     let spell = |owner: &[u8], role: Role| [owner, role.to_string().as_bytes()].concat();
     let (owner, role) = Role::split(name);

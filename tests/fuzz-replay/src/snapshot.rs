@@ -9,7 +9,8 @@ use tenure_vectors::replay;
 
 use crate::config::is_sound;
 
-/// What strangers stored: an error, or a value that could have been made here.
+/// Deserialises untrusted bytes as the type that the first byte chooses. The result must be an
+/// error or a valid value.
 pub(crate) fn target(bytes: &[u8]) {
     let Some((&kind, stored)) = bytes.split_first() else { return };
     match kind % 16 {
@@ -48,10 +49,10 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
-/// Reads a value; what was read can be stored and read again.
+/// Deserialises a value, and checks that it round-trips.
 fn read<T: Serialize + DeserializeOwned + PartialEq + Debug>(stored: &[u8]) -> Option<T> {
     let value: T = postcard::from_bytes(stored).ok()?;
-    let again = postcard::to_stdvec(&value).expect("it can be stored");
+    let again = postcard::to_stdvec(&value).expect("the value serialises");
     assert_eq!(postcard::from_bytes::<T>(&again).as_ref(), Ok(&value));
     Some(value)
 }

@@ -3,7 +3,9 @@ use std::time::Duration;
 use arbitrary::{Arbitrary, Unstructured};
 use tenure_core::{Assurance, Drift, Failure, Instant, LeaseConfig, Token, Wait, Waiting};
 
-/// Bytes, read as whatever is wanted next. Once they are used up, everything is zero.
+/// Decodes values from a fuzz input. After its end, every byte reads as zero.
+///
+/// Changing how a value is decoded changes the meaning of the committed inputs.
 pub(crate) struct Source<'a>(Unstructured<'a>);
 
 impl<'a> Source<'a> {
@@ -19,7 +21,7 @@ impl<'a> Source<'a> {
         self.0.arbitrary().unwrap_or_default()
     }
 
-    /// A number below `bound`, which is not 0.
+    /// Returns a number below `bound`, which must not be 0.
     pub(crate) fn below(&mut self, bound: u8) -> u8 {
         self.any::<u8>() % bound
     }
@@ -28,7 +30,7 @@ impl<'a> Source<'a> {
         self.below(chances) == chances - 1
     }
 
-    /// One of `items`, which are not empty.
+    /// Returns one of `items`, which must not be empty.
     pub(crate) fn pick<T: Copy>(&mut self, items: &[T]) -> T {
         let at = usize::from(self.any::<u8>()) % items.len();
         items[at]
@@ -50,7 +52,7 @@ impl<'a> Source<'a> {
         bytes
     }
 
-    /// Entropy that no other call is given (S12): `number` is another one each time.
+    /// Returns unique entropy (S12), provided that the caller never repeats `number`.
     pub(crate) fn fresh_entropy(&mut self, number: u64) -> [u8; 16] {
         let mut bytes = self.nonce_bytes();
         bytes[8..].copy_from_slice(&number.to_le_bytes());
@@ -67,7 +69,7 @@ impl<'a> Source<'a> {
         Token::new(number).unwrap_or(Token::MIN)
     }
 
-    /// Mostly of the size of a term, sometimes absurd.
+    /// Returns a duration: a plausible TTL half of the time, and otherwise a tiny or huge value.
     pub(crate) fn span(&mut self) -> Duration {
         match self.below(8) {
             0 => Duration::MAX,
@@ -105,7 +107,8 @@ impl<'a> Source<'a> {
         later(Instant::ZERO, micros)
     }
 
-    /// The instant of the next input: mostly a little later, often at the alarm, sometimes earlier.
+    /// Returns the time of the next input: usually `now` or a little later, often the timer's, and
+    /// rarely an earlier one.
     pub(crate) fn instant(&mut self, now: Instant, alarm: Option<Instant>) -> Instant {
         let micros = now.as_micros();
         match self.any::<u8>() {
@@ -120,7 +123,7 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// A configuration that is accepted, and what it takes off every term.
+    /// Returns a valid configuration and its safety margins.
     pub(crate) fn config(&mut self) -> (LeaseConfig, Deductions) {
         let (waiting, assurance) = self.pick(&[
             (Waiting::Poll, Assurance::Term),
@@ -146,12 +149,13 @@ impl<'a> Source<'a> {
             .build();
         match chosen {
             Ok(config) => (config, deductions),
-            Err(_) => (store.build().expect("defaults of a term of 2 s"), Deductions::DEFAULT),
+            Err(_) => (store.build().expect("the defaults suit this TTL"), Deductions::DEFAULT),
         }
     }
 }
 
-/// What a configuration takes off a term, reckoned apart from it.
+/// The amounts that a configuration subtracts from a TTL. The oracles compute D1 from them,
+/// independently of the core.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deductions {
     pub(crate) ppm: u32,
@@ -163,7 +167,8 @@ impl Deductions {
     const DEFAULT: Self =
         Self { ppm: 1_000, quantum: Duration::from_millis(1), margin: Duration::from_millis(1) };
 
-    /// D1, in nanoseconds and without a limit, so that it is never less than what is really left.
+    /// Returns the usable part of `ttl` (D1) in nanoseconds. The core rounds to microseconds, so
+    /// this is an upper bound on its result.
     pub(crate) fn usable(&self, term: Duration) -> u128 {
         let term = term.min(LeaseConfig::MAX_TERM).as_nanos();
         let drift = (term * u128::from(self.ppm)).div_ceil(1_000_000);
@@ -172,12 +177,13 @@ impl Deductions {
     }
 }
 
-/// Where a deadline may not fit any more, and then ends at once (S24).
+/// Whether a deadline counted from `now` may overflow, and so expire immediately (S24).
 pub(crate) fn at_the_end_of_time(now: Instant) -> bool {
     now.checked_add(2 * LeaseConfig::MAX_TERM).is_none()
 }
 
-/// Up to the last instant that a clock may show: it never reaches `NEVER`.
+/// Adds `micros` to `now`, saturating just below `Instant::NEVER`, which is not a valid clock
+/// reading.
 fn later(now: Instant, micros: u64) -> Instant {
     Instant::from_micros(now.as_micros().saturating_add(micros).min(u64::MAX - 1))
 }

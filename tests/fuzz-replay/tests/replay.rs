@@ -1,4 +1,4 @@
-//! Every committed input: the corpora, and whatever once found a fault.
+//! Replays the committed inputs in `fuzz/corpus` and `fuzz/crashes`.
 #![allow(
     missing_docs,
     clippy::unwrap_used,

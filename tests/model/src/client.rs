@@ -3,48 +3,48 @@ use tenure_core::{Event, Instant, Leader, LeaseConfig, OpId, Token, Wait};
 use crate::{
     machine::{Machine, News, Said},
     search::fingerprint,
-    trace::Story,
     token_history::TokensTold,
+    trace::Story,
     violation::{Violation, ensure},
 };
 
-/// A process with one machine, its clock, and what its application was told.
+/// A client process: its state machine, its clock and its messages in flight.
 #[derive(Clone, Debug)]
 pub(crate) struct Client<M: Machine> {
     pub(crate) number: usize,
     machine: M,
     pub(crate) now: Instant,
     pub(crate) alarm: Option<Instant>,
-    /// What the application knows.
+    /// The phase according to the events so far.
     pub(crate) told: Told,
-    /// The token that it was told.
+    /// The token of this generation's `Acquired` event.
     pub(crate) token: Option<Token>,
     /// The highest token of a grant that was complete when this attempt began (S13).
     floor: Option<Token>,
-    /// It asked for the end.
+    /// Whether the application has released or cancelled in this generation.
     pub(crate) gave_up: bool,
     /// How often the process was restarted.
     life: u8,
     /// Part of the entropy. It changes at each restart, unless the host is flawed.
     seed: u8,
-    /// Generations of this life.
+    /// The number of acquisitions since the last restart.
     generation: u8,
-    /// Requests of this life.
+    /// The number of requests since the last restart.
     asked: u32,
     /// A request is lost if this many messages are in flight.
     pub(crate) capacity: usize,
-    /// What is under way between this process and the stores.
+    /// The requests and replies in flight between this client and the stores.
     pub(crate) packets: Vec<Packet<M::Ask, M::Answer>>,
 }
 
-/// Where the application stands in its generation.
+/// The phase of a generation, as the application sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Told {
     Closed,
     Seeking,
     Held,
     Stopping,
-    /// How it ended; `Closed` is still to come.
+    /// `Lost`, `Released` or `Denied` was reported, but not yet `Closed`.
     Ended,
 }
 
@@ -52,7 +52,7 @@ pub(crate) enum Told {
 pub(crate) struct Packet<K, A> {
     pub(crate) store: usize,
     pub(crate) op: OpId,
-    /// The request's place among all of its process's life.
+    /// The client's request count when it sent the request.
     pub(crate) number: u32,
     pub(crate) respond_by: Instant,
     pub(crate) load: Load<K, A>,
@@ -89,12 +89,12 @@ impl<M: Machine> Client<M> {
         self.now = Instant::from_micros(self.now.as_micros() + micros);
     }
 
-    /// Its clock jumps to its next alarm.
+    /// Advances the clock to the next timer.
     pub(crate) fn sleep(&mut self) {
         self.now = self.alarm.map_or(self.now, |alarm| self.now.max(alarm));
     }
 
-    /// It has asked for nothing yet.
+    /// Whether the client has yet to start an acquisition.
     pub(crate) const fn fresh(&self) -> bool {
         self.generation == 0
     }
@@ -118,16 +118,17 @@ impl<M: Machine> Client<M> {
         self.machine.holds(self.now).map(|held| held.token)
     }
 
-    /// Whom it takes for the leader.
+    /// The leader that the machine currently reports.
     pub(crate) fn leader(&self) -> Option<Leader> {
         self.machine.leader(self.now)
     }
 
+    /// Whether `op` was sent since the last restart.
     pub(crate) fn mine(&self, op: OpId) -> bool {
         op.instance == u32::from(self.life)
     }
 
-    /// The process ends, and another takes its place. What was sent to the stores is still under way.
+    /// Simulates a crash and a restart. Requests stay in flight, and replies are lost.
     pub(crate) fn restart(&mut self, config: LeaseConfig, reuses_entropy: bool) {
         self.life += 1;
         self.seed += u8::from(!reuses_entropy);
@@ -168,14 +169,14 @@ impl<M: Machine> Client<M> {
         story: &mut Story,
     ) -> Result<(), Violation> {
         self.hear(News::Release, tokens, story)?;
-        // Unless it was over by then, which the machine finds out first.
+        // The machine handles an expiry before the input, so the generation may have ended already.
         self.gave_up = !matches!(self.told, Told::Closed | Told::Ended);
         ensure(self.held().is_none(), "S5", || {
-            format!("client {} gave the lease back, and holds it", self.number)
+            format!("client {} holds the lease after releasing it", self.number)
         })
     }
 
-    /// One `handle`, all that the machine says after it, and what of that must not be.
+    /// Passes one input to the machine, polls until `Wait`, and checks the outputs.
     pub(crate) fn hear(
         &mut self,
         news: News<M::Answer>,
@@ -203,7 +204,7 @@ impl<M: Machine> Client<M> {
                     }
                 }
                 Said::LeaderChanged(leader) => ensure(leader == self.leader(), "S31", || {
-                    format!("client {} is told of {leader:?}", self.number)
+                    format!("client {} reported {leader:?}, unlike `leader()`", self.number)
                 })?,
                 Said::Wait(alarm) => {
                     self.alarm = alarm;
@@ -214,37 +215,38 @@ impl<M: Machine> Client<M> {
         if let News::Answer { answer, .. } = news
             && let Some(nonce) = M::granted(&answer)
         {
-            // A closed machine waits for nothing but the end of a release.
+            // A closed machine must release a late grant, and that release needs a timer.
             let keeps = self.told == Told::Closed && self.alarm.is_none();
             ensure(!keeps, "S7", || {
-                format!("client {} is closed, was given {nonce}, and keeps it", self.number)
+                format!("client {} does not release the late grant of {nonce}", self.number)
             })?;
         }
         ensure(self.is_working() || self.held().is_none(), "S5", || {
-            format!("client {} holds the lease, but was told {:?}", self.number, self.told)
+            format!("client {} holds the lease in phase {:?}", self.number, self.told)
         })?;
         if let Some(held) = self.held() {
             ensure(self.token == Some(held), "S14", || {
-                format!("told {:?}, but held {held}", self.token)
+                format!("reported {:?}, but holds {held}", self.token)
             })?;
         }
         Ok(())
     }
 
-    /// Alike for clients with equal futures: instants and op ids count from now.
+    /// Hashes the client's state. Instants and op IDs are made relative, so that states which
+    /// differ only by an offset get the same hash.
     pub(crate) fn fingerprint(&self) -> u64 {
         let alarm = self.alarm.map(|alarm| alarm.as_micros().wrapping_sub(self.now.as_micros()));
         let told = (self.told, self.token, self.floor, self.gave_up, self.life, self.generation);
         fingerprint((self.machine.relative(self.now), alarm, told, self.under_way()))
     }
 
-    /// As `fingerprint`, of a client whose machine is of no interest any more.
+    /// Hashes only the phase and the messages in flight, for a client that gets no more inputs.
     pub(crate) fn requests_fingerprint(&self) -> u64 {
         fingerprint((self.under_way(), self.told))
     }
 
     fn under_way(&self) -> u64 {
-        // The order of packets means nothing: any may arrive next.
+        // Any packet can arrive next, so the hashes are summed to ignore their order.
         self.packets.iter().fold(0_u64, |sum, packet| {
             let is_forgotten = M::FORGETS_TIMED_OUT_REQUESTS && packet.respond_by <= self.now;
             let age = self
@@ -254,6 +256,7 @@ impl<M: Machine> Client<M> {
         })
     }
 
+    /// Checks that `event` is allowed in the current phase (C1), and updates the phase.
     fn told(&mut self, event: Event, tokens: &mut TokensTold) -> Result<(), Violation> {
         let (before, number) = (self.told, self.number);
         let in_order = |holds: bool| {
@@ -276,7 +279,7 @@ impl<M: Machine> Client<M> {
                 in_order(!self.gave_up)?;
                 self.told = Told::Ended;
             }
-            // Alone, where the lease was given up before `Acquired` was told.
+            // No `Acquired` precedes it if the release came before that event was polled.
             Event::Released { .. } => {
                 in_order(self.gave_up && before != Told::Ended && before != Told::Closed)?;
                 self.told = Told::Ended;

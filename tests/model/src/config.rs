@@ -6,13 +6,12 @@ use tenure_core::{Drift, LeaseConfig};
 /// the smallest difference in rate that a machine can see.
 pub(crate) const TICK: u64 = 1_000_000;
 
-/// What every client is set to, for a term of so many ticks: spans that fall on few of them.
+/// Returns the clients' configuration for a TTL of `ttl` ticks. `attempt_timeout` is in
+/// microseconds.
 ///
-/// One tick of the term for drift makes the deadline of a clock at the bound fall on the instant of
-/// the store's expiry, with nothing to spare: so that one part per million more breaks S1.
-///
-/// With a TTL of three ticks, the drift bound is 25%. The deadline still coincides with the store's
-/// expiry.
+/// The drift bound is one tick per TTL, and at most 25%. There is no other margin, so the deadline
+/// of a client with the slowest permitted clock coincides with the expiry in the store. A clock
+/// that is 1 ppm slower violates S1.
 pub(crate) fn config(term: u32, attempt_timeout: u64) -> LeaseConfig {
     // A short TTL leaves less room for the grace period.
     let grace = if term < 5 { TICK / 4 * 3 } else { TICK };

@@ -1,7 +1,10 @@
-//! Exhaustive exploration of small worlds around Tenure's machines.
+//! A model checker for Tenure's state machines.
 //!
-//! Every step of a world is one call of the shipped machines' `handle`, drained by `poll`; nothing of
-//! them is modelled. States are told apart by `canonical`.
+//! Clients run the shipped machines: each input is one call of `handle`, followed by `poll` until
+//! it returns `Wait`. The stores, the network, the clocks and the applications are modelled.
+//! Machine states are compared after `canonical` has normalised them.
+//!
+//! Labels such as S1 refer to `docs/invariants.md`.
 
 mod client;
 mod config;
@@ -10,10 +13,10 @@ mod naive;
 mod rows;
 mod search;
 mod store;
-mod trace;
 mod timed;
-mod tokens;
 mod token_history;
+mod tokens;
+mod trace;
 mod violation;
 
 pub use rows::{ROWS, Row};

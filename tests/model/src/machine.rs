@@ -8,9 +8,9 @@ use tenure_core::{
 
 use crate::store::{Rule, Store};
 
-/// What all machines have in common: the worlds drive each, exactly as it ships.
+/// A common interface to `Lease`, `Election` and `Quorum`, and to the store that each one uses.
 pub(crate) trait Machine: Clone + Debug + Hash {
-    /// How many stores it talks to.
+    /// The number of stores.
     const STORES: usize;
     /// Whether the machine handles a reply to a timed-out request by its content alone. Fingerprints
     /// then leave out the sequence number of such a request.
@@ -24,12 +24,12 @@ pub(crate) trait Machine: Clone + Debug + Hash {
     fn holds(&self, now: Instant) -> Option<Held>;
     fn relative(&self, now: Instant) -> Self;
 
-    /// Whom it takes for the leader, if it has an opinion.
+    /// The observed leader. Only an election has one.
     fn leader(&self, _now: Instant) -> Option<Leader> {
         None
     }
 
-    /// What a store makes of the request. `None`: no answer, or a refusal.
+    /// Executes a request on `store`. Returns `None` if the store refuses or does not support it.
     fn serve(store: &mut Store, client: usize, ask: Self::Ask, rule: Rule) -> Option<Self::Answer>;
 
     /// The reply to a successful renewal. Only flawed hosts use it.
@@ -37,7 +37,7 @@ pub(crate) trait Machine: Clone + Debug + Hash {
         None
     }
 
-    /// The nonce that the answer gives the lease to.
+    /// The nonce that the reply grants the lock to, if it is a grant.
     fn granted(answer: &Self::Answer) -> Option<Nonce>;
     /// The nonce that the request releases.
     fn released(ask: &Self::Ask) -> Option<Nonce>;
@@ -123,7 +123,7 @@ impl From<News<Reply>> for Input {
     }
 }
 
-/// What an election asks of a store.
+/// A request of an election to its store.
 #[derive(Clone, Copy, Debug, PartialEq, Hash)]
 pub(crate) enum ElectionAsk {
     Lease(RequestKind),

@@ -1,4 +1,4 @@
-//! Explores the worlds and says what came of each: `--help` lists the arguments.
+//! Explores the models and prints each result. `--help` lists the arguments.
 
 use std::{
     env,
@@ -13,10 +13,10 @@ use tenure_model::{Ending, Found, ROWS, Row};
 const USAGE: &str = "\
 tenure-model [--deep] [--states N] [--row TEXT] [--story]
 
-  --deep      the large worlds as far as they go, instead of a slice of them beside the small ones
-  --states N  at most so many states of each world
-  --row TEXT  only the worlds with TEXT in their name
-  --story     tell the way to what must break, too
+  --deep      explore only the large models, with higher state limits
+  --states N  visit at most N states of each model
+  --row TEXT  explore only the models with TEXT in their name
+  --story     also print the traces of expected violations
 ";
 
 struct Options {
@@ -36,7 +36,7 @@ fn main() -> ExitCode {
         .filter(|row| row.name.contains(&options.row) && (!options.deep || row.deep > 0));
     let queue = Mutex::new(chosen);
     let results = Mutex::new((0, true));
-    println!("{:>12} {:>6} {:>8}  world", "states", "depth", "seconds");
+    println!("{:>12} {:>6} {:>8}  model", "states", "depth", "seconds");
     let work = || {
         loop {
             let Some(row) = locked(&queue).next() else { break };
@@ -75,13 +75,14 @@ fn options(mut args: impl Iterator<Item = String>) -> Option<Options> {
     Some(options)
 }
 
+/// Prints one result, in the format that `xtask/src/verification/explored.rs` parses.
 fn report(row: &Row, found: &Found, well: bool, took: Duration, options: &Options) {
     let Found { states, depth, ending, .. } = found;
     println!("{states:>12} {depth:>6} {:>8.1}  {}", took.as_secs_f64(), row.name);
-    let verdict = if well { "" } else { "NOT AS IT MUST: " };
+    let verdict = if well { "" } else { "UNEXPECTED: " };
     match ending {
-        Ending::Exhausted => println!("{:30}{verdict}that is all; everything holds", ""),
-        Ending::Stopped => println!("{:30}{verdict}there is more; so far everything holds", ""),
+        Ending::Exhausted => println!("{:30}{verdict}exhaustive; no violation", ""),
+        Ending::Stopped => println!("{:30}{verdict}state limit reached; no violation", ""),
         Ending::Broken { violation, story } => {
             println!("{:30}{verdict}{violation}", "");
             if options.story || !well {

@@ -1,7 +1,7 @@
 use crate::{
     search::{World, fingerprint},
-    trace::Story,
     token_history::TokensTold,
+    trace::Story,
     violation::Violation,
 };
 use tenure_core::Token;

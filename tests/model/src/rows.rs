@@ -1,4 +1,4 @@
-//! The worlds that are explored, and what must come of each.
+//! The table of models and their expected results.
 
 use std::fmt;
 
@@ -13,26 +13,26 @@ use crate::{
     tokens::{TokenRules, Tokens},
 };
 
-/// One world, and what must come of it.
+/// A model, its state limits and its expected result.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Row {
-    /// What is in it.
+    /// The name in the report, which `--row` matches.
     pub name: &'static str,
-    /// The invariant that must be found broken; `None`: everything must hold.
+    /// The invariant that the search must find violated, or `None` if all must hold.
     pub breaks: Option<&'static str>,
-    /// How many of its states the ordinary run sees at most; less than all of them is a slice of the
-    /// deep run.
+    /// The state limit of the regular run.
     pub short: u64,
-    /// How many the deep run sees at most; 0: the ordinary run sees all.
+    /// The state limit of the deep run. If it is 0, the deep run skips the model, and the regular
+    /// run must not reach its limit.
     pub deep: u64,
-    /// The deep run must explore all of it.
+    /// Whether the deep run must visit every state.
     must_end: bool,
     world: World,
 }
 
 impl Row {
-    /// Explores it, up to `most` states.
+    /// Explores up to `max_states` states of the model.
     #[must_use]
     pub fn explore(&self, most: u64) -> Found {
         match (self.world, self.breaks) {
@@ -48,7 +48,7 @@ impl Row {
         }
     }
 
-    /// Whether `found` is the expected result of exploring up to `most` states.
+    /// Whether `found` is the expected result of exploring up to `max_states` states.
     #[must_use]
     pub fn expects(&self, found: &Found, most: u64) -> bool {
         match (&found.ending, self.breaks) {
@@ -59,7 +59,7 @@ impl Row {
         }
     }
 
-    /// All that its world is made of.
+    /// Returns the model's parameters, for printing.
     #[must_use]
     pub fn rules(&self) -> &dyn fmt::Debug {
         &self.world
@@ -75,16 +75,16 @@ enum World {
     Naive,
 }
 
-/// Every world.
+/// All models.
 pub const ROWS: &[Row] = &[
     Row {
-        name: "lease: 2 clients, a term of 5 ticks, clocks at the bound, any one fault",
+        name: "lease: 2 clients, TTL 5, clocks at the bound, any one fault",
         short: 600_000,
         deep: 110_000_000,
         ..well(World::Lease(&LEASE))
     },
     Row {
-        name: "lease: 1 client, a term of 10 ticks, clocks at the bound, held over renewals",
+        name: "lease: 1 client, TTL 10, clocks at the bound, held over renewals",
         ..well(World::Lease(&RENEWED))
     },
     Row {
@@ -141,7 +141,7 @@ pub const ROWS: &[Row] = &[
         ..broken("S1", World::Lease(&mishandled(PAUSE)))
     },
     Row {
-        name: "election: 2 candidates who observe, clocks at the bound, any one fault, 8 ticks",
+        name: "election: 2 observing candidates, clocks at the bound, any one fault, 8 ticks",
         short: 300_000,
         deep: 20_000_000,
         ..well(World::Election(&ELECTION))
@@ -163,7 +163,7 @@ pub const ROWS: &[Row] = &[
         ..well(World::Quorum(&QUORUM))
     },
     Row {
-        name: "quorum: the same, and any one fault, or a node that lost its data",
+        name: "quorum: 2 clients, clocks at the bound, any one fault or data loss",
         short: 300_000,
         deep: 10_000_000,
         ..well(World::Quorum(&FAULTY_QUORUM))
@@ -179,7 +179,7 @@ pub const ROWS: &[Row] = &[
         ..well(World::Tokens(&NO_OWNER_CHECK))
     },
     Row {
-        name: "tokens: two phases, time-outs, a message twice",
+        name: "tokens: two phases, timeouts, a duplicated message",
         short: 300_000,
         deep: 10_000_000,
         ..well(World::Tokens(&TIME_OUTS))
@@ -194,11 +194,12 @@ pub const ROWS: &[Row] = &[
         ..broken("S13", World::Tokens(&DELAYED_RESTART))
     },
     Row {
-        name: "tokens: a node loses its data, and its sentinel says so",
+        name: "tokens: a node loses its data, detects it and stops voting",
         ..well(World::Tokens(&SENTINEL))
     },
 ];
 
+/// A model in which every invariant must hold.
 const fn well(world: World) -> Row {
     Row { name: "", breaks: None, short: 20_000_000, deep: 0, must_end: false, world }
 }
@@ -208,8 +209,9 @@ const fn large(world: World) -> Row {
     Row { short: 200_000, deep: 200_000_000, must_end: true, ..well(world) }
 }
 
+/// A model with a planted flaw that must violate the given invariant.
 const fn broken(breaks: &'static str, world: World) -> Row {
-    // What is searched breadth first is kept in memory: about 3 kB a state.
+    // A breadth-first search keeps its frontier in memory, at about 3 kB per state.
     Row { breaks: Some(breaks), short: 2_000_000, ..well(world) }
 }
 
@@ -232,8 +234,8 @@ const LEASE: Rules = Rules {
     unjudged: &[],
 };
 
-// A term long enough for a renewal to be asked for three times, and an application that needs the
-// lease for longer than the first of them can give.
+// The TTL leaves time for three attempts at a renewal, and the application can hold the lease for
+// longer than one renewal extends it.
 const RENEWED: Rules = Rules {
     clients: 1,
     term: 10,
@@ -246,7 +248,7 @@ const RENEWED: Rules = Rules {
     ..LEASE
 };
 
-// That a client outlives its term at the store is the cause; S1 is what comes of it.
+// The slow client first violates S2. Ignoring that makes the search go on to two holders (S1).
 const BEYOND_THE_BOUND: Rules =
     Rules { rates: &[-200_001, 0], faults: 0, waits: &[0], unjudged: &["S2"], ..LEASE };
 
@@ -307,16 +309,16 @@ const fn beyond_the_bound(rules: Rules, rates: &'static [i64]) -> Rules {
 
 const ELECTION: Rules = Rules { ticks: 8, uses: false, waits: &[0], packets: 4, ..LEASE };
 
-// It observes itself. That it also outlives its term at the store is judged elsewhere.
+// The only candidate observes itself. Its slow clock also violates S2, which other models check.
 const OBSERVER_BEYOND_THE_BOUND: Rules =
     Rules { clients: 1, rates: &[-200_001], faults: 0, unjudged: &["S2"], ..ELECTION };
 
-// The resource does not see how many stores there are.
+// The fenced resource is left out, because it does not depend on the number of stores.
 const QUORUM: Rules = Rules { faults: 0, waits: &[0], packets: 9, uses: false, ..LEASE };
 
 const RENEWED_QUORUM: Rules = Rules { clients: 1, hold_ticks: 8, packets: 6, ..QUORUM };
 
-// What a node forgot is no breach of its contract: S1 must hold all the same.
+// Data loss can leave a holder without a majority of records (S2), but S1 must still hold.
 const FAULTY_QUORUM: Rules = Rules {
     faults: 1,
     kinds: &[Fault::Loss, Fault::Double, Fault::Refusal, Fault::Crash, Fault::Late, Fault::Amnesia],

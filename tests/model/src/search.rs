@@ -1,4 +1,4 @@
-//! Exploring a world: all of it, or until the shortest way to a violation.
+//! Depth-first and breadth-first search of a model's states.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
@@ -9,33 +9,33 @@ use std::{
 
 use crate::{trace::Story, violation::Violation};
 
-/// A world that can be explored.
+/// A transition system. A value is one of its states.
 pub(crate) trait World: Clone {
-    /// One thing that may happen next.
+    /// A transition.
     type Action: Copy + fmt::Debug;
 
-    /// What may happen next, always in the same order.
+    /// Appends the enabled actions, in a deterministic order.
     fn actions(&self, into: &mut Vec<Self::Action>);
 
-    /// Lets it happen, and checks what must hold after it.
+    /// Applies an action and checks the invariants.
     fn take(&mut self, action: Self::Action, story: &mut Story) -> Result<(), Violation>;
 
-    /// Alike for worlds with equal futures. Worlds are told apart by it alone.
+    /// Hashes the state. The search treats states with equal fingerprints as the same state.
     fn fingerprint(&self) -> u64;
 
-    /// Whether a run may end here.
+    /// Whether a run may end in this state. If not, having no enabled action is a deadlock.
     fn at_rest(&self) -> bool;
 }
 
-/// What a search came to.
+/// The result of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Found {
-    /// Different states seen.
+    /// The number of distinct states visited.
     pub states: u64,
-    /// The longest run that was followed, in steps.
+    /// The length of the longest explored path, in steps.
     pub depth: usize,
-    /// How it ended.
+    /// Why the search ended.
     pub ending: Ending,
 }
 
@@ -43,24 +43,24 @@ pub struct Found {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Ending {
-    /// Every state was seen, and every run comes to rest.
+    /// Every reachable state was visited without a violation.
     Exhausted,
-    /// There are more states than were asked for. All that were seen are well.
+    /// The state limit was reached without a violation.
     Stopped,
-    /// Something does not hold.
+    /// An invariant was violated.
     Broken {
-        /// What.
+        /// The first violation found.
         violation: Violation,
-        /// The steps that lead there, with all that the machines said.
+        /// The steps that lead to it, with the machines' outputs.
         story: Story,
     },
 }
 
-/// Explores depth first, which keeps no more worlds in memory than one run has steps; of all others
-/// only their fingerprint. A state met again on its own run, or one with no way on that is not at
-/// rest, is a failure of liveness: so when all is well, every schedule ends, and ends well.
+/// Searches depth-first, and checks both safety and liveness. A cycle is reported as L7 and a
+/// deadlock as L1, so an exhaustive search shows that every run ends in a final state.
 ///
-/// Each initial state has its share of `most`, and what those before it left over.
+/// Only the states on the current path are kept in full, and the others as fingerprints. Each
+/// initial state gets an equal share of `max_states`, plus what the earlier ones left unused.
 pub(crate) fn exhaust<W: World>(initial: Vec<W>, most: u64) -> Found {
     let mut search = Search { seen: HashSet::default(), depth: 0 };
     let mut ending = Ending::Exhausted;
@@ -80,7 +80,7 @@ pub(crate) fn exhaust<W: World>(initial: Vec<W>, most: u64) -> Found {
     Found { states: search.seen.len() as u64, depth: search.depth, ending }
 }
 
-/// Explores breadth first until something does not hold, so that its story is as short as can be.
+/// Searches breadth-first for the shortest trace that violates safety. Does not check liveness.
 pub(crate) fn shortest<W: World>(initial: Vec<W>, most: u64) -> Found {
     let mut parents: HashMap<u64, Step, Fingerprints> = HashMap::default();
     let mut queue = VecDeque::new();
@@ -118,8 +118,8 @@ pub(crate) fn shortest<W: World>(initial: Vec<W>, most: u64) -> Found {
     Found { states: parents.len() as u64, depth: deepest, ending: Ending::Exhausted }
 }
 
-/// The fingerprint of one part of a world. 64 bits: among 10^8 states, two that are different are
-/// taken for the same with a probability of 3 in 10,000.
+/// Hashes a state or a part of one to 64 bits. Among 10^8 states, the probability of any collision
+/// is about 3 in 10,000.
 pub(crate) fn fingerprint(part: impl Hash) -> u64 {
     foldhash::quality::FixedState::with_seed(0).hash_one(part)
 }
@@ -140,7 +140,7 @@ impl Search {
             if let Some(world) = arrived.take() {
                 let fingerprint = world.fingerprint();
                 if path.fingerprints.contains(&fingerprint) {
-                    let why = "this state was met before on the same run".to_owned();
+                    let why = "the run has a cycle".to_owned();
                     break Violation::new("L7", why);
                 }
                 if self.seen.insert(fingerprint) {
@@ -154,10 +154,11 @@ impl Search {
                     let mut actions = spare.pop().unwrap_or_default();
                     world.actions(&mut actions);
                     if actions.is_empty() && !world.at_rest() {
-                        let why = "nothing can happen any more, and it is not over".to_owned();
+                        let why = "deadlock: no action is enabled".to_owned();
                         break Violation::new("L1", why);
                     }
-                    // A slice of a large world should not be one corner of it.
+                    // Vary the first action, so that a bounded search does not favour one kind of
+                    // run.
                     if !actions.is_empty() {
                         let first = fingerprint % actions.len() as u64;
                         actions.rotate_left(first as usize);
@@ -187,7 +188,7 @@ impl Search {
     }
 }
 
-/// The run that is being followed.
+/// The path from the initial state to the current one.
 struct Path<W: World> {
     frames: Vec<Frame<W>>,
     fingerprints: HashSet<u64, Fingerprints>,
@@ -209,19 +210,21 @@ struct Frame<W: World> {
     fingerprint: u64,
 }
 
-/// How a state was first reached: by that action of the state before, or as that initial one.
+/// How a state was first reached. `number` indexes the actions of the state with the fingerprint
+/// `before`, or the initial states if that is `None`.
 #[derive(Clone, Copy)]
 struct Step {
     before: Option<u64>,
     number: usize,
 }
 
-/// A machine that panics is a finding like any other, and the way there must be told.
+/// Applies an action. A panic becomes a violation, so that it is reported with a trace.
 fn step<W: World>(world: &mut W, action: W::Action, story: &mut Story) -> Result<(), Violation> {
     catch_unwind(AssertUnwindSafe(|| world.take(action, story)))
         .unwrap_or_else(|_| Err(Violation::new("panic", "see the message above".into())))
 }
 
+/// Replays `actions` with tracing enabled.
 fn tell<W: World>(mut world: W, actions: impl IntoIterator<Item = W::Action>) -> Story {
     let mut story = Story::told();
     for (number, action) in actions.into_iter().enumerate() {
@@ -233,6 +236,7 @@ fn tell<W: World>(mut world: W, actions: impl IntoIterator<Item = W::Action>) ->
     story
 }
 
+/// Follows `parents` from `last` back to an initial state, and replays that path.
 fn retell<W: World>(
     initial: &[W],
     parents: &HashMap<u64, Step, Fingerprints>,
@@ -254,7 +258,7 @@ fn retell<W: World>(
         world.actions(&mut actions);
         let Some(&action) = actions.get(number) else { break };
         taken.push(action);
-        // The last step ends in the violation; the story tells it.
+        // The last step fails. `replay` records that violation.
         let _ = step(&mut world, action, &mut Story::silent());
     }
     tell(first, taken)

@@ -4,12 +4,12 @@ use tenure_core::{Leader, NodeReply, NodeRequest, Nonce, Promise, Reply, Request
 
 use crate::config::TICK;
 
-/// A store that keeps one lock: alone, or as one node of several. Expiry is what is left of a term
-/// on the store's own clock, so nothing in it depends on when it is.
+/// A model of a single store or a quorum node, with one lock. It keeps the remaining TTL instead of
+/// an expiry time, so its state does not depend on absolute time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Store {
     pub(crate) record: Option<Record>,
-    /// The highest token, which outlives every record. 0: none.
+    /// The highest token so far, or 0. It survives expiry and release.
     counter: u64,
     pub(crate) memory: Memory,
 }
@@ -17,26 +17,26 @@ pub(crate) struct Store {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Record {
     pub(crate) nonce: Nonce,
-    /// Whose it is: what no store knows, but the checks do.
+    /// The owner's index. Only the checks use it: a real store does not know it.
     pub(crate) client: usize,
-    /// Of a store alone.
+    /// The grant's token, or `None` on a quorum node.
     pub(crate) token: Option<Token>,
-    /// Which of the owner's values it shows.
+    /// The edition of the value that the leader has published.
     edition: Option<u32>,
-    /// In microseconds.
+    /// The remaining TTL, in microseconds.
     left: u64,
 }
 
-/// What the store remembers.
+/// Whether a node has lost its data, and how it behaves afterwards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Memory {
     #[default]
     Whole,
-    /// It lost its data, and its sentinel says so: it refuses to vote.
+    /// The node has detected the loss, and refuses every request.
     LostAndKnown,
-    /// It lost its data, and stays away until every lease that it may have granted is over.
+    /// The node stays offline until every lease that it may have granted has ended.
     Away,
-    /// It lost its data once, and answers.
+    /// The node serves requests as if it were new.
     Lost,
 }
 
@@ -54,7 +54,7 @@ impl Rule {
 }
 
 impl Store {
-    /// A node whose counter was left at that by earlier holders.
+    /// Returns an unlocked node with the given token counter.
     pub(crate) fn counting(counter: u64) -> Self {
         Self { counter, ..Self::default() }
     }
@@ -76,7 +76,7 @@ impl Store {
         *self = Self { memory, ..Self::default() };
     }
 
-    /// As a store alone. `None`: there is no answer to this request.
+    /// Executes a request as a single store. Returns `None` if it is not supported.
     pub(crate) fn serve(&mut self, client: usize, kind: RequestKind) -> Option<Reply> {
         Some(match kind {
             RequestKind::Acquire { nonce, term, .. } => self.acquire(client, nonce, term),
@@ -103,7 +103,7 @@ impl Store {
         })
     }
 
-    /// As one node of several. `None`: it refuses.
+    /// Executes a request as a quorum node. Returns `None` if the node refuses it.
     pub(crate) fn vote(
         &mut self,
         client: usize,
@@ -138,7 +138,8 @@ impl Store {
         self.record.map(|record| record.nonce)
     }
 
-    /// Shows a leader's value, if it is one, and has not shown a later one.
+    /// Publishes a value if `leader` owns the lock and has published no later edition. Returns
+    /// whether it did.
     pub(crate) fn show(&mut self, leader: Leader) -> bool {
         let edition = Some(leader.edition);
         let record = self.record.as_mut();
@@ -146,7 +147,7 @@ impl Store {
         record.map(|record| record.edition = edition).is_some()
     }
 
-    /// Who has shown a value, and for how long nobody else can.
+    /// Returns the leader and its remaining TTL, if it has published a value.
     pub(crate) fn shown(&self) -> Option<(Leader, Duration)> {
         let Record { nonce, token, edition, left, .. } = self.record?;
         let leader = Leader { nonce, token: token?, edition: edition? };

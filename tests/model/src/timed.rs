@@ -6,39 +6,41 @@ use crate::{
     machine::{Machine, News},
     search::{World, fingerprint},
     store::{Memory, Rule, Store},
-    trace::Story,
     token_history::TokensTold,
+    trace::Story,
     violation::{Violation, ensure},
 };
 
-/// A world with time: clients whose clocks run at rates of their own, relative to that of the stores
-/// (nothing else about rates can be told from inside), and one resource behind a fence.
+/// A model with time: clients, stores and one fenced resource. The stores share one clock, and each
+/// client's clock runs at a fixed rate relative to it.
 ///
-/// Messages take any time and any order. Everything else that goes wrong costs one of `faults`, so a
-/// world holds every combination of so many.
+/// Messages can be delayed and reordered freely. Every other fault counts against the budget
+/// [`Parameters::faults`].
 #[derive(Clone, Debug)]
 pub(crate) struct Timed<M: Machine> {
     rules: &'static Rules,
     clients: Vec<Client<M>>,
-    /// How far each client's clock comes in a tick of the stores', in microseconds.
+    /// How far each client's clock advances per tick, in microseconds.
     rates: Vec<u64>,
     apps: Vec<App>,
     stores: Vec<Store>,
     fence: Fence,
     /// The highest token whose holder has read from the resource.
     read: Option<Token>,
-    /// The highest token that wrote to it.
+    /// The highest token of a write that the resource has applied.
     written: Option<Token>,
-    /// Writes under way: one bit a token.
+    /// The tokens of the writes in flight, as a bit set.
     writes: u64,
     tokens: TokensTold,
-    /// Leases that their holders gave back: one bit a token.
+    /// The tokens of the leases that a release has freed, as a bit set.
     given_back: u64,
+    /// The remaining fault budget.
     faults: u8,
+    /// The remaining ticks, if they are limited.
     ticks: u8,
 }
 
-/// What may happen in a world, and how often.
+/// The size of a [`Timed`] model, and the faults that it allows.
 #[derive(Debug)]
 pub(crate) struct Rules {
     pub(crate) clients: usize,
@@ -46,30 +48,33 @@ pub(crate) struct Rules {
     pub(crate) term: u32,
     /// In microseconds. Unless it exceeds a tick, a reply is only in time within its request's tick.
     pub(crate) attempt_timeout: u64,
-    /// What a client's clock may gain in a tick of the store's, in parts per million.
+    /// The possible drifts of a client's clock against the stores', in parts per million.
     pub(crate) rates: &'static [i64],
-    /// How many leases each client asks for.
+    /// How many acquisitions each client starts.
     pub(crate) attempts: u8,
-    /// How many ticks an application is willing to wait for a lease; 0: it asks once.
+    /// The possible acquisition timeouts, in ticks. 0 means `Wait::Once`.
     pub(crate) waits: &'static [u8],
-    /// How many ticks an application needs it at most.
+    /// The number of ticks after which the application must release the lease.
     pub(crate) hold_ticks: u8,
+    /// The maximum number of faults in one run.
     pub(crate) faults: u8,
-    /// The world ends after so many ticks, since somebody in it never rests; 0: when everybody does.
+    /// The length of a run in ticks, or 0 for no limit. Observers poll forever, so they need a
+    /// limit.
     pub(crate) ticks: u8,
     pub(crate) kinds: &'static [Fault],
-    /// Messages under way for one client; more are lost.
+    /// The maximum number of messages in flight per client. Further requests are lost.
     pub(crate) packets: usize,
     /// How many of the last clients have a fast network: their messages arrive in any order, but
     /// before the next tick.
     pub(crate) fast_clients: usize,
-    /// Holders use the resource.
+    /// Whether holders read and write the fenced resource.
     pub(crate) uses: bool,
-    /// New holders raise the fence before they read.
+    /// Whether a new holder calls `Fence::install` before it reads.
     pub(crate) installs: bool,
     /// The host mishandles each fault, as [`Fault`] describes.
     pub(crate) flawed: bool,
-    /// What is broken on purpose, so that what follows from it is found.
+    /// Invariants that are not checked, so that the search reaches the consequences of violating
+    /// them.
     pub(crate) unjudged: &'static [&'static str],
 }
 
@@ -84,7 +89,7 @@ impl Rules {
     }
 }
 
-/// What costs a fault.
+/// The kinds of fault. Each occurrence uses one unit of the budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// A message is lost. A flawed host reports it as a successful renewal.
@@ -97,17 +102,18 @@ pub(crate) enum Fault {
     /// A process dies, and its successor asks for the lease again. A flawed host gives both the same
     /// entropy.
     Crash,
-    /// A process sleeps past its alarm for one tick. A flawed host's clock stops meanwhile.
+    /// A process misses its timer by one tick. A flawed host's clock stops meanwhile.
     Late,
-    /// A store loses its data, and its sentinel says so.
+    /// A node loses its data, detects the loss, and refuses all further requests.
     Amnesia,
 }
 
+/// The application that uses a client's lease. Both counters count down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct App {
     attempts: u8,
     hold_ticks: u8,
-    /// It has read from the resource under the token that it holds.
+    /// Whether it has read from the resource under its current token.
     entered: bool,
     wrote: bool,
 }
@@ -118,7 +124,7 @@ pub(crate) enum Action {
         client: usize,
         wait: u8,
     },
-    /// The application gives up, or gives back.
+    /// The application cancels its acquisition or releases its lease.
     Release {
         client: usize,
     },
@@ -126,11 +132,11 @@ pub(crate) enum Action {
     Enter {
         client: usize,
     },
-    /// It sends a write.
+    /// A holder sends a write to the resource.
     Write {
         client: usize,
     },
-    /// The write arrives.
+    /// A write reaches the resource.
     Arrive {
         token: u64,
     },
@@ -150,7 +156,7 @@ pub(crate) enum Action {
         client: usize,
         packet: usize,
     },
-    /// An alarm rings.
+    /// A client's timer fires.
     Wake {
         client: usize,
     },
@@ -165,7 +171,7 @@ pub(crate) enum Action {
 }
 
 impl<M: Machine> Timed<M> {
-    /// The first states of the world: one for every choice of the clients' rates.
+    /// Returns one initial state for each combination of the clients' clock rates.
     pub(crate) fn first(rules: &'static Rules) -> Vec<Self> {
         let one_more = |chosen: Vec<Vec<u64>>, _| {
             let with = |some: Vec<u64>| {
@@ -217,7 +223,7 @@ impl<M: Machine> Timed<M> {
         self.faults > 0 && self.rules.kinds.contains(&fault)
     }
 
-    /// An alarm that has rung, or an application that is through with its lease.
+    /// Counts the clients that must act in this tick, because a timer or a release is due.
     fn due(&self) -> usize {
         let must_release =
             |(client, app): (&Client<M>, &App)| app.hold_ticks == 0 && client.is_working();
@@ -225,12 +231,13 @@ impl<M: Machine> Timed<M> {
         self.clients.iter().zip(&self.apps).filter(due).count()
     }
 
-    /// Nothing depends on time.
+    /// Whether every client is closed without a timer, and no record is left to expire.
     fn timeless(&self) -> bool {
         self.clients.iter().all(|client| client.told == Told::Closed && client.alarm.is_none())
             && self.stores.iter().all(|store| store.record.is_none())
     }
 
+    /// Time advances only if the fault budget covers a pause of every client that is due.
     fn may_pass(&self) -> bool {
         let due = self.due();
         let slept = if self.may(Fault::Late) { self.faults.into() } else { 0 };
@@ -370,7 +377,7 @@ impl<M: Machine> Timed<M> {
                 story.tell(|| format!("     store {store}: {ask:?} -> {answer:?}"));
                 let freed = owner.is_some() && self.stores[store].record.is_none();
                 ensure(!freed || owner.is_some_and(|owner| owner.client == number), "S8", || {
-                    format!("client {number} freed what was not its own: {owner:?}")
+                    format!("client {number} released another client's record: {owner:?}")
                 })?;
                 if let Some(token) = owner.filter(|_| freed).and_then(|owner| owner.token) {
                     self.given_back |= 1 << token.get();
@@ -394,7 +401,7 @@ impl<M: Machine> Timed<M> {
         }
     }
 
-    /// S31: nobody else leads, unless whoever did gave up.
+    /// Checks S31: the leader that an observer reports owns the record, unless it has released it.
     fn check_observers(&self) -> Result<(), Violation> {
         let owner = self.stores[0].owner();
         for client in &self.clients {
@@ -407,7 +414,8 @@ impl<M: Machine> Timed<M> {
         Ok(())
     }
 
-    /// S1 and S2.
+    /// Checks S31, that at most one client holds the lease (S1), and that a majority of the stores
+    /// have the holder's record (S2).
     fn check(&self) -> Result<(), Violation> {
         self.check_observers()?;
         let mut holder = None;
@@ -425,7 +433,7 @@ impl<M: Machine> Timed<M> {
             };
             let keeping = self.stores.iter().filter(keeps).count();
             if keeping <= M::STORES / 2 {
-                let why = format!("client {number} holds what {keeping} stores keep for it");
+                let why = format!("client {number} holds the lease on only {keeping} stores");
                 self.judged(Violation::new("S2", why))?;
             }
         }
@@ -464,7 +472,7 @@ impl<M: Machine> World for Timed<M> {
                 into.push(Action::Crash { client: number });
             }
             for (packet, content) in client.packets.iter().enumerate() {
-                // One of equals stands for all.
+                // Identical packets lead to the same states, so only the first is tried.
                 if client.packets[..packet].contains(content) {
                     continue;
                 }

@@ -2,10 +2,10 @@ use tenure_core::Token;
 
 use crate::violation::{Violation, ensure};
 
-/// The tokens of all grants that were told to an application (S13).
+/// The tokens that `Acquired` events have reported, for checking S13.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct TokensTold {
-    /// One bit a token: a small world has few.
+    /// Bit N is set if token N was reported. The models stay below 64.
     bits: u64,
     is_unchecked: bool,
 }
@@ -18,17 +18,18 @@ impl TokensTold {
         Token::new(self.bits.checked_ilog2()?.into())
     }
 
-    /// Another grant is complete. `floor`: the highest before its attempt began.
+    /// Records a grant. Its token must be new and above `floor`, the highest token that had been
+    /// reported when the attempt began.
     pub(crate) fn told(&mut self, token: Token, floor: Option<Token>) -> Result<(), Violation> {
         if self.is_unchecked {
             return Ok(());
         }
         let bit = u32::try_from(token.get()).ok().and_then(|place| 1_u64.checked_shl(place));
         let bit = bit.unwrap_or(0);
-        ensure(bit != 0, "small world", || format!("token {token} is too high to be kept"))?;
+        ensure(bit != 0, "token limit", || format!("token {token} does not fit the bit set"))?;
         ensure(self.bits & bit == 0, "S13", || format!("token {token} was given twice"))?;
         ensure(floor < Some(token), "S13", || {
-            format!("token {token} after {floor:?} was complete")
+            format!("token {token} is not above the earlier {floor:?}")
         })?;
         self.bits |= bit;
         Ok(())

@@ -6,14 +6,16 @@ use crate::{
     machine::{Machine as _, News},
     search::{World, fingerprint},
     store::{Memory, Rule, Store},
-    trace::Story,
     token_history::TokensTold,
+    trace::Story,
     violation::Violation,
 };
 
-/// Two attempts for one lock on three nodes, with no assumption about time at all: a node's key may
-/// vanish whenever it likes, messages take any time or for ever, and each client's clock jumps to its
-/// next alarm at will. What must hold nevertheless is that tokens rise (S13).
+/// A model without timing assumptions, in which two `Quorum<3>` clients each try once to acquire
+/// the lock. Their tokens must be unique and increasing (S13).
+///
+/// A node's record can expire at any step, a message can be delayed forever, and a client's clock
+/// can jump to its next timer.
 #[derive(Clone, Debug)]
 pub(crate) struct Tokens {
     rules: &'static TokenRules,
@@ -22,23 +24,24 @@ pub(crate) struct Tokens {
     tokens: TokensTold,
     wakes: [u8; 2],
     doubles: u8,
-    /// A node may still lose its data.
+    /// Whether a node can still lose its data. That happens at most once in a run.
     amnesia: bool,
 }
 
-/// Any will do: the clocks jump.
+/// The TTL in ticks. The value is arbitrary, because expiry does not depend on it here.
 const TERM: u32 = 5;
 
 #[derive(Debug)]
 pub(crate) struct TokenRules {
     pub(crate) rule: Rule,
-    /// What the nodes' counters were left at, one choice after another.
+    /// The nodes' counters in each initial state.
     pub(crate) counters: &'static [[u64; 3]],
-    /// What becomes of a node that loses its data; `Whole`: none does.
+    /// The state of a node after data loss. `Intact` disables data loss.
     pub(crate) amnesia: Memory,
-    /// How often a client's time-outs may strike.
+    /// How many times each client's timer may fire.
     pub(crate) wakes: u8,
-    /// Two attempts can outbid each other until their time is up; they are followed to this counter.
+    /// A run ends when a counter exceeds this, because two attempts can outbid each other
+    /// indefinitely.
     pub(crate) highest: u64,
     /// How many messages may arrive twice.
     pub(crate) doubles: u8,
@@ -57,7 +60,7 @@ pub(crate) enum Action {
         client: usize,
         packet: usize,
     },
-    /// The client's clock jumps to its next alarm.
+    /// The client's clock jumps to its next timer, which fires.
     Wake {
         client: usize,
     },
@@ -69,7 +72,7 @@ pub(crate) enum Action {
     Forget {
         node: usize,
     },
-    /// A node comes back, after every lease that it may have granted is over.
+    /// An offline node restarts empty, once no node has a record.
     Return {
         node: usize,
     },
@@ -92,7 +95,7 @@ impl Tokens {
     fn settle(&mut self, number: usize) {
         let client = &mut self.clients[number];
         let done = client.told != Told::Seeking;
-        // A release does no more than a key that vanishes; and nobody waits for an answer.
+        // `Expire` covers the effect of a release, and replies matter only during the acquisition.
         client.packets.retain(|packet| match &packet.load {
             Load::Ask(ask) => Quorum::<3>::released(ask).is_none(),
             Load::Answer(_) | Load::Refusal => !done,
@@ -203,7 +206,7 @@ impl World for Tokens {
     fn fingerprint(&self) -> u64 {
         let clients = self.clients.each_ref().map(|client| match client.told {
             Told::Seeking | Told::Closed => client.fingerprint(),
-            // It has its token, or none: all that it can still do is let its requests arrive.
+            // The acquisition has ended, so only its requests in flight can affect other tokens.
             Told::Held | Told::Stopping | Told::Ended => client.requests_fingerprint(),
         });
         let nodes = self.nodes.map(|node| (node.counter(), node.owner(), node.memory));
@@ -211,7 +214,7 @@ impl World for Tokens {
     }
 
     fn at_rest(&self) -> bool {
-        // Silence may last for ever here: that runs end well is for the world with time.
+        // Timeouts are limited here, so a run may stop anywhere. `Timed` checks for deadlocks.
         true
     }
 }

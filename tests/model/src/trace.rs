@@ -1,6 +1,7 @@
 use std::fmt;
 
-/// What happened, line by line. Only told when a run is replayed: exploring is silent.
+/// A log of the steps that lead to a violation. It is disabled during the search, and recorded by
+/// replaying those steps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Story {
     lines: Option<Vec<String>>,

@@ -4,9 +4,9 @@ use std::{error, fmt};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Violation {
-    /// Its number in docs/invariants.md, or what else went wrong.
+    /// The invariant's label in `docs/invariants.md`, or the name of another check.
     pub invariant: &'static str,
-    /// How.
+    /// A description of the violation.
     pub why: String,
 }
 
@@ -24,7 +24,7 @@ impl fmt::Display for Violation {
 
 impl error::Error for Violation {}
 
-/// Fails with what `why` says, unless it holds.
+/// Returns a violation of `invariant` unless `holds` is true.
 pub(crate) fn ensure(
     holds: bool,
     invariant: &'static str,

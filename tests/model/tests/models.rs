@@ -1,4 +1,4 @@
-//! What breaks must be found broken, by the invariant that it breaks; a slice of the rest must hold.
+//! The search finds each planted flaw, and no violation in the first states of the other models.
 
 use tenure_model::{Ending, ROWS};
 
@@ -42,7 +42,7 @@ fn a_search_comes_to_the_same_each_time() {
 fn the_story_of_a_violation_ends_with_it_and_tells_what_the_machines_said() {
     let row = ROWS.iter().find(|row| row.name.contains("install")).expect("the row is there");
     let Ending::Broken { violation, story } = row.explore(row.short).ending else {
-        panic!("nothing was found");
+        panic!("no violation was found");
     };
     let story = story.to_string();
     assert!(story.trim_end().ends_with(&violation.to_string()), "{story}");

@@ -68,8 +68,8 @@ impl<'a> Ending<'a> {
     /// Returns `None` for unknown wording, so that it is never reported as a success.
     fn parse(line: &'a str) -> Option<Self> {
         match line {
-            "that is all; everything holds" => Some(Self::Exhaustive),
-            "there is more; so far everything holds" => Some(Self::Bounded),
+            "exhaustive; no violation" => Some(Self::Exhaustive),
+            "state limit reached; no violation" => Some(Self::Bounded),
             _ => {
                 line.split_once(" does not hold: ").map(|(rule, how)| Self::Violation { rule, how })
             }
@@ -150,7 +150,7 @@ mod tests {
 
     #[test]
     fn a_world_has_a_name_of_many_words_and_an_ending() {
-        let text = "      states  depth  seconds  world\n     600000    123     36.0  lease: 1 client, 2 faults\n                              there is more; so far everything holds\n                              Lease(Rules { clients: 1 })\n     600000                  in all\n";
+        let text = "      states  depth  seconds  model\n     600000    123     36.0  lease: 1 client, 2 faults\n                              state limit reached; no violation\n                              Lease(Rules { clients: 1 })\n     600000                  in all\n";
         let (worlds, all) = worlds(text).unwrap();
         assert_eq!((worlds.len(), all), (1, 600_000));
         assert_eq!(worlds[0].name, "lease: 1 client, 2 faults");
@@ -159,8 +159,7 @@ mod tests {
 
     #[test]
     fn coverage_tells_exhaustive_from_bounded_and_omits_flawed_models() {
-        let (all, more) =
-            ("that is all; everything holds", "there is more; so far everything holds");
+        let (all, more) = ("exhaustive; no violation", "state limit reached; no violation");
         let regular = format!(
             "1 1 0.1 a\n{all}\n2 1 0.1 b\n{more}\n3 1 0.1 c\nS1 does not hold: x\n6 in all"
         );

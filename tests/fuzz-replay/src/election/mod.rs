@@ -2,18 +2,18 @@
 //!
 //! The `lease` and `quorum` targets check the lock. This one checks what an election adds.
 
-mod oracle;
 mod machines;
+mod oracle;
 
 use tenure_core::{ElectionInput, Input, Leader, Nonce, OpId};
 
 use self::{
-    oracle::Judge,
     machines::{Machine, OnLease, OnQuorum, Step},
+    oracle::Judge,
 };
 use crate::source::Source;
 
-/// More outputs than a machine can have between two waits.
+/// A machine must return `Wait` within this many polls.
 const MANY: usize = 120;
 
 pub(crate) fn target(bytes: &[u8]) {

@@ -23,8 +23,10 @@ pub(super) struct Judge {
     observing: bool,
     proclaim: Option<InFlight>,
     look: Option<InFlight>,
-    /// The last leader that was reported in time, and until which nanosecond that counts.
+    /// The leader in the last timely reply to a `Look`, and when that observation expires, in
+    /// nanoseconds.
     seen: Option<(Leader, u128)>,
+    /// The value of the last `LeaderChanged`.
     told: Option<Leader>,
 }
 
@@ -113,7 +115,7 @@ impl Judge {
                 (self.sent, self.retrying) = (true, false);
             }
             Step::Look { op, respond_by } => {
-                assert!(self.observing && self.look.is_none(), "an unexpected look");
+                assert!(self.observing && self.look.is_none(), "an unexpected `Look`");
                 self.look = Some(self.send(op, respond_by));
             }
             Step::LeaderChanged(leader) => {

@@ -1,7 +1,7 @@
 //! [`Lease`](tenure_core::Lease) under any sequence of inputs.
 
-mod recovery;
 mod oracle;
+mod recovery;
 mod walk;
 
 pub(crate) use walk::Asked;

@@ -8,7 +8,7 @@ use crate::{
     source::{Deductions, at_the_end_of_time},
 };
 
-/// The books kept on one lease: what it was told, what it asked, what it may claim.
+/// Records the inputs and outputs of a `Lease`, and checks its requests and validity against them.
 pub(super) struct Judge {
     config: LeaseConfig,
     deductions: Deductions,
@@ -17,11 +17,11 @@ pub(super) struct Judge {
     order: Order,
     sequence: u32,
     in_flight: Vec<Sent>,
-    /// Every term-establishing request that a store may have executed, and every clean-up.
+    /// Every request that may have set a TTL in the store, and every cleanup request.
     executed: Vec<Sent>,
-    /// The nonce of the last request that was not a clean-up.
+    /// The nonce of the last `Acquire`, `Enqueue`, `Renew` or `Claim`.
     live: Option<Nonce>,
-    /// S3: the latest instant, in nanoseconds, up to which an answer justifies to hold `live`.
+    /// The latest deadline that the replies for `current_nonce` justify, in nanoseconds (S3).
     justified: Option<u128>,
 }
 
@@ -33,7 +33,8 @@ struct Sent {
     respond_by: Instant,
 }
 
-/// Requests of which at most one is in flight.
+/// A class of requests. Except for `NoReply`, at most one of each class is in flight per nonce
+/// (C2), and at most one cleanup overall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Class {
     Establishes,
@@ -67,14 +68,14 @@ impl Judge {
         &self.order
     }
 
-    /// Hands the input on, and judges what it did to what is claimed.
+    /// Passes `input` to the lease, and checks its effect on `held`.
     pub(super) fn handle(&mut self, lease: &mut Lease, now: Instant, input: Input) {
         let went_back = now < self.now;
         let before = lease.held(now);
         let highest = lease.highest_token();
         if went_back {
             self.in_flight.clear();
-            // What lapses, lapses a term after this at the latest.
+            // The clock went back, so cleanups expire counting from the new time at the latest.
             self.executed.iter_mut().for_each(|sent| sent.at = sent.at.min(now));
         }
         self.in_flight.retain(|sent| sent.respond_by > now);
@@ -86,14 +87,14 @@ impl Judge {
 
         let after = lease.held(now);
         assert!(lease.highest_token() >= highest, "S13: the highest token went back");
-        assert!(!went_back || after.is_none(), "S23: held though the clock went back");
-        // On a session, silence is a loss.
+        assert!(!went_back || after.is_none(), "S23: held after the clock went back");
+        // Any input can end a session lease, because its renewal may have timed out.
         let on_session = |held: Held| matches!(held.basis, Basis::Session { .. });
         let mut may_end = before.is_some_and(on_session);
         let mut may_change = false;
         match input {
             Input::Release | Input::Cancel => {
-                assert!(after.is_none(), "S5: held though it was given back");
+                assert!(after.is_none(), "S5: held after a release");
                 self.order.give_back();
                 may_end = true;
             }
@@ -106,7 +107,7 @@ impl Judge {
         self.claims(after);
     }
 
-    /// What the machine said, right after it said it.
+    /// Checks an output. Call it directly after the `poll` that returned it.
     pub(super) fn said(&mut self, lease: &Lease, output: &Output) {
         let held = lease.held(self.now);
         match *output {
@@ -115,7 +116,10 @@ impl Judge {
             }
             Output::Request { op, kind, respond_by } => self.asked(op, kind, respond_by, held),
             Output::Wait(alarm) => {
-                assert!(alarm.is_none_or(|alarm| alarm > self.now), "waits into the past");
+                assert!(
+                    alarm.is_none_or(|alarm| alarm > self.now),
+                    "C4: the timer is not in the future"
+                );
                 self.alarm = alarm;
                 self.order.settled(held);
             }
@@ -123,6 +127,7 @@ impl Judge {
         self.claims(held);
     }
 
+    /// Checks a result of `held` against the events and replies so far.
     fn claims(&self, held: Option<Held>) {
         self.order.claims(held);
         let Some(Held { basis, .. }) = held else { return };
@@ -132,15 +137,19 @@ impl Judge {
         let justified = self.justified.unwrap_or(0);
         assert!(
             nanos(rests_on) <= justified,
-            "S3: {basis:?} where the answers justify {justified} ns"
+            "S3: {basis:?} where the replies justify {justified} ns"
         );
         if let Basis::Term { until } = basis {
             assert!(until > self.now, "S21: held after its deadline");
             let stopped = self.order.stopping().filter(|_| self.order.holds());
-            assert!(stopped.is_none_or(|said| said == until), "S4: moved after Stopping");
+            assert!(
+                stopped.is_none_or(|said| said == until),
+                "S4: the deadline moved after Stopping"
+            );
         }
     }
 
+    /// Removes and returns the request in flight that `input` completes, if any.
     fn answered(&mut self, input: &Input) -> Option<Sent> {
         let (Input::Reply { op, .. } | Input::Failed { op, .. }) = *input else { return None };
         let same = |sent: &Sent| (sent.op.instance, sent.op.sequence) == (op.instance, op.sequence);
@@ -155,24 +164,26 @@ impl Judge {
                 self.note_reply(sent, reply, at);
             }
             (Input::Failed { failure, .. }, Some(sent)) if failure != Failure::Unknown => {
-                // A debt lapses all the same: nobody renews what it is about.
+                // The request had no effect. A cleanup stays listed, because it expires counting
+                // from its first attempt.
                 let undoes = |sent: &Sent| Class::of(sent.kind) == Class::Undoes;
                 self.executed.retain(|other| other.op != sent.op || undoes(other));
             }
             (Input::SessionLost { nonce }, _) => {
-                // Whoever watched for the attempt watches anew.
+                // Losing the current session also ends the watch, so a new `Watch` is allowed.
                 let live = self.live == Some(nonce);
                 let watched = |sent: &Sent| live && Class::of(sent.kind) == Class::Watches;
                 self.in_flight.retain(|sent| sent.kind.nonce() != nonce && !watched(sent));
             }
             (Input::Release | Input::Cancel, _) => {
-                // The application's own release pre-empts a hung one.
+                // The application's release may replace a cleanup that is still in flight.
                 self.in_flight.retain(|sent| Class::of(sent.kind) != Class::Undoes);
             }
             _ => {}
         }
     }
 
+    /// Extends `justified` by the TTL that `reply` grants, counted from the send time.
     fn note_reply(&mut self, sent: Sent, reply: Reply, at: Instant) {
         let asked = sent.kind.nonce();
         if self.live != Some(asked) {
@@ -186,7 +197,7 @@ impl Judge {
                 });
                 let first = copies.map(|copy| copy.at).fold(at, Instant::min);
                 match promise {
-                    // Names no term; whoever answers so grants the one that was asked for.
+                    // `Place` carries no TTL, so the requested TTL applies.
                     Promise::Place if !matches!(sent.kind, RequestKind::Claim { .. }) => {
                         nanos(first) + self.deductions.usable(self.config.term())
                     }
@@ -213,27 +224,27 @@ impl Judge {
         let now = self.now;
         assert!(
             respond_by > now || class == Class::Unanswered || at_the_end_of_time(now),
-            "{kind:?} is to be answered by {respond_by:?}, at {now:?}"
+            "{kind:?} times out at {respond_by:?}, but is sent at {now:?}"
         );
         match class {
-            Class::Undoes => assert!(!live, "S29: {kind:?} while that is held"),
+            Class::Undoes => assert!(!live, "S29: {kind:?} while the lease is held"),
             Class::Establishes | Class::Claims | Class::Watches => {
                 if self.live != Some(nonce) && class != Class::Watches {
                     self.live = Some(nonce);
                     self.justified = None;
                 }
                 let begun = self.order.is_closed() || !self.order.is_over();
-                assert!(begun, "S5: {kind:?} after the end");
+                assert!(begun, "S5: {kind:?} after the generation ended");
             }
             Class::Unanswered => {}
         }
         if let RequestKind::Renew { term, .. } = kind {
             assert!(
                 self.order.stopping().is_none() || !self.order.holds(),
-                "S5: {kind:?} too late"
+                "S5: {kind:?} after Stopping"
             );
             if live {
-                // D4: the store may take it for the new term, though a longer one was granted.
+                // D4: the renewal may replace a longer TTL, even if its reply is lost.
                 let most = nanos(now) + self.deductions.usable(term);
                 self.justified = self.justified.map(|justified| justified.min(most));
             }
@@ -242,7 +253,10 @@ impl Judge {
             let same = class == Class::Undoes || sent.kind.nonce() == nonce;
             Class::of(sent.kind) == class && same && !self.lapsed(sent)
         });
-        assert!(class == Class::Unanswered || second.is_none(), "{kind:?} beside {second:?}");
+        assert!(
+            class == Class::Unanswered || second.is_none(),
+            "{kind:?} while {second:?} is in flight"
+        );
         if let RequestKind::Unwatch { .. } = kind {
             self.in_flight.retain(|sent| Class::of(sent.kind) != Class::Watches);
         }
@@ -253,7 +267,8 @@ impl Judge {
         }
     }
 
-    /// A clean-up that time has done meanwhile, and whose request is of no use any more.
+    /// Whether `sent` is a cleanup that the lease may abandon, because the record has expired by
+    /// now.
     fn lapsed(&self, sent: &Sent) -> bool {
         if Class::of(sent.kind) != Class::Undoes {
             return false;

@@ -4,7 +4,8 @@ use tenure_core::{
 
 use super::oracle::Judge;
 
-/// Whatever has happened, once every request is answered the machine closes, and can be used again.
+/// Checks liveness after the fuzzed inputs: with a healthy store, the machine must close, acquire
+/// the lock and close again. Skipped if the clock is close to overflow.
 pub(super) fn closes_and_grants_again(lease: Lease, judge: Judge, now: Instant) {
     let years = 3 * u64::try_from(tenure_core::LeaseConfig::MAX_TERM.as_micros()).unwrap_or(0);
     if now.as_micros() > u64::MAX - years {
@@ -12,18 +13,19 @@ pub(super) fn closes_and_grants_again(lease: Lease, judge: Judge, now: Instant) 
     }
     let mut calm = Calm { lease, judge, now };
     calm.tell(Input::Cancel);
-    calm.until("it never closes", closed);
+    calm.until("the lease does not close after `Cancel`", closed);
     calm.tell(Input::Acquire { entropy: [5; 16], wait: Wait::Forever });
-    calm.until("it never grants", |judge| judge.order().holds());
+    calm.until("the lease is not acquired", |judge| judge.order().holds());
     calm.tell(Input::Release);
-    calm.until("it never closes again", closed);
+    calm.until("the lease does not close after `Release`", closed);
 }
 
-/// Closed, and nothing is owed from before either.
+/// Whether the generation has closed and no cleanup is pending.
 fn closed(judge: &Judge) -> bool {
     judge.order().is_closed() && judge.alarm().is_none()
 }
 
+/// Drives a lease against a store that replies immediately.
 struct Calm {
     lease: Lease,
     judge: Judge,
@@ -35,6 +37,7 @@ impl Calm {
         self.judge.handle(&mut self.lease, self.now, input);
     }
 
+    /// Serves requests and fires timers until the machine waits with `is_done` true.
     fn until(&mut self, otherwise: &str, over: impl Fn(&Judge) -> bool) {
         for _ in 0..200 {
             let output = self.lease.poll();
@@ -56,7 +59,7 @@ impl Calm {
         panic!("{otherwise}");
     }
 
-    /// A store with nobody else in it.
+    /// Returns the reply of a healthy store without other clients.
     fn answer(&self, kind: RequestKind) -> Option<Reply> {
         let nonce = kind.nonce();
         let promise = match self.lease.config().assurance() {

@@ -2,23 +2,23 @@ use tenure_core::{
     Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Promise, Reply, RequestKind,
 };
 
-use super::{recovery, oracle::Judge};
+use super::{oracle::Judge, recovery};
 use crate::source::Source;
 
 const INSTANCE: u32 = 1;
 
-/// More outputs than a machine can have between two waits.
+/// A machine must return `Wait` within this many polls.
 const MANY: usize = 40;
 
 /// One `handle` and the polls that followed it.
 pub type Step = (Instant, Input, Vec<Output>);
 
-/// Drives a lease by `bytes`, judges it, and hands every step to `seen`. Returns how it was
-/// configured, and its instance.
+/// Drives a lease with inputs decoded from `bytes`, checks each step, and passes it to `on_step`.
+/// Returns the arguments of [`Lease::new`].
 ///
 /// # Panics
 ///
-/// When the machine breaks its contract.
+/// Panics if an invariant is violated.
 pub fn walk(bytes: &[u8], mut seen: impl FnMut(Step)) -> (LeaseConfig, u32) {
     let mut source = Source::new(bytes);
     let (config, deductions) = source.config();
@@ -30,7 +30,7 @@ pub fn walk(bytes: &[u8], mut seen: impl FnMut(Step)) -> (LeaseConfig, u32) {
         now = source.instant(now, judge.alarm());
         let input = asked.input(&mut source, now);
         judge.handle(&mut lease, now, input);
-        // A driver that stops early finds the rest later.
+        // Sometimes stop polling before `Wait`, so that the next input finds outputs pending.
         let polls = if source.one_in(10) { usize::from(source.below(3)) } else { MANY };
         let mut outputs = Vec::new();
         while outputs.len() < polls {
@@ -50,7 +50,7 @@ pub fn walk(bytes: &[u8], mut seen: impl FnMut(Step)) -> (LeaseConfig, u32) {
     (config, INSTANCE)
 }
 
-/// What the machine asked for, and how much it was told.
+/// Generates inputs for a lease, mostly replies to the requests that it has sent.
 pub(crate) struct Asked {
     requests: Vec<(OpId, RequestKind)>,
     nonces: Vec<Nonce>,
@@ -64,7 +64,7 @@ impl Asked {
 
     pub(crate) fn record(&mut self, op: OpId, kind: RequestKind) {
         self.requests.push((op, kind));
-        // No store grants what it was never asked for.
+        // A store cannot grant a nonce that it has seen only in a `Watch`.
         if !matches!(kind, RequestKind::Watch { .. }) {
             self.nonces.push(kind.nonce());
         }
@@ -98,7 +98,7 @@ impl Asked {
         }
     }
 
-    /// A recent request's, an old one's, or nobody's.
+    /// Picks the ID of a recent request, that of an older one, or an arbitrary ID.
     fn op(&self, source: &mut Source<'_>) -> OpId {
         let recent = self.requests.len().saturating_sub(4);
         match source.below(8) {

@@ -8,7 +8,7 @@ use crate::{
     source::{Deductions, at_the_end_of_time},
 };
 
-/// The books kept on one quorum.
+/// Records the inputs and outputs of a `Quorum`, and checks its requests and validity against them.
 pub(super) struct Judge<const N: usize> {
     deductions: Deductions,
     now: Instant,
@@ -16,16 +16,16 @@ pub(super) struct Judge<const N: usize> {
     order: Order,
     sequence: u32,
     sent: Vec<Sent>,
-    /// The nonce that was last asked for.
+    /// The nonce of the last request other than a release.
     live: Option<Nonce>,
     nodes: [Node; N],
     counter: u64,
 }
 
-/// What one node has said of the live nonce.
+/// What one node has acknowledged for the current nonce.
 #[derive(Clone, Copy, Debug, Default)]
 struct Node {
-    /// Up to when, in nanoseconds, its answers justify to hold.
+    /// The latest deadline that its replies justify, in nanoseconds.
     justified: u128,
     /// The highest token that it has accepted.
     token: Option<Token>,
@@ -62,12 +62,12 @@ impl<const N: usize> Judge<N> {
         &self.order
     }
 
-    /// The highest counter that any node has told.
+    /// The highest counter that any node has reported.
     pub(super) const fn highest_counter(&self) -> u64 {
         self.counter
     }
 
-    /// Hands the input on, and judges what it did to what is claimed.
+    /// Passes `input` to the quorum, and checks its effect on `held`.
     pub(super) fn handle(&mut self, quorum: &mut Quorum<N>, now: Instant, input: QuorumInput) {
         let went_back = now < self.now;
         let before = quorum.held(now);
@@ -79,10 +79,10 @@ impl<const N: usize> Judge<N> {
         self.now = now;
         let after = quorum.held(now);
         assert!(quorum.highest_token() >= highest, "S13: the highest token went back");
-        assert!(!went_back || after.is_none(), "S23: held though the clock went back");
+        assert!(!went_back || after.is_none(), "S23: held after the clock went back");
         match input {
             QuorumInput::Release | QuorumInput::Cancel => {
-                assert!(after.is_none(), "S5: held though it was given back");
+                assert!(after.is_none(), "S5: held after a release");
                 self.order.give_back();
             }
             QuorumInput::Reply { .. } => {}
@@ -90,13 +90,13 @@ impl<const N: usize> Judge<N> {
             | QuorumInput::Failed { .. }
             | QuorumInput::Hint
             | QuorumInput::Tick => {
-                assert_eq!(before, after, "S11, S27: {input:?} changed what is held");
+                assert_eq!(before, after, "S11, S27: {input:?} changed `held`");
             }
         }
         self.claims(after);
     }
 
-    /// What the machine said, right after it said it.
+    /// Checks an output. Call it directly after the `poll` that returned it.
     pub(super) fn said(&mut self, quorum: &Quorum<N>, output: &QuorumOutput) {
         let held = quorum.held(self.now);
         match *output {
@@ -112,7 +112,10 @@ impl<const N: usize> Judge<N> {
                 self.asked(usize::from(node), op, kind, respond_by, held);
             }
             QuorumOutput::Wait(alarm) => {
-                assert!(alarm.is_none_or(|alarm| alarm > self.now), "waits into the past");
+                assert!(
+                    alarm.is_none_or(|alarm| alarm > self.now),
+                    "C4: the timer is not in the future"
+                );
                 self.alarm = alarm;
                 self.order.settled(held);
             }
@@ -120,10 +123,11 @@ impl<const N: usize> Judge<N> {
         self.claims(held);
     }
 
+    /// Checks a result of `held` against the events, and the replies of a majority (D5).
     fn claims(&self, held: Option<Held>) {
         self.order.claims(held);
         let Some(held) = held else { return };
-        let Basis::Term { until } = held.basis else { panic!("no term: {held:?}") };
+        let Basis::Term { until } = held.basis else { panic!("no deadline: {held:?}") };
         assert!(until > self.now, "S21: held after its deadline");
         let mut justified = self.nodes.map(|node| node.justified);
         justified.sort_unstable_by(|one, other| other.cmp(one));
@@ -132,7 +136,7 @@ impl<const N: usize> Judge<N> {
         assert!(until <= by_majority, "D5: {held:?} where a majority justifies {by_majority} ns");
         let stopped = self.order.stopping().filter(|_| self.order.holds());
         let moved = stopped.is_some_and(|said| u128::from(said.as_micros()) * 1_000 != until);
-        assert!(!moved, "S4: moved after Stopping");
+        assert!(!moved, "S4: the deadline moved after Stopping");
     }
 
     fn note(&mut self, op: OpId, reply: NodeReply) {
@@ -181,12 +185,18 @@ impl<const N: usize> Judge<N> {
         let (now, nonce) = (self.now, nonce_of(kind));
         assert!(
             respond_by > now || at_the_end_of_time(now),
-            "{kind:?} by {respond_by:?}, at {now:?}"
+            "{kind:?} times out at {respond_by:?}, but is sent at {now:?}"
         );
         if let NodeRequest::Release { .. } = kind {
-            assert!(held.is_none() || self.live != Some(nonce), "S29: {kind:?} while that is held");
+            assert!(
+                held.is_none() || self.live != Some(nonce),
+                "S29: {kind:?} while the lease is held"
+            );
         } else {
-            assert!(self.order.is_closed() || !self.order.is_over(), "S5: {kind:?} after the end");
+            assert!(
+                self.order.is_closed() || !self.order.is_over(),
+                "S5: {kind:?} after the generation ended"
+            );
             if self.live != Some(nonce) {
                 self.live = Some(nonce);
                 self.nodes = [Node::default(); N];
@@ -202,6 +212,6 @@ pub(super) fn nonce_of(kind: NodeRequest) -> Nonce {
         | NodeRequest::Raise { nonce, .. }
         | NodeRequest::Renew { nonce, .. }
         | NodeRequest::Release { nonce } => nonce,
-        other => panic!("unheard of: {other:?}"),
+        other => panic!("unknown request: {other:?}"),
     }
 }

@@ -10,17 +10,17 @@ use crate::source::Source;
 
 const INSTANCE: u32 = 1;
 
-/// More outputs than a machine can have between two waits.
+/// A machine must return `Wait` within this many polls.
 const MANY: usize = 120;
 
 /// One `handle` and the polls that followed it.
 pub type Step = (Instant, QuorumInput, Vec<QuorumOutput>);
 
-/// As [`lease::walk`](crate::lease::walk), of a quorum of `N`.
+/// Like [`lease::walk`](crate::lease::walk), for a quorum of `N` nodes.
 ///
 /// # Panics
 ///
-/// When the machine breaks its contract.
+/// Panics if an invariant is violated.
 pub fn walk<const N: usize>(bytes: &[u8], mut seen: impl FnMut(Step)) -> (LeaseConfig, u32) {
     let mut source = Source::new(bytes);
     let (config, deductions) = source.config();
@@ -78,6 +78,7 @@ pub(crate) fn input<const N: usize>(
     }
 }
 
+/// The ID of replies and failures that are generated before the first request.
 const NOBODY: OpId = OpId { instance: INSTANCE, generation: 1, sequence: 1 };
 
 fn recent<const N: usize>(
@@ -132,14 +133,15 @@ fn reply(kind: NodeRequest, source: &mut Source<'_>) -> NodeReply {
     }
 }
 
-/// Once every node answers, the machine closes, and can be used again.
+/// Checks liveness after the fuzzed inputs: with healthy nodes, the machine must close, acquire the
+/// lock and close again.
 fn closes_and_grants_again<const N: usize>(
     mut quorum: Quorum<N>,
     mut judge: Judge<N>,
     mut now: Instant,
 ) {
     let years = 3 * u64::try_from(LeaseConfig::MAX_TERM.as_micros()).unwrap_or(0);
-    // Where no token is left to grant, none is.
+    // Skip the check if the clock or the tokens are close to overflow.
     let exhausted = judge.highest_counter() >= Token::MAX.get() - 8;
     if now.as_micros() > u64::MAX - years || exhausted {
         return;
@@ -154,7 +156,7 @@ fn closes_and_grants_again<const N: usize>(
         };
         judge.handle(&mut quorum, now, input);
         for polled in 0.. {
-            assert!(polled < 1_000, "{input:?} comes to nothing");
+            assert!(polled < 1_000, "{input:?} does not complete");
             let output = quorum.poll();
             judge.said(&quorum, &output);
             match output {
@@ -165,7 +167,7 @@ fn closes_and_grants_again<const N: usize>(
                 QuorumOutput::Event { .. } => {}
                 QuorumOutput::Wait(_) if over(&judge) => break,
                 QuorumOutput::Wait(alarm) => {
-                    now = alarm.expect("something to wait for");
+                    now = alarm.expect("a pending timer");
                     judge.handle(&mut quorum, now, QuorumInput::Tick);
                 }
             }
@@ -173,7 +175,7 @@ fn closes_and_grants_again<const N: usize>(
     }
 }
 
-/// A node with nobody else at it, and that counter.
+/// Returns the reply of a healthy node that has this counter and no other clients.
 fn answer(kind: NodeRequest, counter: u64) -> NodeReply {
     match kind {
         NodeRequest::Lock { nonce, term, guess } => {
@@ -184,6 +186,6 @@ fn answer(kind: NodeRequest, counter: u64) -> NodeReply {
         NodeRequest::Renew { term, .. } => NodeReply::Renewed { term },
         NodeRequest::Raise { .. } => NodeReply::Raised,
         NodeRequest::Release { .. } => NodeReply::Released,
-        other => panic!("unheard of: {other:?}"),
+        other => panic!("unknown request: {other:?}"),
     }
 }

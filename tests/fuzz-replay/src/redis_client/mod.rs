@@ -25,7 +25,8 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
-/// Each request has one outcome, in time. A grant is its own, and "not sent" stays true.
+/// Checks that each request has one outcome and a timer for its timeout, that a grant belongs to
+/// its request, and that a request reported as `NotSent` never reaches the server.
 fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'_>) {
     let (mut network, mut now, mut alarm) = (Network::default(), Instant::ZERO, None);
     let (mut sequence, mut pending, mut not_sent) = (0, None, Vec::new());
@@ -37,7 +38,7 @@ fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'
             let nonce = Nonce::from_bytes(u128::from(sequence).to_be_bytes());
             let kind = RequestKind::Acquire { nonce, term: TTL, block: false };
             let by = Instant::from_micros(now.as_micros() + 20_000 * u64::from(source.any::<u8>()));
-            connection.request(now, name.as_bytes(), op, kind, by).expect("it is not busy");
+            connection.request(now, name.as_bytes(), op, kind, by).expect("an idle connection");
             pending = Some((op, nonce, by));
         }
         match network.deliver(&mut source) {
@@ -67,10 +68,14 @@ fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'
             }
         }
     }
-    assert!(!not_sent.iter().any(|nonce| network.seen.contains(nonce)), "it was sent");
+    assert!(
+        !not_sent.iter().any(|nonce| network.seen.contains(nonce)),
+        "a `NotSent` request was sent"
+    );
 }
 
-/// The lock is held only while the server says so, and is acquired once the faults have stopped.
+/// Checks that the lock is held only while its grant is valid on the server, and that it is
+/// acquired once the faults stop.
 fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
     let (mut network, mut now, mut alarm) = (Network::default(), Instant::ZERO, None);
     let (mut is_closed, mut calm_turns) = (true, 0);
@@ -105,13 +110,13 @@ fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
             }
         }
         if let Some(held) = lock.held(now) {
-            assert!(network.is_garbled || grant(&network, held.token).1 > now, "it has expired");
+            assert!(network.is_garbled || grant(&network, held.token).1 > now, "held after expiry");
             if source.is_empty() {
                 return;
             }
         }
         calm_turns += u32::from(source.is_empty());
-        assert!(calm_turns < 200, "it does not recover");
+        assert!(calm_turns < 200, "the lock is not acquired after the faults stop");
     }
 }
 

@@ -32,7 +32,7 @@ struct Socket {
     is_connected: bool,
     command: Vec<u8>,
     reply: Vec<u8>,
-    /// How many of the login, the database and the server's settings were fine.
+    /// How many of the handshake's commands (`AUTH`, `SELECT` and `INFO`) have succeeded.
     passed: u8,
 }
 
@@ -99,7 +99,7 @@ impl Network {
         };
         let words: Vec<_> = words.iter().filter_map(|word| word.as_text()).collect();
         let nonce = words.iter().find_map(|word| Nonce::from_hex(word));
-        assert!(nonce.is_none() || socket.passed == 3 || self.is_garbled, "a skipped check");
+        assert!(nonce.is_none() || socket.passed == 3 || self.is_garbled, "incomplete handshake");
         self.seen.extend(nonce);
         let runs =
             |script: Script| [script.sha1, script.source].map(str::as_bytes).contains(&words[1]);
