@@ -30,7 +30,7 @@ pub(crate) fn target(bytes: &[u8]) {
         }
         _ => {
             let (status, headers, _) = script.http_response();
-            reads_alone(status, Answer::new(status, &headers));
+            check_parsers(status, Answer::new(status, &headers));
         }
     }
 }
@@ -60,14 +60,14 @@ fn check_headers(operation: &Operation) {
 }
 
 /// Checks the parsers that read a single response, outside a conversation.
-fn reads_alone(status: u16, answer: Answer<'_>) {
+fn check_parsers(status: u16, answer: Answer<'_>) {
     if Sight::read(answer) == Ok(Sight::Free) {
         assert!(matches!(status, 200 | 404), "status {status} means a free lock");
     }
     let _ = (leader::leads(answer), leader::is_shown(answer), Trouble::of(answer).to_string());
-    if let Ok(shown) = leader::read(answer) {
+    if let Ok(published) = leader::read(answer) {
         let newest = Leader { nonce: NONCE, token: Token::MAX, edition: u32::MAX };
-        check_headers(&leader::show(newest, shown).expect("no value is newer"));
+        check_headers(&leader::show(newest, published).expect("no value is newer"));
     }
     let _ = mark::read(record::Operation::Read, answer);
     let mut settings = Settings::default();

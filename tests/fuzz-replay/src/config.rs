@@ -17,36 +17,36 @@ pub(crate) fn target(bytes: &[u8]) {
     };
     let mut builder = LeaseConfig::builder();
     if source.one_in(2) {
-        builder = builder.term(source.span());
+        builder = builder.term(source.duration());
     }
     if source.one_in(2) {
-        builder = builder.grace(source.span());
+        builder = builder.grace(source.duration());
     }
     if source.one_in(2) {
         deductions.ppm = source.any::<u32>() >> source.below(32);
         builder = builder.drift(Drift::from_ppm(deductions.ppm));
     }
     if source.one_in(2) {
-        deductions.quantum = source.span();
+        deductions.quantum = source.duration();
         builder = builder.quantum(deductions.quantum);
     }
     if source.one_in(2) {
-        deductions.margin = source.span();
+        deductions.margin = source.duration();
         builder = builder.margin(deductions.margin);
     }
     if source.one_in(2) {
-        builder = builder.attempt_timeout(source.span());
+        builder = builder.attempt_timeout(source.duration());
     }
     if source.one_in(2) {
-        builder = builder.poll_pause(source.span(), source.span());
+        builder = builder.poll_pause(source.duration(), source.duration());
     }
     let waiting = [Waiting::Poll, Waiting::PollAndWatch, Waiting::Queue, Waiting::Block];
     builder = builder.waiting(source.pick(&waiting));
     builder = builder.assurance(source.pick(&[Assurance::Term, Assurance::Session]));
     match builder.build() {
         Ok(config) => {
-            is_sound(&config);
-            keeps_d1(&config, deductions, source.span());
+            check_config(&config);
+            check_usable_time(&config, deductions, source.duration());
             survives_one_lost_renewal(&config);
         }
         Err(error) => assert!(error.to_string().len() > 20, "{error}"),
@@ -54,15 +54,15 @@ pub(crate) fn target(bytes: &[u8]) {
 }
 
 /// Checks the properties of every accepted configuration, whether built or deserialised.
-pub(crate) fn is_sound(config: &LeaseConfig) {
-    let term = config.term();
-    assert!((LeaseConfig::MIN_TERM..=LeaseConfig::MAX_TERM).contains(&term), "{config:?}");
+pub(crate) fn check_config(config: &LeaseConfig) {
+    let ttl = config.term();
+    assert!((LeaseConfig::MIN_TERM..=LeaseConfig::MAX_TERM).contains(&ttl), "{config:?}");
     assert!(!config.attempt_timeout().is_zero(), "the attempt timeout is zero: {config:?}");
     let (floor, ceiling) = config.poll_pause();
     assert!(floor >= Duration::from_millis(1) && floor <= ceiling, "{config:?}");
-    let available = config.usable(term);
-    assert!(available < term || available == term && config.drift().ppm() == 0, "{config:?}");
-    let needed = term / 3 + config.attempt_timeout() * 2 + config.grace();
+    let available = config.usable(ttl);
+    assert!(available < ttl || available == ttl && config.drift().ppm() == 0, "{config:?}");
+    let needed = ttl / 3 + config.attempt_timeout() * 2 + config.grace();
     // Allow 1 µs for rounding, because the core divides the TTL in whole microseconds.
     assert!(needed <= available + Duration::from_micros(1), "D7: {config:?}");
     assert_eq!(config.worst_case().is_some(), config.assurance() == Assurance::Term);
@@ -73,11 +73,11 @@ pub(crate) fn is_sound(config: &LeaseConfig) {
     assert_eq!(LeaseConfigBuilder::from(*config).build(), Ok(*config), "rebuilding changed it");
 }
 
-fn keeps_d1(config: &LeaseConfig, deductions: Deductions, other: Duration) {
-    for term in [config.term(), other, Duration::ZERO, Duration::MAX] {
-        let usable = config.usable(term);
-        assert!(usable.as_nanos() <= deductions.usable(term), "D1: {usable:?} of {term:?}");
-        assert!(usable <= config.usable(Duration::MAX), "usable time is not monotonic: {term:?}");
+fn check_usable_time(config: &LeaseConfig, deductions: Deductions, other: Duration) {
+    for ttl in [config.term(), other, Duration::ZERO, Duration::MAX] {
+        let usable = config.usable(ttl);
+        assert!(usable.as_nanos() <= deductions.usable(ttl), "D1: {usable:?} of {ttl:?}");
+        assert!(usable <= config.usable(Duration::MAX), "usable time is not monotonic: {ttl:?}");
     }
 }
 
@@ -86,9 +86,9 @@ fn keeps_d1(config: &LeaseConfig, deductions: Deductions, other: Duration) {
 fn survives_one_lost_renewal(config: &LeaseConfig) {
     let mut lease = Lease::new(*config, 1);
     lease.handle(Instant::ZERO, Input::Acquire { entropy: [1; 16], wait: Wait::Once });
-    let term = config.term();
+    let ttl = config.term();
     let session = config.assurance() == Assurance::Session;
-    let promise = if session { Promise::Session } else { Promise::Term(term) };
+    let promise = if session { Promise::Session } else { Promise::Term(ttl) };
     let (mut now, mut renewals) = (Instant::ZERO, 0);
     for _ in 0..100 {
         match lease.poll() {
@@ -96,7 +96,7 @@ fn survives_one_lost_renewal(config: &LeaseConfig) {
                 renewals += 1;
                 if renewals == 2 {
                     now = Instant::from_micros(respond_by.as_micros() - 1);
-                    let reply = Reply::Renewed { term };
+                    let reply = Reply::Renewed { term: ttl };
                     lease.handle(now, Input::Reply { op, reply, as_of: None });
                     assert!(lease.held(now).is_some(), "D7: {config:?}");
                     return;
@@ -115,8 +115,8 @@ fn survives_one_lost_renewal(config: &LeaseConfig) {
                 let ends = matches!(event, Event::Stopping { .. } | Event::Lost { .. });
                 assert!(!ends, "D7: {event:?} after one lost renewal of {config:?}");
             }
-            Output::Wait(alarm) => {
-                now = alarm.expect("a renewal timer");
+            Output::Wait(timer) => {
+                now = timer.expect("a renewal timer");
                 lease.handle(now, Input::Tick);
             }
         }

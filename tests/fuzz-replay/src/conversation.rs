@@ -10,60 +10,60 @@ use crate::source::Source;
 pub(crate) fn target(bytes: &[u8]) {
     let mut source = Source::new(bytes);
     match source.below(8) {
-        0 => looks(source),
-        1 => fences(source),
-        _ => asks(source),
+        0 => fuzz_inspect(source),
+        1 => fuzz_fence(source),
+        _ => fuzz_request(source),
     }
 }
 
-fn asks(mut source: Source<'_>) {
+fn fuzz_request(mut source: Source<'_>) {
     let layout = source.pick(&[Layout::Standalone, Layout::Cluster]);
     let nonce = Nonce::from_bytes(source.nonce_bytes());
-    let term = source.span();
+    let ttl = source.duration();
     let kind = source.pick(&[
-        RequestKind::Acquire { nonce, term, block: false },
-        RequestKind::Acquire { nonce, term, block: true },
-        RequestKind::Renew { nonce, term },
+        RequestKind::Acquire { nonce, term: ttl, block: false },
+        RequestKind::Acquire { nonce, term: ttl, block: true },
+        RequestKind::Renew { nonce, term: ttl },
         RequestKind::Release { nonce },
         RequestKind::Watch { nonce },
         RequestKind::Unwatch { nonce },
-        RequestKind::Enqueue { nonce, term },
-        RequestKind::Claim { nonce, term },
+        RequestKind::Enqueue { nonce, term: ttl },
+        RequestKind::Claim { nonce, term: ttl },
         RequestKind::Disconnect { nonce },
     ]);
     let lock = source.text();
     let (mut conversation, step) = start(layout, lock, kind);
     match step {
-        Step::Done(result) => nothing_is_sent(kind, lock, result),
+        Step::Done(result) => check_unsent(kind, lock, result),
         Step::Send(command) => {
-            is_asked(layout, lock, kind, &command);
-            let (answer, result) = talk(&mut conversation, &command, source.rest());
+            check_command(layout, lock, kind, &command);
+            let (answer, result) = run(&mut conversation, &command, source.rest());
             match result {
-                Ok(reply) => is_earned(kind, answer, reply),
-                Err(trouble) => is_classed(answer, trouble),
+                Ok(reply) => check_reply(kind, answer, reply),
+                Err(error) => check_failure(answer, error),
             }
         }
     }
 }
 
 /// Only an `Unwatch` or a permanent refusal may finish without a command.
-fn nothing_is_sent(kind: RequestKind, lock: &[u8], result: Result<Reply, Trouble>) {
-    let never = Failure::Refused { permanent: true, retry_after: None };
+fn check_unsent(kind: RequestKind, lock: &[u8], result: Result<Reply, Trouble>) {
+    let permanent = Failure::Refused { permanent: true, retry_after: None };
     let reserved = is_reserved(lock);
     match result {
         Ok(reply) => {
             assert!(reply == Reply::Released && matches!(kind, RequestKind::Unwatch { .. }))
         }
-        Err(trouble) => {
-            assert_eq!(trouble.failure(), never, "an unsent request must be refused permanently");
-            assert_eq!(trouble == Trouble::ReservedName, reserved);
+        Err(error) => {
+            assert_eq!(error.failure(), permanent, "an unsent request must be refused permanently");
+            assert_eq!(error == Trouble::ReservedName, reserved);
         }
     }
 }
 
 /// Checks the command's arguments: the lock's name and the nonce are passed unchanged, the TTL is
 /// not rounded up, and in a cluster both keys share a slot.
-fn is_asked(layout: Layout, lock: &[u8], kind: RequestKind, command: &Command<'_>) {
+fn check_command(layout: Layout, lock: &[u8], kind: RequestKind, command: &Command<'_>) {
     assert!(!is_reserved(lock), "a reserved name was used");
     let args: Vec<&[u8]> = command.args().collect();
     if let RequestKind::Watch { .. } = kind {
@@ -72,10 +72,10 @@ fn is_asked(layout: Layout, lock: &[u8], kind: RequestKind, command: &Command<'_
     }
     let nonce = kind.nonce().to_string();
     assert!(args[0] == b"EVALSHA" && args[3] == lock && args.contains(&nonce.as_bytes()));
-    if let RequestKind::Acquire { term, .. } | RequestKind::Renew { term, .. } = kind {
+    if let RequestKind::Acquire { term: ttl, .. } | RequestKind::Renew { term: ttl, .. } = kind {
         let millis: u128 =
             std::str::from_utf8(args[args.len() - 1]).expect("digits").parse().expect("a number");
-        assert!(millis > 0 && millis <= term.as_millis(), "{millis} ms of {term:?}");
+        assert!(millis > 0 && millis <= ttl.as_millis(), "{millis} ms of {ttl:?}");
     }
     if let (RequestKind::Acquire { .. }, Layout::Cluster) = (kind, layout) {
         assert_eq!(slot(args[4]), slot(lock), "the counter is on another node");
@@ -85,12 +85,12 @@ fn is_asked(layout: Layout, lock: &[u8], kind: RequestKind, command: &Command<'_
 /// Feeds responses to the conversation until it ends. Returns the last response and the result.
 ///
 /// The only follow-up command allowed is one `EVAL` of the same script after `NOSCRIPT`.
-fn talk<'v, A: tenure_dialects::redis::Ask>(
+fn run<'v, A: tenure_dialects::redis::Ask>(
     conversation: &mut Conversation<'_, A>,
     command: &Command<'_>,
     mut stream: &'v [u8],
 ) -> (Answer<'v>, Result<A::Reply, Trouble>) {
-    let mut handed_over = false;
+    let mut sent_source = false;
     let mut last = command.args().map(<[u8]>::to_vec).collect::<Vec<_>>();
     loop {
         let answer = next_answer(&mut stream);
@@ -98,13 +98,13 @@ fn talk<'v, A: tenure_dialects::redis::Ask>(
             Step::Done(result) => return (answer, result),
             Step::Send(command) => {
                 let args: Vec<_> = command.args().map(<[u8]>::to_vec).collect();
-                assert!(!handed_over, "the script's source was sent twice");
+                assert!(!sent_source, "the script's source was sent twice");
                 assert!(matches!(answer, Answer::Error(line) if line.starts_with(b"NOSCRIPT")));
                 let script = Script::ALL.iter().find(|script| script.sha1.as_bytes() == last[1]);
                 assert_eq!(args[0], b"EVAL");
                 assert_eq!(script.map(|script| script.source.as_bytes()), Some(&args[1][..]));
                 assert_eq!(args[2..], last[2..], "the retry has different arguments");
-                handed_over = true;
+                sent_source = true;
                 last = args;
             }
         }
@@ -134,7 +134,7 @@ fn next_answer<'v>(stream: &mut &'v [u8]) -> Answer<'v> {
 }
 
 /// Checks that `reply` matches both the request and the server's response.
-fn is_earned(kind: RequestKind, answer: Answer<'_>, reply: Reply) {
+fn check_reply(kind: RequestKind, answer: Answer<'_>, reply: Reply) {
     let text = match answer {
         Answer::Text(text) => String::from_utf8(text.to_vec()).expect("only digits and words"),
         Answer::Subscribed => {
@@ -145,18 +145,18 @@ fn is_earned(kind: RequestKind, answer: Answer<'_>, reply: Reply) {
     };
     match (kind, reply) {
         (
-            RequestKind::Acquire { nonce: asked, term, .. },
+            RequestKind::Acquire { nonce: requested, term: ttl, .. },
             Reply::Granted { nonce, token, promise: Promise::Term(granted) },
         ) => {
-            assert_eq!(nonce, asked, "S6: a grant for another nonce");
-            assert!(granted <= term, "D1: the TTL is longer than requested");
+            assert_eq!(nonce, requested, "S6: a grant for another nonce");
+            assert!(granted <= ttl, "D1: the TTL is longer than requested");
             assert!(
                 text.trim_start_matches("granted ").trim_start_matches('0') == token.to_string()
             );
         }
         (RequestKind::Acquire { .. }, Reply::Busy { .. }) => assert!(text.starts_with("busy ")),
-        (RequestKind::Renew { term, .. }, Reply::Renewed { term: granted }) => {
-            assert!(text == "renewed" && granted <= term);
+        (RequestKind::Renew { term: ttl, .. }, Reply::Renewed { term: granted }) => {
+            assert!(text == "renewed" && granted <= ttl);
         }
         (RequestKind::Renew { .. } | RequestKind::Release { .. }, Reply::Gone) => {
             assert_eq!(text, "gone");
@@ -168,10 +168,10 @@ fn is_earned(kind: RequestKind, answer: Answer<'_>, reply: Reply) {
 
 /// Checks S10: only the codes in [`REFUSALS`] may count as refusals. Any other failure is
 /// `Unknown`, because the command may have taken effect.
-fn is_classed(answer: Answer<'_>, trouble: Trouble) {
-    let failure = trouble.failure();
+fn check_failure(answer: Answer<'_>, error: Trouble) {
+    let failure = error.failure();
     let Answer::Error(line) = answer else {
-        assert_eq!((trouble, failure), (Trouble::Garbled, Failure::Unknown));
+        assert_eq!((error, failure), (Trouble::Garbled, Failure::Unknown));
         return;
     };
     let code = line.split(|&byte| byte == b' ').next().unwrap_or_default();
@@ -212,18 +212,18 @@ const REFUSALS: [&str; 23] = [
     "ERR",
 ];
 
-fn looks(mut source: Source<'_>) {
+fn fuzz_inspect(mut source: Source<'_>) {
     let lock = source.text();
     let (mut conversation, Step::Send(command)) = inspect(lock) else { panic!("nothing to send") };
-    match talk(&mut conversation, &command, source.rest()) {
+    match run(&mut conversation, &command, source.rest()) {
         (Answer::Text(text), Ok(Sight::Free)) => assert_eq!(text, b"free"),
         (Answer::Text(text), Ok(_)) => assert!(text.starts_with(b"held ")),
-        (answer, Ok(sight)) => panic!("{answer:?} became {sight:?}"),
-        (answer, Err(trouble)) => is_classed(answer, trouble),
+        (answer, Ok(observation)) => panic!("{answer:?} became {observation:?}"),
+        (answer, Err(error)) => check_failure(answer, error),
     }
 }
 
-fn fences(mut source: Source<'_>) {
+fn fuzz_fence(mut source: Source<'_>) {
     let token = source.token();
     let (key, value) = (source.text(), source.text());
     let (accepted, (mut conversation, step)) = if source.one_in(2) {
@@ -232,13 +232,13 @@ fn fences(mut source: Source<'_>) {
         ("written", fence::write(key, token, key, value))
     };
     let Step::Send(command) = step else { panic!("nothing to send") };
-    match talk(&mut conversation, &command, source.rest()) {
+    match run(&mut conversation, &command, source.rest()) {
         (Answer::Text(text), Ok(Ok(()))) => assert_eq!(text, accepted.as_bytes()),
         (Answer::Text(text), Ok(Err(stale))) => {
             assert!(text.starts_with(b"stale ") && stale.highest > stale.offered);
             assert_eq!(stale.offered, token, "T2: the error names another token");
         }
         (answer, Ok(verdict)) => panic!("{answer:?} became {verdict:?}"),
-        (answer, Err(trouble)) => is_classed(answer, trouble),
+        (answer, Err(error)) => check_failure(answer, error),
     }
 }

@@ -32,9 +32,10 @@ pub(crate) fn target(bytes: &[u8]) {
         if choice < 2
             && let Some(grant) = host.detach()
         {
-            let (remaining, elapsed) = (source.span().min(config.term() * 1_000), source.span());
-            let most = deductions.usable(remaining).saturating_sub(elapsed.as_nanos());
-            assert!(grant.time_left(remaining, elapsed).as_nanos() <= most, "D1");
+            let (remaining, elapsed) =
+                (source.duration().min(config.term() * 1_000), source.duration());
+            let limit = deductions.usable(remaining).saturating_sub(elapsed.as_nanos());
+            assert!(grant.time_left(remaining, elapsed).as_nanos() <= limit, "D1");
         }
         host.poll();
     }
@@ -76,13 +77,13 @@ impl Host {
     }
 
     fn reply(&self, source: &mut Source<'_>, nonce: Nonce) -> Reply {
-        let term = source.maybe_span().unwrap_or_else(|| self.lease.config().term());
-        let promise = source.pick(&[Promise::Term(term), Promise::Place, Promise::Session]);
+        let ttl = source.maybe_duration().unwrap_or_else(|| self.lease.config().term());
+        let promise = source.pick(&[Promise::Term(ttl), Promise::Place, Promise::Session]);
         let token = source.token();
         source.pick(&[
             Reply::Granted { nonce, token, promise },
-            Reply::Renewed { term },
-            Reply::Enqueued { nonce, term, retry_after: None },
+            Reply::Renewed { term: ttl },
+            Reply::Enqueued { nonce, term: ttl, retry_after: None },
             Reply::Busy { retry_after: None, holder: None },
             Reply::NotYet { retry_after: None },
             Reply::Gone,

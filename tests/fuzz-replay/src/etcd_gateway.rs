@@ -23,20 +23,20 @@ pub(crate) fn target(bytes: &[u8]) {
             }
         }
         1 => {
-            let (mut look, step) = inspect(LOCK);
-            let _ = run(script, step, |answer| look.next(answer));
+            let (mut conversation, step) = inspect(LOCK);
+            let _ = run(script, step, |answer| conversation.next(answer));
         }
         2 => {
             let (offer, step) = fence::install(LOCK, Token::MIN);
             let _ = run(script, step, |answer| offer.next(answer));
         }
         3 => {
-            let (mut look, step) = leader::look(LOCK, |_, value: &[u8]| value.len());
-            let _ = run(script, step, |answer| look.next(answer));
+            let (mut conversation, step) = leader::look(LOCK, |_, value: &[u8]| value.len());
+            let _ = run(script, step, |answer| conversation.next(answer));
         }
         4 => {
-            let who = Leader { nonce: NONCE, token: Token::MIN, edition: 1 };
-            let (mut proclaim, step) = leader::proclaim(LOCK, who, lease, script.response());
+            let leader = Leader { nonce: NONCE, token: Token::MIN, edition: 1 };
+            let (mut proclaim, step) = leader::proclaim(LOCK, leader, lease, script.response());
             let _ = run(script, step, |answer| proclaim.next(answer));
         }
         _ => {

@@ -4,51 +4,51 @@ use tenure_core::{Fence, FenceMap, FenceMapError, Token, WriteRefused};
 
 use crate::source::Source;
 
-const PLACES: usize = 4;
+const CAPACITY: usize = 4;
 
 /// Compares `Fence` and `FenceMap` with a reference model.
 pub(crate) fn target(bytes: &[u8]) {
     let mut source = Source::new(bytes);
     let mut fence = Fence::new();
-    let mut one = Obvious::default();
-    let mut map = FenceMap::<u8, PLACES>::new();
-    let mut many: BTreeMap<u8, Obvious> = BTreeMap::new();
+    let mut reference = ReferenceFence::default();
+    let mut map = FenceMap::<u8, CAPACITY>::new();
+    let mut reference_map: BTreeMap<u8, ReferenceFence> = BTreeMap::new();
     while !source.is_empty() {
         let (token, key) = (token(&mut source), source.below(8));
         match source.below(8) {
-            0 => assert_eq!(fence.install(token).is_ok(), one.raise(token)),
-            1 => assert_eq!(fence.admit(token).is_ok(), one.raise(token)),
+            0 => assert_eq!(fence.install(token).is_ok(), reference.raise(token)),
+            1 => assert_eq!(fence.admit(token).is_ok(), reference.raise(token)),
             2 => {
                 let write = u64::from(source.any::<u8>());
                 let admitted = fence.admit_in_order(token, write);
-                assert_eq!(admitted.is_ok(), one.write(token, write), "{admitted:?}");
+                assert_eq!(admitted.is_ok(), reference.write(token, write), "{admitted:?}");
                 if let Err(WriteRefused::OutOfOrder(order)) = admitted {
-                    assert_eq!((order.offered, Some(order.last)), (write, one.write));
+                    assert_eq!((order.offered, Some(order.last)), (write, reference.write));
                 }
             }
-            3 => assert_eq!(map.remove(&key).is_some(), many.remove(&key).is_some()),
+            3 => assert_eq!(map.remove(&key).is_some(), reference_map.remove(&key).is_some()),
             kind => {
-                let full = many.len() == PLACES && !many.contains_key(&key);
-                let raised = !full && many.entry(key).or_default().raise(token);
-                let said = match kind {
+                let full = reference_map.len() == CAPACITY && !reference_map.contains_key(&key);
+                let raised = !full && reference_map.entry(key).or_default().raise(token);
+                let result = match kind {
                     4 => map.restore(key, token),
                     5 => map.install(key, token),
                     _ => map.admit(key, token),
                 };
-                match said {
+                match result {
                     Ok(()) => assert!(raised || kind == 4 && !full),
                     Err(FenceMapError::Full) => assert!(full),
                     Err(FenceMapError::Stale(stale)) => {
                         assert!(!raised && !full && kind != 4 && stale.offered == token);
-                        assert_eq!(Some(stale.highest), many[&key].highest);
+                        assert_eq!(Some(stale.highest), reference_map[&key].highest);
                     }
                     Err(other) => panic!("unknown error: {other:?}"),
                 }
             }
         }
-        assert_eq!(fence.highest(), one.highest);
-        assert_eq!(map.len(), many.len());
-        assert!(many.iter().all(|(key, fence)| map.highest(key) == fence.highest));
+        assert_eq!(fence.highest(), reference.highest);
+        assert_eq!(map.len(), reference_map.len());
+        assert!(reference_map.iter().all(|(key, fence)| map.highest(key) == fence.highest));
     }
 }
 
@@ -61,12 +61,12 @@ fn token(source: &mut Source<'_>) -> Token {
 }
 
 #[derive(Debug, Default)]
-struct Obvious {
+struct ReferenceFence {
     highest: Option<Token>,
     write: Option<u64>,
 }
 
-impl Obvious {
+impl ReferenceFence {
     fn raise(&mut self, token: Token) -> bool {
         if Some(token) > self.highest {
             *self = Self { highest: Some(token), write: None };

@@ -2,101 +2,119 @@ use tenure_core::{DenyReason, Event, Held, Instant, Token};
 
 /// Checks the order of events in each generation (C1), and that `held` agrees with them.
 #[derive(Debug, Default)]
-pub(crate) struct Order {
+pub(crate) struct EventOrder {
     generation: u32,
-    told: Told,
+    reported: Reported,
     token: Option<Token>,
 }
 
 /// The state of the current generation, as the application sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Told {
+struct Reported {
     acquired: bool,
     at_risk: bool,
     stopping: Option<Instant>,
     /// Whether the application has released the lease. `Released` may not have been reported yet.
-    given_back: bool,
+    released: bool,
     ended: bool,
     closed: bool,
 }
 
-impl Default for Told {
+impl Default for Reported {
     fn default() -> Self {
         Self {
             acquired: false,
             at_risk: false,
             stopping: None,
-            given_back: false,
+            released: false,
             ended: true,
             closed: true,
         }
     }
 }
 
-impl Order {
+impl EventOrder {
     /// Checks and records an event. `now` is the time of the last input, and `held` the result of
     /// `held(now)`.
-    pub(crate) fn hear(&mut self, generation: u32, event: Event, now: Instant, held: Option<Held>) {
+    pub(crate) fn check_event(
+        &mut self,
+        generation: u32,
+        event: Event,
+        now: Instant,
+        held: Option<Held>,
+    ) {
         if event == (Event::Denied { reason: DenyReason::InUse }) {
             assert!(generation >= self.generation, "`InUse` for an earlier generation");
             return;
         }
         if generation != self.generation {
-            assert!(self.told.closed, "a new generation before the last one closed");
+            assert!(self.reported.closed, "a new generation before the last one closed");
             assert_eq!(generation, self.generation.wrapping_add(1), "a generation was skipped");
             self.generation = generation;
-            self.told = Told { ended: false, closed: false, ..Told::default() };
+            self.reported = Reported { ended: false, closed: false, ..Reported::default() };
         }
-        let told = self.told;
-        assert!(!told.closed, "{event:?} after Closed");
+        let reported = self.reported;
+        assert!(!reported.closed, "{event:?} after Closed");
         match event {
             Event::Acquired { token, .. } => {
-                assert!(!told.acquired && !told.ended, "{event:?} after {told:?}");
+                assert!(!reported.acquired && !reported.ended, "{event:?} after {reported:?}");
                 assert_eq!(held.map(|held| held.token), Some(token), "S14: another token is held");
-                self.told.acquired = true;
+                self.reported.acquired = true;
                 self.token = Some(token);
             }
             Event::AtRisk => {
-                assert!(self.holds() && !told.at_risk, "{event:?} after {told:?}");
-                assert!(told.stopping.is_none() && held.is_some(), "{event:?} after {told:?}");
-                self.told.at_risk = true;
+                assert!(self.holds() && !reported.at_risk, "{event:?} after {reported:?}");
+                assert!(
+                    reported.stopping.is_none() && held.is_some(),
+                    "{event:?} after {reported:?}"
+                );
+                self.reported.at_risk = true;
             }
             Event::Recovered { .. } => {
-                assert!(self.holds() && told.at_risk, "{event:?} after {told:?}");
-                assert!(told.stopping.is_none() && held.is_some(), "{event:?} after {told:?}");
-                self.told.at_risk = false;
+                assert!(self.holds() && reported.at_risk, "{event:?} after {reported:?}");
+                assert!(
+                    reported.stopping.is_none() && held.is_some(),
+                    "{event:?} after {reported:?}"
+                );
+                self.reported.at_risk = false;
             }
             Event::Stopping { until } => {
-                assert!(self.holds() && told.stopping.is_none(), "{event:?} after {told:?}");
+                assert!(
+                    self.holds() && reported.stopping.is_none(),
+                    "{event:?} after {reported:?}"
+                );
                 assert!(until > now && held.is_some(), "S21: {event:?} at {now:?}");
-                self.told.stopping = Some(until);
+                self.reported.stopping = Some(until);
             }
             Event::Lost { .. } | Event::Released { .. } => {
-                assert!(!told.ended && held.is_none(), "S5: {event:?} after {told:?}");
-                self.told.ended = true;
+                assert!(!reported.ended && held.is_none(), "S5: {event:?} after {reported:?}");
+                self.reported.ended = true;
             }
             Event::Denied { .. } => {
-                assert!(!told.acquired && !told.ended && held.is_none(), "{event:?} {told:?}");
-                self.told.ended = true;
+                assert!(
+                    !reported.acquired && !reported.ended && held.is_none(),
+                    "{event:?} {reported:?}"
+                );
+                self.reported.ended = true;
             }
             Event::TokenWentBack { seen, got } => assert!(got <= seen, "S13: {event:?}"),
             Event::Closed => {
-                assert!(told.ended && held.is_none(), "{event:?} after {told:?}");
-                self.told.closed = true;
+                assert!(reported.ended && held.is_none(), "{event:?} after {reported:?}");
+                self.reported.closed = true;
             }
             other => panic!("unknown event: {other:?}"),
         }
     }
 
     /// Records a `Release` or `Cancel` input, if the application holds the lease.
-    pub(crate) const fn give_back(&mut self) {
-        self.told.given_back |= self.holds();
+    pub(crate) const fn record_release(&mut self) {
+        self.reported.released |= self.holds();
     }
 
     /// Checks that `held` matches the events exactly. This applies once all of them have been
     /// polled.
-    pub(crate) fn settled(&self, held: Option<Held>) {
-        assert_eq!(held.is_some(), self.holds(), "S21: {held:?} after {:?}", self.told);
+    pub(crate) fn check_at_wait(&self, held: Option<Held>) {
+        assert_eq!(held.is_some(), self.holds(), "S21: {held:?} after {:?}", self.reported);
         if let Some(held) = held {
             assert_eq!(Some(held.token), self.token, "S14: the token changed");
         }
@@ -104,24 +122,24 @@ impl Order {
 
     /// Checks that an ended or released lease is not held (S5). This applies even with events
     /// pending.
-    pub(crate) fn claims(&self, held: Option<Held>) {
-        let over = (self.told.ended || self.told.given_back) && !self.told.closed;
-        assert!(held.is_none() || !over, "S5: {held:?} after {:?}", self.told);
+    pub(crate) fn check_held(&self, held: Option<Held>) {
+        let over = (self.reported.ended || self.reported.released) && !self.reported.closed;
+        assert!(held.is_none() || !over, "S5: {held:?} after {:?}", self.reported);
     }
 
     pub(crate) const fn holds(&self) -> bool {
-        self.told.acquired && !self.told.given_back && !self.told.ended
+        self.reported.acquired && !self.reported.released && !self.reported.ended
     }
 
     pub(crate) const fn stopping(&self) -> Option<Instant> {
-        self.told.stopping
+        self.reported.stopping
     }
 
-    pub(crate) const fn is_over(&self) -> bool {
-        self.told.ended
+    pub(crate) const fn has_ended(&self) -> bool {
+        self.reported.ended
     }
 
     pub(crate) const fn is_closed(&self) -> bool {
-        self.told.closed
+        self.reported.closed
     }
 }

@@ -39,7 +39,7 @@ pub fn walk(bytes: &[u8]) -> Option<((Schedule, Duration), Vec<PeriodCall>)> {
     let before = source.pick(&choices).clamp(1, Token::MAX.get());
     let mut fence = Fence::from_highest(Token::new(before));
     let mut calls = vec![PeriodCall::Poll];
-    let now = created.saturating_add(source.span());
+    let now = created.saturating_add(source.duration());
     let (step, record) = answer(&mut check, now, &mut fence, &mut calls);
     // Token 1 is admitted by a record of 1, which therefore reads as no record.
     assert_eq!(step == PeriodStep::Run, scheduled >= before || before == 1, "S42: {check:?}");
@@ -94,14 +94,14 @@ fn any_call(source: &mut Source<'_>) -> PeriodCall {
     match source.below(4) {
         0 => PeriodCall::Handle(time(source), source.any()),
         1 => PeriodCall::Succeeded,
-        _ => PeriodCall::Retry(source.pick(&failures), source.span(), source.span()),
+        _ => PeriodCall::Retry(source.pick(&failures), source.duration(), source.duration()),
     }
 }
 
 /// Returns a time, usually a small number of whole seconds so that equal times are likely.
 fn time(source: &mut Source<'_>) -> Duration {
     match source.below(16) {
-        0 => source.span(),
+        0 => source.duration(),
         1 => Duration::from_secs(source.token().get()),
         2 => Duration::from_secs(u64::MAX - u64::from(source.any::<u8>())),
         _ => Duration::from_secs(source.any::<u8>().into()),

@@ -59,15 +59,15 @@ fn requests(source: &mut Source<'_>, model: &[Entry], filled: &mut bool) -> Vec<
         Some(&(nonce, token, _)) => (nonce, token),
         None => (Nonce::from_bytes([source.any(); 16]), source.token()),
     };
-    let term = if source.one_in(8) {
-        source.span()
+    let ttl = if source.one_in(8) {
+        source.duration()
     } else {
         Duration::from_micros(source.any::<u8>().into())
     };
-    let acquire = |nonce| Request::Acquire { nonce, term, next_token: token };
+    let acquire = |nonce| Request::Acquire { nonce, term: ttl, next_token: token };
     match source.below(9) {
         0..=2 => vec![acquire(nonce)],
-        3..=5 => vec![Request::Renew { nonce, term }],
+        3..=5 => vec![Request::Renew { nonce, term: ttl }],
         6 => vec![Request::Release { nonce }],
         7 => vec![Request::Break { token }],
         _ if mem::replace(filled, true) => vec![acquire(nonce)],
@@ -78,7 +78,7 @@ fn requests(source: &mut Source<'_>, model: &[Entry], filled: &mut bool) -> Vec<
 /// The reference model.
 fn apply(model: &mut Vec<Entry>, request: Request, now: u64) -> Outcome {
     let end =
-        |term: Duration| (u128::from(now) + term.as_micros()).clamp(1, MAX_EXPIRY.into()) as u64;
+        |ttl: Duration| (u128::from(now) + ttl.as_micros()).clamp(1, MAX_EXPIRY.into()) as u64;
     let position = model.iter().position(|entry| match request {
         Request::Acquire { nonce, .. }
         | Request::Renew { nonce, .. }
@@ -92,13 +92,13 @@ fn apply(model: &mut Vec<Entry>, request: Request, now: u64) -> Outcome {
             let first = model.iter().map(|entry| entry.2).min().unwrap_or(now);
             Outcome::Full { retry_after: Duration::from_micros(first - now) }
         }
-        (Request::Acquire { nonce, term, next_token }, None) => {
-            model.push((nonce, next_token, end(term)));
+        (Request::Acquire { nonce, term: ttl, next_token }, None) => {
+            model.push((nonce, next_token, end(ttl)));
             Outcome::Joined { token: next_token }
         }
         (_, None) => Outcome::Gone,
-        (Request::Renew { term, .. }, Some(own)) => {
-            model[own].2 = model[own].2.max(end(term));
+        (Request::Renew { term: ttl, .. }, Some(own)) => {
+            model[own].2 = model[own].2.max(end(ttl));
             Outcome::Renewed
         }
         (_, Some(own)) => {

@@ -10,32 +10,32 @@ use crate::source::Source;
 /// rest.
 pub(crate) fn target(bytes: &[u8]) {
     let Some((&cut, stream)) = bytes.split_first() else { return };
-    arrives_in_pieces(stream, usize::from(cut));
-    reads_on(stream);
-    encodes(stream);
+    check_prefixes(stream, usize::from(cut));
+    decode_all(stream);
+    check_encoding(stream);
     let _ = Moved::read(stream);
     assert!(!ErrorReply::read(stream).to_string().is_empty());
 }
 
 /// Checks that trailing bytes do not affect a complete value, and that a truncated value is
 /// reported as incomplete.
-fn arrives_in_pieces(stream: &[u8], cut: usize) {
+fn check_prefixes(stream: &[u8], cut: usize) {
     let whole = decode(stream);
     let cuts = [cut % (stream.len() + 1), cut / 16, cut % 16, stream.len().saturating_sub(1)];
     for cut in cuts {
-        let piece = decode(&stream[..cut.min(stream.len())]);
+        let prefix = decode(&stream[..cut.min(stream.len())]);
         match whole {
             Ok(Some((value, used))) if cut < used => {
-                assert_eq!(piece, Ok(None), "a prefix of {value:?}");
+                assert_eq!(prefix, Ok(None), "a prefix of {value:?}");
             }
-            Ok(Some(_)) => assert_eq!(piece, whole),
-            Ok(None) => assert_eq!(piece, Ok(None)),
-            Err(_) => assert!(!matches!(piece, Ok(Some(_))), "more bytes made {piece:?} invalid"),
+            Ok(Some(_)) => assert_eq!(prefix, whole),
+            Ok(None) => assert_eq!(prefix, Ok(None)),
+            Err(_) => assert!(!matches!(prefix, Ok(Some(_))), "more bytes made {prefix:?} invalid"),
         }
     }
 }
 
-fn reads_on(mut stream: &[u8]) {
+fn decode_all(mut stream: &[u8]) {
     while let Ok(Some((value, used))) = decode(stream) {
         assert!(used > 0 && used <= stream.len());
         walk(&value);
@@ -51,7 +51,7 @@ fn walk(value: &Value<'_>) {
 }
 
 /// Checks that an encoded command decodes to its arguments, and has exactly the predicted length.
-fn encodes(stream: &[u8]) {
+fn check_encoding(stream: &[u8]) {
     let mut source = Source::new(stream);
     let mut words = Vec::new();
     while !source.is_empty() && words.len() < 12 {

@@ -34,13 +34,13 @@ impl<'a> Script<'a> {
     }
 
     pub(crate) fn request(&mut self) -> RequestKind {
-        let (nonce, term) = (NONCE, TTL);
+        let (nonce, ttl) = (NONCE, TTL);
         [
-            RequestKind::Acquire { nonce, term, block: false },
-            RequestKind::Renew { nonce, term },
+            RequestKind::Acquire { nonce, term: ttl, block: false },
+            RequestKind::Renew { nonce, term: ttl },
             RequestKind::Release { nonce },
-            RequestKind::Enqueue { nonce, term },
-            RequestKind::Claim { nonce, term },
+            RequestKind::Enqueue { nonce, term: ttl },
+            RequestKind::Claim { nonce, term: ttl },
             RequestKind::Watch { nonce },
         ][usize::from(self.choose(6))]
     }

@@ -7,7 +7,7 @@ use tenure_core::{
 };
 use tenure_vectors::replay;
 
-use crate::config::is_sound;
+use crate::config::check_config;
 
 /// Deserialises untrusted bytes as the type that the first byte chooses. The result must be an
 /// error or a valid value.
@@ -19,7 +19,7 @@ pub(crate) fn target(bytes: &[u8]) {
         }
         1 => {
             if let Some(config) = read::<LeaseConfig>(stored) {
-                is_sound(&config);
+                check_config(&config);
             }
         }
         2 => inputs(stored),

@@ -70,7 +70,7 @@ impl<'a> Source<'a> {
     }
 
     /// Returns a duration: a plausible TTL half of the time, and otherwise a tiny or huge value.
-    pub(crate) fn span(&mut self) -> Duration {
+    pub(crate) fn duration(&mut self) -> Duration {
         match self.below(8) {
             0 => Duration::MAX,
             1 => Duration::from_nanos(self.any()),
@@ -80,8 +80,8 @@ impl<'a> Source<'a> {
         }
     }
 
-    pub(crate) fn maybe_span(&mut self) -> Option<Duration> {
-        self.one_in(2).then(|| self.span())
+    pub(crate) fn maybe_duration(&mut self) -> Option<Duration> {
+        self.one_in(2).then(|| self.duration())
     }
 
     pub(crate) fn wait(&mut self, now: Instant) -> Wait {
@@ -97,7 +97,7 @@ impl<'a> Source<'a> {
             0 | 1 => Failure::NotSent,
             2..5 => Failure::Unknown,
             5 => Failure::Refused { permanent: true, retry_after: None },
-            _ => Failure::Refused { permanent: false, retry_after: self.maybe_span() },
+            _ => Failure::Refused { permanent: false, retry_after: self.maybe_duration() },
         }
     }
 
@@ -109,14 +109,14 @@ impl<'a> Source<'a> {
 
     /// Returns the time of the next input: usually `now` or a little later, often the timer's, and
     /// rarely an earlier one.
-    pub(crate) fn instant(&mut self, now: Instant, alarm: Option<Instant>) -> Instant {
+    pub(crate) fn instant(&mut self, now: Instant, timer: Option<Instant>) -> Instant {
         let micros = now.as_micros();
         match self.any::<u8>() {
             0 => Instant::from_micros(micros.saturating_sub(u64::from(self.any::<u32>()))),
             1 => later(now, self.any::<u64>() >> 20),
             2 => later(now, u64::from(self.any::<u32>())),
-            3 => alarm.map_or(now, |alarm| Instant::from_micros(alarm.as_micros() - 1)),
-            4..=40 => alarm.unwrap_or(now),
+            3 => timer.map_or(now, |timer| Instant::from_micros(timer.as_micros() - 1)),
+            4..=40 => timer.unwrap_or(now),
             41..=140 => now,
             // Up to some seconds, mostly less than a second.
             long => later(now, u64::from(long - 140).pow(2) * u64::from(self.any::<u8>())),
@@ -133,8 +133,8 @@ impl<'a> Source<'a> {
             (Waiting::Queue, Assurance::Session),
             (Waiting::Block, Assurance::Session),
         ]);
-        let term = Duration::from_millis(2_000 + u64::from(self.any::<u16>()));
-        let store = LeaseConfig::builder().waiting(waiting).assurance(assurance).term(term);
+        let ttl = Duration::from_millis(2_000 + u64::from(self.any::<u16>()));
+        let store = LeaseConfig::builder().waiting(waiting).assurance(assurance).term(ttl);
         let deductions = Deductions {
             ppm: u32::from(self.any::<u8>()) * 200,
             quantum: Duration::from_micros(self.any::<u16>().into()),
@@ -144,8 +144,8 @@ impl<'a> Source<'a> {
             .drift(Drift::from_ppm(deductions.ppm))
             .quantum(deductions.quantum)
             .margin(deductions.margin)
-            .attempt_timeout(term / (3 + u32::from(self.below(30))))
-            .grace(term / (2 + u32::from(self.below(60))))
+            .attempt_timeout(ttl / (3 + u32::from(self.below(30))))
+            .grace(ttl / (2 + u32::from(self.below(60))))
             .build();
         match chosen {
             Ok(config) => (config, deductions),
@@ -169,16 +169,16 @@ impl Deductions {
 
     /// Returns the usable part of `ttl` (D1) in nanoseconds. The core rounds to microseconds, so
     /// this is an upper bound on its result.
-    pub(crate) fn usable(&self, term: Duration) -> u128 {
-        let term = term.min(LeaseConfig::MAX_TERM).as_nanos();
-        let drift = (term * u128::from(self.ppm)).div_ceil(1_000_000);
-        let off = drift + self.quantum.as_nanos() + self.margin.as_nanos();
-        term.saturating_sub(off)
+    pub(crate) fn usable(&self, ttl: Duration) -> u128 {
+        let ttl = ttl.min(LeaseConfig::MAX_TERM).as_nanos();
+        let drift = (ttl * u128::from(self.ppm)).div_ceil(1_000_000);
+        let deducted = drift + self.quantum.as_nanos() + self.margin.as_nanos();
+        ttl.saturating_sub(deducted)
     }
 }
 
 /// Whether a deadline counted from `now` may overflow, and so expire immediately (S24).
-pub(crate) fn at_the_end_of_time(now: Instant) -> bool {
+pub(crate) fn is_near_overflow(now: Instant) -> bool {
     now.checked_add(2 * LeaseConfig::MAX_TERM).is_none()
 }
 

@@ -30,31 +30,31 @@ pub(crate) fn target(bytes: &[u8]) {
             };
             reply.into_iter().for_each(|reply| check_reply(request, reply));
         }
-        4 => ends(script, postgres::lease::inspect(LOCK)),
-        5 => ends(script, postgres::advisory::acquire(LOCK, false, None)),
-        6 => ends(script, postgres::advisory::inspect(LOCK)),
-        7 => ends(script, postgres::fence::admit(LOCK, token, None)),
-        8 => ends(script, postgres::leader::look(pg_kind, LOCK, keep)),
-        9 => ends(script, postgres::leader::proclaim(pg_kind, LOCK, leader, b"", TTL)),
+        4 => run_to_end(script, postgres::lease::inspect(LOCK)),
+        5 => run_to_end(script, postgres::advisory::acquire(LOCK, false, None)),
+        6 => run_to_end(script, postgres::advisory::inspect(LOCK)),
+        7 => run_to_end(script, postgres::fence::admit(LOCK, token, None)),
+        8 => run_to_end(script, postgres::leader::look(pg_kind, LOCK, keep)),
+        9 => run_to_end(script, postgres::leader::proclaim(pg_kind, LOCK, leader, b"", TTL)),
         10 => {
             let renewals =
                 [(); 3].map(|()| postgres::renewals::renewal(LOCK, NONCE, TTL).expect("valid"));
             let mut replies = 0;
-            ends(script, postgres::renewals::renew_many(&renewals, |_| replies += 1));
+            run_to_end(script, postgres::renewals::renew_many(&renewals, |_| replies += 1));
             assert!(replies == 0 || replies == renewals.len(), "{replies} replies");
         }
-        11 => ends(script, mysql::lease::inspect(LOCK)),
-        12 => ends(script, mysql::get_lock::acquire(LOCK)),
-        13 => ends(script, mysql::get_lock::inspect(LOCK)),
-        14 => ends(script, mysql::fence::admit(LOCK, token)),
-        15 => ends(script, mysql::leader::look(my_kind, LOCK, keep)),
-        16 => ends(script, mysql::leader::proclaim(my_kind, LOCK, leader, b"")),
-        17 => ends(script, sqlserver::lease::inspect(LOCK)),
-        18 => ends(script, sqlserver::applock::inspect(LOCK)),
-        19 => ends(script, sqlserver::fence::admit(LOCK, token)),
-        20 => ends(script, sqlserver::leader::look(LOCK, keep)),
-        21 => ends(script, sqlserver::leader::proclaim(LOCK, leader, b"")),
-        22 => ends(script, sqlserver::facts()),
+        11 => run_to_end(script, mysql::lease::inspect(LOCK)),
+        12 => run_to_end(script, mysql::get_lock::acquire(LOCK)),
+        13 => run_to_end(script, mysql::get_lock::inspect(LOCK)),
+        14 => run_to_end(script, mysql::fence::admit(LOCK, token)),
+        15 => run_to_end(script, mysql::leader::look(my_kind, LOCK, keep)),
+        16 => run_to_end(script, mysql::leader::proclaim(my_kind, LOCK, leader, b"")),
+        17 => run_to_end(script, sqlserver::lease::inspect(LOCK)),
+        18 => run_to_end(script, sqlserver::applock::inspect(LOCK)),
+        19 => run_to_end(script, sqlserver::fence::admit(LOCK, token)),
+        20 => run_to_end(script, sqlserver::leader::look(LOCK, keep)),
+        21 => run_to_end(script, sqlserver::leader::proclaim(LOCK, leader, b"")),
+        22 => run_to_end(script, sqlserver::facts()),
         23 => {
             let settings = postgres::settings::Settings::read(&cells(script.response()));
             assert!(settings.concerns().all(|concern| !concern.text().is_empty()));
@@ -71,7 +71,7 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
-fn ends<'a, C: Conversation<'a>>(script: &mut Script<'_>, started: (C, Step<'a, C::Reply>)) {
+fn run_to_end<'a, C: Conversation<'a>>(script: &mut Script<'_>, started: (C, Step<'a, C::Reply>)) {
     run(script, started);
 }
 

@@ -22,7 +22,7 @@ pub(crate) fn target(bytes: &[u8]) {
 /// Panics if a rule is violated.
 pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
     let mut source = Source::new(bytes);
-    let arguments @ (length, ..) = (source.span(), source.maybe_span(), source.config().0);
+    let arguments @ (length, ..) = (source.duration(), source.maybe_duration(), source.config().0);
     let mut limit = TimeLimit::create(arguments)?;
     assert!(limit.grace() < length, "{limit:?}");
     let (mut now, mut calls) = (source.origin(), Vec::new());
@@ -31,8 +31,8 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
         let (due_before, end_before) = (limit.due(), limit.end());
         now = source.instant(now, due_before);
         let call = any_call(&mut source, now);
-        let (told, capped, due, end) = limit.call(call);
-        let context = || format!("S44: {call:?} gave {told:?} and left {limit:?}");
+        let (reported, capped, due, end) = limit.call(call);
+        let context = || format!("S44: {call:?} gave {reported:?} and left {limit:?}");
         let from_now = now.checked_add(length).unwrap_or(Instant::NEVER);
         let too_late = warned || ended || due_before.is_some_and(|due| due <= now);
         let expected_end = match call {
@@ -46,19 +46,19 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
         };
         assert_eq!(end, expected_end, "{}", context());
 
-        let is_right = match (call, told) {
+        let is_expected = match (call, reported) {
             (LimitCall::Poll(_), None) => due.is_none_or(|due| now < due),
             (LimitCall::Poll(_), Some(Event::Lost { .. })) => !ended && now >= end,
             (LimitCall::Poll(_), Some(event)) => {
                 !warned && !ended && now < end && event == Event::Stopping { until: end }
             }
-            (LimitCall::Filter(_, event), Some(told)) => {
-                let is_news = match told {
+            (LimitCall::Filter(_, event), Some(reported)) => {
+                let is_allowed = match reported {
                     Event::AtRisk | Event::Recovered { .. } => !warned && !ended,
                     Event::Stopping { until } => !ended && (!warned || until < end),
                     _ => true,
                 };
-                is_news && deadline(told) == deadline(event).map(|until| until.min(end))
+                is_allowed && deadline(reported) == deadline(event).map(|until| until.min(end))
             }
             (LimitCall::Filter(..), None) => warned || ended,
             (LimitCall::Cap(Basis::Term { until }), _) => {
@@ -66,10 +66,10 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
             }
             _ => true,
         };
-        warned |= matches!(told, Some(Event::Stopping { .. }));
-        ended |= matches!(told, Some(Event::Lost { .. } | Event::Released { .. }));
+        warned |= matches!(reported, Some(Event::Stopping { .. }));
+        ended |= matches!(reported, Some(Event::Lost { .. } | Event::Released { .. }));
         ended |= matches!(call, LimitCall::Cancel);
-        assert!(is_right, "{}", context());
+        assert!(is_expected, "{}", context());
         assert_eq!(due.is_none(), ended || end == Instant::NEVER, "{}", context());
         calls.push(call);
     }
@@ -77,7 +77,7 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
 }
 
 fn any_call(source: &mut Source<'_>, now: Instant) -> LimitCall {
-    let until = now.checked_add(source.span()).unwrap_or(Instant::NEVER);
+    let until = now.checked_add(source.duration()).unwrap_or(Instant::NEVER);
     let basis =
         if source.one_in(8) { Basis::Session { last_ok: now } } else { Basis::Term { until } };
     let event = match source.below(24) {

@@ -14,9 +14,9 @@ pub(crate) fn target(bytes: &[u8]) {
     assert_eq!(first(&names).is_some(), holder.is_some());
     let _ = leader::latch(holder.unwrap_or_default(), bytes, 34);
 
-    if let Some((who, value)) = leader::read(bytes) {
-        let written = [leader::heading(who).as_bytes(), value].concat();
-        assert_eq!(leader::read(&written), Some((who, value)));
+    if let Some((leader, value)) = leader::read(bytes) {
+        let written = [leader::heading(leader).as_bytes(), value].concat();
+        assert_eq!(leader::read(&written), Some((leader, value)));
     }
     let _ = fence::judge(Some(bytes), Token::MIN);
 

@@ -32,7 +32,7 @@ fn replay(kind: &str) -> usize {
 }
 
 #[test]
-fn the_corpora() {
+fn corpus_inputs_pass() {
     for target in TARGETS {
         assert!(!inputs_of("corpus", target.name).is_empty(), "no corpus of {}", target.name);
     }
@@ -40,6 +40,6 @@ fn the_corpora() {
 }
 
 #[test]
-fn what_once_found_a_fault() {
+fn regression_inputs_pass() {
     replay("crashes");
 }

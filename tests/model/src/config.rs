@@ -12,12 +12,12 @@ pub(crate) const TICK: u64 = 1_000_000;
 /// The drift bound is one tick per TTL, and at most 25%. There is no other margin, so the deadline
 /// of a client with the slowest permitted clock coincides with the expiry in the store. A clock
 /// that is 1 ppm slower violates S1.
-pub(crate) fn config(term: u32, attempt_timeout: u64) -> LeaseConfig {
+pub(crate) fn config(ttl: u32, attempt_timeout: u64) -> LeaseConfig {
     // A short TTL leaves less room for the grace period.
-    let grace = if term < 5 { TICK / 4 * 3 } else { TICK };
+    let grace = if ttl < 5 { TICK / 4 * 3 } else { TICK };
     LeaseConfig::builder()
-        .term(Duration::from_micros(TICK) * term)
-        .drift(Drift::from_ppm(1_000_000 / term.max(4)))
+        .term(Duration::from_micros(TICK) * ttl)
+        .drift(Drift::from_ppm(1_000_000 / ttl.max(4)))
         .quantum(Duration::ZERO)
         .margin(Duration::ZERO)
         .attempt_timeout(Duration::from_micros(attempt_timeout))

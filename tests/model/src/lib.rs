@@ -20,6 +20,6 @@ mod trace;
 mod violation;
 
 pub use rows::{ROWS, Row};
-pub use search::{Ending, Found};
-pub use trace::Story;
+pub use search::{Outcome, SearchResult};
+pub use trace::Trace;
 pub use violation::Violation;

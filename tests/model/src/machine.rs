@@ -15,12 +15,12 @@ pub(crate) trait Machine: Clone + Debug + Hash {
     /// Whether the machine handles a reply to a timed-out request by its content alone. Fingerprints
     /// then leave out the sequence number of such a request.
     const FORGETS_TIMED_OUT_REQUESTS: bool = false;
-    type Ask: Copy + Debug + Hash + PartialEq;
-    type Answer: Copy + Debug + Hash + PartialEq;
+    type Request: Copy + Debug + Hash + PartialEq;
+    type Reply: Copy + Debug + Hash + PartialEq;
 
     fn build(config: LeaseConfig, instance: u32) -> Self;
-    fn tell(&mut self, now: Instant, news: News<Self::Answer>);
-    fn say(&mut self) -> Said<Self::Ask>;
+    fn handle_input(&mut self, now: Instant, input: MachineInput<Self::Reply>);
+    fn poll_output(&mut self) -> MachineOutput<Self::Request>;
     fn holds(&self, now: Instant) -> Option<Held>;
     fn relative(&self, now: Instant) -> Self;
 
@@ -30,34 +30,39 @@ pub(crate) trait Machine: Clone + Debug + Hash {
     }
 
     /// Executes a request on `store`. Returns `None` if the store refuses or does not support it.
-    fn serve(store: &mut Store, client: usize, ask: Self::Ask, rule: Rule) -> Option<Self::Answer>;
+    fn serve(
+        store: &mut Store,
+        client: usize,
+        request: Self::Request,
+        rule: Rule,
+    ) -> Option<Self::Reply>;
 
     /// The reply to a successful renewal. Only flawed hosts use it.
-    fn renewed(_ttl: Duration) -> Option<Self::Answer> {
+    fn renewed(_ttl: Duration) -> Option<Self::Reply> {
         None
     }
 
     /// The nonce that the reply grants the lock to, if it is a grant.
-    fn granted(answer: &Self::Answer) -> Option<Nonce>;
+    fn granted(reply: &Self::Reply) -> Option<Nonce>;
     /// The nonce that the request releases.
-    fn released(ask: &Self::Ask) -> Option<Nonce>;
+    fn released(request: &Self::Request) -> Option<Nonce>;
 }
 
 /// An input of any machine.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum News<A> {
+pub(crate) enum MachineInput<A> {
     Acquire { entropy: [u8; 16], wait: Wait },
     Release,
-    Answer { op: OpId, answer: A },
+    Reply { op: OpId, reply: A },
     Failed { op: OpId, failure: Failure },
     Tick,
 }
 
 /// An output of any machine.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Said<K> {
+pub(crate) enum MachineOutput<K> {
     Event { generation: u32, event: Event },
-    Ask { store: usize, op: OpId, ask: K, respond_by: Instant },
+    Request { store: usize, op: OpId, request: K, respond_by: Instant },
     Wait(Option<Instant>),
     LeaderChanged(Option<Leader>),
 }
@@ -65,24 +70,24 @@ pub(crate) enum Said<K> {
 impl Machine for Lease {
     const STORES: usize = 1;
     const FORGETS_TIMED_OUT_REQUESTS: bool = true;
-    type Ask = RequestKind;
-    type Answer = Reply;
+    type Request = RequestKind;
+    type Reply = Reply;
 
     fn build(config: LeaseConfig, instance: u32) -> Self {
         Self::new(config, instance)
     }
 
-    fn tell(&mut self, now: Instant, news: News<Reply>) {
-        self.handle(now, news.into());
+    fn handle_input(&mut self, now: Instant, input: MachineInput<Reply>) {
+        self.handle(now, input.into());
     }
 
-    fn say(&mut self) -> Said<RequestKind> {
+    fn poll_output(&mut self) -> MachineOutput<RequestKind> {
         match self.poll() {
-            Output::Event { generation, event } => Said::Event { generation, event },
+            Output::Event { generation, event } => MachineOutput::Event { generation, event },
             Output::Request { op, kind, respond_by } => {
-                Said::Ask { store: 0, op, ask: kind, respond_by }
+                MachineOutput::Request { store: 0, op, request: kind, respond_by }
             }
-            Output::Wait(alarm) => Said::Wait(alarm),
+            Output::Wait(timer) => MachineOutput::Wait(timer),
         }
     }
 
@@ -94,45 +99,45 @@ impl Machine for Lease {
         self.canonical(now)
     }
 
-    fn serve(store: &mut Store, client: usize, ask: RequestKind, _: Rule) -> Option<Reply> {
-        store.serve(client, ask)
+    fn serve(store: &mut Store, client: usize, request: RequestKind, _: Rule) -> Option<Reply> {
+        store.serve(client, request)
     }
 
     fn renewed(ttl: Duration) -> Option<Reply> {
         Some(Reply::Renewed { term: ttl })
     }
 
-    fn granted(answer: &Reply) -> Option<Nonce> {
-        if let Reply::Granted { nonce, .. } = *answer { Some(nonce) } else { None }
+    fn granted(reply: &Reply) -> Option<Nonce> {
+        if let Reply::Granted { nonce, .. } = *reply { Some(nonce) } else { None }
     }
 
-    fn released(ask: &RequestKind) -> Option<Nonce> {
-        if let RequestKind::Release { nonce } = *ask { Some(nonce) } else { None }
+    fn released(request: &RequestKind) -> Option<Nonce> {
+        if let RequestKind::Release { nonce } = *request { Some(nonce) } else { None }
     }
 }
 
-impl From<News<Reply>> for Input {
-    fn from(news: News<Reply>) -> Self {
-        match news {
-            News::Acquire { entropy, wait } => Self::Acquire { entropy, wait },
-            News::Release => Self::Release,
-            News::Answer { op, answer } => Self::Reply { op, reply: answer, as_of: None },
-            News::Failed { op, failure } => Self::Failed { op, failure },
-            News::Tick => Self::Tick,
+impl From<MachineInput<Reply>> for Input {
+    fn from(input: MachineInput<Reply>) -> Self {
+        match input {
+            MachineInput::Acquire { entropy, wait } => Self::Acquire { entropy, wait },
+            MachineInput::Release => Self::Release,
+            MachineInput::Reply { op, reply } => Self::Reply { op, reply, as_of: None },
+            MachineInput::Failed { op, failure } => Self::Failed { op, failure },
+            MachineInput::Tick => Self::Tick,
         }
     }
 }
 
 /// A request of an election to its store.
 #[derive(Clone, Copy, Debug, PartialEq, Hash)]
-pub(crate) enum ElectionAsk {
+pub(crate) enum ElectionRequest {
     Lease(RequestKind),
     Proclaim(Leader),
     Look,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Hash)]
-pub(crate) enum ElectionAnswer {
+pub(crate) enum ElectionReply {
     Lease(Reply),
     Proclaimed,
     Seen(Option<(Leader, Duration)>),
@@ -141,8 +146,8 @@ pub(crate) enum ElectionAnswer {
 /// Every candidate observes from its first step on.
 impl Machine for Election {
     const STORES: usize = 1;
-    type Ask = ElectionAsk;
-    type Answer = ElectionAnswer;
+    type Request = ElectionRequest;
+    type Reply = ElectionReply;
 
     fn build(config: LeaseConfig, instance: u32) -> Self {
         let mut election = Self::new(config, instance);
@@ -150,41 +155,44 @@ impl Machine for Election {
         election
     }
 
-    fn tell(&mut self, now: Instant, news: News<ElectionAnswer>) {
-        let input = match news {
-            News::Answer { op, answer: ElectionAnswer::Lease(answer) } => {
-                Input::from(News::Answer { op, answer }).into()
+    fn handle_input(&mut self, now: Instant, input: MachineInput<ElectionReply>) {
+        let input = match input {
+            MachineInput::Reply { op, reply: ElectionReply::Lease(reply) } => {
+                Input::from(MachineInput::Reply { op, reply }).into()
             }
-            News::Answer { op, answer: ElectionAnswer::Proclaimed } => {
+            MachineInput::Reply { op, reply: ElectionReply::Proclaimed } => {
                 ElectionInput::Proclaimed { op }
             }
-            News::Answer { op, answer: ElectionAnswer::Seen(seen) } => {
+            MachineInput::Reply { op, reply: ElectionReply::Seen(seen) } => {
                 let (leader, remaining) = seen.unzip();
                 ElectionInput::Seen { op, leader, remaining }
             }
-            News::Acquire { entropy, wait } => Input::Acquire { entropy, wait }.into(),
-            News::Release => Input::Release.into(),
-            News::Failed { op, failure } => Input::Failed { op, failure }.into(),
-            News::Tick => Input::Tick.into(),
+            MachineInput::Acquire { entropy, wait } => Input::Acquire { entropy, wait }.into(),
+            MachineInput::Release => Input::Release.into(),
+            MachineInput::Failed { op, failure } => Input::Failed { op, failure }.into(),
+            MachineInput::Tick => Input::Tick.into(),
         };
         self.handle(now, input);
     }
 
-    fn say(&mut self) -> Said<ElectionAsk> {
-        let ask = |op, ask, respond_by| Said::Ask { store: 0, op, ask, respond_by };
+    fn poll_output(&mut self) -> MachineOutput<ElectionRequest> {
+        let request =
+            |op, request, respond_by| MachineOutput::Request { store: 0, op, request, respond_by };
         match self.poll() {
             ElectionOutput::Lease(Output::Event { generation, event }) => {
-                Said::Event { generation, event }
+                MachineOutput::Event { generation, event }
             }
             ElectionOutput::Lease(Output::Request { op, kind, respond_by }) => {
-                ask(op, ElectionAsk::Lease(kind), respond_by)
+                request(op, ElectionRequest::Lease(kind), respond_by)
             }
-            ElectionOutput::Lease(Output::Wait(alarm)) => Said::Wait(alarm),
+            ElectionOutput::Lease(Output::Wait(timer)) => MachineOutput::Wait(timer),
             ElectionOutput::Proclaim { op, leader, respond_by, .. } => {
-                ask(op, ElectionAsk::Proclaim(leader), respond_by)
+                request(op, ElectionRequest::Proclaim(leader), respond_by)
             }
-            ElectionOutput::Look { op, respond_by, .. } => ask(op, ElectionAsk::Look, respond_by),
-            ElectionOutput::LeaderChanged(leader) => Said::LeaderChanged(leader),
+            ElectionOutput::Look { op, respond_by, .. } => {
+                request(op, ElectionRequest::Look, respond_by)
+            }
+            ElectionOutput::LeaderChanged(leader) => MachineOutput::LeaderChanged(leader),
         }
     }
 
@@ -203,54 +211,54 @@ impl Machine for Election {
     fn serve(
         store: &mut Store,
         client: usize,
-        ask: ElectionAsk,
+        request: ElectionRequest,
         _: Rule,
-    ) -> Option<ElectionAnswer> {
-        match ask {
-            ElectionAsk::Lease(kind) => store.serve(client, kind).map(ElectionAnswer::Lease),
-            ElectionAsk::Proclaim(leader) => {
-                store.show(leader).then_some(ElectionAnswer::Proclaimed)
+    ) -> Option<ElectionReply> {
+        match request {
+            ElectionRequest::Lease(kind) => store.serve(client, kind).map(ElectionReply::Lease),
+            ElectionRequest::Proclaim(leader) => {
+                store.publish(leader).then_some(ElectionReply::Proclaimed)
             }
-            ElectionAsk::Look => Some(ElectionAnswer::Seen(store.shown())),
+            ElectionRequest::Look => Some(ElectionReply::Seen(store.published())),
         }
     }
 
-    fn granted(answer: &ElectionAnswer) -> Option<Nonce> {
-        if let ElectionAnswer::Lease(reply) = answer { Lease::granted(reply) } else { None }
+    fn granted(reply: &ElectionReply) -> Option<Nonce> {
+        if let ElectionReply::Lease(reply) = reply { Lease::granted(reply) } else { None }
     }
 
-    fn released(ask: &ElectionAsk) -> Option<Nonce> {
-        if let ElectionAsk::Lease(kind) = ask { Lease::released(kind) } else { None }
+    fn released(request: &ElectionRequest) -> Option<Nonce> {
+        if let ElectionRequest::Lease(kind) = request { Lease::released(kind) } else { None }
     }
 }
 
 impl<const N: usize> Machine for Quorum<N> {
     const STORES: usize = N;
-    type Ask = NodeRequest;
-    type Answer = NodeReply;
+    type Request = NodeRequest;
+    type Reply = NodeReply;
 
     fn build(config: LeaseConfig, instance: u32) -> Self {
         Self::new(config, instance)
     }
 
-    fn tell(&mut self, now: Instant, news: News<NodeReply>) {
-        let input = match news {
-            News::Acquire { entropy, wait } => QuorumInput::Acquire { entropy, wait },
-            News::Release => QuorumInput::Release,
-            News::Answer { op, answer } => QuorumInput::Reply { op, reply: answer },
-            News::Failed { op, failure } => QuorumInput::Failed { op, failure },
-            News::Tick => QuorumInput::Tick,
+    fn handle_input(&mut self, now: Instant, input: MachineInput<NodeReply>) {
+        let input = match input {
+            MachineInput::Acquire { entropy, wait } => QuorumInput::Acquire { entropy, wait },
+            MachineInput::Release => QuorumInput::Release,
+            MachineInput::Reply { op, reply } => QuorumInput::Reply { op, reply },
+            MachineInput::Failed { op, failure } => QuorumInput::Failed { op, failure },
+            MachineInput::Tick => QuorumInput::Tick,
         };
         self.handle(now, input);
     }
 
-    fn say(&mut self) -> Said<NodeRequest> {
+    fn poll_output(&mut self) -> MachineOutput<NodeRequest> {
         match self.poll() {
-            QuorumOutput::Event { generation, event } => Said::Event { generation, event },
+            QuorumOutput::Event { generation, event } => MachineOutput::Event { generation, event },
             QuorumOutput::Request { node, op, kind, respond_by } => {
-                Said::Ask { store: node.into(), op, ask: kind, respond_by }
+                MachineOutput::Request { store: node.into(), op, request: kind, respond_by }
             }
-            QuorumOutput::Wait(alarm) => Said::Wait(alarm),
+            QuorumOutput::Wait(timer) => MachineOutput::Wait(timer),
         }
     }
 
@@ -262,15 +270,20 @@ impl<const N: usize> Machine for Quorum<N> {
         self.canonical(now)
     }
 
-    fn serve(store: &mut Store, client: usize, ask: NodeRequest, rule: Rule) -> Option<NodeReply> {
-        store.vote(client, ask, rule)
+    fn serve(
+        store: &mut Store,
+        client: usize,
+        request: NodeRequest,
+        rule: Rule,
+    ) -> Option<NodeReply> {
+        store.serve_as_node(client, request, rule)
     }
 
-    fn granted(answer: &NodeReply) -> Option<Nonce> {
-        if let NodeReply::Locked { nonce, .. } = *answer { Some(nonce) } else { None }
+    fn granted(reply: &NodeReply) -> Option<Nonce> {
+        if let NodeReply::Locked { nonce, .. } = *reply { Some(nonce) } else { None }
     }
 
-    fn released(ask: &NodeRequest) -> Option<Nonce> {
-        if let NodeRequest::Release { nonce } = *ask { Some(nonce) } else { None }
+    fn released(request: &NodeRequest) -> Option<Nonce> {
+        if let NodeRequest::Release { nonce } = *request { Some(nonce) } else { None }
     }
 }

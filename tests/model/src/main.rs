@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tenure_model::{Ending, Found, ROWS, Row};
+use tenure_model::{Outcome, ROWS, Row, SearchResult};
 
 const USAGE: &str = "\
 tenure-model [--deep] [--states N] [--row TEXT] [--story]
@@ -23,7 +23,7 @@ struct Options {
     deep: bool,
     states: u64,
     row: String,
-    story: bool,
+    trace: bool,
 }
 
 fn main() -> ExitCode {
@@ -33,7 +33,7 @@ fn main() -> ExitCode {
     };
     let chosen = ROWS
         .iter()
-        .filter(|row| row.name.contains(&options.row) && (!options.deep || row.deep > 0));
+        .filter(|row| row.name.contains(&options.row) && (!options.deep || row.deep_limit > 0));
     let queue = Mutex::new(chosen);
     let results = Mutex::new((0, true));
     println!("{:>12} {:>6} {:>8}  model", "states", "depth", "seconds");
@@ -41,9 +41,10 @@ fn main() -> ExitCode {
         loop {
             let Some(row) = locked(&queue).next() else { break };
             let started = now();
-            let most = options.states.min(if options.deep { row.deep } else { row.short });
-            let found = row.explore(most);
-            let is_expected = row.expects(&found, most);
+            let max_states =
+                options.states.min(if options.deep { row.deep_limit } else { row.regular_limit });
+            let found = row.explore(max_states);
+            let is_expected = row.expects(&found, max_states);
             let took = started.elapsed();
             let mut results = locked(&results);
             results.0 += found.states;
@@ -56,19 +57,19 @@ fn main() -> ExitCode {
             scope.spawn(work);
         }
     });
-    let (states, well) = *locked(&results);
+    let (states, passed) = *locked(&results);
     println!("{states:>12}                  in all");
-    if well && states > 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if passed && states > 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn options(mut args: impl Iterator<Item = String>) -> Option<Options> {
-    let mut options = Options { deep: false, states: u64::MAX, row: String::new(), story: false };
+    let mut options = Options { deep: false, states: u64::MAX, row: String::new(), trace: false };
     while let Some(arg) = args.next() {
         match arg.as_str() {
             "--deep" => options.deep = true,
             "--states" => options.states = args.next()?.parse().ok()?,
             "--row" => options.row = args.next()?,
-            "--story" => options.story = true,
+            "--story" => options.trace = true,
             _ => return None,
         }
     }
@@ -76,23 +77,23 @@ fn options(mut args: impl Iterator<Item = String>) -> Option<Options> {
 }
 
 /// Prints one result, in the format that `xtask/src/verification/explored.rs` parses.
-fn report(row: &Row, found: &Found, well: bool, took: Duration, options: &Options) {
-    let Found { states, depth, ending, .. } = found;
+fn report(row: &Row, found: &SearchResult, passed: bool, took: Duration, options: &Options) {
+    let SearchResult { states, depth, outcome, .. } = found;
     println!("{states:>12} {depth:>6} {:>8.1}  {}", took.as_secs_f64(), row.name);
-    let verdict = if well { "" } else { "UNEXPECTED: " };
-    match ending {
-        Ending::Exhausted => println!("{:30}{verdict}exhaustive; no violation", ""),
-        Ending::Stopped => println!("{:30}{verdict}state limit reached; no violation", ""),
-        Ending::Broken { violation, story } => {
+    let verdict = if passed { "" } else { "UNEXPECTED: " };
+    match outcome {
+        Outcome::Exhausted => println!("{:30}{verdict}exhaustive; no violation", ""),
+        Outcome::LimitReached => println!("{:30}{verdict}state limit reached; no violation", ""),
+        Outcome::Violated { violation, trace } => {
             println!("{:30}{verdict}{violation}", "");
-            if options.story || !well {
-                print!("{story}");
+            if options.trace || !passed {
+                print!("{trace}");
             }
         }
         _ => {}
     }
     if options.deep {
-        println!("{:30}{:?}", "", row.rules());
+        println!("{:30}{:?}", "", row.parameters());
     }
 }
 

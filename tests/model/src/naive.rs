@@ -1,7 +1,7 @@
 use crate::{
-    search::{World, fingerprint},
-    token_history::TokensTold,
-    trace::Story,
+    search::{Model, fingerprint},
+    token_history::TokenHistory,
+    trace::Trace,
     violation::Violation,
 };
 use tenure_core::Token;
@@ -13,7 +13,7 @@ use tenure_core::Token;
 pub(crate) struct Naive {
     clients: [Client; 2],
     nodes: [Node; 3],
-    tokens: TokensTold,
+    tokens: TokenHistory,
 }
 
 #[derive(Clone, Debug, Default, Hash)]
@@ -28,8 +28,8 @@ struct Client {
 
 #[derive(Clone, Copy, Debug, Hash)]
 enum Packet {
-    Ask,
-    Answer(u64),
+    Request,
+    Reply(u64),
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
@@ -42,18 +42,18 @@ struct Node {
 pub(crate) enum Action {
     Acquire { client: usize },
     Deliver { client: usize, node: usize },
-    Vanish { node: usize },
+    Expire { node: usize },
 }
 
 impl Naive {
     /// A partial attempt has left the first node's counter ahead.
-    pub(crate) fn first() -> Vec<Self> {
+    pub(crate) fn initial_states() -> Vec<Self> {
         let nodes = [1, 0, 0].map(|counter| Node { owner: None, counter });
-        vec![Self { clients: Default::default(), nodes, tokens: TokensTold::default() }]
+        vec![Self { clients: Default::default(), nodes, tokens: TokenHistory::default() }]
     }
 }
 
-impl World for Naive {
+impl Model for Naive {
     type Action = Action;
 
     fn actions(&self, into: &mut Vec<Action>) {
@@ -61,46 +61,46 @@ impl World for Naive {
             if !client.asked {
                 into.push(Action::Acquire { client: number });
             }
-            let under_way = |&node: &usize| client.packets[node].is_some();
+            let in_flight = |&node: &usize| client.packets[node].is_some();
             let deliver = |node| Action::Deliver { client: number, node };
-            into.extend((0..3).filter(under_way).map(deliver));
+            into.extend((0..3).filter(in_flight).map(deliver));
         }
         let held = |&node: &usize| self.nodes[node].owner.is_some();
-        into.extend((0..3).filter(held).map(|node| Action::Vanish { node }));
+        into.extend((0..3).filter(held).map(|node| Action::Expire { node }));
     }
 
-    fn take(&mut self, action: Action, story: &mut Story) -> Result<(), Violation> {
+    fn apply(&mut self, action: Action, trace: &mut Trace) -> Result<(), Violation> {
         match action {
             Action::Acquire { client } => {
                 let floor = self.tokens.highest();
-                let packets = [Some(Packet::Ask); 3];
+                let packets = [Some(Packet::Request); 3];
                 self.clients[client] = Client { asked: true, floor, packets, answers: [None; 3] };
             }
             Action::Deliver { client: number, node } => {
                 let client = &mut self.clients[number];
                 match client.packets[node].take() {
-                    Some(Packet::Ask) if self.nodes[node].owner.is_none() => {
+                    Some(Packet::Request) if self.nodes[node].owner.is_none() => {
                         let node_now = &mut self.nodes[node];
                         node_now.owner = Some(number);
                         node_now.counter += 1;
-                        client.packets[node] = Some(Packet::Answer(node_now.counter));
-                        story.tell(|| {
+                        client.packets[node] = Some(Packet::Reply(node_now.counter));
+                        trace.log(|| {
                             format!("     node {node}: its counter is {}", node_now.counter)
                         });
                     }
-                    Some(Packet::Answer(counter)) => {
+                    Some(Packet::Reply(counter)) => {
                         client.answers[node] = Some(counter);
                         if client.answers.iter().flatten().count() == 2 {
                             let token = client.answers.iter().flatten().max();
                             let token = Token::new(*token.unwrap_or(&0)).unwrap_or(Token::MIN);
-                            story.tell(|| format!("     client {number}: its token is {token}"));
-                            self.tokens.told(token, client.floor)?;
+                            trace.log(|| format!("     client {number}: its token is {token}"));
+                            self.tokens.record(token, client.floor)?;
                         }
                     }
-                    Some(Packet::Ask) | None => {}
+                    Some(Packet::Request) | None => {}
                 }
             }
-            Action::Vanish { node } => self.nodes[node].owner = None,
+            Action::Expire { node } => self.nodes[node].owner = None,
         }
         Ok(())
     }
@@ -109,7 +109,7 @@ impl World for Naive {
         fingerprint(self)
     }
 
-    fn at_rest(&self) -> bool {
+    fn is_final(&self) -> bool {
         true
     }
 }

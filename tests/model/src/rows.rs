@@ -7,10 +7,10 @@ use tenure_core::{Election, Lease, Quorum};
 use crate::{
     config::TICK,
     naive::Naive,
-    search::{Ending, Found, exhaust, shortest},
-    store::{Memory, Rule},
-    timed::{Fault, Rules, Timed},
-    tokens::{TokenRules, Tokens},
+    search::{Outcome, SearchResult, breadth_first, depth_first},
+    store::{DataState, Rule},
+    timed::{Fault, Parameters, Timed},
+    tokens::{TokenParameters, Tokens},
 };
 
 /// A model, its state limits and its expected result.
@@ -20,58 +20,79 @@ pub struct Row {
     /// The name in the report, which `--row` matches.
     pub name: &'static str,
     /// The invariant that the search must find violated, or `None` if all must hold.
-    pub breaks: Option<&'static str>,
+    pub violates: Option<&'static str>,
     /// The state limit of the regular run.
-    pub short: u64,
+    pub regular_limit: u64,
     /// The state limit of the deep run. If it is 0, the deep run skips the model, and the regular
     /// run must not reach its limit.
-    pub deep: u64,
+    pub deep_limit: u64,
     /// Whether the deep run must visit every state.
     must_end: bool,
-    world: World,
+    model: Model,
 }
 
 impl Row {
     /// Explores up to `max_states` states of the model.
     #[must_use]
-    pub fn explore(&self, most: u64) -> Found {
-        match (self.world, self.breaks) {
-            (World::Naive, _) => shortest(Naive::first(), most),
-            (World::Lease(rules), None) => exhaust(Timed::<Lease>::first(rules), most),
-            (World::Lease(rules), Some(_)) => shortest(Timed::<Lease>::first(rules), most),
-            (World::Election(rules), None) => exhaust(Timed::<Election>::first(rules), most),
-            (World::Election(rules), Some(_)) => shortest(Timed::<Election>::first(rules), most),
-            (World::Quorum(rules), None) => exhaust(Timed::<Quorum<3>>::first(rules), most),
-            (World::Quorum(rules), Some(_)) => shortest(Timed::<Quorum<3>>::first(rules), most),
-            (World::Tokens(rules), None) => exhaust(Tokens::first(rules), most),
-            (World::Tokens(rules), Some(_)) => shortest(Tokens::first(rules), most),
+    pub fn explore(&self, max_states: u64) -> SearchResult {
+        match (self.model, self.violates) {
+            (Model::Naive, _) => breadth_first(Naive::initial_states(), max_states),
+            (Model::Lease(parameters), None) => {
+                depth_first(Timed::<Lease>::initial_states(parameters), max_states)
+            }
+            (Model::Lease(parameters), Some(_)) => {
+                breadth_first(Timed::<Lease>::initial_states(parameters), max_states)
+            }
+            (Model::Election(parameters), None) => {
+                depth_first(Timed::<Election>::initial_states(parameters), max_states)
+            }
+            (Model::Election(parameters), Some(_)) => {
+                breadth_first(Timed::<Election>::initial_states(parameters), max_states)
+            }
+            (Model::Quorum(parameters), None) => {
+                depth_first(Timed::<Quorum<3>>::initial_states(parameters), max_states)
+            }
+            (Model::Quorum(parameters), Some(_)) => {
+                breadth_first(Timed::<Quorum<3>>::initial_states(parameters), max_states)
+            }
+            (Model::Tokens(parameters), None) => {
+                depth_first(Tokens::initial_states(parameters), max_states)
+            }
+            (Model::Tokens(parameters), Some(_)) => {
+                breadth_first(Tokens::initial_states(parameters), max_states)
+            }
         }
     }
 
     /// Whether `found` is the expected result of exploring up to `max_states` states.
     #[must_use]
-    pub fn expects(&self, found: &Found, most: u64) -> bool {
-        match (&found.ending, self.breaks) {
-            (Ending::Exhausted, None) => true,
-            (Ending::Stopped, None) => self.deep > 0 && !(self.must_end && most >= self.deep),
-            (Ending::Broken { violation, .. }, Some(breaks)) => violation.invariant == breaks,
-            (Ending::Exhausted | Ending::Stopped, Some(_)) | (Ending::Broken { .. }, None) => false,
+    pub fn expects(&self, found: &SearchResult, max_states: u64) -> bool {
+        match (&found.outcome, self.violates) {
+            (Outcome::Exhausted, None) => true,
+            (Outcome::LimitReached, None) => {
+                self.deep_limit > 0 && !(self.must_end && max_states >= self.deep_limit)
+            }
+            (Outcome::Violated { violation, .. }, Some(violates)) => {
+                violation.invariant == violates
+            }
+            (Outcome::Exhausted | Outcome::LimitReached, Some(_))
+            | (Outcome::Violated { .. }, None) => false,
         }
     }
 
     /// Returns the model's parameters, for printing.
     #[must_use]
-    pub fn rules(&self) -> &dyn fmt::Debug {
-        &self.world
+    pub fn parameters(&self) -> &dyn fmt::Debug {
+        &self.model
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-enum World {
-    Lease(&'static Rules),
-    Election(&'static Rules),
-    Quorum(&'static Rules),
-    Tokens(&'static TokenRules),
+enum Model {
+    Lease(&'static Parameters),
+    Election(&'static Parameters),
+    Quorum(&'static Parameters),
+    Tokens(&'static TokenParameters),
     Naive,
 }
 
@@ -79,145 +100,152 @@ enum World {
 pub const ROWS: &[Row] = &[
     Row {
         name: "lease: 2 clients, TTL 5, clocks at the bound, any one fault",
-        short: 600_000,
-        deep: 110_000_000,
-        ..well(World::Lease(&LEASE))
+        regular_limit: 600_000,
+        deep_limit: 110_000_000,
+        ..sound(Model::Lease(&LEASE))
     },
     Row {
         name: "lease: 1 client, TTL 10, clocks at the bound, held over renewals",
-        ..well(World::Lease(&RENEWED))
+        ..sound(Model::Lease(&RENEWED))
     },
     Row {
         name: "lease: a clock 1 ppm beyond the bound",
-        ..broken("S1", World::Lease(&BEYOND_THE_BOUND))
+        ..flawed("S1", Model::Lease(&BEYOND_THE_BOUND))
     },
     Row {
         name: "lease: a new holder that reads without `install`",
-        ..broken("S18", World::Lease(&NO_INSTALL))
+        ..flawed("S18", Model::Lease(&NO_INSTALL))
     },
-    Row { name: "takeover: TTL 3", ..well(World::Lease(&TAKEOVER)) },
+    Row { name: "takeover: TTL 3", ..sound(Model::Lease(&TAKEOVER)) },
     Row {
         name: "takeover: TTL 3; a clock 1 ppm beyond the bound",
-        ..broken("S1", World::Lease(&beyond_the_bound(TAKEOVER, &[-250_001])))
+        ..flawed("S1", Model::Lease(&beyond_the_bound(TAKEOVER, &[-250_001])))
     },
-    Row { name: "takeover: TTL 3, two slow networks", ..large(World::Lease(&TWO_SLOW_NETWORKS)) },
+    Row { name: "takeover: TTL 3, two slow networks", ..large(Model::Lease(&TWO_SLOW_NETWORKS)) },
     Row {
         name: "takeover: TTL 3, two slow networks; a clock 1 ppm beyond the bound",
-        ..broken("S1", World::Lease(&beyond_the_bound(TWO_SLOW_NETWORKS, &[-250_001])))
+        ..flawed("S1", Model::Lease(&beyond_the_bound(TWO_SLOW_NETWORKS, &[-250_001])))
     },
-    Row { name: "takeover: TTL 5, waiting, a fenced resource", ..large(World::Lease(&WAITING)) },
+    Row { name: "takeover: TTL 5, waiting, a fenced resource", ..large(Model::Lease(&WAITING)) },
     Row {
         name: "takeover: TTL 5, waiting, a fenced resource; a clock 1 ppm beyond the bound",
-        ..broken("S1", World::Lease(&beyond_the_bound(WAITING, &[-200_001])))
+        ..flawed("S1", Model::Lease(&beyond_the_bound(WAITING, &[-200_001])))
     },
-    Row { name: "takeover: TTL 10, slow replies, retries", ..large(World::Lease(&RETRIES)) },
+    Row { name: "takeover: TTL 10, slow replies, retries", ..large(Model::Lease(&RETRIES)) },
     Row {
         name: "takeover: TTL 10, slow replies, retries; a clock 1 ppm beyond the bound",
-        ..broken("S1", World::Lease(&beyond_the_bound(RETRIES, &[-100_001])))
+        ..flawed("S1", Model::Lease(&beyond_the_bound(RETRIES, &[-100_001])))
     },
-    Row { name: "takeover: TTL 10, a lost message", ..large(World::Lease(&LOSS)) },
+    Row { name: "takeover: TTL 10, a lost message", ..large(Model::Lease(&LOSS)) },
     Row {
         name: "takeover: TTL 10, a lost message; the host reports a renewal",
-        ..broken("S1", World::Lease(&mishandled(LOSS)))
+        ..flawed("S1", Model::Lease(&mishandled(LOSS)))
     },
-    Row { name: "takeover: TTL 10, a refusal", ..large(World::Lease(&REFUSAL)) },
+    Row { name: "takeover: TTL 10, a refusal", ..large(Model::Lease(&REFUSAL)) },
     Row {
         name: "takeover: TTL 10, a refusal; the host reports a renewal",
-        ..broken("S1", World::Lease(&mishandled(REFUSAL)))
+        ..flawed("S1", Model::Lease(&mishandled(REFUSAL)))
     },
-    Row { name: "takeover: TTL 3, a duplicated message", ..large(World::Lease(&DUPLICATE)) },
+    Row { name: "takeover: TTL 3, a duplicated message", ..large(Model::Lease(&DUPLICATE)) },
     Row {
         name: "takeover: TTL 3, a duplicated message; the host takes it for the next reply",
-        ..broken("S1", World::Lease(&mishandled(DUPLICATE)))
+        ..flawed("S1", Model::Lease(&mishandled(DUPLICATE)))
     },
-    Row { name: "takeover: TTL 3, a crash", ..large(World::Lease(&CRASH)) },
+    Row { name: "takeover: TTL 3, a crash", ..large(Model::Lease(&CRASH)) },
     Row {
         name: "takeover: TTL 3, a crash; the host reuses its entropy",
-        ..broken("S1", World::Lease(&mishandled(CRASH)))
+        ..flawed("S1", Model::Lease(&mishandled(CRASH)))
     },
-    Row { name: "takeover: TTL 3, a pause of two ticks", ..large(World::Lease(&PAUSE)) },
+    Row { name: "takeover: TTL 3, a pause of two ticks", ..large(Model::Lease(&PAUSE)) },
     Row {
         name: "takeover: TTL 3, a pause of two ticks; the host's clock stops",
-        ..broken("S1", World::Lease(&mishandled(PAUSE)))
+        ..flawed("S1", Model::Lease(&mishandled(PAUSE)))
     },
     Row {
         name: "election: 2 observing candidates, clocks at the bound, any one fault, 8 ticks",
-        short: 300_000,
-        deep: 20_000_000,
-        ..well(World::Election(&ELECTION))
+        regular_limit: 300_000,
+        deep_limit: 20_000_000,
+        ..sound(Model::Election(&ELECTION))
     },
     Row {
         name: "election: an observer whose clock is 1 ppm beyond the bound",
-        ..broken("S31", World::Election(&OBSERVER_BEYOND_THE_BOUND))
+        ..flawed("S31", Model::Election(&OBSERVER_BEYOND_THE_BOUND))
     },
     Row {
         name: "quorum: 1 client, clocks at the bound, held over renewals",
-        short: 600_000,
-        deep: 10_000_000,
-        ..well(World::Quorum(&RENEWED_QUORUM))
+        regular_limit: 600_000,
+        deep_limit: 10_000_000,
+        ..sound(Model::Quorum(&RENEWED_QUORUM))
     },
     Row {
         name: "quorum: 2 clients, clocks at the bound",
-        short: 300_000,
-        deep: 10_000_000,
-        ..well(World::Quorum(&QUORUM))
+        regular_limit: 300_000,
+        deep_limit: 10_000_000,
+        ..sound(Model::Quorum(&QUORUM))
     },
     Row {
         name: "quorum: 2 clients, clocks at the bound, any one fault or data loss",
-        short: 300_000,
-        deep: 10_000_000,
-        ..well(World::Quorum(&FAULTY_QUORUM))
+        regular_limit: 300_000,
+        deep_limit: 10_000_000,
+        ..sound(Model::Quorum(&FAULTY_QUORUM))
     },
     Row {
         name: "tokens: one phase, the highest of what each node counts",
-        ..broken("S13", World::Naive)
+        ..flawed("S13", Model::Naive)
     },
-    Row { name: "tokens: one round with a guess", ..well(World::Tokens(&GUESS)) },
-    Row { name: "tokens: two phases", ..well(World::Tokens(&TWO_PHASES)) },
+    Row { name: "tokens: one round with a guess", ..sound(Model::Tokens(&GUESS)) },
+    Row { name: "tokens: two phases", ..sound(Model::Tokens(&TWO_PHASES)) },
     Row {
         name: "tokens: two phases, without checking the owner",
-        ..well(World::Tokens(&NO_OWNER_CHECK))
+        ..sound(Model::Tokens(&NO_OWNER_CHECK))
     },
     Row {
         name: "tokens: two phases, timeouts, a duplicated message",
-        short: 300_000,
-        deep: 10_000_000,
-        ..well(World::Tokens(&TIME_OUTS))
+        regular_limit: 300_000,
+        deep_limit: 10_000_000,
+        ..sound(Model::Tokens(&TIMEOUTS))
     },
     Row {
         name: "tokens: two phases, accept if equal",
-        ..broken("S13", World::Tokens(&ACCEPTS_EQUAL))
+        ..flawed("S13", Model::Tokens(&ACCEPTS_EQUAL))
     },
-    Row { name: "tokens: a node loses its data", ..broken("S13", World::Tokens(&AMNESIA)) },
+    Row { name: "tokens: a node loses its data", ..flawed("S13", Model::Tokens(&DATA_LOSS)) },
     Row {
         name: "tokens: a node loses its data, and returns when every lease is over",
-        ..broken("S13", World::Tokens(&DELAYED_RESTART))
+        ..flawed("S13", Model::Tokens(&DELAYED_RESTART))
     },
     Row {
         name: "tokens: a node loses its data, detects it and stops voting",
-        ..well(World::Tokens(&SENTINEL))
+        ..sound(Model::Tokens(&DETECTED_DATA_LOSS))
     },
 ];
 
 /// A model in which every invariant must hold.
-const fn well(world: World) -> Row {
-    Row { name: "", breaks: None, short: 20_000_000, deep: 0, must_end: false, world }
+const fn sound(model: Model) -> Row {
+    Row {
+        name: "",
+        violates: None,
+        regular_limit: 20_000_000,
+        deep_limit: 0,
+        must_end: false,
+        model,
+    }
 }
 
 /// A model that the deep run explores to its end.
-const fn large(world: World) -> Row {
-    Row { short: 200_000, deep: 200_000_000, must_end: true, ..well(world) }
+const fn large(model: Model) -> Row {
+    Row { regular_limit: 200_000, deep_limit: 200_000_000, must_end: true, ..sound(model) }
 }
 
 /// A model with a planted flaw that must violate the given invariant.
-const fn broken(breaks: &'static str, world: World) -> Row {
+const fn flawed(violates: &'static str, model: Model) -> Row {
     // A breadth-first search keeps its frontier in memory, at about 3 kB per state.
-    Row { breaks: Some(breaks), short: 2_000_000, ..well(world) }
+    Row { violates: Some(violates), regular_limit: 2_000_000, ..sound(model) }
 }
 
-const LEASE: Rules = Rules {
+const LEASE: Parameters = Parameters {
     clients: 2,
-    term: 5,
+    ttl: 5,
     attempt_timeout: TICK / 2,
     rates: &[-200_000, 0, 200_000],
     attempts: 1,
@@ -225,41 +253,42 @@ const LEASE: Rules = Rules {
     hold_ticks: 6,
     faults: 1,
     ticks: 0,
-    kinds: &[Fault::Loss, Fault::Double, Fault::Refusal, Fault::Crash, Fault::Late],
+    kinds: &[Fault::Loss, Fault::Duplicate, Fault::Refusal, Fault::Crash, Fault::Pause],
     packets: 3,
     fast_clients: 0,
-    uses: true,
-    installs: true,
+    uses_resource: true,
+    installs_fence: true,
     flawed: false,
-    unjudged: &[],
+    ignored: &[],
 };
 
 // The TTL leaves time for three attempts at a renewal, and the application can hold the lease for
 // longer than one renewal extends it.
-const RENEWED: Rules = Rules {
+const RENEWED: Parameters = Parameters {
     clients: 1,
-    term: 10,
+    ttl: 10,
     rates: &[-100_000, 0, 100_000],
     waits: &[0],
     hold_ticks: 16,
     faults: 0,
     packets: 2,
-    uses: false,
+    uses_resource: false,
     ..LEASE
 };
 
 // The slow client first violates S2. Ignoring that makes the search go on to two holders (S1).
-const BEYOND_THE_BOUND: Rules =
-    Rules { rates: &[-200_001, 0], faults: 0, waits: &[0], unjudged: &["S2"], ..LEASE };
+const BEYOND_THE_BOUND: Parameters =
+    Parameters { rates: &[-200_001, 0], faults: 0, waits: &[0], ignored: &["S2"], ..LEASE };
 
-const NO_INSTALL: Rules = Rules { rates: &[0], faults: 0, waits: &[0], installs: false, ..LEASE };
+const NO_INSTALL: Parameters =
+    Parameters { rates: &[0], faults: 0, waits: &[0], installs_fence: false, ..LEASE };
 
 // Two clients, reduced until the search can end. The first has a slow network, on which a message
 // can overtake another or outlast the lease. Its lease can be renewed, or expire and be taken over
 // by the second. The slow rate is listed last: it has the most states, and gets the unused part of
 // the state limit.
-const TAKEOVER: Rules = Rules {
-    term: 3,
+const TAKEOVER: Parameters = Parameters {
+    ttl: 3,
     attempt_timeout: TICK / 5,
     rates: &[250_000, -250_000],
     waits: &[0],
@@ -267,19 +296,19 @@ const TAKEOVER: Rules = Rules {
     faults: 0,
     packets: 2,
     fast_clients: 1,
-    uses: false,
+    uses_resource: false,
     ..LEASE
 };
 
 // The states of two slow networks multiply, so each holds only one message.
-const TWO_SLOW_NETWORKS: Rules = Rules { packets: 1, fast_clients: 0, ..TAKEOVER };
+const TWO_SLOW_NETWORKS: Parameters = Parameters { packets: 1, fast_clients: 0, ..TAKEOVER };
 
-const WAITING: Rules =
-    Rules { rates: &[200_000, -200_000], faults: 0, packets: 2, fast_clients: 1, ..LEASE };
+const WAITING: Parameters =
+    Parameters { rates: &[200_000, -200_000], faults: 0, packets: 2, fast_clients: 1, ..LEASE };
 
 // A reply that takes a tick is still in time, and a failed request can be retried successfully.
-const RETRIES: Rules = Rules {
-    term: 10,
+const RETRIES: Parameters = Parameters {
+    ttl: 10,
     attempt_timeout: TICK / 5 * 6,
     rates: &[100_000, -100_000],
     hold_ticks: 11,
@@ -287,69 +316,83 @@ const RETRIES: Rules = Rules {
 };
 
 // Recovering from these two faults takes a retry.
-const LOSS: Rules = Rules { faults: 1, kinds: &[Fault::Loss], packets: 1, ..RETRIES };
-const REFUSAL: Rules = Rules { kinds: &[Fault::Refusal], ..LOSS };
+const LOSS: Parameters = Parameters { faults: 1, kinds: &[Fault::Loss], packets: 1, ..RETRIES };
+const REFUSAL: Parameters = Parameters { kinds: &[Fault::Refusal], ..LOSS };
 
 // These two leave an old message in flight, so they need room for another.
-const DUPLICATE: Rules = Rules { faults: 1, kinds: &[Fault::Double], ..TAKEOVER };
-const CRASH: Rules = Rules { kinds: &[Fault::Crash], ..DUPLICATE };
+const DUPLICATE: Parameters = Parameters { faults: 1, kinds: &[Fault::Duplicate], ..TAKEOVER };
+const CRASH: Parameters = Parameters { kinds: &[Fault::Crash], ..DUPLICATE };
 
 // A holder can sleep from its first renewal time until the takeover.
-const PAUSE: Rules = Rules { faults: 2, kinds: &[Fault::Late], ..TAKEOVER };
+const PAUSE: Parameters = Parameters { faults: 2, kinds: &[Fault::Pause], ..TAKEOVER };
 
 // A flaw may first violate S2 or S13. Ignoring those makes the search go on to the takeover.
-const fn mishandled(rules: Rules) -> Rules {
-    let (_, slow) = rules.rates.split_at(1);
-    Rules { rates: slow, flawed: true, unjudged: &["S2", "S13"], ..rules }
+const fn mishandled(parameters: Parameters) -> Parameters {
+    let (_, slow) = parameters.rates.split_at(1);
+    Parameters { rates: slow, flawed: true, ignored: &["S2", "S13"], ..parameters }
 }
 
-const fn beyond_the_bound(rules: Rules, rates: &'static [i64]) -> Rules {
-    Rules { rates, unjudged: &["S2"], ..rules }
+const fn beyond_the_bound(parameters: Parameters, rates: &'static [i64]) -> Parameters {
+    Parameters { rates, ignored: &["S2"], ..parameters }
 }
 
-const ELECTION: Rules = Rules { ticks: 8, uses: false, waits: &[0], packets: 4, ..LEASE };
+const ELECTION: Parameters =
+    Parameters { ticks: 8, uses_resource: false, waits: &[0], packets: 4, ..LEASE };
 
 // The only candidate observes itself. Its slow clock also violates S2, which other models check.
-const OBSERVER_BEYOND_THE_BOUND: Rules =
-    Rules { clients: 1, rates: &[-200_001], faults: 0, unjudged: &["S2"], ..ELECTION };
+const OBSERVER_BEYOND_THE_BOUND: Parameters =
+    Parameters { clients: 1, rates: &[-200_001], faults: 0, ignored: &["S2"], ..ELECTION };
 
 // The fenced resource is left out, because it does not depend on the number of stores.
-const QUORUM: Rules = Rules { faults: 0, waits: &[0], packets: 9, uses: false, ..LEASE };
+const QUORUM: Parameters =
+    Parameters { faults: 0, waits: &[0], packets: 9, uses_resource: false, ..LEASE };
 
-const RENEWED_QUORUM: Rules = Rules { clients: 1, hold_ticks: 8, packets: 6, ..QUORUM };
+const RENEWED_QUORUM: Parameters = Parameters { clients: 1, hold_ticks: 8, packets: 6, ..QUORUM };
 
 // Data loss can leave a holder without a majority of records (S2), but S1 must still hold.
-const FAULTY_QUORUM: Rules = Rules {
+const FAULTY_QUORUM: Parameters = Parameters {
     faults: 1,
-    kinds: &[Fault::Loss, Fault::Double, Fault::Refusal, Fault::Crash, Fault::Late, Fault::Amnesia],
-    unjudged: &["S2"],
+    kinds: &[
+        Fault::Loss,
+        Fault::Duplicate,
+        Fault::Refusal,
+        Fault::Crash,
+        Fault::Pause,
+        Fault::DataLoss,
+    ],
+    ignored: &["S2"],
     ..QUORUM
 };
 
-const GUESS: TokenRules = TokenRules {
+const GUESS: TokenParameters = TokenParameters {
     rule: Rule::RIGHT,
     counters: &[[0, 0, 0]],
-    amnesia: Memory::Whole,
+    data_loss: DataState::Intact,
     wakes: 0,
-    doubles: 0,
+    duplicates: 0,
     highest: 4,
 };
 
 // Earlier holders have left counters behind that a first guess does not exceed.
-const TWO_PHASES: TokenRules = TokenRules { counters: &[[1, 1, 1]], ..GUESS };
+const TWO_PHASES: TokenParameters = TokenParameters { counters: &[[1, 1, 1]], ..GUESS };
 
-const NO_OWNER_CHECK: TokenRules =
-    TokenRules { rule: Rule { asks_for_owner: false, ..Rule::RIGHT }, ..TWO_PHASES };
+const NO_OWNER_CHECK: TokenParameters =
+    TokenParameters { rule: Rule { asks_for_owner: false, ..Rule::RIGHT }, ..TWO_PHASES };
 
-const TIME_OUTS: TokenRules =
-    TokenRules { counters: &[[0, 0, 0], [1, 1, 1], [2, 1, 0]], wakes: 1, doubles: 1, ..GUESS };
+const TIMEOUTS: TokenParameters = TokenParameters {
+    counters: &[[0, 0, 0], [1, 1, 1], [2, 1, 0]],
+    wakes: 1,
+    duplicates: 1,
+    ..GUESS
+};
 
 // With the owner check it takes a copy of a first request to go wrong, and a world with copies is large.
-const ACCEPTS_EQUAL: TokenRules =
-    TokenRules { rule: Rule { accepts_equal: true, asks_for_owner: false }, ..TWO_PHASES };
+const ACCEPTS_EQUAL: TokenParameters =
+    TokenParameters { rule: Rule { accepts_equal: true, asks_for_owner: false }, ..TWO_PHASES };
 
-const AMNESIA: TokenRules = TokenRules { amnesia: Memory::Lost, ..GUESS };
+const DATA_LOSS: TokenParameters = TokenParameters { data_loss: DataState::Lost, ..GUESS };
 
-const DELAYED_RESTART: TokenRules = TokenRules { amnesia: Memory::Away, ..GUESS };
+const DELAYED_RESTART: TokenParameters = TokenParameters { data_loss: DataState::Offline, ..GUESS };
 
-const SENTINEL: TokenRules = TokenRules { amnesia: Memory::LostAndKnown, ..GUESS };
+const DETECTED_DATA_LOSS: TokenParameters =
+    TokenParameters { data_loss: DataState::LossDetected, ..GUESS };

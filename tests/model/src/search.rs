@@ -7,10 +7,10 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
-use crate::{trace::Story, violation::Violation};
+use crate::{trace::Trace, violation::Violation};
 
 /// A transition system. A value is one of its states.
-pub(crate) trait World: Clone {
+pub(crate) trait Model: Clone {
     /// A transition.
     type Action: Copy + fmt::Debug;
 
@@ -18,41 +18,41 @@ pub(crate) trait World: Clone {
     fn actions(&self, into: &mut Vec<Self::Action>);
 
     /// Applies an action and checks the invariants.
-    fn take(&mut self, action: Self::Action, story: &mut Story) -> Result<(), Violation>;
+    fn apply(&mut self, action: Self::Action, trace: &mut Trace) -> Result<(), Violation>;
 
     /// Hashes the state. The search treats states with equal fingerprints as the same state.
     fn fingerprint(&self) -> u64;
 
     /// Whether a run may end in this state. If not, having no enabled action is a deadlock.
-    fn at_rest(&self) -> bool;
+    fn is_final(&self) -> bool;
 }
 
 /// The result of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Found {
+pub struct SearchResult {
     /// The number of distinct states visited.
     pub states: u64,
     /// The length of the longest explored path, in steps.
     pub depth: usize,
     /// Why the search ended.
-    pub ending: Ending,
+    pub outcome: Outcome,
 }
 
 /// How a search ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Ending {
+pub enum Outcome {
     /// Every reachable state was visited without a violation.
     Exhausted,
     /// The state limit was reached without a violation.
-    Stopped,
+    LimitReached,
     /// An invariant was violated.
-    Broken {
+    Violated {
         /// The first violation found.
         violation: Violation,
         /// The steps that lead to it, with the machines' outputs.
-        story: Story,
+        trace: Trace,
     },
 }
 
@@ -61,52 +61,52 @@ pub enum Ending {
 ///
 /// Only the states on the current path are kept in full, and the others as fingerprints. Each
 /// initial state gets an equal share of `max_states`, plus what the earlier ones left unused.
-pub(crate) fn exhaust<W: World>(initial: Vec<W>, most: u64) -> Found {
+pub(crate) fn depth_first<W: Model>(initial: Vec<W>, max_states: u64) -> SearchResult {
     let mut search = Search { seen: HashSet::default(), depth: 0 };
-    let mut ending = Ending::Exhausted;
-    let share = most / initial.len().max(1) as u64;
+    let mut outcome = Outcome::Exhausted;
+    let share = max_states / initial.len().max(1) as u64;
     let mut limit = 0;
-    for world in initial {
+    for model in initial {
         limit += share;
-        match search.from(world, limit) {
-            Ending::Exhausted => {}
-            Ending::Stopped => ending = Ending::Stopped,
-            broken @ Ending::Broken { .. } => {
-                ending = broken;
+        match search.explore(model, limit) {
+            Outcome::Exhausted => {}
+            Outcome::LimitReached => outcome = Outcome::LimitReached,
+            violated @ Outcome::Violated { .. } => {
+                outcome = violated;
                 break;
             }
         }
     }
-    Found { states: search.seen.len() as u64, depth: search.depth, ending }
+    SearchResult { states: search.seen.len() as u64, depth: search.depth, outcome }
 }
 
 /// Searches breadth-first for the shortest trace that violates safety. Does not check liveness.
-pub(crate) fn shortest<W: World>(initial: Vec<W>, most: u64) -> Found {
+pub(crate) fn breadth_first<W: Model>(initial: Vec<W>, max_states: u64) -> SearchResult {
     let mut parents: HashMap<u64, Step, Fingerprints> = HashMap::default();
     let mut queue = VecDeque::new();
     let mut actions = Vec::new();
-    for (number, world) in initial.iter().enumerate() {
-        let fingerprint = world.fingerprint();
+    for (number, model) in initial.iter().enumerate() {
+        let fingerprint = model.fingerprint();
         parents.insert(fingerprint, Step { before: None, number });
-        queue.push_back((Box::new(world.clone()), fingerprint, 0));
+        queue.push_back((Box::new(model.clone()), fingerprint, 0));
     }
     let mut deepest = 0;
-    while let Some((world, before, depth)) = queue.pop_front() {
+    while let Some((model, before, depth)) = queue.pop_front() {
         deepest = deepest.max(depth);
         actions.clear();
-        world.actions(&mut actions);
+        model.actions(&mut actions);
         for (number, &action) in actions.iter().enumerate() {
             let step_to = Step { before: Some(before), number };
-            let mut next = W::clone(&world);
-            let outcome = step(&mut next, action, &mut Story::silent());
+            let mut next = W::clone(&model);
+            let result = step(&mut next, action, &mut Trace::disabled());
             let states = parents.len() as u64;
-            if let Err(violation) = outcome {
-                let story = retell(&initial, &parents, step_to);
-                let ending = Ending::Broken { violation, story };
-                return Found { states, depth: depth + 1, ending };
+            if let Err(violation) = result {
+                let trace = replay_path(&initial, &parents, step_to);
+                let outcome = Outcome::Violated { violation, trace };
+                return SearchResult { states, depth: depth + 1, outcome };
             }
-            if states >= most {
-                return Found { states, depth, ending: Ending::Stopped };
+            if states >= max_states {
+                return SearchResult { states, depth, outcome: Outcome::LimitReached };
             }
             let fingerprint = next.fingerprint();
             parents.entry(fingerprint).or_insert_with(|| {
@@ -115,7 +115,7 @@ pub(crate) fn shortest<W: World>(initial: Vec<W>, most: u64) -> Found {
             });
         }
     }
-    Found { states: parents.len() as u64, depth: deepest, ending: Ending::Exhausted }
+    SearchResult { states: parents.len() as u64, depth: deepest, outcome: Outcome::Exhausted }
 }
 
 /// Hashes a state or a part of one to 64 bits. Among 10^8 states, the probability of any collision
@@ -132,16 +132,16 @@ struct Search {
 }
 
 impl Search {
-    fn from<W: World>(&mut self, initial: W, limit: u64) -> Ending {
+    fn explore<W: Model>(&mut self, initial: W, limit: u64) -> Outcome {
         let mut path = Path { frames: Vec::new(), fingerprints: HashSet::default() };
         let mut spare: Vec<Vec<W::Action>> = Vec::new();
         let mut arrived = Some(initial.clone());
         let violation = loop {
-            if let Some(world) = arrived.take() {
-                let fingerprint = world.fingerprint();
+            if let Some(model) = arrived.take() {
+                let fingerprint = model.fingerprint();
                 if path.fingerprints.contains(&fingerprint) {
-                    let why = "the run has a cycle".to_owned();
-                    break Violation::new("L7", why);
+                    let message = "the run has a cycle".to_owned();
+                    break Violation::new("L7", message);
                 }
                 if self.seen.insert(fingerprint) {
                     let states = self.seen.len() as u64;
@@ -149,13 +149,13 @@ impl Search {
                         eprintln!("{states:>12} …");
                     }
                     if states >= limit {
-                        return Ending::Stopped;
+                        return Outcome::LimitReached;
                     }
                     let mut actions = spare.pop().unwrap_or_default();
-                    world.actions(&mut actions);
-                    if actions.is_empty() && !world.at_rest() {
-                        let why = "deadlock: no action is enabled".to_owned();
-                        break Violation::new("L1", why);
+                    model.actions(&mut actions);
+                    if actions.is_empty() && !model.is_final() {
+                        let message = "deadlock: no action is enabled".to_owned();
+                        break Violation::new("L1", message);
                     }
                     // Vary the first action, so that a bounded search does not favour one kind of
                     // run.
@@ -164,11 +164,11 @@ impl Search {
                         actions.rotate_left(first as usize);
                     }
                     path.fingerprints.insert(fingerprint);
-                    path.frames.push(Frame { world, actions, taken: 0, fingerprint });
+                    path.frames.push(Frame { model, actions, taken: 0, fingerprint });
                     self.depth = self.depth.max(path.frames.len());
                 }
             }
-            let Some(frame) = path.frames.last_mut() else { return Ending::Exhausted };
+            let Some(frame) = path.frames.last_mut() else { return Outcome::Exhausted };
             let Some(&action) = frame.actions.get(frame.taken) else {
                 path.fingerprints.remove(&frame.fingerprint);
                 if let Some(mut frame) = path.frames.pop() {
@@ -178,23 +178,23 @@ impl Search {
                 continue;
             };
             frame.taken += 1;
-            let mut next = frame.world.clone();
-            if let Err(violation) = step(&mut next, action, &mut Story::silent()) {
+            let mut next = frame.model.clone();
+            if let Err(violation) = step(&mut next, action, &mut Trace::disabled()) {
                 break violation;
             }
             arrived = Some(next);
         };
-        Ending::Broken { violation, story: tell(initial, path.taken()) }
+        Outcome::Violated { violation, trace: replay(initial, path.taken()) }
     }
 }
 
 /// The path from the initial state to the current one.
-struct Path<W: World> {
+struct Path<W: Model> {
     frames: Vec<Frame<W>>,
     fingerprints: HashSet<u64, Fingerprints>,
 }
 
-impl<W: World> Path<W> {
+impl<W: Model> Path<W> {
     fn taken(&self) -> impl Iterator<Item = W::Action> {
         self.frames.iter().filter_map(|frame| {
             let last = frame.taken.checked_sub(1)?;
@@ -203,8 +203,8 @@ impl<W: World> Path<W> {
     }
 }
 
-struct Frame<W: World> {
-    world: W,
+struct Frame<W: Model> {
+    model: W,
     actions: Vec<W::Action>,
     taken: usize,
     fingerprint: u64,
@@ -219,47 +219,47 @@ struct Step {
 }
 
 /// Applies an action. A panic becomes a violation, so that it is reported with a trace.
-fn step<W: World>(world: &mut W, action: W::Action, story: &mut Story) -> Result<(), Violation> {
-    catch_unwind(AssertUnwindSafe(|| world.take(action, story)))
+fn step<W: Model>(model: &mut W, action: W::Action, trace: &mut Trace) -> Result<(), Violation> {
+    catch_unwind(AssertUnwindSafe(|| model.apply(action, trace)))
         .unwrap_or_else(|_| Err(Violation::new("panic", "see the message above".into())))
 }
 
 /// Replays `actions` with tracing enabled.
-fn tell<W: World>(mut world: W, actions: impl IntoIterator<Item = W::Action>) -> Story {
-    let mut story = Story::told();
+fn replay<W: Model>(mut model: W, actions: impl IntoIterator<Item = W::Action>) -> Trace {
+    let mut trace = Trace::enabled();
     for (number, action) in actions.into_iter().enumerate() {
-        story.tell(|| format!("{:>3}. {action:?}", number + 1));
-        if let Err(violation) = step(&mut world, action, &mut story) {
-            story.tell(|| format!("     {violation}"));
+        trace.log(|| format!("{:>3}. {action:?}", number + 1));
+        if let Err(violation) = step(&mut model, action, &mut trace) {
+            trace.log(|| format!("     {violation}"));
         }
     }
-    story
+    trace
 }
 
 /// Follows `parents` from `last` back to an initial state, and replays that path.
-fn retell<W: World>(
+fn replay_path<W: Model>(
     initial: &[W],
     parents: &HashMap<u64, Step, Fingerprints>,
     last: Step,
-) -> Story {
+) -> Trace {
     let mut steps = vec![last.number];
     let mut at = last;
     while let Some(before) = at.before.and_then(|before| parents.get(&before)) {
         steps.push(before.number);
         at = *before;
     }
-    let Some(mut world) = steps.pop().and_then(|number| initial.get(number)).cloned() else {
-        return Story::silent();
+    let Some(mut model) = steps.pop().and_then(|number| initial.get(number)).cloned() else {
+        return Trace::disabled();
     };
-    let first = world.clone();
+    let first = model.clone();
     let mut taken = Vec::new();
     for number in steps.into_iter().rev() {
         let mut actions = Vec::new();
-        world.actions(&mut actions);
+        model.actions(&mut actions);
         let Some(&action) = actions.get(number) else { break };
         taken.push(action);
         // The last step fails. `replay` records that violation.
-        let _ = step(&mut world, action, &mut Story::silent());
+        let _ = step(&mut model, action, &mut Trace::disabled());
     }
-    tell(first, taken)
+    replay(first, taken)
 }

@@ -11,7 +11,7 @@ pub(crate) struct Store {
     pub(crate) record: Option<Record>,
     /// The highest token so far, or 0. It survives expiry and release.
     counter: u64,
-    pub(crate) memory: Memory,
+    pub(crate) data_state: DataState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -24,18 +24,18 @@ pub(crate) struct Record {
     /// The edition of the value that the leader has published.
     edition: Option<u32>,
     /// The remaining TTL, in microseconds.
-    left: u64,
+    remaining: u64,
 }
 
 /// Whether a node has lost its data, and how it behaves afterwards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) enum Memory {
+pub(crate) enum DataState {
     #[default]
-    Whole,
+    Intact,
     /// The node has detected the loss, and refuses every request.
-    LostAndKnown,
+    LossDetected,
     /// The node stays offline until every lease that it may have granted has ended.
-    Away,
+    Offline,
     /// The node serves requests as if it were new.
     Lost,
 }
@@ -55,7 +55,7 @@ impl Rule {
 
 impl Store {
     /// Returns an unlocked node with the given token counter.
-    pub(crate) fn counting(counter: u64) -> Self {
+    pub(crate) fn with_counter(counter: u64) -> Self {
         Self { counter, ..Self::default() }
     }
 
@@ -65,24 +65,24 @@ impl Store {
 
     pub(crate) fn tick(&mut self) {
         if let Some(record) = &mut self.record {
-            record.left = record.left.saturating_sub(TICK);
+            record.remaining = record.remaining.saturating_sub(TICK);
         }
-        if self.record.is_some_and(|record| record.left == 0) {
+        if self.record.is_some_and(|record| record.remaining == 0) {
             self.record = None;
         }
     }
 
-    pub(crate) fn forget(&mut self, memory: Memory) {
-        *self = Self { memory, ..Self::default() };
+    pub(crate) fn lose_data(&mut self, data_state: DataState) {
+        *self = Self { data_state, ..Self::default() };
     }
 
     /// Executes a request as a single store. Returns `None` if it is not supported.
     pub(crate) fn serve(&mut self, client: usize, kind: RequestKind) -> Option<Reply> {
         Some(match kind {
-            RequestKind::Acquire { nonce, term, .. } => self.acquire(client, nonce, term),
-            RequestKind::Renew { nonce, term } => {
-                if self.renew(nonce, term) {
-                    Reply::Renewed { term }
+            RequestKind::Acquire { nonce, term: ttl, .. } => self.acquire(client, nonce, ttl),
+            RequestKind::Renew { nonce, term: ttl } => {
+                if self.renew(nonce, ttl) {
+                    Reply::Renewed { term: ttl }
                 } else {
                     Reply::Gone
                 }
@@ -104,21 +104,21 @@ impl Store {
     }
 
     /// Executes a request as a quorum node. Returns `None` if the node refuses it.
-    pub(crate) fn vote(
+    pub(crate) fn serve_as_node(
         &mut self,
         client: usize,
         request: NodeRequest,
         rule: Rule,
     ) -> Option<NodeReply> {
-        if matches!(self.memory, Memory::LostAndKnown | Memory::Away) {
+        if matches!(self.data_state, DataState::LossDetected | DataState::Offline) {
             return None;
         }
         Some(match request {
-            NodeRequest::Lock { nonce, term, guess } => self.lock(client, nonce, term, guess),
+            NodeRequest::Lock { nonce, term: ttl, guess } => self.lock(client, nonce, ttl, guess),
             NodeRequest::Raise { nonce, token } => self.raise(nonce, token, rule),
-            NodeRequest::Renew { nonce, term } => {
-                if self.renew(nonce, term) {
-                    NodeReply::Renewed { term }
+            NodeRequest::Renew { nonce, term: ttl } => {
+                if self.renew(nonce, ttl) {
+                    NodeReply::Renewed { term: ttl }
                 } else {
                     NodeReply::Gone
                 }
@@ -140,7 +140,7 @@ impl Store {
 
     /// Publishes a value if `leader` owns the lock and has published no later edition. Returns
     /// whether it did.
-    pub(crate) fn show(&mut self, leader: Leader) -> bool {
+    pub(crate) fn publish(&mut self, leader: Leader) -> bool {
         let edition = Some(leader.edition);
         let record = self.record.as_mut();
         let record = record.filter(|old| old.nonce == leader.nonce && old.edition <= edition);
@@ -148,14 +148,14 @@ impl Store {
     }
 
     /// Returns the leader and its remaining TTL, if it has published a value.
-    pub(crate) fn shown(&self) -> Option<(Leader, Duration)> {
-        let Record { nonce, token, edition, left, .. } = self.record?;
+    pub(crate) fn published(&self) -> Option<(Leader, Duration)> {
+        let Record { nonce, token, edition, remaining, .. } = self.record?;
         let leader = Leader { nonce, token: token?, edition: edition? };
-        Some((leader, Duration::from_micros(left)))
+        Some((leader, Duration::from_micros(remaining)))
     }
 
-    fn acquire(&mut self, client: usize, nonce: Nonce, term: Duration) -> Reply {
-        let granted = |token| Reply::Granted { nonce, token, promise: Promise::Term(term) };
+    fn acquire(&mut self, client: usize, nonce: Nonce, ttl: Duration) -> Reply {
+        let granted = |token| Reply::Granted { nonce, token, promise: Promise::Term(ttl) };
         match self.record {
             Some(Record { nonce: owner, token: Some(token), .. }) if owner == nonce => {
                 granted(token)
@@ -165,23 +165,23 @@ impl Store {
                 self.counter += 1;
                 let token = Token::new(self.counter);
                 self.record =
-                    Some(Record { nonce, client, token, edition: None, left: micros(term) });
+                    Some(Record { nonce, client, token, edition: None, remaining: micros(ttl) });
                 granted(token.unwrap_or(Token::MAX))
             }
         }
     }
 
-    fn lock(&mut self, client: usize, nonce: Nonce, term: Duration, guess: Token) -> NodeReply {
+    fn lock(&mut self, client: usize, nonce: Nonce, ttl: Duration, guess: Token) -> NodeReply {
         if self.owner().is_some_and(|owner| owner != nonce) {
             return NodeReply::Busy { retry_after: None, counter: Token::new(self.counter) };
         }
-        let record = Record { nonce, client, token: None, edition: None, left: micros(term) };
+        let record = Record { nonce, client, token: None, edition: None, remaining: micros(ttl) };
         self.record.get_or_insert(record);
         let accepted = guess.get() > self.counter;
         if accepted {
             self.counter = guess.get();
         }
-        NodeReply::Locked { nonce, term, accepted, counter: Token::new(self.counter) }
+        NodeReply::Locked { nonce, term: ttl, accepted, counter: Token::new(self.counter) }
     }
 
     fn raise(&mut self, nonce: Nonce, token: Token, rule: Rule) -> NodeReply {
@@ -197,10 +197,10 @@ impl Store {
         NodeReply::Raised
     }
 
-    fn renew(&mut self, nonce: Nonce, term: Duration) -> bool {
+    fn renew(&mut self, nonce: Nonce, ttl: Duration) -> bool {
         match &mut self.record {
             Some(record) if record.nonce == nonce => {
-                record.left = micros(term);
+                record.remaining = micros(ttl);
                 true
             }
             Some(_) | None => false,
@@ -212,6 +212,6 @@ impl Store {
     }
 }
 
-fn micros(term: Duration) -> u64 {
-    term.as_micros().try_into().unwrap_or(u64::MAX)
+fn micros(ttl: Duration) -> u64 {
+    ttl.as_micros().try_into().unwrap_or(u64::MAX)
 }

@@ -1,13 +1,13 @@
 use tenure_core::{Failure, Fence, Instant, LeaseConfig, Token, Wait};
 
 use crate::{
-    client::{Client, Load, Packet, Told},
+    client::{Client, Packet, Payload, Phase},
     config::{TICK, config},
-    machine::{Machine, News},
-    search::{World, fingerprint},
-    store::{Memory, Rule, Store},
-    token_history::TokensTold,
-    trace::Story,
+    machine::{Machine, MachineInput},
+    search::{Model, fingerprint},
+    store::{DataState, Rule, Store},
+    token_history::TokenHistory,
+    trace::Trace,
     violation::{Violation, ensure},
 };
 
@@ -18,7 +18,7 @@ use crate::{
 /// [`Parameters::faults`].
 #[derive(Clone, Debug)]
 pub(crate) struct Timed<M: Machine> {
-    rules: &'static Rules,
+    parameters: &'static Parameters,
     clients: Vec<Client<M>>,
     /// How far each client's clock advances per tick, in microseconds.
     rates: Vec<u64>,
@@ -31,9 +31,9 @@ pub(crate) struct Timed<M: Machine> {
     written: Option<Token>,
     /// The tokens of the writes in flight, as a bit set.
     writes: u64,
-    tokens: TokensTold,
+    tokens: TokenHistory,
     /// The tokens of the leases that a release has freed, as a bit set.
-    given_back: u64,
+    released_tokens: u64,
     /// The remaining fault budget.
     faults: u8,
     /// The remaining ticks, if they are limited.
@@ -42,10 +42,10 @@ pub(crate) struct Timed<M: Machine> {
 
 /// The size of a [`Timed`] model, and the faults that it allows.
 #[derive(Debug)]
-pub(crate) struct Rules {
+pub(crate) struct Parameters {
     pub(crate) clients: usize,
     /// In ticks.
-    pub(crate) term: u32,
+    pub(crate) ttl: u32,
     /// In microseconds. Unless it exceeds a tick, a reply is only in time within its request's tick.
     pub(crate) attempt_timeout: u64,
     /// The possible drifts of a client's clock against the stores', in parts per million.
@@ -68,23 +68,23 @@ pub(crate) struct Rules {
     /// before the next tick.
     pub(crate) fast_clients: usize,
     /// Whether holders read and write the fenced resource.
-    pub(crate) uses: bool,
+    pub(crate) uses_resource: bool,
     /// Whether a new holder calls `Fence::install` before it reads.
-    pub(crate) installs: bool,
+    pub(crate) installs_fence: bool,
     /// The host mishandles each fault, as [`Fault`] describes.
     pub(crate) flawed: bool,
     /// Invariants that are not checked, so that the search reaches the consequences of violating
     /// them.
-    pub(crate) unjudged: &'static [&'static str],
+    pub(crate) ignored: &'static [&'static str],
 }
 
-impl Rules {
+impl Parameters {
     fn config(&self) -> LeaseConfig {
-        config(self.term, self.attempt_timeout)
+        config(self.ttl, self.attempt_timeout)
     }
 
     /// The reply that a flawed host invents for a request that has failed.
-    fn false_renewal<M: Machine>(&self) -> Option<M::Answer> {
+    fn false_renewal<M: Machine>(&self) -> Option<M::Reply> {
         M::renewed(self.config().term()).filter(|_| self.flawed)
     }
 }
@@ -96,16 +96,16 @@ pub(crate) enum Fault {
     Loss,
     /// A message arrives, and will arrive again. A flawed host takes the second copy of a reply for
     /// the reply to its next request.
-    Double,
+    Duplicate,
     /// A store refuses a request. A flawed host reports the refusal as a successful renewal.
     Refusal,
     /// A process dies, and its successor asks for the lease again. A flawed host gives both the same
     /// entropy.
     Crash,
     /// A process misses its timer by one tick. A flawed host's clock stops meanwhile.
-    Late,
+    Pause,
     /// A node loses its data, detects the loss, and refuses all further requests.
-    Amnesia,
+    DataLoss,
 }
 
 /// The application that uses a client's lease. Both counters count down.
@@ -114,8 +114,8 @@ struct App {
     attempts: u8,
     hold_ticks: u8,
     /// Whether it has read from the resource under its current token.
-    entered: bool,
-    wrote: bool,
+    has_read: bool,
+    has_written: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -129,7 +129,7 @@ pub(crate) enum Action {
         client: usize,
     },
     /// A new holder reads from the resource.
-    Enter {
+    Read {
         client: usize,
     },
     /// A holder sends a write to the resource.
@@ -137,7 +137,7 @@ pub(crate) enum Action {
         client: usize,
     },
     /// A write reaches the resource.
-    Arrive {
+    DeliverWrite {
         token: u64,
     },
     Deliver {
@@ -148,7 +148,7 @@ pub(crate) enum Action {
         client: usize,
         packet: usize,
     },
-    Double {
+    Duplicate {
         client: usize,
         packet: usize,
     },
@@ -163,158 +163,159 @@ pub(crate) enum Action {
     Crash {
         client: usize,
     },
-    Forget {
+    LoseData {
         store: usize,
     },
     /// One tick of the stores' clock.
-    Pass,
+    Tick,
 }
 
 impl<M: Machine> Timed<M> {
     /// Returns one initial state for each combination of the clients' clock rates.
-    pub(crate) fn first(rules: &'static Rules) -> Vec<Self> {
+    pub(crate) fn initial_states(parameters: &'static Parameters) -> Vec<Self> {
         let one_more = |chosen: Vec<Vec<u64>>, _| {
             let with = |some: Vec<u64>| {
-                rules.rates.iter().map(move |ppm| {
+                parameters.rates.iter().map(move |ppm| {
                     let rate = TICK.saturating_add_signed(ppm * TICK.cast_signed() / 1_000_000);
                     [some.as_slice(), &[rate]].concat()
                 })
             };
             chosen.into_iter().flat_map(with).collect()
         };
-        let rates = (0..rules.clients).fold(vec![Vec::new()], one_more);
-        rates.into_iter().map(|rates| Self::new(rules, rates)).collect()
+        let rates = (0..parameters.clients).fold(vec![Vec::new()], one_more);
+        rates.into_iter().map(|rates| Self::new(parameters, rates)).collect()
     }
 
-    fn new(rules: &'static Rules, rates: Vec<u64>) -> Self {
+    fn new(parameters: &'static Parameters, rates: Vec<u64>) -> Self {
         let app = App {
-            attempts: rules.attempts,
-            hold_ticks: rules.hold_ticks,
-            entered: false,
-            wrote: false,
+            attempts: parameters.attempts,
+            hold_ticks: parameters.hold_ticks,
+            has_read: false,
+            has_written: false,
         };
         let client = |number| {
-            let mut client = Client::new(number, rules.config());
-            client.capacity = rules.packets;
+            let mut client = Client::new(number, parameters.config());
+            client.capacity = parameters.packets;
             client
         };
         Self {
-            rules,
-            clients: (0..rules.clients).map(client).collect(),
+            parameters,
+            clients: (0..parameters.clients).map(client).collect(),
             rates,
-            apps: vec![app; rules.clients],
+            apps: vec![app; parameters.clients],
             stores: vec![Store::default(); M::STORES],
             fence: Fence::new(),
             read: None,
             written: None,
             writes: 0,
-            tokens: if rules.unjudged.contains(&"S13") {
-                TokensTold::UNCHECKED
+            tokens: if parameters.ignored.contains(&"S13") {
+                TokenHistory::UNCHECKED
             } else {
-                TokensTold::default()
+                TokenHistory::default()
             },
-            given_back: 0,
-            faults: rules.faults,
-            ticks: rules.ticks,
+            released_tokens: 0,
+            faults: parameters.faults,
+            ticks: parameters.ticks,
         }
     }
 
-    fn may(&self, fault: Fault) -> bool {
-        self.faults > 0 && self.rules.kinds.contains(&fault)
+    fn allows(&self, fault: Fault) -> bool {
+        self.faults > 0 && self.parameters.kinds.contains(&fault)
     }
 
     /// Counts the clients that must act in this tick, because a timer or a release is due.
     fn due(&self) -> usize {
         let must_release =
-            |(client, app): (&Client<M>, &App)| app.hold_ticks == 0 && client.is_working();
+            |(client, app): (&Client<M>, &App)| app.hold_ticks == 0 && client.is_using_lease();
         let due = |both: &(&Client<M>, &App)| both.0.due() || must_release(*both);
         self.clients.iter().zip(&self.apps).filter(due).count()
     }
 
     /// Whether every client is closed without a timer, and no record is left to expire.
-    fn timeless(&self) -> bool {
-        self.clients.iter().all(|client| client.told == Told::Closed && client.alarm.is_none())
+    fn is_quiescent(&self) -> bool {
+        self.clients.iter().all(|client| client.phase == Phase::Closed && client.timer.is_none())
             && self.stores.iter().all(|store| store.record.is_none())
     }
 
     /// Time advances only if the fault budget covers a pause of every client that is due.
-    fn may_pass(&self) -> bool {
+    fn may_advance(&self) -> bool {
         let due = self.due();
-        let slept = if self.may(Fault::Late) { self.faults.into() } else { 0 };
-        let mut fast_clients = self.clients.iter().rev().take(self.rules.fast_clients);
+        let pauses_left = if self.allows(Fault::Pause) { self.faults.into() } else { 0 };
+        let mut fast_clients = self.clients.iter().rev().take(self.parameters.fast_clients);
         let is_delivered = fast_clients.all(|client| client.packets.is_empty());
-        !self.timeless() && due <= slept && is_delivered && !self.is_over()
+        !self.is_quiescent() && due <= pauses_left && is_delivered && !self.is_out_of_ticks()
     }
 
-    fn is_over(&self) -> bool {
-        self.rules.ticks > 0 && self.ticks == 0
+    fn is_out_of_ticks(&self) -> bool {
+        self.parameters.ticks > 0 && self.ticks == 0
     }
 
-    fn pass(&mut self) {
+    fn advance(&mut self) {
         self.ticks = self.ticks.saturating_sub(1);
         self.faults -= u8::try_from(self.due()).unwrap_or(self.faults);
         for store in &mut self.stores {
             store.tick();
         }
         for (client, rate) in self.clients.iter_mut().zip(&self.rates) {
-            if !(self.rules.flawed && client.due()) {
-                client.pass(*rate);
+            if !(self.parameters.flawed && client.due()) {
+                client.advance(*rate);
             }
         }
         for (app, client) in self.apps.iter_mut().zip(&self.clients) {
-            app.hold_ticks = app.hold_ticks.saturating_sub(client.is_working().into());
+            app.hold_ticks = app.hold_ticks.saturating_sub(client.is_using_lease().into());
         }
     }
 
-    fn hear(
+    fn handle(
         &mut self,
         client: usize,
-        news: News<M::Answer>,
-        story: &mut Story,
+        input: MachineInput<M::Reply>,
+        trace: &mut Trace,
     ) -> Result<(), Violation> {
-        let heard = self.clients[client].hear(news, &mut self.tokens, story);
-        self.settle(client);
-        heard
+        let result = self.clients[client].handle(input, &mut self.tokens, trace);
+        self.reset_idle_app(client);
+        result
     }
 
     /// Resets the application's state unless it is using a lease.
-    fn settle(&mut self, number: usize) {
+    fn reset_idle_app(&mut self, number: usize) {
         let (client, app) = (&self.clients[number], &mut self.apps[number]);
-        if !client.is_working() {
-            (app.entered, app.wrote, app.hold_ticks) = (false, false, self.rules.hold_ticks);
+        if !client.is_using_lease() {
+            (app.has_read, app.has_written, app.hold_ticks) =
+                (false, false, self.parameters.hold_ticks);
         }
     }
 
-    fn acquire(&mut self, number: usize, wait: u8, story: &mut Story) -> Result<(), Violation> {
+    fn acquire(&mut self, number: usize, wait: u8, trace: &mut Trace) -> Result<(), Violation> {
         let client = &mut self.clients[number];
         let limit = client.now.as_micros() + u64::from(wait) * TICK;
         let wait = if wait == 0 { Wait::Once } else { Wait::Until(Instant::from_micros(limit)) };
         self.apps[number].attempts -= 1;
-        let heard = client.acquire(wait, &mut self.tokens, story);
-        self.settle(number);
-        heard
+        let result = client.acquire(wait, &mut self.tokens, trace);
+        self.reset_idle_app(number);
+        result
     }
 
-    fn enter(&mut self, number: usize, story: &mut Story) -> Result<(), Violation> {
+    fn read_resource(&mut self, number: usize, trace: &mut Trace) -> Result<(), Violation> {
         let Some(token) = self.clients[number].held() else { return Ok(()) };
-        if self.rules.installs
+        if self.parameters.installs_fence
             && let Err(stale) = self.fence.install(token)
         {
-            story.tell(|| format!("     client {number}: {stale}"));
-            let gave_up = self.clients[number].give_up(&mut self.tokens, story);
-            self.settle(number);
-            return gave_up;
+            trace.log(|| format!("     client {number}: {stale}"));
+            let result = self.clients[number].release(&mut self.tokens, trace);
+            self.reset_idle_app(number);
+            return result;
         }
         self.read = self.read.max(Some(token));
-        self.apps[number].entered = true;
+        self.apps[number].has_read = true;
         Ok(())
     }
 
-    fn arrive(&mut self, token: u64, story: &mut Story) -> Result<(), Violation> {
+    fn deliver_write(&mut self, token: u64, trace: &mut Trace) -> Result<(), Violation> {
         self.writes &= !(1 << token);
         let Some(token) = Token::new(token) else { return Ok(()) };
         let admitted = self.fence.admit(token);
-        story.tell(|| format!("     resource: {admitted:?}"));
+        trace.log(|| format!("     resource: {admitted:?}"));
         if admitted.is_ok() {
             ensure(self.written <= Some(token), "S17", || {
                 format!("a write under {token} was applied after one under {:?}", self.written)
@@ -331,17 +332,17 @@ impl<M: Machine> Timed<M> {
         &mut self,
         client: usize,
         packet: usize,
-        story: &mut Story,
+        trace: &mut Trace,
     ) -> Result<(), Violation> {
         let packet = self.clients[client].packets.remove(packet);
-        self.arrived(client, packet, story)
+        self.receive(client, packet, trace)
     }
 
     fn lose(&mut self, client: usize, packet: usize) {
         self.faults -= 1;
         let packets = &mut self.clients[client].packets;
-        match self.rules.false_renewal::<M>() {
-            Some(answer) => packets[packet].load = Load::Answer(answer),
+        match self.parameters.false_renewal::<M>() {
+            Some(reply) => packets[packet].payload = Payload::Reply(reply),
             None => drop(packets.remove(packet)),
         }
     }
@@ -350,53 +351,53 @@ impl<M: Machine> Timed<M> {
         &mut self,
         client: usize,
         packet: usize,
-        story: &mut Story,
+        trace: &mut Trace,
     ) -> Result<(), Violation> {
         self.faults -= 1;
         let copy = &mut self.clients[client].packets[packet];
         let original = *copy;
-        if self.rules.flawed && matches!(copy.load, Load::Answer(_)) {
+        if self.parameters.flawed && matches!(copy.payload, Payload::Reply(_)) {
             copy.op.sequence += 1;
             copy.number += 1;
             copy.respond_by = Instant::NEVER;
         }
-        self.arrived(client, original, story)
+        self.receive(client, original, trace)
     }
 
-    fn arrived(
+    fn receive(
         &mut self,
         number: usize,
-        packet: Packet<M::Ask, M::Answer>,
-        story: &mut Story,
+        packet: Packet<M::Request, M::Reply>,
+        trace: &mut Trace,
     ) -> Result<(), Violation> {
-        let Packet { store, op, load, .. } = packet;
-        match load {
-            Load::Ask(ask) => {
+        let Packet { store, op, payload, .. } = packet;
+        match payload {
+            Payload::Request(request) => {
                 let owner = self.stores[store].record;
-                let answer = M::serve(&mut self.stores[store], number, ask, Rule::RIGHT);
-                story.tell(|| format!("     store {store}: {ask:?} -> {answer:?}"));
+                let reply = M::serve(&mut self.stores[store], number, request, Rule::RIGHT);
+                trace.log(|| format!("     store {store}: {request:?} -> {reply:?}"));
                 let freed = owner.is_some() && self.stores[store].record.is_none();
                 ensure(!freed || owner.is_some_and(|owner| owner.client == number), "S8", || {
                     format!("client {number} released another client's record: {owner:?}")
                 })?;
                 if let Some(token) = owner.filter(|_| freed).and_then(|owner| owner.token) {
-                    self.given_back |= 1 << token.get();
+                    self.released_tokens |= 1 << token.get();
                 }
                 let client = &mut self.clients[number];
-                if client.mine(op) {
-                    let load = answer.map_or(Load::Refusal, Load::Answer);
-                    client.packets.push(Packet { load, ..packet });
+                if client.is_current_instance(op) {
+                    let payload = reply.map_or(Payload::Refusal, Payload::Reply);
+                    client.packets.push(Packet { payload, ..packet });
                 }
                 Ok(())
             }
-            Load::Answer(answer) => self.hear(number, News::Answer { op, answer }, story),
-            Load::Refusal => {
+            Payload::Reply(reply) => self.handle(number, MachineInput::Reply { op, reply }, trace),
+            Payload::Refusal => {
                 let failure = Failure::Refused { permanent: false, retry_after: None };
-                let news = match self.rules.false_renewal::<M>() {
-                    Some(answer) => News::Answer { op, answer },
-                    None => News::Failed { op, failure },
+                let input = match self.parameters.false_renewal::<M>() {
+                    Some(reply) => MachineInput::Reply { op, reply },
+                    None => MachineInput::Failed { op, failure },
                 };
-                self.hear(number, news, story)
+                self.handle(number, input, trace)
             }
         }
     }
@@ -406,8 +407,8 @@ impl<M: Machine> Timed<M> {
         let owner = self.stores[0].owner();
         for client in &self.clients {
             let Some(leader) = client.leader() else { continue };
-            let gave_up = self.given_back & (1 << leader.token.get()) != 0;
-            ensure(owner == Some(leader.nonce) || gave_up, "S31", || {
+            let released = self.released_tokens & (1 << leader.token.get()) != 0;
+            ensure(owner == Some(leader.nonce) || released, "S31", || {
                 format!("client {} names {leader:?}, but {owner:?} leads", client.number)
             })?;
         }
@@ -423,29 +424,29 @@ impl<M: Machine> Timed<M> {
             let Some(token) = client.held() else { continue };
             let number = client.number;
             if let Some(other) = holder.replace(number) {
-                let why = format!("clients {other} and {number} both hold the lease");
-                self.judged(Violation::new("S1", why))?;
+                let message = format!("clients {other} and {number} both hold the lease");
+                self.fail_unless_ignored(Violation::new("S1", message))?;
             }
-            let keeps = |store: &&Store| {
+            let has_record = |store: &&Store| {
                 store.record.is_some_and(|record| {
-                    record.client == number && record.token.is_none_or(|kept| kept == token)
+                    record.client == number && record.token.is_none_or(|stored| stored == token)
                 })
             };
-            let keeping = self.stores.iter().filter(keeps).count();
-            if keeping <= M::STORES / 2 {
-                let why = format!("client {number} holds the lease on only {keeping} stores");
-                self.judged(Violation::new("S2", why))?;
+            let records = self.stores.iter().filter(has_record).count();
+            if records <= M::STORES / 2 {
+                let message = format!("client {number} holds the lease on only {records} stores");
+                self.fail_unless_ignored(Violation::new("S2", message))?;
             }
         }
         Ok(())
     }
 
-    fn judged(&self, violation: Violation) -> Result<(), Violation> {
-        if self.rules.unjudged.contains(&violation.invariant) { Ok(()) } else { Err(violation) }
+    fn fail_unless_ignored(&self, violation: Violation) -> Result<(), Violation> {
+        if self.parameters.ignored.contains(&violation.invariant) { Ok(()) } else { Err(violation) }
     }
 }
 
-impl<M: Machine> World for Timed<M> {
+impl<M: Machine> Model for Timed<M> {
     type Action = Action;
 
     fn actions(&self, into: &mut Vec<Action>) {
@@ -454,21 +455,22 @@ impl<M: Machine> World for Timed<M> {
             if client.due() {
                 into.push(Action::Wake { client: number });
             }
-            if client.told == Told::Closed && app.attempts > 0 {
+            if client.phase == Phase::Closed && app.attempts > 0 {
                 let acquire = |&wait| Action::Acquire { client: number, wait };
-                into.extend(self.rules.waits.iter().map(acquire));
+                into.extend(self.parameters.waits.iter().map(acquire));
             }
-            if matches!(client.told, Told::Seeking | Told::Held | Told::Stopping) && !client.gave_up
+            if matches!(client.phase, Phase::Acquiring | Phase::Held | Phase::Stopping)
+                && !client.released
             {
                 into.push(Action::Release { client: number });
             }
-            if self.rules.uses && held && !app.entered {
-                into.push(Action::Enter { client: number });
+            if self.parameters.uses_resource && held && !app.has_read {
+                into.push(Action::Read { client: number });
             }
-            if held && app.entered && !app.wrote {
+            if held && app.has_read && !app.has_written {
                 into.push(Action::Write { client: number });
             }
-            if self.may(Fault::Crash) && client.told != Told::Closed {
+            if self.allows(Fault::Crash) && client.phase != Phase::Closed {
                 into.push(Action::Crash { client: number });
             }
             for (packet, content) in client.packets.iter().enumerate() {
@@ -477,84 +479,84 @@ impl<M: Machine> World for Timed<M> {
                     continue;
                 }
                 into.push(Action::Deliver { client: number, packet });
-                if self.may(Fault::Loss) {
+                if self.allows(Fault::Loss) {
                     into.push(Action::Lose { client: number, packet });
                 }
-                if self.may(Fault::Double) {
-                    into.push(Action::Double { client: number, packet });
+                if self.allows(Fault::Duplicate) {
+                    into.push(Action::Duplicate { client: number, packet });
                 }
-                if self.may(Fault::Refusal) && matches!(content.load, Load::Ask(_)) {
+                if self.allows(Fault::Refusal) && matches!(content.payload, Payload::Request(_)) {
                     into.push(Action::Refuse { client: number, packet });
                 }
             }
         }
         let written = |token: &u64| self.writes & (1 << token) != 0;
-        into.extend((0..64).filter(written).map(|token| Action::Arrive { token }));
-        if self.may(Fault::Amnesia) {
-            let whole = |&store: &usize| self.stores[store].memory == Memory::Whole;
-            let forget = |store| Action::Forget { store };
-            into.extend((0..self.stores.len()).filter(whole).map(forget));
+        into.extend((0..64).filter(written).map(|token| Action::DeliverWrite { token }));
+        if self.allows(Fault::DataLoss) {
+            let whole = |&store: &usize| self.stores[store].data_state == DataState::Intact;
+            let lose_data = |store| Action::LoseData { store };
+            into.extend((0..self.stores.len()).filter(whole).map(lose_data));
         }
-        if self.may_pass() {
-            into.push(Action::Pass);
+        if self.may_advance() {
+            into.push(Action::Tick);
         }
     }
 
-    fn take(&mut self, action: Action, story: &mut Story) -> Result<(), Violation> {
+    fn apply(&mut self, action: Action, trace: &mut Trace) -> Result<(), Violation> {
         match action {
-            Action::Acquire { client, wait } => self.acquire(client, wait, story)?,
+            Action::Acquire { client, wait } => self.acquire(client, wait, trace)?,
             Action::Release { client } => {
-                self.clients[client].give_up(&mut self.tokens, story)?;
-                self.settle(client);
+                self.clients[client].release(&mut self.tokens, trace)?;
+                self.reset_idle_app(client);
             }
-            Action::Enter { client } => self.enter(client, story)?,
+            Action::Read { client } => self.read_resource(client, trace)?,
             Action::Write { client } => {
-                self.apps[client].wrote = true;
+                self.apps[client].has_written = true;
                 self.writes |= self.clients[client].held().map_or(0, |token| 1 << token.get());
             }
-            Action::Arrive { token } => self.arrive(token, story)?,
-            Action::Deliver { client, packet } => self.deliver(client, packet, story)?,
+            Action::DeliverWrite { token } => self.deliver_write(token, trace)?,
+            Action::Deliver { client, packet } => self.deliver(client, packet, trace)?,
             Action::Lose { client, packet } => self.lose(client, packet),
-            Action::Double { client, packet } => self.duplicate(client, packet, story)?,
+            Action::Duplicate { client, packet } => self.duplicate(client, packet, trace)?,
             Action::Refuse { client, packet } => {
                 self.faults -= 1;
-                self.clients[client].packets[packet].load = Load::Refusal;
+                self.clients[client].packets[packet].payload = Payload::Refusal;
             }
-            Action::Wake { client } => self.hear(client, News::Tick, story)?,
+            Action::Wake { client } => self.handle(client, MachineInput::Tick, trace)?,
             Action::Crash { client } => {
                 self.faults -= 1;
-                self.clients[client].restart(self.rules.config(), self.rules.flawed);
+                self.clients[client].restart(self.parameters.config(), self.parameters.flawed);
                 self.apps[client].attempts += 1;
-                self.settle(client);
+                self.reset_idle_app(client);
             }
-            Action::Forget { store } => {
+            Action::LoseData { store } => {
                 self.faults -= 1;
-                self.stores[store].forget(Memory::LostAndKnown);
+                self.stores[store].lose_data(DataState::LossDetected);
             }
-            Action::Pass => self.pass(),
+            Action::Tick => self.advance(),
         }
         self.check()
     }
 
     fn fingerprint(&self) -> u64 {
         let mut clients = [0; 4];
-        for ((place, client), app) in clients.iter_mut().zip(&self.clients).zip(&self.apps) {
+        for ((slot, client), app) in clients.iter_mut().zip(&self.clients).zip(&self.apps) {
             // A finished client takes no more steps, so its state is left out.
             if app.attempts > 0 || !client.is_idle() {
-                *place = client.fingerprint();
+                *slot = client.fingerprint();
             }
         }
         let resource = (self.fence, self.read, self.written, self.writes);
-        let left = (self.faults, self.ticks, self.given_back);
+        let left = (self.faults, self.ticks, self.released_tokens);
         let rest = (&self.rates, &self.apps, &self.stores, self.tokens, left);
         fingerprint((clients, rest, resource))
     }
 
-    fn at_rest(&self) -> bool {
-        let rests = self.timeless()
+    fn is_final(&self) -> bool {
+        let is_finished = self.is_quiescent()
             && self.writes == 0
             && self.apps.iter().all(|app| app.attempts == 0)
             && self.clients.iter().all(|client| client.packets.is_empty());
-        rests || self.is_over()
+        is_finished || self.is_out_of_ticks()
     }
 }

@@ -1,13 +1,13 @@
 use tenure_core::{Failure, NodeReply, NodeRequest, Quorum, Wait};
 
 use crate::{
-    client::{Client, Load, Packet, Told},
+    client::{Client, Packet, Payload, Phase},
     config::{TICK, config},
-    machine::{Machine as _, News},
-    search::{World, fingerprint},
-    store::{Memory, Rule, Store},
-    token_history::TokensTold,
-    trace::Story,
+    machine::{Machine as _, MachineInput},
+    search::{Model, fingerprint},
+    store::{DataState, Rule, Store},
+    token_history::TokenHistory,
+    trace::Trace,
     violation::Violation,
 };
 
@@ -18,33 +18,33 @@ use crate::{
 /// can jump to its next timer.
 #[derive(Clone, Debug)]
 pub(crate) struct Tokens {
-    rules: &'static TokenRules,
+    parameters: &'static TokenParameters,
     clients: [Client<Quorum<3>>; 2],
     nodes: [Store; 3],
-    tokens: TokensTold,
+    tokens: TokenHistory,
     wakes: [u8; 2],
-    doubles: u8,
+    duplicates: u8,
     /// Whether a node can still lose its data. That happens at most once in a run.
-    amnesia: bool,
+    data_loss: bool,
 }
 
 /// The TTL in ticks. The value is arbitrary, because expiry does not depend on it here.
-const TERM: u32 = 5;
+const TTL: u32 = 5;
 
 #[derive(Debug)]
-pub(crate) struct TokenRules {
+pub(crate) struct TokenParameters {
     pub(crate) rule: Rule,
     /// The nodes' counters in each initial state.
     pub(crate) counters: &'static [[u64; 3]],
     /// The state of a node after data loss. `Intact` disables data loss.
-    pub(crate) amnesia: Memory,
+    pub(crate) data_loss: DataState,
     /// How many times each client's timer may fire.
     pub(crate) wakes: u8,
     /// A run ends when a counter exceeds this, because two attempts can outbid each other
     /// indefinitely.
     pub(crate) highest: u64,
     /// How many messages may arrive twice.
-    pub(crate) doubles: u8,
+    pub(crate) duplicates: u8,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -56,7 +56,7 @@ pub(crate) enum Action {
         client: usize,
         packet: usize,
     },
-    Double {
+    Duplicate {
         client: usize,
         packet: usize,
     },
@@ -65,155 +65,158 @@ pub(crate) enum Action {
         client: usize,
     },
     /// A node's key expires, or is released.
-    Vanish {
+    Expire {
         node: usize,
     },
     /// A node loses its data.
-    Forget {
+    LoseData {
         node: usize,
     },
     /// An offline node restarts empty, once no node has a record.
-    Return {
+    Restart {
         node: usize,
     },
 }
 
 impl Tokens {
-    pub(crate) fn first(rules: &'static TokenRules) -> Vec<Self> {
+    pub(crate) fn initial_states(parameters: &'static TokenParameters) -> Vec<Self> {
         let new = |counters: &[u64; 3]| Self {
-            rules,
-            clients: [0, 1].map(|number| Client::new(number, config(TERM, TICK / 2))),
-            nodes: counters.map(Store::counting),
-            tokens: TokensTold::default(),
-            wakes: [rules.wakes; 2],
-            doubles: rules.doubles,
-            amnesia: rules.amnesia != Memory::Whole,
+            parameters,
+            clients: [0, 1].map(|number| Client::new(number, config(TTL, TICK / 2))),
+            nodes: counters.map(Store::with_counter),
+            tokens: TokenHistory::default(),
+            wakes: [parameters.wakes; 2],
+            duplicates: parameters.duplicates,
+            data_loss: parameters.data_loss != DataState::Intact,
         };
-        rules.counters.iter().map(new).collect()
+        parameters.counters.iter().map(new).collect()
     }
 
-    fn settle(&mut self, number: usize) {
+    fn drop_irrelevant_packets(&mut self, number: usize) {
         let client = &mut self.clients[number];
-        let done = client.told != Told::Seeking;
+        let done = client.phase != Phase::Acquiring;
         // `Expire` covers the effect of a release, and replies matter only during the acquisition.
-        client.packets.retain(|packet| match &packet.load {
-            Load::Ask(ask) => Quorum::<3>::released(ask).is_none(),
-            Load::Answer(_) | Load::Refusal => !done,
+        client.packets.retain(|packet| match &packet.payload {
+            Payload::Request(request) => Quorum::<3>::released(request).is_none(),
+            Payload::Reply(_) | Payload::Refusal => !done,
         });
     }
 
-    fn arrive(
+    fn receive(
         &mut self,
         number: usize,
         mut packet: Packet<NodeRequest, NodeReply>,
-        story: &mut Story,
+        trace: &mut Trace,
     ) -> Result<(), Violation> {
         let op = packet.op;
-        match packet.load {
-            Load::Ask(ask) => {
+        match packet.payload {
+            Payload::Request(request) => {
                 let node = &mut self.nodes[packet.store];
-                let answer = Quorum::<3>::serve(node, number, ask, self.rules.rule);
-                story.tell(|| format!("     node {}: {ask:?} -> {answer:?}", packet.store));
-                packet.load = answer.map_or(Load::Refusal, Load::Answer);
+                let reply = Quorum::<3>::serve(node, number, request, self.parameters.rule);
+                trace.log(|| format!("     node {}: {request:?} -> {reply:?}", packet.store));
+                packet.payload = reply.map_or(Payload::Refusal, Payload::Reply);
                 self.clients[number].packets.push(packet);
             }
-            Load::Answer(answer) => self.hear(number, News::Answer { op, answer }, story)?,
-            Load::Refusal => {
+            Payload::Reply(reply) => {
+                self.handle(number, MachineInput::Reply { op, reply }, trace)?
+            }
+            Payload::Refusal => {
                 let failure = Failure::Refused { permanent: false, retry_after: None };
-                self.hear(number, News::Failed { op, failure }, story)?;
+                self.handle(number, MachineInput::Failed { op, failure }, trace)?;
             }
         }
-        self.settle(number);
+        self.drop_irrelevant_packets(number);
         Ok(())
     }
 
-    fn hear(
+    fn handle(
         &mut self,
         number: usize,
-        news: News<NodeReply>,
-        story: &mut Story,
+        input: MachineInput<NodeReply>,
+        trace: &mut Trace,
     ) -> Result<(), Violation> {
-        self.clients[number].hear(news, &mut self.tokens, story)
+        self.clients[number].handle(input, &mut self.tokens, trace)
     }
 }
 
-impl World for Tokens {
+impl Model for Tokens {
     type Action = Action;
 
     fn actions(&self, into: &mut Vec<Action>) {
-        if self.nodes.iter().any(|node| node.counter() > self.rules.highest) {
+        if self.nodes.iter().any(|node| node.counter() > self.parameters.highest) {
             return;
         }
         for (number, client) in self.clients.iter().enumerate() {
-            if client.told == Told::Closed && client.fresh() {
+            if client.phase == Phase::Closed && client.is_unused() {
                 into.push(Action::Acquire { client: number });
             }
-            if client.told == Told::Seeking && client.alarm.is_some() && self.wakes[number] > 0 {
+            if client.phase == Phase::Acquiring && client.timer.is_some() && self.wakes[number] > 0
+            {
                 into.push(Action::Wake { client: number });
             }
             for packet in 0..client.packets.len() {
                 into.push(Action::Deliver { client: number, packet });
-                if self.doubles > 0 {
-                    into.push(Action::Double { client: number, packet });
+                if self.duplicates > 0 {
+                    into.push(Action::Duplicate { client: number, packet });
                 }
             }
         }
         let held = |node: &Store| node.record.is_some();
         for (number, node) in self.nodes.iter().enumerate() {
             if held(node) {
-                into.push(Action::Vanish { node: number });
+                into.push(Action::Expire { node: number });
             }
-            if self.amnesia {
-                into.push(Action::Forget { node: number });
+            if self.data_loss {
+                into.push(Action::LoseData { node: number });
             }
-            if node.memory == Memory::Away && !self.nodes.iter().any(held) {
-                into.push(Action::Return { node: number });
+            if node.data_state == DataState::Offline && !self.nodes.iter().any(held) {
+                into.push(Action::Restart { node: number });
             }
         }
     }
 
-    fn take(&mut self, action: Action, story: &mut Story) -> Result<(), Violation> {
+    fn apply(&mut self, action: Action, trace: &mut Trace) -> Result<(), Violation> {
         match action {
             Action::Acquire { client } => {
-                self.clients[client].acquire(Wait::Once, &mut self.tokens, story)?;
-                self.settle(client);
+                self.clients[client].acquire(Wait::Once, &mut self.tokens, trace)?;
+                self.drop_irrelevant_packets(client);
             }
             Action::Deliver { client, packet } => {
                 let packet = self.clients[client].packets.remove(packet);
-                self.arrive(client, packet, story)?;
+                self.receive(client, packet, trace)?;
             }
-            Action::Double { client, packet } => {
-                self.doubles -= 1;
+            Action::Duplicate { client, packet } => {
+                self.duplicates -= 1;
                 let packet = self.clients[client].packets[packet];
-                self.arrive(client, packet, story)?;
+                self.receive(client, packet, trace)?;
             }
             Action::Wake { client } => {
                 self.wakes[client] -= 1;
-                self.clients[client].sleep();
-                self.hear(client, News::Tick, story)?;
-                self.settle(client);
+                self.clients[client].advance_to_timer();
+                self.handle(client, MachineInput::Tick, trace)?;
+                self.drop_irrelevant_packets(client);
             }
-            Action::Vanish { node } => self.nodes[node].record = None,
-            Action::Forget { node } => {
-                self.amnesia = false;
-                self.nodes[node].forget(self.rules.amnesia);
+            Action::Expire { node } => self.nodes[node].record = None,
+            Action::LoseData { node } => {
+                self.data_loss = false;
+                self.nodes[node].lose_data(self.parameters.data_loss);
             }
-            Action::Return { node } => self.nodes[node].memory = Memory::Lost,
+            Action::Restart { node } => self.nodes[node].data_state = DataState::Lost,
         }
         Ok(())
     }
 
     fn fingerprint(&self) -> u64 {
-        let clients = self.clients.each_ref().map(|client| match client.told {
-            Told::Seeking | Told::Closed => client.fingerprint(),
+        let clients = self.clients.each_ref().map(|client| match client.phase {
+            Phase::Acquiring | Phase::Closed => client.fingerprint(),
             // The acquisition has ended, so only its requests in flight can affect other tokens.
-            Told::Held | Told::Stopping | Told::Ended => client.requests_fingerprint(),
+            Phase::Held | Phase::Stopping | Phase::Ended => client.requests_fingerprint(),
         });
-        let nodes = self.nodes.map(|node| (node.counter(), node.owner(), node.memory));
-        fingerprint((clients, nodes, self.tokens, self.wakes, self.doubles, self.amnesia))
+        let nodes = self.nodes.map(|node| (node.counter(), node.owner(), node.data_state));
+        fingerprint((clients, nodes, self.tokens, self.wakes, self.duplicates, self.data_loss))
     }
 
-    fn at_rest(&self) -> bool {
+    fn is_final(&self) -> bool {
         // Timeouts are limited here, so a run may stop anywhere. `Timed` checks for deadlocks.
         true
     }

@@ -7,18 +7,18 @@ pub struct Violation {
     /// The invariant's label in `docs/invariants.md`, or the name of another check.
     pub invariant: &'static str,
     /// A description of the violation.
-    pub why: String,
+    pub message: String,
 }
 
 impl Violation {
-    pub(crate) const fn new(invariant: &'static str, why: String) -> Self {
-        Self { invariant, why }
+    pub(crate) const fn new(invariant: &'static str, message: String) -> Self {
+        Self { invariant, message }
     }
 }
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} does not hold: {}", self.invariant, self.why)
+        write!(f, "{} does not hold: {}", self.invariant, self.message)
     }
 }
 
@@ -28,7 +28,7 @@ impl error::Error for Violation {}
 pub(crate) fn ensure(
     holds: bool,
     invariant: &'static str,
-    why: impl FnOnce() -> String,
+    message: impl FnOnce() -> String,
 ) -> Result<(), Violation> {
-    if holds { Ok(()) } else { Err(Violation::new(invariant, why())) }
+    if holds { Ok(()) } else { Err(Violation::new(invariant, message())) }
 }

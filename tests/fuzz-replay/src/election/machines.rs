@@ -6,7 +6,7 @@ use tenure_core::{
     QuorumInput, QuorumOutput,
 };
 
-use crate::{lease::Asked, quorum, source::Source};
+use crate::{lease::InputGenerator, quorum, source::Source};
 
 pub(super) const INSTANCE: u32 = 1;
 
@@ -33,12 +33,12 @@ pub(super) trait Machine {
 
 pub(super) struct OnLease {
     election: Election,
-    asked: Asked,
+    generator: InputGenerator,
 }
 
 impl Machine for OnLease {
     fn new(config: LeaseConfig) -> Self {
-        Self { election: Election::new(config, INSTANCE), asked: Asked::new() }
+        Self { election: Election::new(config, INSTANCE), generator: InputGenerator::new() }
     }
 
     fn handle(&mut self, now: Instant, input: ElectionInput) {
@@ -46,7 +46,7 @@ impl Machine for OnLease {
     }
 
     fn handle_lock_input(&mut self, now: Instant, source: &mut Source<'_>) -> Option<OpId> {
-        let input = self.asked.input(source, now);
+        let input = self.generator.input(source, now);
         self.election.handle(now, input.into());
         if let Input::Failed { op, .. } = input { Some(op) } else { None }
     }
@@ -55,10 +55,10 @@ impl Machine for OnLease {
         match self.election.poll() {
             ElectionOutput::Lease(Output::Event { event, .. }) => Step::Event(event),
             ElectionOutput::Lease(Output::Request { op, kind, .. }) => {
-                self.asked.record(op, kind);
+                self.generator.record(op, kind);
                 Step::LockRequest(op)
             }
-            ElectionOutput::Lease(Output::Wait(alarm)) => Step::Wait(alarm),
+            ElectionOutput::Lease(Output::Wait(timer)) => Step::Wait(timer),
             ElectionOutput::Proclaim { op, leader, respond_by } => {
                 Step::Proclaim { op, leader, respond_by }
             }
@@ -78,13 +78,13 @@ impl Machine for OnLease {
 
 pub(super) struct OnQuorum {
     election: QuorumElection<3>,
-    asked: Vec<(OpId, NodeRequest)>,
+    requests: Vec<(OpId, NodeRequest)>,
     inputs: u64,
 }
 
 impl Machine for OnQuorum {
     fn new(config: LeaseConfig) -> Self {
-        Self { election: QuorumElection::new(config, INSTANCE), asked: Vec::new(), inputs: 0 }
+        Self { election: QuorumElection::new(config, INSTANCE), requests: Vec::new(), inputs: 0 }
     }
 
     fn handle(&mut self, now: Instant, input: ElectionInput) {
@@ -105,7 +105,7 @@ impl Machine for OnQuorum {
 
     fn handle_lock_input(&mut self, now: Instant, source: &mut Source<'_>) -> Option<OpId> {
         self.inputs += 1;
-        let input = quorum::input::<3>(&self.asked, self.inputs, source, now);
+        let input = quorum::input::<3>(&self.requests, self.inputs, source, now);
         self.election.handle(now, input.into());
         if let QuorumInput::Failed { op, .. } = input { Some(op) } else { None }
     }
@@ -114,10 +114,10 @@ impl Machine for OnQuorum {
         match self.election.poll() {
             QuorumElectionOutput::Quorum(QuorumOutput::Event { event, .. }) => Step::Event(event),
             QuorumElectionOutput::Quorum(QuorumOutput::Request { op, kind, .. }) => {
-                self.asked.push((op, kind));
+                self.requests.push((op, kind));
                 Step::LockRequest(op)
             }
-            QuorumElectionOutput::Quorum(QuorumOutput::Wait(alarm)) => Step::Wait(alarm),
+            QuorumElectionOutput::Quorum(QuorumOutput::Wait(timer)) => Step::Wait(timer),
             QuorumElectionOutput::Proclaim { op, leader, respond_by } => {
                 Step::Proclaim { op, leader, respond_by }
             }

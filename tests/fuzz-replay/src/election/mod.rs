@@ -9,12 +9,12 @@ use tenure_core::{ElectionInput, Input, Leader, Nonce, OpId};
 
 use self::{
     machines::{Machine, OnLease, OnQuorum, Step},
-    oracle::Judge,
+    oracle::Oracle,
 };
 use crate::source::Source;
 
 /// A machine must return `Wait` within this many polls.
-const MANY: usize = 120;
+const MAX_POLLS: usize = 120;
 
 pub(crate) fn target(bytes: &[u8]) {
     match bytes.split_first() {
@@ -29,26 +29,26 @@ fn walk<M: Machine>(bytes: &[u8]) {
     let (config, deductions) = source.config();
     let mut now = source.origin();
     let mut machine = M::new(config);
-    let mut judge = Judge::new(config, deductions);
+    let mut oracle = Oracle::new(config, deductions);
     while !source.is_empty() {
-        now = source.instant(now, judge.alarm());
-        judge.advance(now);
+        now = source.instant(now, oracle.timer());
+        oracle.advance(now);
         if source.one_in(3) {
-            let input = election_input(&mut source, judge.requests());
-            judge.input(input);
+            let input = election_input(&mut source, oracle.requests());
+            oracle.input(input);
             machine.handle(now, input);
         } else if let Some(op) = machine.handle_lock_input(now, &mut source) {
-            judge.failed(op);
+            oracle.failed(op);
         }
         // A driver that stops polling early gets the rest later.
-        let polls = if source.one_in(10) { usize::from(source.below(3)) } else { MANY };
+        let polls = if source.one_in(10) { usize::from(source.below(3)) } else { MAX_POLLS };
         for polled in 1..=polls {
             let step = machine.poll();
-            judge.output(&machine, step);
+            oracle.output(&machine, step);
             if matches!(step, Step::Wait(_)) {
                 break;
             }
-            assert!(polled < MANY, "poll never waits");
+            assert!(polled < MAX_POLLS, "poll never waits");
         }
     }
 }
@@ -71,7 +71,7 @@ fn election_input(source: &mut Source<'_>, requests: &[OpId]) -> ElectionInput {
                 token: source.token(),
                 edition: source.below(3).into(),
             });
-            ElectionInput::Seen { op, leader, remaining: source.maybe_span() }
+            ElectionInput::Seen { op, leader, remaining: source.maybe_duration() }
         }
     }
 }

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use tenure_core::{ElectionInput, Event, Input, Instant, Leader, LeaseConfig, OpId};
 
 use super::machines::{INSTANCE, Machine, Step};
-use crate::source::{Deductions, at_the_end_of_time};
+use crate::source::{Deductions, is_near_overflow};
 
-pub(super) struct Judge {
+pub(super) struct Oracle {
     config: LeaseConfig,
     deductions: Deductions,
     now: Instant,
-    alarm: Option<Instant>,
+    timer: Option<Instant>,
     sequences: BTreeSet<u32>,
     /// The IDs of every `Proclaim` and `Look`.
     requests: Vec<OpId>,
@@ -25,9 +25,9 @@ pub(super) struct Judge {
     look: Option<InFlight>,
     /// The leader in the last timely reply to a `Look`, and when that observation expires, in
     /// nanoseconds.
-    seen: Option<(Leader, u128)>,
+    observation: Option<(Leader, u128)>,
     /// The value of the last `LeaderChanged`.
-    told: Option<Leader>,
+    reported: Option<Leader>,
 }
 
 #[derive(Clone, Copy)]
@@ -37,13 +37,13 @@ struct InFlight {
     respond_by: Instant,
 }
 
-impl Judge {
+impl Oracle {
     pub(super) const fn new(config: LeaseConfig, deductions: Deductions) -> Self {
         Self {
             config,
             deductions,
             now: Instant::ZERO,
-            alarm: None,
+            timer: None,
             sequences: BTreeSet::new(),
             requests: Vec::new(),
             edition: 1,
@@ -52,13 +52,13 @@ impl Judge {
             observing: false,
             proclaim: None,
             look: None,
-            seen: None,
-            told: None,
+            observation: None,
+            reported: None,
         }
     }
 
-    pub(super) const fn alarm(&self) -> Option<Instant> {
-        self.alarm
+    pub(super) const fn timer(&self) -> Option<Instant> {
+        self.timer
     }
 
     pub(super) fn requests(&self) -> &[OpId] {
@@ -67,7 +67,7 @@ impl Judge {
 
     pub(super) fn advance(&mut self, now: Instant) {
         if now < self.now {
-            (self.seen, self.look) = (None, None);
+            (self.observation, self.look) = (None, None);
         }
         self.now = now;
         self.retrying |= self.proclaim.take_if(|sent| sent.respond_by <= now).is_some();
@@ -75,8 +75,8 @@ impl Judge {
     }
 
     pub(super) fn failed(&mut self, op: OpId) {
-        self.retrying |= answered(&mut self.proclaim, op).is_some();
-        answered(&mut self.look, op);
+        self.retrying |= take_request(&mut self.proclaim, op).is_some();
+        take_request(&mut self.look, op);
     }
 
     pub(super) fn input(&mut self, input: ElectionInput) {
@@ -85,12 +85,12 @@ impl Judge {
             ElectionInput::Lease(_) => {}
             ElectionInput::Proclaim => (self.edition, self.sent) = (self.edition + 1, false),
             ElectionInput::Observe => self.observing = true,
-            ElectionInput::Proclaimed { op } => drop(answered(&mut self.proclaim, op)),
+            ElectionInput::Proclaimed { op } => drop(take_request(&mut self.proclaim, op)),
             ElectionInput::Seen { op, leader, remaining } => {
-                let Some(look) = answered(&mut self.look, op) else { return };
+                let Some(look) = take_request(&mut self.look, op) else { return };
                 let usable =
                     self.deductions.usable(remaining.unwrap_or_else(|| self.config.term()));
-                self.seen = leader.map(|leader| (leader, nanos(look.sent) + usable));
+                self.observation = leader.map(|leader| (leader, nanos(look.sent) + usable));
             }
         }
     }
@@ -98,15 +98,15 @@ impl Judge {
     pub(super) fn output(&mut self, machine: &impl Machine, step: Step) {
         let held = machine.held(self.now);
         if let Some(leader) = machine.leader(self.now) {
-            let fresh = |(seen, until)| seen == leader && nanos(self.now) < until;
-            assert!(self.seen.is_some_and(fresh), "S31: {leader:?} is not a fresh report");
+            let fresh = |(observation, until)| observation == leader && nanos(self.now) < until;
+            assert!(self.observation.is_some_and(fresh), "S31: {leader:?} is not a fresh report");
         }
         match step {
             Step::Event(Event::Acquired { .. }) => {
                 (self.proclaim, self.sent, self.retrying) = (None, false, false);
             }
             Step::Event(_) => {}
-            Step::LockRequest(op) => self.is_new(op),
+            Step::LockRequest(op) => self.check_unique(op),
             Step::Proclaim { op, leader, respond_by } => {
                 assert_eq!(held.map(|held| held.token), Some(leader.token), "S28");
                 assert_eq!(leader.edition, self.edition, "S32");
@@ -119,36 +119,36 @@ impl Judge {
                 self.look = Some(self.send(op, respond_by));
             }
             Step::LeaderChanged(leader) => {
-                assert_ne!(leader, self.told, "C1: the same leader is reported twice");
-                self.told = leader;
+                assert_ne!(leader, self.reported, "C1: the same leader is reported twice");
+                self.reported = leader;
             }
-            Step::Wait(alarm) => {
-                self.alarm = alarm;
-                assert_eq!(machine.leader(self.now), self.told, "S31: an unreported change");
-                assert!(alarm.is_none_or(|alarm| alarm > self.now), "C4: {alarm:?} has passed");
+            Step::Wait(timer) => {
+                self.timer = timer;
+                assert_eq!(machine.leader(self.now), self.reported, "S31: an unreported change");
+                assert!(timer.is_none_or(|timer| timer > self.now), "C4: {timer:?} has passed");
                 let published = self.sent || self.proclaim.is_some() || self.retrying;
                 assert!(held.is_none() || published, "L9: the leader's value is not published");
                 let wakes_for = |request: Option<InFlight>| {
-                    request.is_none_or(|sent| alarm.is_some_and(|at| at <= sent.respond_by))
+                    request.is_none_or(|sent| timer.is_some_and(|at| at <= sent.respond_by))
                 };
                 let wakes = wakes_for(self.look) && (held.is_none() || wakes_for(self.proclaim));
-                assert!(wakes || at_the_end_of_time(self.now), "C4: no timer for a request");
+                assert!(wakes || is_near_overflow(self.now), "C4: no timer for a request");
             }
         }
     }
 
     fn send(&mut self, op: OpId, respond_by: Instant) -> InFlight {
-        self.is_new(op);
+        self.check_unique(op);
         self.requests.push(op);
         InFlight { sequence: op.sequence, sent: self.now, respond_by }
     }
 
-    fn is_new(&mut self, op: OpId) {
+    fn check_unique(&mut self, op: OpId) {
         assert!(self.sequences.insert(op.sequence), "S6: {op} is used twice");
     }
 }
 
-fn answered(request: &mut Option<InFlight>, op: OpId) -> Option<InFlight> {
+fn take_request(request: &mut Option<InFlight>, op: OpId) -> Option<InFlight> {
     request.take_if(|sent| op.instance == INSTANCE && op.sequence == sent.sequence)
 }
 

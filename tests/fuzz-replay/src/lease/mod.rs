@@ -4,7 +4,7 @@ mod oracle;
 mod recovery;
 mod walk;
 
-pub(crate) use walk::Asked;
+pub(crate) use walk::InputGenerator;
 pub use walk::{Step, walk};
 
 pub(crate) fn target(bytes: &[u8]) {

@@ -4,23 +4,23 @@ use tenure_core::{
 };
 
 use crate::{
-    order::Order,
-    source::{Deductions, at_the_end_of_time},
+    order::EventOrder,
+    source::{Deductions, is_near_overflow},
 };
 
 /// Records the inputs and outputs of a `Lease`, and checks its requests and validity against them.
-pub(super) struct Judge {
+pub(super) struct Oracle {
     config: LeaseConfig,
     deductions: Deductions,
     now: Instant,
-    alarm: Option<Instant>,
-    order: Order,
+    timer: Option<Instant>,
+    order: EventOrder,
     sequence: u32,
     in_flight: Vec<Sent>,
     /// Every request that may have set a TTL in the store, and every cleanup request.
     executed: Vec<Sent>,
     /// The nonce of the last `Acquire`, `Enqueue`, `Renew` or `Claim`.
-    live: Option<Nonce>,
+    current_nonce: Option<Nonce>,
     /// The latest deadline that the replies for `current_nonce` justify, in nanoseconds (S3).
     justified: Option<u128>,
 }
@@ -37,34 +37,34 @@ struct Sent {
 /// (C2), and at most one cleanup overall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Class {
-    Establishes,
-    Claims,
-    Watches,
-    Undoes,
-    Unanswered,
+    SetTtl,
+    Claim,
+    Watch,
+    Cleanup,
+    NoReply,
 }
 
-impl Judge {
+impl Oracle {
     pub(super) fn new(config: LeaseConfig, deductions: Deductions) -> Self {
         Self {
             config,
             deductions,
             now: Instant::ZERO,
-            alarm: None,
-            order: Order::default(),
+            timer: None,
+            order: EventOrder::default(),
             sequence: 0,
             in_flight: Vec::new(),
             executed: Vec::new(),
-            live: None,
+            current_nonce: None,
             justified: None,
         }
     }
 
-    pub(super) const fn alarm(&self) -> Option<Instant> {
-        self.alarm
+    pub(super) const fn timer(&self) -> Option<Instant> {
+        self.timer
     }
 
-    pub(super) const fn order(&self) -> &Order {
+    pub(super) const fn order(&self) -> &EventOrder {
         &self.order
     }
 
@@ -79,8 +79,8 @@ impl Judge {
             self.executed.iter_mut().for_each(|sent| sent.at = sent.at.min(now));
         }
         self.in_flight.retain(|sent| sent.respond_by > now);
-        let answered = self.answered(&input);
-        self.note(&input, answered);
+        let answered = self.take_request(&input);
+        self.record_input(&input, answered);
 
         lease.handle(now, input);
         self.now = now;
@@ -95,105 +95,107 @@ impl Judge {
         match input {
             Input::Release | Input::Cancel => {
                 assert!(after.is_none(), "S5: held after a release");
-                self.order.give_back();
+                self.order.record_release();
                 may_end = true;
             }
-            Input::SessionLost { nonce } => may_end |= Some(nonce) == self.live,
+            Input::SessionLost { nonce } => may_end |= Some(nonce) == self.current_nonce,
             Input::Reply { .. } => may_change = answered.is_some(),
             Input::Acquire { .. } | Input::Failed { .. } | Input::Hint | Input::Tick => {}
         }
         let unchanged = before == after || (may_end && after.is_none());
         assert!(may_change || unchanged, "{input:?} turned {before:?} into {after:?}");
-        self.claims(after);
+        self.check_held(after);
     }
 
     /// Checks an output. Call it directly after the `poll` that returned it.
-    pub(super) fn said(&mut self, lease: &Lease, output: &Output) {
+    pub(super) fn check_output(&mut self, lease: &Lease, output: &Output) {
         let held = lease.held(self.now);
         match *output {
             Output::Event { generation, event } => {
-                self.order.hear(generation, event, self.now, held);
+                self.order.check_event(generation, event, self.now, held);
             }
-            Output::Request { op, kind, respond_by } => self.asked(op, kind, respond_by, held),
-            Output::Wait(alarm) => {
+            Output::Request { op, kind, respond_by } => {
+                self.check_request(op, kind, respond_by, held)
+            }
+            Output::Wait(timer) => {
                 assert!(
-                    alarm.is_none_or(|alarm| alarm > self.now),
+                    timer.is_none_or(|timer| timer > self.now),
                     "C4: the timer is not in the future"
                 );
-                self.alarm = alarm;
-                self.order.settled(held);
+                self.timer = timer;
+                self.order.check_at_wait(held);
             }
         }
-        self.claims(held);
+        self.check_held(held);
     }
 
     /// Checks a result of `held` against the events and replies so far.
-    fn claims(&self, held: Option<Held>) {
-        self.order.claims(held);
+    fn check_held(&self, held: Option<Held>) {
+        self.order.check_held(held);
         let Some(Held { basis, .. }) = held else { return };
-        let (Basis::Term { until: rests_on } | Basis::Session { last_ok: rests_on }) = basis else {
+        let (Basis::Term { until: claimed } | Basis::Session { last_ok: claimed }) = basis else {
             panic!("an unknown basis: {basis:?}")
         };
         let justified = self.justified.unwrap_or(0);
         assert!(
-            nanos(rests_on) <= justified,
+            nanos(claimed) <= justified,
             "S3: {basis:?} where the replies justify {justified} ns"
         );
         if let Basis::Term { until } = basis {
             assert!(until > self.now, "S21: held after its deadline");
             let stopped = self.order.stopping().filter(|_| self.order.holds());
             assert!(
-                stopped.is_none_or(|said| said == until),
+                stopped.is_none_or(|announced| announced == until),
                 "S4: the deadline moved after Stopping"
             );
         }
     }
 
     /// Removes and returns the request in flight that `input` completes, if any.
-    fn answered(&mut self, input: &Input) -> Option<Sent> {
+    fn take_request(&mut self, input: &Input) -> Option<Sent> {
         let (Input::Reply { op, .. } | Input::Failed { op, .. }) = *input else { return None };
         let same = |sent: &Sent| (sent.op.instance, sent.op.sequence) == (op.instance, op.sequence);
         let at = self.in_flight.iter().position(same)?;
         Some(self.in_flight.swap_remove(at))
     }
 
-    fn note(&mut self, input: &Input, answered: Option<Sent>) {
+    fn record_input(&mut self, input: &Input, answered: Option<Sent>) {
         match (*input, answered) {
             (Input::Reply { reply, as_of, .. }, Some(sent)) => {
                 let at = as_of.map_or(sent.at, |as_of| as_of.min(sent.at));
-                self.note_reply(sent, reply, at);
+                self.record_reply(sent, reply, at);
             }
             (Input::Failed { failure, .. }, Some(sent)) if failure != Failure::Unknown => {
                 // The request had no effect. A cleanup stays listed, because it expires counting
                 // from its first attempt.
-                let undoes = |sent: &Sent| Class::of(sent.kind) == Class::Undoes;
-                self.executed.retain(|other| other.op != sent.op || undoes(other));
+                let is_cleanup = |sent: &Sent| Class::of(sent.kind) == Class::Cleanup;
+                self.executed.retain(|other| other.op != sent.op || is_cleanup(other));
             }
             (Input::SessionLost { nonce }, _) => {
                 // Losing the current session also ends the watch, so a new `Watch` is allowed.
-                let live = self.live == Some(nonce);
-                let watched = |sent: &Sent| live && Class::of(sent.kind) == Class::Watches;
+                let is_current = self.current_nonce == Some(nonce);
+                let watched = |sent: &Sent| is_current && Class::of(sent.kind) == Class::Watch;
                 self.in_flight.retain(|sent| sent.kind.nonce() != nonce && !watched(sent));
             }
             (Input::Release | Input::Cancel, _) => {
                 // The application's release may replace a cleanup that is still in flight.
-                self.in_flight.retain(|sent| Class::of(sent.kind) != Class::Undoes);
+                self.in_flight.retain(|sent| Class::of(sent.kind) != Class::Cleanup);
             }
             _ => {}
         }
     }
 
     /// Extends `justified` by the TTL that `reply` grants, counted from the send time.
-    fn note_reply(&mut self, sent: Sent, reply: Reply, at: Instant) {
-        let asked = sent.kind.nonce();
-        if self.live != Some(asked) {
+    fn record_reply(&mut self, sent: Sent, reply: Reply, at: Instant) {
+        let requested = sent.kind.nonce();
+        if self.current_nonce != Some(requested) {
             return;
         }
-        let up_to = match reply {
-            Reply::Granted { nonce, promise, .. } if nonce == asked => {
+        let deadline = match reply {
+            Reply::Granted { nonce, promise, .. } if nonce == requested => {
                 // D2: the store may have executed the first copy.
                 let copies = self.executed.iter().filter(|copy| {
-                    Class::of(copy.kind) == Class::Establishes && copy.kind.nonce() == nonce
+                    Class::of(copy.kind) == Class::SetTtl && copy.kind.nonce() == nonce
                 });
                 let first = copies.map(|copy| copy.at).fold(at, Instant::min);
                 match promise {
@@ -201,87 +203,93 @@ impl Judge {
                     Promise::Place if !matches!(sent.kind, RequestKind::Claim { .. }) => {
                         nanos(first) + self.deductions.usable(self.config.term())
                     }
-                    Promise::Term(term) => nanos(first) + self.deductions.usable(term),
+                    Promise::Term(ttl) => nanos(first) + self.deductions.usable(ttl),
                     Promise::Session => nanos(at),
                     _ => return,
                 }
             }
-            Reply::Enqueued { nonce, term, .. } if nonce == asked => {
-                nanos(at) + self.deductions.usable(term)
+            Reply::Enqueued { nonce, term: ttl, .. } if nonce == requested => {
+                nanos(at) + self.deductions.usable(ttl)
             }
-            Reply::Renewed { term } => nanos(at) + self.deductions.usable(term),
+            Reply::Renewed { term: ttl } => nanos(at) + self.deductions.usable(ttl),
             _ => return,
         };
-        self.justified = self.justified.max(Some(up_to));
+        self.justified = self.justified.max(Some(deadline));
     }
 
-    fn asked(&mut self, op: OpId, kind: RequestKind, respond_by: Instant, held: Option<Held>) {
+    fn check_request(
+        &mut self,
+        op: OpId,
+        kind: RequestKind,
+        respond_by: Instant,
+        held: Option<Held>,
+    ) {
         assert!(op.sequence > self.sequence, "{op} after {}", self.sequence);
         self.sequence = op.sequence;
         let nonce = kind.nonce();
         let class = Class::of(kind);
-        let live = held.is_some() && self.live == Some(nonce);
+        let is_held = held.is_some() && self.current_nonce == Some(nonce);
         let now = self.now;
         assert!(
-            respond_by > now || class == Class::Unanswered || at_the_end_of_time(now),
+            respond_by > now || class == Class::NoReply || is_near_overflow(now),
             "{kind:?} times out at {respond_by:?}, but is sent at {now:?}"
         );
         match class {
-            Class::Undoes => assert!(!live, "S29: {kind:?} while the lease is held"),
-            Class::Establishes | Class::Claims | Class::Watches => {
-                if self.live != Some(nonce) && class != Class::Watches {
-                    self.live = Some(nonce);
+            Class::Cleanup => assert!(!is_held, "S29: {kind:?} while the lease is held"),
+            Class::SetTtl | Class::Claim | Class::Watch => {
+                if self.current_nonce != Some(nonce) && class != Class::Watch {
+                    self.current_nonce = Some(nonce);
                     self.justified = None;
                 }
-                let begun = self.order.is_closed() || !self.order.is_over();
-                assert!(begun, "S5: {kind:?} after the generation ended");
+                let is_active = self.order.is_closed() || !self.order.has_ended();
+                assert!(is_active, "S5: {kind:?} after the generation ended");
             }
-            Class::Unanswered => {}
+            Class::NoReply => {}
         }
-        if let RequestKind::Renew { term, .. } = kind {
+        if let RequestKind::Renew { term: ttl, .. } = kind {
             assert!(
                 self.order.stopping().is_none() || !self.order.holds(),
                 "S5: {kind:?} after Stopping"
             );
-            if live {
+            if is_held {
                 // D4: the renewal may replace a longer TTL, even if its reply is lost.
-                let most = nanos(now) + self.deductions.usable(term);
-                self.justified = self.justified.map(|justified| justified.min(most));
+                let limit = nanos(now) + self.deductions.usable(ttl);
+                self.justified = self.justified.map(|justified| justified.min(limit));
             }
         }
         let second = self.in_flight.iter().find(|sent| {
-            let same = class == Class::Undoes || sent.kind.nonce() == nonce;
-            Class::of(sent.kind) == class && same && !self.lapsed(sent)
+            let same = class == Class::Cleanup || sent.kind.nonce() == nonce;
+            Class::of(sent.kind) == class && same && !self.is_expired_cleanup(sent)
         });
         assert!(
-            class == Class::Unanswered || second.is_none(),
+            class == Class::NoReply || second.is_none(),
             "{kind:?} while {second:?} is in flight"
         );
         if let RequestKind::Unwatch { .. } = kind {
-            self.in_flight.retain(|sent| Class::of(sent.kind) != Class::Watches);
+            self.in_flight.retain(|sent| Class::of(sent.kind) != Class::Watch);
         }
         let sent = Sent { op, kind, at: now, respond_by };
         self.in_flight.push(sent);
-        if matches!(class, Class::Establishes | Class::Undoes) {
+        if matches!(class, Class::SetTtl | Class::Cleanup) {
             self.executed.push(sent);
         }
     }
 
     /// Whether `sent` is a cleanup that the lease may abandon, because the record has expired by
     /// now.
-    fn lapsed(&self, sent: &Sent) -> bool {
-        if Class::of(sent.kind) != Class::Undoes {
+    fn is_expired_cleanup(&self, sent: &Sent) -> bool {
+        if Class::of(sent.kind) != Class::Cleanup {
             return false;
         }
         let nonce = sent.kind.nonce();
         let mut tries = self
             .executed
             .iter()
-            .filter(|other| Class::of(other.kind) == Class::Undoes && other.kind.nonce() == nonce);
+            .filter(|other| Class::of(other.kind) == Class::Cleanup && other.kind.nonce() == nonce);
         let first = tries.next().map_or(sent.at, |first| first.at);
-        let term = self.config.term();
-        let lapse = term + self.config.drift().of(term) + self.deductions.quantum;
-        self.now.saturating_since(first) >= lapse
+        let ttl = self.config.term();
+        let lifetime = ttl + self.config.drift().of(ttl) + self.deductions.quantum;
+        self.now.saturating_since(first) >= lifetime
     }
 }
 
@@ -290,11 +298,11 @@ impl Class {
         match kind {
             RequestKind::Acquire { .. }
             | RequestKind::Enqueue { .. }
-            | RequestKind::Renew { .. } => Self::Establishes,
-            RequestKind::Claim { .. } => Self::Claims,
-            RequestKind::Watch { .. } => Self::Watches,
-            RequestKind::Release { .. } | RequestKind::Disconnect { .. } => Self::Undoes,
-            _ => Self::Unanswered,
+            | RequestKind::Renew { .. } => Self::SetTtl,
+            RequestKind::Claim { .. } => Self::Claim,
+            RequestKind::Watch { .. } => Self::Watch,
+            RequestKind::Release { .. } | RequestKind::Disconnect { .. } => Self::Cleanup,
+            _ => Self::NoReply,
         }
     }
 }

@@ -2,13 +2,13 @@ use tenure_core::{
     Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Promise, Reply, RequestKind,
 };
 
-use super::{oracle::Judge, recovery};
+use super::{oracle::Oracle, recovery};
 use crate::source::Source;
 
 const INSTANCE: u32 = 1;
 
 /// A machine must return `Wait` within this many polls.
-const MANY: usize = 40;
+const MAX_POLLS: usize = 40;
 
 /// One `handle` and the polls that followed it.
 pub type Step = (Instant, Input, Vec<Output>);
@@ -19,45 +19,45 @@ pub type Step = (Instant, Input, Vec<Output>);
 /// # Panics
 ///
 /// Panics if an invariant is violated.
-pub fn walk(bytes: &[u8], mut seen: impl FnMut(Step)) -> (LeaseConfig, u32) {
+pub fn walk(bytes: &[u8], mut on_step: impl FnMut(Step)) -> (LeaseConfig, u32) {
     let mut source = Source::new(bytes);
     let (config, deductions) = source.config();
     let mut now = source.origin();
     let mut lease = Lease::new(config, INSTANCE);
-    let mut judge = Judge::new(config, deductions);
-    let mut asked = Asked::new();
+    let mut oracle = Oracle::new(config, deductions);
+    let mut generator = InputGenerator::new();
     while !source.is_empty() {
-        now = source.instant(now, judge.alarm());
-        let input = asked.input(&mut source, now);
-        judge.handle(&mut lease, now, input);
+        now = source.instant(now, oracle.timer());
+        let input = generator.input(&mut source, now);
+        oracle.handle(&mut lease, now, input);
         // Sometimes stop polling before `Wait`, so that the next input finds outputs pending.
-        let polls = if source.one_in(10) { usize::from(source.below(3)) } else { MANY };
+        let polls = if source.one_in(10) { usize::from(source.below(3)) } else { MAX_POLLS };
         let mut outputs = Vec::new();
         while outputs.len() < polls {
             let output = lease.poll();
             outputs.push(output);
-            judge.said(&lease, &output);
+            oracle.check_output(&lease, &output);
             match output {
-                Output::Request { op, kind, .. } => asked.record(op, kind),
+                Output::Request { op, kind, .. } => generator.record(op, kind),
                 Output::Event { .. } => {}
                 Output::Wait(_) => break,
             }
-            assert!(outputs.len() < MANY, "poll never waits");
+            assert!(outputs.len() < MAX_POLLS, "poll never waits");
         }
-        seen((now, input, outputs));
+        on_step((now, input, outputs));
     }
-    recovery::closes_and_grants_again(lease, judge, now);
+    recovery::check_recovery(lease, oracle, now);
     (config, INSTANCE)
 }
 
 /// Generates inputs for a lease, mostly replies to the requests that it has sent.
-pub(crate) struct Asked {
+pub(crate) struct InputGenerator {
     requests: Vec<(OpId, RequestKind)>,
     nonces: Vec<Nonce>,
     inputs: u64,
 }
 
-impl Asked {
+impl InputGenerator {
     pub(crate) fn new() -> Self {
         Self { requests: Vec::new(), nonces: vec![Nonce::from_bytes([9; 16])], inputs: 0 }
     }
@@ -86,7 +86,7 @@ impl Asked {
                 let (op, reply) = if source.one_in(6) {
                     (self.op(source), self.any_reply(source))
                 } else {
-                    self.fitting_reply(source)
+                    self.matching_reply(source)
                 };
                 let as_of = source.one_in(9).then(|| {
                     let ago = u64::from(source.any::<u32>());
@@ -110,7 +110,7 @@ impl Asked {
         }
     }
 
-    fn fitting_reply(&self, source: &mut Source<'_>) -> (OpId, Reply) {
+    fn matching_reply(&self, source: &mut Source<'_>) -> (OpId, Reply) {
         let recent = self.requests.len().saturating_sub(3);
         let recent = &self.requests[recent..];
         if recent.is_empty() {
@@ -120,19 +120,20 @@ impl Asked {
         let nonce = kind.nonce();
         let reply = match (kind, source.below(8)) {
             (RequestKind::Acquire { .. } | RequestKind::Enqueue { .. }, 0) => {
-                Reply::Busy { retry_after: source.maybe_span(), holder: Some(source.token()) }
+                Reply::Busy { retry_after: source.maybe_duration(), holder: Some(source.token()) }
             }
             (RequestKind::Acquire { .. }, 1) | (RequestKind::Enqueue { .. }, 1..4) => {
-                Reply::Enqueued { nonce, term: source.span(), retry_after: None }
+                Reply::Enqueued { nonce, term: source.duration(), retry_after: None }
             }
             (RequestKind::Acquire { .. }, 2 | 3) | (RequestKind::Enqueue { .. }, 4) => {
                 Reply::Granted { nonce, token: source.token(), promise: Promise::Session }
             }
-            (RequestKind::Acquire { term, .. } | RequestKind::Enqueue { term, .. }, 4..7) => {
-                Reply::Granted { nonce, token: source.token(), promise: Promise::Term(term) }
-            }
+            (
+                RequestKind::Acquire { term: ttl, .. } | RequestKind::Enqueue { term: ttl, .. },
+                4..7,
+            ) => Reply::Granted { nonce, token: source.token(), promise: Promise::Term(ttl) },
             (RequestKind::Acquire { .. } | RequestKind::Enqueue { .. }, _) => {
-                let promise = Promise::Term(source.span());
+                let promise = Promise::Term(source.duration());
                 Reply::Granted { nonce, token: source.token(), promise }
             }
             (RequestKind::Claim { .. }, 0..3) => Reply::NotYet { retry_after: None },
@@ -141,8 +142,8 @@ impl Asked {
                 Reply::Granted { nonce, token: source.token(), promise: Promise::Place }
             }
             (RequestKind::Renew { .. }, 0) => Reply::Gone,
-            (RequestKind::Renew { .. }, 1) => Reply::Renewed { term: source.span() },
-            (RequestKind::Renew { term, .. }, _) => Reply::Renewed { term },
+            (RequestKind::Renew { .. }, 1) => Reply::Renewed { term: source.duration() },
+            (RequestKind::Renew { term: ttl, .. }, _) => Reply::Renewed { term: ttl },
             (RequestKind::Watch { .. }, _) => Reply::Watching,
             (_, 0) => Reply::Gone,
             _ => Reply::Released,
@@ -153,14 +154,14 @@ impl Asked {
     fn any_reply(&self, source: &mut Source<'_>) -> Reply {
         let nonce = source.pick(&self.nonces);
         let token = source.token();
-        let term = source.span();
-        let promise = source.pick(&[Promise::Term(term), Promise::Place, Promise::Session]);
+        let ttl = source.duration();
+        let promise = source.pick(&[Promise::Term(ttl), Promise::Place, Promise::Session]);
         source.pick(&[
             Reply::Granted { nonce, token, promise },
-            Reply::Busy { retry_after: Some(term), holder: None },
-            Reply::Enqueued { nonce, term, retry_after: None },
+            Reply::Busy { retry_after: Some(ttl), holder: None },
+            Reply::Enqueued { nonce, term: ttl, retry_after: None },
             Reply::NotYet { retry_after: None },
-            Reply::Renewed { term },
+            Reply::Renewed { term: ttl },
             Reply::Gone,
             Reply::Released,
             Reply::Watching,

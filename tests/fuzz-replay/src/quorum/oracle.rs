@@ -4,20 +4,20 @@ use tenure_core::{
 };
 
 use crate::{
-    order::Order,
-    source::{Deductions, at_the_end_of_time},
+    order::EventOrder,
+    source::{Deductions, is_near_overflow},
 };
 
 /// Records the inputs and outputs of a `Quorum`, and checks its requests and validity against them.
-pub(super) struct Judge<const N: usize> {
+pub(super) struct Oracle<const N: usize> {
     deductions: Deductions,
     now: Instant,
-    alarm: Option<Instant>,
-    order: Order,
+    timer: Option<Instant>,
+    order: EventOrder,
     sequence: u32,
     sent: Vec<Sent>,
     /// The nonce of the last request other than a release.
-    live: Option<Nonce>,
+    current_nonce: Option<Nonce>,
     nodes: [Node; N],
     counter: u64,
 }
@@ -39,26 +39,26 @@ struct Sent {
     at: Instant,
 }
 
-impl<const N: usize> Judge<N> {
+impl<const N: usize> Oracle<N> {
     pub(super) fn new(deductions: Deductions) -> Self {
         Self {
             deductions,
             now: Instant::ZERO,
-            alarm: None,
-            order: Order::default(),
+            timer: None,
+            order: EventOrder::default(),
             sequence: 0,
             sent: Vec::new(),
-            live: None,
+            current_nonce: None,
             nodes: [Node::default(); N],
             counter: 0,
         }
     }
 
-    pub(super) const fn alarm(&self) -> Option<Instant> {
-        self.alarm
+    pub(super) const fn timer(&self) -> Option<Instant> {
+        self.timer
     }
 
-    pub(super) const fn order(&self) -> &Order {
+    pub(super) const fn order(&self) -> &EventOrder {
         &self.order
     }
 
@@ -73,7 +73,7 @@ impl<const N: usize> Judge<N> {
         let before = quorum.held(now);
         let highest = quorum.highest_token();
         if let QuorumInput::Reply { op, reply } = input {
-            self.note(op, reply);
+            self.record_reply(op, reply);
         }
         quorum.handle(now, input);
         self.now = now;
@@ -83,7 +83,7 @@ impl<const N: usize> Judge<N> {
         match input {
             QuorumInput::Release | QuorumInput::Cancel => {
                 assert!(after.is_none(), "S5: held after a release");
-                self.order.give_back();
+                self.order.record_release();
             }
             QuorumInput::Reply { .. } => {}
             QuorumInput::Acquire { .. }
@@ -93,15 +93,15 @@ impl<const N: usize> Judge<N> {
                 assert_eq!(before, after, "S11, S27: {input:?} changed `held`");
             }
         }
-        self.claims(after);
+        self.check_held(after);
     }
 
     /// Checks an output. Call it directly after the `poll` that returned it.
-    pub(super) fn said(&mut self, quorum: &Quorum<N>, output: &QuorumOutput) {
+    pub(super) fn check_output(&mut self, quorum: &Quorum<N>, output: &QuorumOutput) {
         let held = quorum.held(self.now);
         match *output {
             QuorumOutput::Event { generation, event } => {
-                self.order.hear(generation, event, self.now, held);
+                self.order.check_event(generation, event, self.now, held);
                 if let Event::Acquired { token, .. } = event {
                     let accepted = |node: &&Node| node.token == Some(token);
                     let count = self.nodes.iter().filter(accepted).count();
@@ -109,23 +109,23 @@ impl<const N: usize> Judge<N> {
                 }
             }
             QuorumOutput::Request { node, op, kind, respond_by } => {
-                self.asked(usize::from(node), op, kind, respond_by, held);
+                self.check_request(usize::from(node), op, kind, respond_by, held);
             }
-            QuorumOutput::Wait(alarm) => {
+            QuorumOutput::Wait(timer) => {
                 assert!(
-                    alarm.is_none_or(|alarm| alarm > self.now),
+                    timer.is_none_or(|timer| timer > self.now),
                     "C4: the timer is not in the future"
                 );
-                self.alarm = alarm;
-                self.order.settled(held);
+                self.timer = timer;
+                self.order.check_at_wait(held);
             }
         }
-        self.claims(held);
+        self.check_held(held);
     }
 
     /// Checks a result of `held` against the events, and the replies of a majority (D5).
-    fn claims(&self, held: Option<Held>) {
-        self.order.claims(held);
+    fn check_held(&self, held: Option<Held>) {
+        self.order.check_held(held);
         let Some(held) = held else { return };
         let Basis::Term { until } = held.basis else { panic!("no deadline: {held:?}") };
         assert!(until > self.now, "S21: held after its deadline");
@@ -135,11 +135,12 @@ impl<const N: usize> Judge<N> {
         let until = u128::from(until.as_micros()) * 1_000;
         assert!(until <= by_majority, "D5: {held:?} where a majority justifies {by_majority} ns");
         let stopped = self.order.stopping().filter(|_| self.order.holds());
-        let moved = stopped.is_some_and(|said| u128::from(said.as_micros()) * 1_000 != until);
+        let moved =
+            stopped.is_some_and(|announced| u128::from(announced.as_micros()) * 1_000 != until);
         assert!(!moved, "S4: the deadline moved after Stopping");
     }
 
-    fn note(&mut self, op: OpId, reply: NodeReply) {
+    fn record_reply(&mut self, op: OpId, reply: NodeReply) {
         if let NodeReply::Locked { counter: Some(counter), .. }
         | NodeReply::Busy { counter: Some(counter), .. }
         | NodeReply::Higher { counter } = reply
@@ -147,31 +148,32 @@ impl<const N: usize> Judge<N> {
             self.counter = self.counter.max(counter.get());
         }
         let Some(&sent) = self.sent.iter().find(|sent| sent.op == op) else { return };
-        let asked = nonce_of(sent.kind);
-        if self.live != Some(asked) {
+        let requested = nonce_of(sent.kind);
+        if self.current_nonce != Some(requested) {
             return;
         }
-        let up_to = |term| u128::from(sent.at.as_micros()) * 1_000 + self.deductions.usable(term);
-        let said = match (sent.kind, reply) {
-            (NodeRequest::Lock { guess, .. }, NodeReply::Locked { nonce, term, accepted, .. })
-                if nonce == asked =>
-            {
-                Node { justified: up_to(term), token: accepted.then_some(guess) }
+        let deadline = |ttl| u128::from(sent.at.as_micros()) * 1_000 + self.deductions.usable(ttl);
+        let acknowledged = match (sent.kind, reply) {
+            (
+                NodeRequest::Lock { guess, .. },
+                NodeReply::Locked { nonce, term: ttl, accepted, .. },
+            ) if nonce == requested => {
+                Node { justified: deadline(ttl), token: accepted.then_some(guess) }
             }
             (NodeRequest::Raise { token, .. }, NodeReply::Raised) => {
                 Node { justified: 0, token: Some(token) }
             }
-            (NodeRequest::Renew { .. }, NodeReply::Renewed { term }) => {
-                Node { justified: up_to(term), token: None }
+            (NodeRequest::Renew { .. }, NodeReply::Renewed { term: ttl }) => {
+                Node { justified: deadline(ttl), token: None }
             }
             _ => return,
         };
         let node = &mut self.nodes[sent.node];
-        node.justified = node.justified.max(said.justified);
-        node.token = node.token.max(said.token);
+        node.justified = node.justified.max(acknowledged.justified);
+        node.token = node.token.max(acknowledged.token);
     }
 
-    fn asked(
+    fn check_request(
         &mut self,
         node: usize,
         op: OpId,
@@ -184,21 +186,21 @@ impl<const N: usize> Judge<N> {
         self.sequence = op.sequence;
         let (now, nonce) = (self.now, nonce_of(kind));
         assert!(
-            respond_by > now || at_the_end_of_time(now),
+            respond_by > now || is_near_overflow(now),
             "{kind:?} times out at {respond_by:?}, but is sent at {now:?}"
         );
         if let NodeRequest::Release { .. } = kind {
             assert!(
-                held.is_none() || self.live != Some(nonce),
+                held.is_none() || self.current_nonce != Some(nonce),
                 "S29: {kind:?} while the lease is held"
             );
         } else {
             assert!(
-                self.order.is_closed() || !self.order.is_over(),
+                self.order.is_closed() || !self.order.has_ended(),
                 "S5: {kind:?} after the generation ended"
             );
-            if self.live != Some(nonce) {
-                self.live = Some(nonce);
+            if self.current_nonce != Some(nonce) {
+                self.current_nonce = Some(nonce);
                 self.nodes = [Node::default(); N];
             }
         }

@@ -11,7 +11,7 @@ use self::network::{Delivery, Network, PASSWORD, TTL};
 use crate::source::Source;
 
 /// More actions than this without a wait are an endless loop.
-const MOST_ACTIONS: usize = 200;
+const MAX_ACTIONS: usize = 200;
 
 pub(crate) fn target(bytes: &[u8]) {
     let mut source = Source::new(bytes);
@@ -28,10 +28,10 @@ pub(crate) fn target(bytes: &[u8]) {
 /// Checks that each request has one outcome and a timer for its timeout, that a grant belongs to
 /// its request, and that a request reported as `NotSent` never reaches the server.
 fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'_>) {
-    let (mut network, mut now, mut alarm) = (Network::default(), Instant::ZERO, None);
+    let (mut network, mut now, mut timer) = (Network::default(), Instant::ZERO, None);
     let (mut sequence, mut pending, mut not_sent) = (0, None, Vec::new());
     while !source.is_empty() {
-        now = advance(now, alarm, &mut source);
+        now = advance(now, timer, &mut source);
         if pending.is_none() && source.any() {
             sequence += 1;
             let op = OpId { instance: source.below(3).into(), generation: 1, sequence };
@@ -48,12 +48,12 @@ fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'
             None => {}
         }
         for count in 0..polls(&mut source) {
-            assert!(count < MOST_ACTIONS);
+            assert!(count < MAX_ACTIONS);
             let action = connection.poll(now);
             network.perform(&action, now, &mut source);
             if let Action::Wait(until) = action {
                 assert!(pending.is_none_or(|(.., by)| until.is_some_and(|until| until <= by)));
-                alarm = until;
+                timer = until;
                 break;
             }
             let Action::Event(outcome) = action else { continue };
@@ -77,10 +77,10 @@ fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'
 /// Checks that the lock is held only while its grant is valid on the server, and that it is
 /// acquired once the faults stop.
 fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
-    let (mut network, mut now, mut alarm) = (Network::default(), Instant::ZERO, None);
-    let (mut is_closed, mut calm_turns) = (true, 0);
+    let (mut network, mut now, mut timer) = (Network::default(), Instant::ZERO, None);
+    let (mut is_closed, mut fault_free_turns) = (true, 0);
     for turn in 1.. {
-        now = advance(now, alarm, &mut source);
+        now = advance(now, timer, &mut source);
         if std::mem::take(&mut is_closed) {
             let wait = source.pick(&[Wait::Forever, Wait::Once]);
             lock.acquire(now, source.fresh_entropy(turn), wait).expect("entropy");
@@ -91,10 +91,10 @@ fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
             Some((socket, Delivery::Connected)) => lock.connected(now, socket),
             Some((socket, Delivery::Bytes(bytes))) => lock.received(now, socket, &bytes),
             Some((socket, Delivery::Closed)) => lock.closed(now, socket),
-            None => now = now.max(alarm.unwrap_or(now)),
+            None => now = now.max(timer.unwrap_or(now)),
         }
         for count in 0..polls(&mut source) {
-            assert!(count < MOST_ACTIONS);
+            assert!(count < MAX_ACTIONS);
             let action = lock.poll(now);
             network.perform(&action, now, &mut source);
             match action {
@@ -103,7 +103,7 @@ fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
                     assert!(lock.should_stop(now));
                 }
                 Action::Wait(until) => {
-                    alarm = until;
+                    timer = until;
                     break;
                 }
                 _ => {}
@@ -115,13 +115,13 @@ fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
                 return;
             }
         }
-        calm_turns += u32::from(source.is_empty());
-        assert!(calm_turns < 200, "the lock is not acquired after the faults stop");
+        fault_free_turns += u32::from(source.is_empty());
+        assert!(fault_free_turns < 200, "the lock is not acquired after the faults stop");
     }
 }
 
-fn advance(now: Instant, alarm: Option<Instant>, source: &mut Source<'_>) -> Instant {
-    if source.one_in(4) { now.max(source.instant(now, alarm)) } else { now }
+fn advance(now: Instant, timer: Option<Instant>, source: &mut Source<'_>) -> Instant {
+    if source.one_in(4) { now.max(source.instant(now, timer)) } else { now }
 }
 
 /// Returns how often to poll at most. A host may receive something before it has reached a wait.
