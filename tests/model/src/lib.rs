@@ -9,7 +9,6 @@
 mod client;
 mod config;
 mod machine;
-mod naive;
 mod rows;
 mod search;
 mod store;

@@ -6,7 +6,7 @@ use tenure_core::{
     Reply, RequestKind, Wait,
 };
 
-use crate::store::{Rule, Store};
+use crate::store::Store;
 
 /// A common interface to `Lease`, `Election` and `Quorum`, and to the store that each one uses.
 pub(crate) trait Machine: Clone + Debug + Hash {
@@ -30,12 +30,7 @@ pub(crate) trait Machine: Clone + Debug + Hash {
     }
 
     /// Executes a request on `store`. Returns `None` if the store refuses or does not support it.
-    fn serve(
-        store: &mut Store,
-        client: usize,
-        request: Self::Request,
-        rule: Rule,
-    ) -> Option<Self::Reply>;
+    fn serve(store: &mut Store, client: usize, request: Self::Request) -> Option<Self::Reply>;
 
     /// The reply to a successful renewal. Only flawed hosts use it.
     fn renewed(_ttl: Duration) -> Option<Self::Reply> {
@@ -99,7 +94,7 @@ impl Machine for Lease {
         self.canonical(now)
     }
 
-    fn serve(store: &mut Store, client: usize, request: RequestKind, _: Rule) -> Option<Reply> {
+    fn serve(store: &mut Store, client: usize, request: RequestKind) -> Option<Reply> {
         store.serve(client, request)
     }
 
@@ -208,12 +203,7 @@ impl Machine for Election {
         self.leader(now)
     }
 
-    fn serve(
-        store: &mut Store,
-        client: usize,
-        request: ElectionRequest,
-        _: Rule,
-    ) -> Option<ElectionReply> {
+    fn serve(store: &mut Store, client: usize, request: ElectionRequest) -> Option<ElectionReply> {
         match request {
             ElectionRequest::Lease(kind) => store.serve(client, kind).map(ElectionReply::Lease),
             ElectionRequest::Proclaim(leader) => {
@@ -270,13 +260,8 @@ impl<const N: usize> Machine for Quorum<N> {
         self.canonical(now)
     }
 
-    fn serve(
-        store: &mut Store,
-        client: usize,
-        request: NodeRequest,
-        rule: Rule,
-    ) -> Option<NodeReply> {
-        store.serve_as_node(client, request, rule)
+    fn serve(store: &mut Store, client: usize, request: NodeRequest) -> Option<NodeReply> {
+        store.serve_as_node(client, request)
     }
 
     fn granted(reply: &NodeReply) -> Option<Nonce> {

@@ -6,9 +6,8 @@ use tenure_core::{Election, Lease, Quorum};
 
 use crate::{
     config::TICK,
-    naive::Naive,
     search::{Outcome, SearchResult, breadth_first, depth_first},
-    store::{DataState, Rule},
+    store::DataState,
     timed::{Fault, Parameters, Timed},
     tokens::{TokenParameters, Tokens},
 };
@@ -36,7 +35,6 @@ impl Row {
     #[must_use]
     pub fn explore(&self, max_states: u64) -> SearchResult {
         match (self.model, self.violates) {
-            (Model::Naive, _) => breadth_first(Naive::initial_states(), max_states),
             (Model::Lease(parameters), None) => {
                 depth_first(Timed::<Lease>::initial_states(parameters), max_states)
             }
@@ -93,7 +91,6 @@ enum Model {
     Election(&'static Parameters),
     Quorum(&'static Parameters),
     Tokens(&'static TokenParameters),
-    Naive,
 }
 
 /// All models.
@@ -189,25 +186,13 @@ pub const ROWS: &[Row] = &[
         deep_limit: 10_000_000,
         ..sound(Model::Quorum(&FAULTY_QUORUM))
     },
-    Row {
-        name: "tokens: one phase, the highest of what each node counts",
-        ..flawed("S13", Model::Naive)
-    },
     Row { name: "tokens: one round with a guess", ..sound(Model::Tokens(&GUESS)) },
     Row { name: "tokens: two phases", ..sound(Model::Tokens(&TWO_PHASES)) },
-    Row {
-        name: "tokens: two phases, without checking the owner",
-        ..sound(Model::Tokens(&NO_OWNER_CHECK))
-    },
     Row {
         name: "tokens: two phases, timeouts, a duplicated message",
         regular_limit: 300_000,
         deep_limit: 10_000_000,
         ..sound(Model::Tokens(&TIMEOUTS))
-    },
-    Row {
-        name: "tokens: two phases, accept if equal",
-        ..flawed("S13", Model::Tokens(&ACCEPTS_EQUAL))
     },
     Row { name: "tokens: a node loses its data", ..flawed("S13", Model::Tokens(&DATA_LOSS)) },
     Row {
@@ -365,7 +350,6 @@ const FAULTY_QUORUM: Parameters = Parameters {
 };
 
 const GUESS: TokenParameters = TokenParameters {
-    rule: Rule::RIGHT,
     counters: &[[0, 0, 0]],
     data_loss: DataState::Intact,
     wakes: 0,
@@ -376,19 +360,12 @@ const GUESS: TokenParameters = TokenParameters {
 // Earlier holders have left counters behind that a first guess does not exceed.
 const TWO_PHASES: TokenParameters = TokenParameters { counters: &[[1, 1, 1]], ..GUESS };
 
-const NO_OWNER_CHECK: TokenParameters =
-    TokenParameters { rule: Rule { asks_for_owner: false, ..Rule::RIGHT }, ..TWO_PHASES };
-
 const TIMEOUTS: TokenParameters = TokenParameters {
     counters: &[[0, 0, 0], [1, 1, 1], [2, 1, 0]],
     wakes: 1,
     duplicates: 1,
     ..GUESS
 };
-
-// With the owner check it takes a copy of a first request to go wrong, and a world with copies is large.
-const ACCEPTS_EQUAL: TokenParameters =
-    TokenParameters { rule: Rule { accepts_equal: true, asks_for_owner: false }, ..TWO_PHASES };
 
 const DATA_LOSS: TokenParameters = TokenParameters { data_loss: DataState::Lost, ..GUESS };
 

@@ -40,19 +40,6 @@ pub(crate) enum DataState {
     Lost,
 }
 
-/// How a node decides, right or wrong.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Rule {
-    /// It accepts a token that equals its counter, in the second phase.
-    pub(crate) accepts_equal: bool,
-    /// It raises the counter only for the owner.
-    pub(crate) asks_for_owner: bool,
-}
-
-impl Rule {
-    pub(crate) const RIGHT: Self = Self { accepts_equal: false, asks_for_owner: true };
-}
-
 impl Store {
     /// Returns an unlocked node with the given token counter.
     pub(crate) fn with_counter(counter: u64) -> Self {
@@ -108,14 +95,13 @@ impl Store {
         &mut self,
         client: usize,
         request: NodeRequest,
-        rule: Rule,
     ) -> Option<NodeReply> {
         if matches!(self.data_state, DataState::LossDetected | DataState::Offline) {
             return None;
         }
         Some(match request {
             NodeRequest::Lock { nonce, term: ttl, guess } => self.lock(client, nonce, ttl, guess),
-            NodeRequest::Raise { nonce, token } => self.raise(nonce, token, rule),
+            NodeRequest::Raise { nonce, token } => self.raise(nonce, token),
             NodeRequest::Renew { nonce, term: ttl } => {
                 if self.renew(nonce, ttl) {
                     NodeReply::Renewed { term: ttl }
@@ -184,13 +170,11 @@ impl Store {
         NodeReply::Locked { nonce, term: ttl, accepted, counter: Token::new(self.counter) }
     }
 
-    fn raise(&mut self, nonce: Nonce, token: Token, rule: Rule) -> NodeReply {
-        if rule.asks_for_owner && self.owner() != Some(nonce) {
+    fn raise(&mut self, nonce: Nonce, token: Token) -> NodeReply {
+        if self.owner() != Some(nonce) {
             return NodeReply::Gone;
         }
-        let accepted =
-            token.get() > self.counter || (rule.accepts_equal && token.get() == self.counter);
-        if !accepted {
+        if token.get() <= self.counter {
             return NodeReply::Higher { counter: Token::new(self.counter).unwrap_or(Token::MIN) };
         }
         self.counter = token.get();

@@ -5,7 +5,7 @@ use crate::{
     config::{TICK, config},
     machine::{Machine, MachineInput},
     search::{Model, fingerprint},
-    store::{DataState, Rule, Store},
+    store::{DataState, Store},
     token_history::TokenHistory,
     trace::Trace,
     violation::{Violation, ensure},
@@ -374,7 +374,7 @@ impl<M: Machine> Timed<M> {
         match payload {
             Payload::Request(request) => {
                 let owner = self.stores[store].record;
-                let reply = M::serve(&mut self.stores[store], number, request, Rule::RIGHT);
+                let reply = M::serve(&mut self.stores[store], number, request);
                 trace.log(|| format!("     store {store}: {request:?} -> {reply:?}"));
                 let freed = owner.is_some() && self.stores[store].record.is_none();
                 ensure(!freed || owner.is_some_and(|owner| owner.client == number), "S8", || {

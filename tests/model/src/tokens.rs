@@ -5,7 +5,7 @@ use crate::{
     config::{TICK, config},
     machine::{Machine as _, MachineInput},
     search::{Model, fingerprint},
-    store::{DataState, Rule, Store},
+    store::{DataState, Store},
     token_history::TokenHistory,
     trace::Trace,
     violation::Violation,
@@ -33,7 +33,6 @@ const TTL: u32 = 5;
 
 #[derive(Debug)]
 pub(crate) struct TokenParameters {
-    pub(crate) rule: Rule,
     /// The nodes' counters in each initial state.
     pub(crate) counters: &'static [[u64; 3]],
     /// The state of a node after data loss. `Intact` disables data loss.
@@ -112,7 +111,7 @@ impl Tokens {
         match packet.payload {
             Payload::Request(request) => {
                 let node = &mut self.nodes[packet.store];
-                let reply = Quorum::<3>::serve(node, number, request, self.parameters.rule);
+                let reply = Quorum::<3>::serve(node, number, request);
                 trace.log(|| format!("     node {}: {request:?} -> {reply:?}", packet.store));
                 packet.payload = reply.map_or(Payload::Refusal, Payload::Reply);
                 self.clients[number].packets.push(packet);
