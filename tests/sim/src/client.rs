@@ -2,11 +2,11 @@ use tenure_core::Token;
 
 use crate::{
     app::App,
-    calls::Calls,
+    checker::Ledger,
     clock::{Clock, Micros},
     election::Voice,
-    ledger::Ledger,
     machine::{Machine, machine},
+    notifications::Calls,
     scenario::{ClientPlan, Kind},
 };
 

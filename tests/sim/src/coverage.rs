@@ -1,6 +1,6 @@
 use std::fmt;
 
-use crate::obligations;
+use crate::required_scenarios;
 
 /// Declares what a run may come by; each is counted, and each must be met.
 macro_rules! sightings {
@@ -203,7 +203,7 @@ impl Coverage {
 
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        obligations::print(self, f)?;
+        required_scenarios::print(self, f)?;
         writeln!(f, "\nwhat was come by:")?;
         for (line, names) in NAMES.chunks(4).enumerate() {
             for (column, name) in names.iter().enumerate() {

@@ -16,28 +16,27 @@
     reason = "the core's enums may grow, and most judgements are about one or two of their cases"
 )]
 
-mod agenda;
 mod app;
 mod bounds;
-mod calls;
+mod checker;
 mod client;
 mod clock;
 mod connections;
 mod coverage;
-mod dues;
 mod election;
+mod event_queue;
 mod faults;
 mod hand_over;
 mod html;
-mod ledger;
 mod machine;
 mod network;
-mod obligations;
+mod notifications;
 mod oracles;
 mod periods;
 mod random;
-mod record;
+mod recording;
 mod records;
+mod required_scenarios;
 mod resource;
 mod run;
 mod scenario;
@@ -56,7 +55,7 @@ mod world;
 pub use coverage::Coverage;
 pub use hand_over::run_hand_over;
 pub use periods::run_periods;
-pub use record::replay_trace;
+pub use recording::replay_trace;
 pub use records::{RecordCoverage, run_records};
 pub use run::{Failure, Replay, replay, run, run_all, survey};
 pub use scenario::Kind;

@@ -16,7 +16,7 @@ use crate::{
     faults::Fault,
     machine::{Ask, Said, Told},
     random::Random,
-    record::Recorder,
+    recording::Recorder,
     resource::{Resource, Verdict},
     scenario::Scenario,
     site::Site,

@@ -15,8 +15,8 @@ use tenure_core::{
 
 use self::holder::Holder;
 use crate::{
-    agenda::Agenda,
     clock::{Clock, MILLIS, Micros, SECONDS},
+    event_queue::Agenda,
     random::{Ppm, Random},
     single_lock::SingleLock,
     tally::Tally,

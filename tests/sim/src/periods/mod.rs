@@ -24,8 +24,8 @@ use self::{
     timetable::Timetable,
 };
 use crate::{
-    agenda::Agenda,
     clock::{Clock, MILLIS, Micros, SECONDS},
+    event_queue::Agenda,
     random::{Ppm, Random},
     single_lock::SingleLock,
     tally::Tally,

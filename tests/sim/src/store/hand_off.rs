@@ -228,8 +228,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        calls::Calls,
         machine::{Answer, Ask},
+        notifications::Calls,
         store::Store,
     };
 

@@ -4,7 +4,7 @@ mod hand_off;
 mod node;
 mod queue;
 mod session;
-mod term;
+mod ttl;
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use hand_off::HandOffStore;
 pub(crate) use node::{Kept, NodeStore};
 use queue::QueueStore;
 use session::SessionStore;
-use term::TermStore;
+use ttl::TermStore;
 
 /// How a store reckons; drawn from the seed.
 #[derive(Clone, Debug)]

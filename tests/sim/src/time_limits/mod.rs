@@ -14,8 +14,8 @@ use tenure_core::{
 
 use self::oracle::Oracle;
 use crate::{
-    agenda::Agenda,
     clock::{MILLIS, Micros, SECONDS},
+    event_queue::Agenda,
     random::{Ppm, Random},
     single_lock::SingleLock,
     tally::Tally,

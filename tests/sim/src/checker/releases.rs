@@ -1,6 +1,6 @@
 //! What a machine gives back to the store: until when it goes on, and what it says of it (L5, S10).
 
-use super::{pace::pause_after, *};
+use super::{backoff::pause_after, *};
 use crate::client::MOST_SITES;
 
 /// What one machine has to undo, as far as it has begun to.

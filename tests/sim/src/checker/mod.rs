@@ -1,11 +1,12 @@
 //! One machine's conduct, judged from outside: what it was told, what it said, what it claims.
 
+mod backoff;
 mod events;
-mod pace;
-mod patience;
+mod leftovers;
+mod releases;
 mod requests;
-mod undoing;
 mod votes;
+mod waiting;
 
 use std::time::Duration;
 
@@ -14,11 +15,13 @@ use tenure_core::{
     Wait,
 };
 
-use self::{pace::Pace, patience::Patience, requests::Class, undoing::Undoing, votes::Votes};
+use self::{
+    backoff::Pace, leftovers::Dues, releases::Undoing, requests::Class, votes::Votes,
+    waiting::Patience,
+};
 use crate::{
     clock::{MILLIS, Micros},
     coverage::{Coverage, Seen},
-    dues::Dues,
     machine::{Answer, Ask, Machine, Told},
     scenario::{ClientPlan, Deductions, Kind},
     violation::{Violation, require},
