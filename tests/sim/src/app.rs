@@ -29,7 +29,7 @@ enum Stage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     Nothing,
-    Acquire(Patience),
+    Acquire(WaitPlan),
     Release,
     Cancel,
     Write(Token),
@@ -37,7 +37,7 @@ pub(crate) enum Action {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Patience {
+pub(crate) enum WaitPlan {
     Once,
     For(Micros),
     Forever,
@@ -48,26 +48,28 @@ impl App {
         &mut self,
         now: Micros,
         plan: &AppPlan,
-        calm: bool,
+        faults_stopped: bool,
         random: &mut Random,
     ) -> Action {
-        if !calm && self.stage != Stage::Idle && random.chance(plan.greed) {
-            return Action::Acquire(Patience::Forever);
+        if !faults_stopped && self.stage != Stage::Idle && random.chance(plan.reacquire_chance) {
+            return Action::Acquire(WaitPlan::Forever);
         }
         match self.stage {
-            Stage::Idle if calm && self.served => Action::Nothing,
+            Stage::Idle if faults_stopped && self.served => Action::Nothing,
             Stage::Idle => {
                 self.stage = Stage::Waiting;
                 Action::Acquire(match random.between(0, 3) {
-                    _ if calm => Patience::Forever,
-                    0 => Patience::Once,
-                    1 => Patience::For(random.between(0, 40_000_000).saturating_sub(4_000_000)),
-                    _ => Patience::Forever,
+                    _ if faults_stopped => WaitPlan::Forever,
+                    0 => WaitPlan::Once,
+                    1 => WaitPlan::For(random.between(0, 40_000_000).saturating_sub(4_000_000)),
+                    _ => WaitPlan::Forever,
                 })
             }
-            Stage::Waiting if !calm && random.chance(plan.impatience) => give_up(random),
+            Stage::Waiting if !faults_stopped && random.chance(plan.cancel_chance) => {
+                release_or_cancel(random)
+            }
             Stage::Waiting | Stage::Ending => Action::Nothing,
-            Stage::Holding { until, .. } if now >= until => give_up(random),
+            Stage::Holding { until, .. } if now >= until => release_or_cancel(random),
             // Whether the last installation was heard of, one cannot always know.
             Stage::Holding { token, installed: true, .. } if random.chance(20_000) => {
                 Action::Install(token)
@@ -78,19 +80,20 @@ impl App {
     }
 
     /// Returns the token to install, where there is one.
-    pub(crate) fn told(
+    pub(crate) fn on_event(
         &mut self,
         event: Event,
         now: Micros,
         plan: &AppPlan,
-        calm: bool,
+        faults_stopped: bool,
         random: &mut Random,
     ) -> Option<Token> {
         match event {
             Event::Acquired { token, .. } => {
-                let hold = random.between(1, if calm { plan.hold / 4 } else { plan.hold });
+                let hold =
+                    random.between(1, if faults_stopped { plan.hold / 4 } else { plan.hold });
                 self.stage = Stage::Holding { token, installed: false, until: now + hold };
-                self.served |= calm;
+                self.served |= faults_stopped;
                 return Some(token);
             }
             Event::Denied { reason: tenure_core::DenyReason::InUse } => {}
@@ -124,12 +127,12 @@ impl App {
         Self { served: self.served, ..Self::default() }
     }
 
-    pub(crate) fn is_content(&self) -> bool {
+    pub(crate) fn is_done(&self) -> bool {
         self.served && self.stage == Stage::Idle
     }
 }
 
 /// `Release` while waiting and `Cancel` while holding are to do what was meant.
-fn give_up(random: &mut Random) -> Action {
+fn release_or_cancel(random: &mut Random) -> Action {
     if random.coin() { Action::Release } else { Action::Cancel }
 }

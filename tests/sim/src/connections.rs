@@ -21,8 +21,8 @@ pub(crate) struct Connection {
     pub(crate) dead: bool,
     /// Nothing of its attempt is left at the store.
     pub(crate) idle: bool,
-    store_heard: Micros,
-    client_heard: Micros,
+    last_at_store: Micros,
+    last_at_client: Micros,
 }
 
 impl Connections {
@@ -32,8 +32,8 @@ impl Connections {
             open: true,
             dead: false,
             idle: false,
-            store_heard: 0,
-            client_heard: 0,
+            last_at_store: 0,
+            last_at_client: 0,
         })
     }
 
@@ -66,12 +66,12 @@ impl Connections {
 impl Connection {
     /// When a message that could arrive at `at` does, behind those before it.
     pub(crate) fn reaches_store(&mut self, at: Micros) -> Micros {
-        self.store_heard = self.store_heard.max(at);
-        self.store_heard
+        self.last_at_store = self.last_at_store.max(at);
+        self.last_at_store
     }
 
     pub(crate) fn reaches_client(&mut self, at: Micros) -> Micros {
-        self.client_heard = self.client_heard.max(at);
-        self.client_heard
+        self.last_at_client = self.last_at_client.max(at);
+        self.last_at_client
     }
 }

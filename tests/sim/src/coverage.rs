@@ -3,17 +3,17 @@ use std::fmt;
 use crate::required_scenarios;
 
 /// Declares what a run may come by; each is counted, and each must be met.
-macro_rules! sightings {
+macro_rules! coverage_points {
     ($($(#[$doc:meta])* $name:ident,)*) => {
         /// Something worth having come by.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub(crate) enum Seen { $($(#[$doc])* $name,)* }
+        pub(crate) enum Covered { $($(#[$doc])* $name,)* }
 
         const NAMES: &[&str] = &[$(stringify!($name),)*];
     };
 }
 
-sightings! {
+coverage_points! {
     Acquired,
     Renewed,
     Contended,
@@ -26,7 +26,7 @@ sightings! {
     LostSessionUnknown,
     LostClockWentBack,
     /// `Lost` took the place of an `Acquired` that nobody had polled.
-    LostBeforeTold,
+    LostBeforeReported,
     ReleasedConfirmed,
     ReleasedUnconfirmed,
     DeniedBusy,
@@ -51,25 +51,25 @@ sightings! {
     Hinted,
     Enqueued,
     NotYet,
-    PlaceLost,
+    QueueEntryLost,
     /// Whoever a store handed the lock to was dead, stopped or not told.
     HandOffUnclaimed,
     /// Who was handed the lock had it by the call alone.
-    ClaimedByCall,
+    ClaimedLocally,
     Blocked,
     NotSent,
     Refused,
-    RefusedForGood,
+    RefusedPermanently,
     Crashed,
     CrashedWhileHolding,
-    PausedBeyondTerm,
+    PausedBeyondTtl,
     PartitionedOneWay,
     StoreStalled,
     Undrained,
     ClockAhead,
     Flushed,
-    TermShortened,
-    TermRanOut,
+    TtlShortened,
+    TtlExpired,
     StaleWriteRefused,
     StaleInstallRefused,
     /// Without a fence, an older holder's write replaced a newer one's.
@@ -88,7 +88,7 @@ sightings! {
     RenewedAfterLoss,
     ReleasedAfterSuccessor,
     SuspendedBeyondDeadline,
-    NothingLeftOfTerm,
+    TtlUnusable,
     AcquiredWithNodesDown,
     /// A node that was away for longer than a term was asked to take the lock again, and did.
     Regained,
@@ -97,7 +97,7 @@ sightings! {
     Amnesia,
     AmnesiacRefused,
     /// A node came back without its data and voted at once, later than any lock can last.
-    ForgotAfterTerm,
+    DelayedRestart,
     Seeded,
     FailedOver,
     TokenOvertaken,
@@ -109,20 +109,20 @@ sightings! {
     DriftAtBound,
     AllWoken,
     AcquiredWithoutHints,
-    HintedInVain,
+    SpuriousHint,
     SameHost,
     TokensExhausted,
-    GateRestarted,
+    ResourceRestarted,
     WriteOutOfOrder,
-    CrashedBeforeTold,
+    CrashedBeforeReported,
     FalseRenewal,
     WokeLate,
-    GaveBack,
+    ReleasedByApp,
     Garbled,
     /// A grant came in answer to a request of another attempt.
     Crossed,
-    TermLonger,
-    TermShorter,
+    TtlLonger,
+    TtlShorter,
     ReleasedDuringRenewal,
     /// An observer was told of another leader, value or none.
     LeaderChanged,
@@ -131,7 +131,7 @@ sightings! {
     /// Everybody had time to hear of the leader.
     ObserversConverged,
     ConfigRefused,
-    Calm,
+    FaultsStopped,
 }
 
 /// How often each thing was come by.
@@ -152,21 +152,21 @@ impl Coverage {
     pub(crate) const NONE: Self =
         Self { seen: [0; NAMES.len()], messages: 0, faults: 0, steps: 0, simulated: 0 };
 
-    pub(crate) fn note(&mut self, what: Seen) {
+    pub(crate) fn note(&mut self, what: Covered) {
         self.seen[what as usize] += 1;
     }
 
-    pub(crate) fn times(&self, what: Seen) -> u64 {
+    pub(crate) fn times(&self, what: Covered) -> u64 {
         self.seen[what as usize]
     }
 
     pub(crate) fn losses(&self) -> u64 {
         [
-            Seen::LostExpired,
-            Seen::LostGone,
-            Seen::LostSession,
-            Seen::LostSessionUnknown,
-            Seen::LostClockWentBack,
+            Covered::LostExpired,
+            Covered::LostGone,
+            Covered::LostSession,
+            Covered::LostSessionUnknown,
+            Covered::LostClockWentBack,
         ]
         .map(|loss| self.times(loss))
         .iter()
@@ -174,8 +174,9 @@ impl Coverage {
     }
 
     /// Somebody wanted what another had, and something went wrong: no idle time.
-    pub(crate) fn is_worth_something(&self) -> bool {
-        let contended = [Seen::Contended, Seen::NotYet, Seen::Blocked].map(|seen| self.times(seen));
+    pub(crate) fn has_contention_and_faults(&self) -> bool {
+        let contended =
+            [Covered::Contended, Covered::NotYet, Covered::Blocked].map(|seen| self.times(seen));
         self.faults > 0 && contended.iter().any(|times| *times > 0)
     }
 

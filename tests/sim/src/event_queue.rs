@@ -4,12 +4,12 @@ use crate::clock::Micros;
 
 /// Future events, by time and then in the order in which they were added.
 #[derive(Debug)]
-pub(crate) struct Agenda<T> {
+pub(crate) struct EventQueue<T> {
     events: BTreeMap<(Micros, u64), T>,
     added: u64,
 }
 
-impl<T> Agenda<T> {
+impl<T> EventQueue<T> {
     pub(crate) const fn new() -> Self {
         Self { events: BTreeMap::new(), added: 0 }
     }

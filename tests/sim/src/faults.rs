@@ -2,12 +2,12 @@
 
 use crate::{
     clock::{MILLIS, Micros, SECONDS},
-    coverage::Seen,
+    coverage::Covered,
     scenario::Amnesia,
-    store::{Kept, Store},
-    trace::What,
+    store::{NodeData, Store},
+    trace::TraceEvent,
     violation::Violation,
-    world::{Happens, World},
+    world::{SimEvent, World},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,11 +23,11 @@ pub(crate) enum Fault {
     BreakConnection,
     Flush,
     SpuriousHint,
-    TermChange,
+    TtlChange,
     NodeCrash,
     Amnesia,
     Failover,
-    GateRestart,
+    ResourceRestart,
 }
 
 impl Fault {
@@ -43,11 +43,11 @@ impl Fault {
         Self::BreakConnection,
         Self::Flush,
         Self::SpuriousHint,
-        Self::TermChange,
+        Self::TtlChange,
         Self::NodeCrash,
         Self::Amnesia,
         Self::Failover,
-        Self::GateRestart,
+        Self::ResourceRestart,
     ];
 }
 
@@ -66,20 +66,20 @@ impl World {
             Fault::BreakConnection => faults.break_every,
             Fault::Flush => faults.flush_every,
             Fault::SpuriousHint => faults.spurious_hint_every,
-            Fault::TermChange => faults.term_change_every,
+            Fault::TtlChange => faults.ttl_change_every,
             Fault::NodeCrash => faults.node_crash_every,
             Fault::Amnesia => faults.amnesia_every,
             Fault::Failover => faults.failover_every,
-            Fault::GateRestart => faults.gate_restart_every,
+            Fault::ResourceRestart => faults.resource_restart_every,
         };
         if every > 0 {
             let next = self.random.between(1, 2 * every);
-            self.after(next, Happens::Fault(fault));
+            self.after(next, SimEvent::Fault(fault));
         }
     }
 
-    pub(crate) fn strike(&mut self, fault: Fault) -> Result<(), Violation> {
-        if self.is_calm() {
+    pub(crate) fn inject_fault(&mut self, fault: Fault) -> Result<(), Violation> {
+        if self.faults_stopped() {
             return Ok(());
         }
         self.plan_fault(fault);
@@ -93,44 +93,44 @@ impl World {
                     self.clients[client].paused_until = self.now + span;
                     self.clients[client].paused_holding = self.holds(client);
                 }
-                if span > self.scenario.longest_term() {
-                    self.coverage.note(Seen::PausedBeyondTerm);
+                if span > self.scenario.max_ttl() {
+                    self.coverage.note(Covered::PausedBeyondTtl);
                 }
-                self.tell("stops client", Some(client), span);
+                self.trace_fault("stops client", Some(client), span);
             }
             Fault::Stall => {
                 let span = self.random.between(1, self.scenario.faults.stall_for);
                 self.sites[site].stalled_until = self.now + span;
-                self.coverage.note(Seen::StoreStalled);
-                self.tell("stalls store", Some(site), span);
+                self.coverage.note(Covered::StoreStalled);
+                self.trace_fault("stalls store", Some(site), span);
             }
             Fault::Partition => self.partition(client),
             Fault::Crash => self.crash(client),
             Fault::LockedOut => {
                 let span = self.random.between(1, 25 * SECONDS);
                 self.clients[client].locked_out_until = self.now + span;
-                self.tell("locks out client", Some(client), span);
+                self.trace_fault("locks out client", Some(client), span);
             }
             Fault::ClockBack => {
                 let by = self.random.between(1, 50 * SECONDS);
-                self.tell("sets back the clock of client", Some(client), by);
+                self.trace_fault("sets back the clock of client", Some(client), by);
                 for client in self.on_host(client) {
                     self.clients[client].clock.jump_back(self.now, by);
-                    self.clients[client].ledger.distrust();
-                    let forgotten = self.now + 2 * self.scenario.longest_term();
-                    self.clients[client].voice.clock_went_back(forgotten, by);
+                    self.clients[client].checker.distrust_clock();
+                    let forgotten = self.now + 2 * self.scenario.max_ttl();
+                    self.clients[client].participant.clock_went_back(forgotten, by);
                     self.set_timer(client);
                 }
             }
             Fault::ClockAhead => {
                 let by = self.random.between(1, 50 * SECONDS);
-                self.coverage.note(Seen::ClockAhead);
-                self.tell("advances the clock of client", Some(client), by);
+                self.coverage.note(Covered::ClockAhead);
+                self.trace_fault("advances the clock of client", Some(client), by);
                 for client in self.on_host(client) {
                     let held = self.holds(client);
                     self.clients[client].clock.jump_forward(self.now, by);
                     if held && !self.holds(client) {
-                        self.coverage.note(Seen::SuspendedBeyondDeadline);
+                        self.coverage.note(Covered::SuspendedBeyondDeadline);
                     }
                     self.set_timer(client);
                 }
@@ -143,11 +143,11 @@ impl World {
                 }
                 let rate = self.random.pick(&self.scenario.sites[site].clock.rates);
                 self.sites[site].clock.set_rate(self.now, rate);
-                self.expect_store(site);
+                self.schedule_expiry(site);
             }
             Fault::BreakConnection => {
                 for nonce in self.connections.in_use(client) {
-                    self.tell("breaks the connection of client", Some(client), 0);
+                    self.trace_fault("breaks the connection of client", Some(client), 0);
                     if self.random.coin() {
                         self.kill_session(nonce);
                     } else {
@@ -157,23 +157,23 @@ impl World {
             }
             Fault::Flush => {
                 self.sites[0].store.flush();
-                self.forgot = true;
-                self.coverage.note(Seen::Flushed);
-                self.tell("flushes store", Some(0), 0);
+                self.lost_data = true;
+                self.coverage.note(Covered::Flushed);
+                self.trace_fault("flushes store", Some(0), 0);
             }
             Fault::SpuriousHint => {
-                self.tell("wakes in vain client", Some(client), 0);
+                self.trace_fault("wakes in vain client", Some(client), 0);
                 self.hint(client);
             }
-            Fault::TermChange => {
+            Fault::TtlChange => {
                 let useless = self.random.between(0, 3) == 0;
                 let most = if useless {
                     self.random.between(0, MILLIS)
                 } else {
-                    self.random.between(5 * SECONDS, self.scenario.longest_term())
+                    self.random.between(5 * SECONDS, self.scenario.max_ttl())
                 };
-                self.sites[site].store.limit_terms(most);
-                self.tell("limits the terms of store", Some(site), 0);
+                self.sites[site].store.cap_ttl(most);
+                self.trace_fault("limits the terms of store", Some(site), 0);
             }
             Fault::NodeCrash => {
                 let span = self.random.between(1, 30 * SECONDS);
@@ -181,22 +181,22 @@ impl World {
             }
             Fault::Amnesia => self.lose_data(site),
             Fault::Failover => self.fail_over(site),
-            Fault::GateRestart => {
-                self.resource.restart(self.scenario.gate_forgets);
-                self.coverage.note(Seen::GateRestarted);
-                self.tell("restarts the resource", None, 0);
+            Fault::ResourceRestart => {
+                self.resource.restart(self.scenario.resource_loses_fence);
+                self.coverage.note(Covered::ResourceRestarted);
+                self.trace_fault("restarts the resource", None, 0);
             }
         }
         Ok(())
     }
 
     /// The driver is busy elsewhere: it hands on what happens, but does not poll for a while.
-    pub(crate) fn neglect(&mut self, client: usize) {
-        let span = self.random.between(1, 2 * self.scenario.longest_term());
+    pub(crate) fn suspend_polling(&mut self, client: usize) {
+        let span = self.random.between(1, 2 * self.scenario.max_ttl());
         self.clients[client].undrained_until = self.now + span;
-        self.after(span, Happens::Drain { client });
-        self.coverage.note(Seen::Undrained);
-        self.tell("does not drain client", Some(client), span);
+        self.after(span, SimEvent::Drain { client });
+        self.coverage.note(Covered::Undrained);
+        self.trace_fault("does not drain client", Some(client), span);
     }
 
     fn partition(&mut self, client: usize) {
@@ -216,39 +216,39 @@ impl World {
             }
         }
         if to != from {
-            self.coverage.note(Seen::PartitionedOneWay);
+            self.coverage.note(Covered::PartitionedOneWay);
         }
-        self.tell("cuts off client", Some(client), span);
+        self.trace_fault("cuts off client", Some(client), span);
     }
 
     fn crash(&mut self, client: usize) {
         if self.clients[client].down {
             return;
         }
-        self.coverage.note(Seen::Crashed);
-        if self.clients[client].ledger.believes() {
-            self.coverage.note(Seen::CrashedWhileHolding);
-        } else if self.owns_unknowingly(client) {
-            self.coverage.note(Seen::CrashedBeforeTold);
+        self.coverage.note(Covered::Crashed);
+        if self.clients[client].checker.app_holds() {
+            self.coverage.note(Covered::CrashedWhileHolding);
+        } else if self.owns_in_store(client) {
+            self.coverage.note(Covered::CrashedBeforeReported);
         }
         let span = self.random.between(1, 25 * SECONDS);
         self.clients[client].down = true;
         self.close_connections(client);
-        self.after(span, Happens::Restart { client });
-        self.tell("crashes client", Some(client), span);
+        self.after(span, SimEvent::Restart { client });
+        self.trace_fault("crashes client", Some(client), span);
     }
 
     /// A node is gone for a while, and comes back with what it had.
     fn take_down(&mut self, site: usize, span: Micros) {
         let down = self.sites[site].down_until.max(self.now + span);
         self.sites[site].down_until = down;
-        self.tell("takes down node", Some(site), span);
+        self.trace_fault("takes down node", Some(site), span);
     }
 
     /// A node comes back with nothing. With a sentinel it knows, and an operator seeds it; without
     /// one it votes at once.
     fn lose_data(&mut self, number: usize) {
-        let longest = self.scenario.longest_wait();
+        let longest = self.scenario.rejoin_delay();
         let amnesia = self.scenario.amnesia;
         let Store::Node(node) = &self.sites[number].store else { return };
         let others = self
@@ -259,7 +259,7 @@ impl World {
         if !node.votes() || others.count() >= self.sites.len() - self.scenario.kind.majority() {
             return;
         }
-        self.coverage.note(Seen::Amnesia);
+        self.coverage.note(Covered::Amnesia);
         let span = match amnesia {
             Amnesia::Delayed => longest + self.random.between(1, SECONDS),
             Amnesia::Sentinel | Amnesia::Unnoticed => self.random.between(1, 15 * SECONDS),
@@ -269,36 +269,36 @@ impl World {
         if let Store::Node(node) = &mut self.sites[number].store {
             node.forget(amnesia == Amnesia::Sentinel);
         }
-        self.tell("empties node", Some(number), span);
+        self.trace_fault("empties node", Some(number), span);
         match amnesia {
-            Amnesia::Sentinel => self.at(down + longest, Happens::OperatorReads(number)),
-            Amnesia::Delayed => self.coverage.note(Seen::ForgotAfterTerm),
+            Amnesia::Sentinel => self.at(down + longest, SimEvent::OperatorReads(number)),
+            Amnesia::Delayed => self.coverage.note(Covered::DelayedRestart),
             Amnesia::Unnoticed => {}
         }
-        self.forgot |= self.scenario.may_regress;
+        self.lost_data |= self.scenario.may_regress;
     }
 
     /// A replica inside a node takes over that has not seen the last of its writes.
     fn fail_over(&mut self, site: usize) {
         let Store::Node(node) = &self.sites[site].store else { return };
-        let kept = node.kept();
+        let data = node.snapshot();
         let lag = self.random.between(1, 15 * SECONDS);
-        self.after(lag, Happens::FailsOver { site, kept });
+        self.after(lag, SimEvent::FailsOver { site, data });
     }
 
-    pub(crate) fn failed_over(&mut self, site: usize, kept: Kept) {
+    pub(crate) fn failed_over(&mut self, site: usize, data: NodeData) {
         if let Store::Node(node) = &mut self.sites[site].store
             && node.votes()
         {
-            node.fall_back_to(kept);
-            self.forgot = true;
-            self.coverage.note(Seen::FailedOver);
-            self.tell("fails over node", Some(site), 0);
-            self.expect_store(site);
+            node.fall_back_to(data);
+            self.lost_data = true;
+            self.coverage.note(Covered::FailedOver);
+            self.trace_fault("fails over node", Some(site), 0);
+            self.schedule_expiry(site);
         }
     }
 
-    fn tell(&mut self, name: &'static str, client: Option<usize>, by: Micros) {
-        self.trace.note(self.now, What::Fault(name, client, by));
+    fn trace_fault(&mut self, name: &'static str, client: Option<usize>, by: Micros) {
+        self.trace.note(self.now, TraceEvent::Fault(name, client, by));
     }
 }

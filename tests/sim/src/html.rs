@@ -6,10 +6,10 @@ use tenure_core::{Event, Token};
 
 use crate::{
     clock::{Micros, SECONDS},
-    machine::{Said, Told},
+    machine::{AnyInput, AnyOutput},
     resource::Verdict,
     settings::Settings,
-    trace::What,
+    trace::TraceEvent,
     world::World,
 };
 
@@ -57,12 +57,12 @@ struct Drawing {
     spans: Vec<Span>,
     marks: Vec<Mark>,
     end: Micros,
-    calm: Micros,
+    faults_stop_at: Micros,
 }
 
 /// What a lane shows at the moment.
 #[derive(Clone, Default)]
-struct Open {
+struct LaneState {
     since: Micros,
     class: Option<&'static str>,
     label: String,
@@ -82,42 +82,44 @@ impl Drawing {
             spans: Vec::new(),
             marks: Vec::new(),
             end: world.now,
-            calm: world.scenario.calm_from.min(world.now),
+            faults_stop_at: world.scenario.faults_stop_at.min(world.now),
         };
-        let mut open = vec![Open::default(); clients + sites];
+        let mut open = vec![LaneState::default(); clients + sites];
         for entry in world.trace.entries() {
             drawing.note(&mut open, clients, entry.at, entry.what);
         }
         let end = drawing.end;
         for (lane, state) in open.iter_mut().enumerate() {
-            drawing.turn(state, lane, end, None, String::new());
+            drawing.set_state(state, lane, end, None, String::new());
         }
         drawing
     }
 
-    fn note(&mut self, open: &mut [Open], clients: usize, at: Micros, what: What) {
+    fn note(&mut self, open: &mut [LaneState], clients: usize, at: Micros, what: TraceEvent) {
         let resource = open.len();
         match what {
-            What::In(client, _, Told::Acquire { .. }) if open[client].class.is_none() => {
-                self.turn(&mut open[client], client, at, Some("waiting"), "waits".into());
+            TraceEvent::In(client, _, AnyInput::Acquire { .. }) if open[client].class.is_none() => {
+                self.set_state(&mut open[client], client, at, Some("waiting"), "waits".into());
             }
-            What::Out(client, Said::Event { event, .. }) => self.event(open, client, at, event),
-            What::Granted(client, token) => {
+            TraceEvent::Out(client, AnyOutput::Event { event, .. }) => {
+                self.event(open, client, at, event)
+            }
+            TraceEvent::Granted(client, token) => {
                 let label = owner(client, Some(token));
-                self.turn(&mut open[clients], clients, at, Some("owned"), label);
+                self.set_state(&mut open[clients], clients, at, Some("owned"), label);
             }
-            What::Taken(client, site) => {
+            TraceEvent::Taken(client, site) => {
                 let lane = clients + site;
-                self.turn(&mut open[lane], lane, at, Some("owned"), owner(client, None));
+                self.set_state(&mut open[lane], lane, at, Some("owned"), owner(client, None));
             }
-            What::Freed(site) | What::Lapsed(site) => {
+            TraceEvent::Freed(site) | TraceEvent::Expired(site) => {
                 let lane = clients + site;
-                if let What::Lapsed(_) = what {
+                if let TraceEvent::Expired(_) = what {
                     self.mark(lane, at, "lapse", "the term ran out".into());
                 }
-                self.turn(&mut open[lane], lane, at, None, String::new());
+                self.set_state(&mut open[lane], lane, at, None, String::new());
             }
-            What::Write { client, token, verdict } => {
+            TraceEvent::Write { client, token, verdict } => {
                 let (class, how) = match verdict {
                     Verdict::Applied => ("applied", "applied"),
                     Verdict::Stale => ("refused", "refused: a newer token is installed"),
@@ -126,21 +128,21 @@ impl Drawing {
                 let label = format!("client {client} writes under token {token}: {how}");
                 self.mark(resource, at, class, label);
             }
-            What::Install { client, token, accepted } => {
+            TraceEvent::Install { client, token, accepted } => {
                 let class = if accepted { "install" } else { "refused" };
                 let how = if accepted { "installed" } else { "refused" };
                 self.mark(resource, at, class, format!("token {token} of client {client}: {how}"));
             }
-            What::Fault(name, which, span) => self.fault(clients, at, name, which, span),
-            What::In(..)
-            | What::Out(..)
-            | What::Executed(..)
-            | What::Answered(..)
-            | What::Board(..) => {}
+            TraceEvent::Fault(name, which, span) => self.fault(clients, at, name, which, span),
+            TraceEvent::In(..)
+            | TraceEvent::Out(..)
+            | TraceEvent::Executed(..)
+            | TraceEvent::Answered(..)
+            | TraceEvent::ElectionReply(..) => {}
         }
     }
 
-    fn event(&mut self, open: &mut [Open], client: usize, at: Micros, event: Event) {
+    fn event(&mut self, open: &mut [LaneState], client: usize, at: Micros, event: Event) {
         let (class, label) = match event {
             Event::Acquired { token, .. } => (Some("held"), format!("token {token}, held")),
             Event::AtRisk => (Some("risk"), "at risk, a renewal failed".into()),
@@ -158,7 +160,7 @@ impl Drawing {
             Event::Closed => (None, String::new()),
             _ => return,
         };
-        self.turn(&mut open[client], client, at, class, label);
+        self.set_state(&mut open[client], client, at, class, label);
     }
 
     fn fault(
@@ -182,9 +184,9 @@ impl Drawing {
         }
     }
 
-    fn turn(
+    fn set_state(
         &mut self,
-        state: &mut Open,
+        state: &mut LaneState,
         lane: usize,
         at: Micros,
         class: Option<&'static str>,
@@ -194,7 +196,7 @@ impl Drawing {
             let (from, label) = (state.since, std::mem::take(&mut state.label));
             self.spans.push(Span { lane, from, to: at, class, label });
         }
-        *state = Open { since: at, class, label };
+        *state = LaneState { since: at, class, label };
     }
 
     fn mark(&mut self, lane: usize, at: Micros, class: &'static str, label: String) {
@@ -231,14 +233,14 @@ impl Drawing {
     }
 
     fn background(&self, svg: &mut String, height: f64) {
-        let calm = LEFT + x(self.calm);
+        let faults_stop_at = LEFT + x(self.faults_stop_at);
         let _ = write!(
             svg,
-            "<rect class=\"calm\" x=\"{calm:.1}\" y=\"22\" width=\"{:.1}\" height=\"{:.1}\"/>\
+            "<rect class=\"calm\" x=\"{faults_stop_at:.1}\" y=\"22\" width=\"{:.1}\" height=\"{:.1}\"/>\
              <text class=\"note\" x=\"{:.1}\" y=\"36\">nothing goes wrong any more</text>",
-            x(self.end - self.calm) + 20.0,
+            x(self.end - self.faults_stop_at) + 20.0,
             height - 22.0,
-            calm + 6.0,
+            faults_stop_at + 6.0,
         );
         for second in (0..=self.end / SECONDS).step_by(5) {
             let at = LEFT + x(second * SECONDS);

@@ -59,7 +59,7 @@ pub use recording::replay_trace;
 pub use records::{RecordCoverage, run_records};
 pub use run::{Failure, Replay, replay, run, run_all, survey};
 pub use scenario::Kind;
-pub use settings::{Settings, Weather, Without};
+pub use settings::{Profile, Settings, Without};
 pub use shrink::shrink;
 pub use summary::Summary;
 pub use tally::Tally;

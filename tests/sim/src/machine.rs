@@ -12,8 +12,8 @@ use crate::scenario::{ClientPlan, Kind};
 
 /// A machine that a client runs.
 pub(crate) trait Machine: fmt::Debug {
-    fn handle(&mut self, now: Instant, told: Told);
-    fn poll(&mut self) -> Said;
+    fn handle(&mut self, now: Instant, input: AnyInput);
+    fn poll(&mut self) -> AnyOutput;
     fn held(&self, now: Instant) -> Option<Held>;
     fn release_found_gone(&self) -> bool;
     fn highest_token(&self) -> Option<Token>;
@@ -43,7 +43,7 @@ pub(crate) fn machine(kind: Kind, plan: &ClientPlan, instance: u32) -> Box<dyn M
 
 /// What a machine is told: the inputs of all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Told {
+pub(crate) enum AnyInput {
     Acquire {
         entropy: [u8; 16],
         wait: Wait,
@@ -69,7 +69,7 @@ pub(crate) enum Told {
 
 /// What a machine says: the outputs of all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Said {
+pub(crate) enum AnyOutput {
     Event {
         generation: u32,
         event: Event,
@@ -77,7 +77,7 @@ pub(crate) enum Said {
     Request {
         site: usize,
         op: OpId,
-        ask: Ask,
+        request: Request,
         respond_by: Instant,
     },
     Wait(Option<Instant>),
@@ -87,7 +87,7 @@ pub(crate) enum Said {
 
 /// What is asked of a store, or of one node of a quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ask {
+pub(crate) enum Request {
     Store(RequestKind),
     Node(NodeRequest),
 }
@@ -100,7 +100,7 @@ pub(crate) enum Answer {
 
 impl Answer {
     /// The attempt that was given the lock, or a place, or a node's vote.
-    pub(crate) fn gives(&self) -> Option<Nonce> {
+    pub(crate) fn granted_nonce(&self) -> Option<Nonce> {
         match *self {
             Self::Store {
                 reply: Reply::Granted { nonce, .. } | Reply::Enqueued { nonce, .. },
@@ -112,7 +112,7 @@ impl Answer {
     }
 }
 
-impl Ask {
+impl Request {
     pub(crate) fn nonce(&self) -> Nonce {
         match *self {
             Self::Store(kind) => kind.nonce(),
@@ -127,7 +127,7 @@ impl Ask {
     }
 
     /// It may make its nonce the owner, or give it a place.
-    pub(crate) fn takes(&self) -> bool {
+    pub(crate) fn acquires(&self) -> bool {
         matches!(
             self,
             Self::Store(RequestKind::Acquire { .. } | RequestKind::Enqueue { .. })
@@ -151,13 +151,13 @@ impl Ask {
 }
 
 impl Machine for Lease {
-    fn handle(&mut self, now: Instant, told: Told) {
-        if let Some(input) = told.input() {
+    fn handle(&mut self, now: Instant, input: AnyInput) {
+        if let Some(input) = input.input() {
             self.handle(now, input);
         }
     }
 
-    fn poll(&mut self) -> Said {
+    fn poll(&mut self) -> AnyOutput {
         self.poll().into()
     }
 
@@ -179,13 +179,13 @@ impl Machine for Lease {
 }
 
 impl Machine for Election {
-    fn handle(&mut self, now: Instant, told: Told) {
-        if let Some(input) = told.election_input() {
+    fn handle(&mut self, now: Instant, input: AnyInput) {
+        if let Some(input) = input.election_input() {
             self.handle(now, input);
         }
     }
 
-    fn poll(&mut self) -> Said {
+    fn poll(&mut self) -> AnyOutput {
         self.poll().into()
     }
 
@@ -211,13 +211,13 @@ impl Machine for Election {
 }
 
 impl<const N: usize> Machine for Quorum<N> {
-    fn handle(&mut self, now: Instant, told: Told) {
-        if let Some(input) = told.quorum_input() {
+    fn handle(&mut self, now: Instant, input: AnyInput) {
+        if let Some(input) = input.quorum_input() {
             self.handle(now, input);
         }
     }
 
-    fn poll(&mut self) -> Said {
+    fn poll(&mut self) -> AnyOutput {
         self.poll().into()
     }
 
@@ -239,13 +239,13 @@ impl<const N: usize> Machine for Quorum<N> {
 }
 
 impl<const N: usize> Machine for QuorumElection<N> {
-    fn handle(&mut self, now: Instant, told: Told) {
-        if let Some(input) = told.quorum_election_input() {
+    fn handle(&mut self, now: Instant, input: AnyInput) {
+        if let Some(input) = input.quorum_election_input() {
             self.handle(now, input);
         }
     }
 
-    fn poll(&mut self) -> Said {
+    fn poll(&mut self) -> AnyOutput {
         self.poll().into()
     }
 
@@ -270,7 +270,7 @@ impl<const N: usize> Machine for QuorumElection<N> {
     }
 }
 
-impl Told {
+impl AnyInput {
     /// As a [`Lease`] is told; nothing if it is a node's answer.
     pub(crate) fn input(self) -> Option<Input> {
         Some(match self {
@@ -324,21 +324,21 @@ impl Told {
     }
 }
 
-impl Said {
+impl AnyOutput {
     pub(crate) fn output(self) -> Option<Output> {
         Some(match self {
             Self::Event { generation, event } => Output::Event { generation, event },
-            Self::Request { op, ask: Ask::Store(kind), respond_by, .. } => {
+            Self::Request { op, request: Request::Store(kind), respond_by, .. } => {
                 Output::Request { op, kind, respond_by }
             }
-            Self::Request { ask: Ask::Node(_), .. } | Self::Election(_) => return None,
+            Self::Request { request: Request::Node(_), .. } | Self::Election(_) => return None,
             Self::Wait(until) => Output::Wait(until),
         })
     }
 
     pub(crate) fn election_output(self) -> Option<ElectionOutput> {
-        if let Self::Election(said) = self {
-            Some(said)
+        if let Self::Election(output) = self {
+            Some(output)
         } else {
             self.output().map(ElectionOutput::Lease)
         }
@@ -363,16 +363,16 @@ impl Said {
     pub(crate) fn quorum_output(self) -> Option<QuorumOutput> {
         Some(match self {
             Self::Event { generation, event } => QuorumOutput::Event { generation, event },
-            Self::Request { site, op, ask: Ask::Node(kind), respond_by } => {
+            Self::Request { site, op, request: Request::Node(kind), respond_by } => {
                 QuorumOutput::Request { node: u8::try_from(site).ok()?, op, kind, respond_by }
             }
-            Self::Request { ask: Ask::Store(_), .. } | Self::Election(_) => return None,
+            Self::Request { request: Request::Store(_), .. } | Self::Election(_) => return None,
             Self::Wait(until) => QuorumOutput::Wait(until),
         })
     }
 }
 
-impl From<Input> for Told {
+impl From<Input> for AnyInput {
     fn from(input: Input) -> Self {
         match input {
             Input::Acquire { entropy, wait } => Self::Acquire { entropy, wait },
@@ -389,13 +389,13 @@ impl From<Input> for Told {
     }
 }
 
-impl From<ElectionInput> for Told {
+impl From<ElectionInput> for AnyInput {
     fn from(input: ElectionInput) -> Self {
         if let ElectionInput::Lease(input) = input { input.into() } else { Self::Election(input) }
     }
 }
 
-impl From<QuorumInput> for Told {
+impl From<QuorumInput> for AnyInput {
     fn from(input: QuorumInput) -> Self {
         match input {
             QuorumInput::Acquire { entropy, wait } => Self::Acquire { entropy, wait },
@@ -409,19 +409,19 @@ impl From<QuorumInput> for Told {
     }
 }
 
-impl From<Output> for Said {
+impl From<Output> for AnyOutput {
     fn from(output: Output) -> Self {
         match output {
             Output::Event { generation, event } => Self::Event { generation, event },
             Output::Request { op, kind, respond_by } => {
-                Self::Request { site: 0, op, ask: Ask::Store(kind), respond_by }
+                Self::Request { site: 0, op, request: Request::Store(kind), respond_by }
             }
             Output::Wait(until) => Self::Wait(until),
         }
     }
 }
 
-impl From<ElectionOutput> for Said {
+impl From<ElectionOutput> for AnyOutput {
     fn from(output: ElectionOutput) -> Self {
         if let ElectionOutput::Lease(output) = output {
             output.into()
@@ -431,19 +431,19 @@ impl From<ElectionOutput> for Said {
     }
 }
 
-impl From<QuorumOutput> for Said {
+impl From<QuorumOutput> for AnyOutput {
     fn from(output: QuorumOutput) -> Self {
         match output {
             QuorumOutput::Event { generation, event } => Self::Event { generation, event },
             QuorumOutput::Request { node, op, kind, respond_by } => {
-                Self::Request { site: node.into(), op, ask: Ask::Node(kind), respond_by }
+                Self::Request { site: node.into(), op, request: Request::Node(kind), respond_by }
             }
             QuorumOutput::Wait(until) => Self::Wait(until),
         }
     }
 }
 
-impl From<QuorumElectionInput> for Told {
+impl From<QuorumElectionInput> for AnyInput {
     fn from(input: QuorumElectionInput) -> Self {
         Self::Election(match input {
             QuorumElectionInput::Quorum(input) => return input.into(),
@@ -457,7 +457,7 @@ impl From<QuorumElectionInput> for Told {
     }
 }
 
-impl From<QuorumElectionOutput> for Said {
+impl From<QuorumElectionOutput> for AnyOutput {
     fn from(output: QuorumElectionOutput) -> Self {
         match output {
             QuorumElectionOutput::Quorum(output) => output.into(),

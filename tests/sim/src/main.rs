@@ -9,7 +9,7 @@ use std::{
 };
 
 use tenure_sim::{
-    Failure, Settings, Summary, Tally, Weather, Without, replay, run, run_all, run_hand_over,
+    Failure, Profile, Settings, Summary, Tally, Without, replay, run, run_all, run_hand_over,
     run_periods, run_records, run_time_limits, shrink, survey,
 };
 
@@ -53,8 +53,8 @@ fn main() -> ExitCode {
             ExitCode::SUCCESS
         }
         Ok(Some(options)) => options.run(),
-        Err(problem) => {
-            eprintln!("{problem}\n{USAGE}");
+        Err(error) => {
+            eprintln!("{error}\n{USAGE}");
             ExitCode::from(64)
         }
     }
@@ -95,8 +95,8 @@ impl Options {
             settings: Settings::default(),
         };
         while let Some(argument) = arguments.next() {
-            if let Some((_, weather)) = Weather::FLAGS.iter().find(|(flag, _)| *flag == argument) {
-                options.settings.weather = *weather;
+            if let Some((_, profile)) = Profile::FLAGS.iter().find(|(flag, _)| *flag == argument) {
+                options.settings.profile = *profile;
                 continue;
             }
             let mut value = || arguments.next().ok_or_else(|| format!("{argument} needs a value"));
@@ -116,7 +116,7 @@ impl Options {
                 "--shrink" => options.shrink = true,
                 "--trace" => options.trace = Some(value()?.into()),
                 "--html" => options.html = Some(value()?.into()),
-                "--by-harm-alone" => options.settings.by_harm_alone = true,
+                "--by-harm-alone" => options.settings.outcomes_only = true,
                 "--clients" => options.settings.clients = Some(number(value()?)? as usize),
                 "--seconds" => options.settings.seconds = Some(number(value()?)?),
                 "--without" => options.settings.without = Without::parse(&value()?)?,
@@ -136,7 +136,7 @@ impl Options {
         match self.seed {
             _ if self.records => self.records(),
             _ if self.periods => {
-                self.tallied(run_periods(self.range(), self.settings.by_harm_alone))
+                self.tallied(run_periods(self.range(), self.settings.outcomes_only))
             }
             _ if self.time_limits => self.tallied(run_time_limits(self.range())),
             _ if self.hand_over => self.tallied(run_hand_over(self.range())),
@@ -170,7 +170,7 @@ impl Options {
     }
 
     fn records(&self) -> ExitCode {
-        let outcome = run_records(self.range(), self.settings.by_harm_alone);
+        let outcome = run_records(self.range(), self.settings.outcomes_only);
         match &outcome {
             Ok(coverage) => println!("{coverage:?}\nevery invariant held"),
             Err(failure) => println!("{failure}"),
@@ -181,18 +181,18 @@ impl Options {
     fn one(&self, seed: u64) -> ExitCode {
         let replay = replay(seed, self.settings);
         if let Some(path) = &self.html
-            && let Err(problem) = fs::write(path, replay.html())
+            && let Err(error) = fs::write(path, replay.html())
         {
-            return cannot(path, &problem);
+            return write_failed(path, &error);
         }
         if let Some(path) = &self.trace {
             let written = replay.trace().map_err(io::Error::other);
-            if let Err(problem) = written.and_then(|bytes| fs::write(path, bytes)) {
-                return cannot(path, &problem);
+            if let Err(error) = written.and_then(|bytes| fs::write(path, bytes)) {
+                return write_failed(path, &error);
             }
         }
         if self.html.is_none() && self.trace.is_none() {
-            println!("{}", replay.story());
+            println!("{}", replay.log());
         }
         match replay.outcome() {
             Ok(coverage) => {
@@ -214,11 +214,11 @@ impl Options {
             let years = summary.years_per_core_day(after - before);
             println!("{years:.0} simulated years a core-day, idle time not counted");
         }
-        self.met(&summary)
+        self.check_coverage(&summary)
     }
 
     /// A long run must have come by everything.
-    fn met(&self, summary: &Summary) -> ExitCode {
+    fn check_coverage(&self, summary: &Summary) -> ExitCode {
         let missing = summary.coverage().missing();
         if missing.is_empty() || self.settings != Settings::default() || self.seeds < 5_000 {
             return ExitCode::SUCCESS;
@@ -274,8 +274,8 @@ fn failed(failure: &Failure) -> ExitCode {
     ExitCode::FAILURE
 }
 
-fn cannot(path: &Path, problem: &io::Error) -> ExitCode {
-    eprintln!("cannot write {}: {problem}", path.display());
+fn write_failed(path: &Path, error: &io::Error) -> ExitCode {
+    eprintln!("cannot write {}: {error}", path.display());
     ExitCode::FAILURE
 }
 

@@ -6,12 +6,12 @@ use tenure_core::{Failure, Nonce, OpId, Reply, RequestKind};
 
 use crate::{
     clock::{MILLIS, Micros, SECONDS},
-    coverage::Seen,
-    machine::{Answer, Ask, Told},
+    coverage::Covered,
+    machine::{Answer, AnyInput, Request},
     random::Ppm,
     store::{Arrival, Grant},
-    trace::What,
-    world::{Happens, World},
+    trace::TraceEvent,
+    world::{SimEvent, World},
 };
 
 /// How long a dead connection may go unnoticed by the store: its keep-alive.
@@ -24,108 +24,108 @@ impl World {
         client: usize,
         site: usize,
         op: OpId,
-        ask: Ask,
-        patience: Duration,
+        request: Request,
+        timeout: Duration,
     ) {
-        let patience = Micros::try_from(patience.as_micros()).unwrap_or(Micros::MAX);
-        let arrival = Arrival { client, site, op, ask, patience };
+        let timeout = Micros::try_from(timeout.as_micros()).unwrap_or(Micros::MAX);
+        let arrival = Arrival { client, site, op, request, timeout };
         let now = self.clients[client].clock.read(self.now);
-        if let Some(answer) = self.clients[client].calls.answer(now, ask) {
-            self.coverage.note(Seen::ClaimedByCall);
-            let told = Told::Answered { op, answer };
-            self.after(1, Happens::ToClient { client, life: op.instance, told });
+        if let Some(answer) = self.clients[client].notifications.answer(now, request) {
+            self.coverage.note(Covered::ClaimedLocally);
+            let input = AnyInput::Answered { op, answer };
+            self.after(1, SimEvent::ToClient { client, instance: op.instance, input });
         } else if self.scenario.kind.is_session() {
             self.send_pinned(arrival);
-        } else if self.struck(self.scenario.faults.not_sent) {
+        } else if self.fault_occurs(self.scenario.faults.not_sent) {
             self.fail(client, op, Failure::NotSent);
         } else {
             let cut = self.now < self.clients[client].cut_to[site];
             let copies = if cut { self.cut_off() } else { self.copies() };
-            if copies[0].is_none() && self.struck(self.scenario.faults.reports) {
+            if copies[0].is_none() && self.fault_occurs(self.scenario.faults.reports) {
                 self.fail(client, op, Failure::Unknown);
             }
             for delay in copies.into_iter().flatten() {
-                self.after(delay, Happens::ToStore(arrival));
+                self.after(delay, SimEvent::ToStore(arrival));
             }
         }
     }
 
     /// Brings an answer from the store.
-    pub(crate) fn answer(&mut self, client: usize, site: usize, op: OpId, told: Told) {
+    pub(crate) fn answer(&mut self, client: usize, site: usize, op: OpId, input: AnyInput) {
         if self.scenario.kind.is_session() {
-            self.answer_pinned(client, op, told);
+            self.answer_pinned(client, op, input);
             return;
         }
-        let life = op.instance;
+        let instance = op.instance;
         let cut = self.now < self.clients[client].cut_from[site];
         let copies = if cut { self.cut_off() } else { self.copies() };
-        if copies[0].is_none() && self.struck(self.scenario.faults.reports) {
+        if copies[0].is_none() && self.fault_occurs(self.scenario.faults.reports) {
             self.fail(client, op, Failure::Unknown);
         }
         if copies.iter().flatten().any(|delay| *delay > self.scenario.faults.latency) {
-            self.coverage.note(Seen::Slowed);
+            self.coverage.note(Covered::Slowed);
         }
         for delay in copies.into_iter().flatten() {
-            self.after(delay, Happens::ToClient { client, life, told });
+            self.after(delay, SimEvent::ToClient { client, instance, input });
         }
-        if self.struck(self.scenario.faults.misdelivered) {
-            self.coverage.note(Seen::Misdelivered);
+        if self.fault_occurs(self.scenario.faults.misdelivered) {
+            self.coverage.note(Covered::Misdelivered);
             let other = self.random.between(0, self.clients.len() as u64 - 1) as usize;
             let delay = self.delay();
-            self.after(delay, Happens::ToClient { client: other, life, told });
+            self.after(delay, SimEvent::ToClient { client: other, instance, input });
         }
     }
 
     /// Tells a client that it has the lock.
-    pub(crate) fn call(&mut self, client: usize, grant: Grant) {
+    pub(crate) fn notify_grant(&mut self, client: usize, grant: Grant) {
         let cut = self.now < self.clients[client].cut_from[0];
-        if cut || self.struck(self.scenario.faults.hint_loss) {
-            self.coverage.note(Seen::HintLost);
+        if cut || self.fault_occurs(self.scenario.faults.hint_loss) {
+            self.coverage.note(Covered::HintLost);
             return;
         }
-        let life = self.clients[client].life;
+        let instance = self.clients[client].instance;
         for delay in self.copies().into_iter().flatten() {
-            self.after(delay, Happens::Called { client, life, grant });
+            self.after(delay, SimEvent::GrantNotification { client, instance, grant });
         }
     }
 
     pub(crate) fn hint(&mut self, client: usize) {
         let cut = self.now < self.clients[client].cut_from[0];
-        if cut || self.struck(self.scenario.faults.hint_loss) {
-            self.coverage.note(Seen::HintLost);
+        if cut || self.fault_occurs(self.scenario.faults.hint_loss) {
+            self.coverage.note(Covered::HintLost);
             return;
         }
-        let life = self.clients[client].life;
+        let instance = self.clients[client].instance;
         for delay in self.copies().into_iter().flatten() {
-            self.after(delay, Happens::ToClient { client, life, told: Told::Hint });
+            self.after(delay, SimEvent::ToClient { client, instance, input: AnyInput::Hint });
         }
     }
 
     /// The connection of `nonce` is cut; each end finds out by its own keep-alive.
     pub(crate) fn break_connection(&mut self, nonce: Nonce) {
-        let noticed = self.random.between(0, KEEP_ALIVE);
-        let told_after = self.random.between(0, 2 * KEEP_ALIVE);
+        let store_delay = self.random.between(0, KEEP_ALIVE);
+        let client_delay = self.random.between(0, 2 * KEEP_ALIVE);
         let Some(connection) = self.connections.get(nonce) else { return };
         if std::mem::replace(&mut connection.dead, true) {
             return;
         }
         let client = connection.client;
-        let life = self.clients[client].life;
-        self.after(noticed, Happens::SessionEnds(nonce));
-        let told = Told::SessionLost { nonce };
-        self.after(told_after, Happens::ToClient { client, life, told });
+        let instance = self.clients[client].instance;
+        self.after(store_delay, SimEvent::SessionEnds(nonce));
+        let input = AnyInput::SessionLost { nonce };
+        self.after(client_delay, SimEvent::ToClient { client, instance, input });
     }
 
     /// The store ends a session by itself, as when an administrator terminates it.
     pub(crate) fn kill_session(&mut self, nonce: Nonce) {
-        let told_after = self.random.between(0, SECONDS);
+        let client_delay = self.random.between(0, SECONDS);
         let Some(connection) = self.connections.get(nonce) else { return };
         connection.dead = true;
         let client = connection.client;
-        let life = self.clients[client].life;
-        self.after(0, Happens::SessionEnds(nonce));
-        let told = Told::SessionLost { nonce };
-        self.after(told_after, Happens::ToClient { client, life, told });
+        let instance = self.clients[client].instance;
+        self.after(0, SimEvent::SessionEnds(nonce));
+        let input = AnyInput::SessionLost { nonce };
+        self.after(client_delay, SimEvent::ToClient { client, instance, input });
     }
 
     /// A process dies: its host closes what it had open, unless nobody can hear it.
@@ -136,30 +136,32 @@ impl World {
             let connection = self.connections.of(nonce, client);
             connection.dead = true;
             connection.open = false;
-            self.after(after, Happens::SessionEnds(nonce));
+            self.after(after, SimEvent::SessionEnds(nonce));
         }
     }
 
     fn send_pinned(&mut self, arrival: Arrival) {
-        let Arrival { client, op, ask, .. } = arrival;
-        let nonce = ask.nonce();
+        let Arrival { client, op, request, .. } = arrival;
+        let nonce = request.nonce();
         let cut = self.now < self.clients[client].cut_to[0];
-        let lost = cut || self.struck(self.scenario.faults.loss);
+        let lost = cut || self.fault_occurs(self.scenario.faults.loss);
         let delay = self.delay();
-        if let Ask::Store(RequestKind::Disconnect { .. }) = ask {
+        if let Request::Store(RequestKind::Disconnect { .. }) = request {
             let connection = self.connections.of(nonce, client);
             connection.open = false;
             connection.dead = true;
             let at = connection.reaches_store(self.now + delay);
-            let noticed = if lost { self.random.between(0, KEEP_ALIVE) } else { at - self.now };
-            self.after(noticed, Happens::SessionEnds(nonce));
-            let life = self.clients[client].life;
+            let store_delay = if lost { self.random.between(0, KEEP_ALIVE) } else { at - self.now };
+            self.after(store_delay, SimEvent::SessionEnds(nonce));
+            let instance = self.clients[client].instance;
             let answer = Answer::Store { reply: Reply::Released, as_of: None };
-            let told = Told::Answered { op, answer };
-            self.after(MILLIS, Happens::ToClient { client, life, told });
+            let input = AnyInput::Answered { op, answer };
+            self.after(MILLIS, SimEvent::ToClient { client, instance, input });
             return;
         }
-        if self.struck(self.scenario.faults.not_sent) || !self.connections.of(nonce, client).open {
+        if self.fault_occurs(self.scenario.faults.not_sent)
+            || !self.connections.of(nonce, client).open
+        {
             self.fail(client, op, Failure::NotSent);
             return;
         }
@@ -171,15 +173,17 @@ impl World {
         let dead = connection.dead;
         let at = connection.reaches_store(self.now + delay);
         if !dead {
-            self.after(at - self.now, Happens::ToStore(arrival));
-        } else if self.struck(self.scenario.faults.reports) {
+            self.after(at - self.now, SimEvent::ToStore(arrival));
+        } else if self.fault_occurs(self.scenario.faults.reports) {
             self.fail(client, op, Failure::Unknown);
         }
     }
 
-    fn answer_pinned(&mut self, client: usize, op: OpId, told: Told) {
+    fn answer_pinned(&mut self, client: usize, op: OpId, input: AnyInput) {
         let Some(nonce) = self.connections.carrying(op) else { return };
-        if self.now < self.clients[client].cut_from[0] || self.struck(self.scenario.faults.loss) {
+        if self.now < self.clients[client].cut_from[0]
+            || self.fault_occurs(self.scenario.faults.loss)
+        {
             self.break_connection(nonce);
         }
         let delay = self.delay();
@@ -188,29 +192,32 @@ impl World {
             return;
         }
         let at = connection.reaches_client(self.now + delay);
-        self.after(at - self.now, Happens::ToClient { client, life: op.instance, told });
+        self.after(at - self.now, SimEvent::ToClient { client, instance: op.instance, input });
     }
 
     pub(crate) fn fail(&mut self, client: usize, op: OpId, failure: Failure) {
         if failure == Failure::NotSent {
-            self.coverage.note(Seen::NotSent);
+            self.coverage.note(Covered::NotSent);
         }
         let delay = match failure {
             Failure::NotSent => self.random.between(0, 5 * MILLIS),
             _ => self.delay(),
         };
-        let life = op.instance;
-        self.after(delay, Happens::ToClient { client, life, told: Told::Failed { op, failure } });
+        let instance = op.instance;
+        self.after(
+            delay,
+            SimEvent::ToClient { client, instance, input: AnyInput::Failed { op, failure } },
+        );
     }
 
     /// The delays of each copy that arrives: none, one or two.
     pub(crate) fn copies(&mut self) -> [Option<Micros>; 2] {
-        if self.struck(self.scenario.faults.loss) {
-            self.trace.note(self.now, What::Fault("loses a message", None, 0));
+        if self.fault_occurs(self.scenario.faults.loss) {
+            self.trace.note(self.now, TraceEvent::Fault("loses a message", None, 0));
             return [None; 2];
         }
         let first = self.delay();
-        let second = self.struck(self.scenario.faults.duplicate).then(|| self.delay());
+        let second = self.fault_occurs(self.scenario.faults.duplicate).then(|| self.delay());
         [Some(first), second]
     }
 
@@ -220,16 +227,16 @@ impl World {
     }
 
     pub(crate) fn delay(&mut self) -> Micros {
-        if self.struck(self.scenario.faults.slow) {
+        if self.fault_occurs(self.scenario.faults.slow) {
             return self.random.between(MILLIS, self.scenario.faults.slow_by);
         }
         self.random.between(1, self.scenario.faults.latency)
     }
 
     /// Whether something that goes wrong at this rate does so now.
-    pub(crate) fn struck(&mut self, ppm: Ppm) -> bool {
-        let struck = ppm > 0 && !self.is_calm() && self.random.chance(ppm);
-        self.coverage.faults += u64::from(struck);
-        struck
+    pub(crate) fn fault_occurs(&mut self, ppm: Ppm) -> bool {
+        let fault_occurs = ppm > 0 && !self.faults_stopped() && self.random.chance(ppm);
+        self.coverage.faults += u64::from(fault_occurs);
+        fault_occurs
     }
 }

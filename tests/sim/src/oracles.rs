@@ -5,10 +5,10 @@ use tenure_core::{Basis, Event, Instant, LossReason, Nonce};
 use crate::{
     client::Client,
     clock::{Micros, SECONDS},
-    coverage::Seen,
+    coverage::Covered,
     store::Store,
     violation::{Violation, require},
-    world::{Happens, World},
+    world::{SimEvent, World},
 };
 
 impl World {
@@ -21,35 +21,36 @@ impl World {
             }
             let now = client.clock.read(self.now);
             let Some(held) = client.machine.held(Instant::from_micros(now)) else { continue };
-            let timed = matches!(held.basis, Basis::Term { .. }) && client.ledger.is_trusted();
-            if timed && !self.forgot && !self.lied {
+            let timed =
+                matches!(held.basis, Basis::Term { .. }) && client.checker.is_clock_trusted();
+            if timed && !self.lost_data && !self.false_renewal {
                 require(holder.is_none(), "S1", || {
                     format!("client {number} and client {holder:?} hold at once")
                 })?;
                 holder = Some(number);
-                let kept = client.ledger.nonce().map_or(0, |nonce| self.keeping(nonce));
+                let kept = client.checker.nonce().map_or(0, |nonce| self.sites_reserving(nonce));
                 require(kept >= self.scenario.kind.majority(), "S2", || {
                     format!("client {number} holds {held:?}, which {kept} stores keep for it")
                 })?;
             }
-            client.ledger.claims(now, Some(held))?;
+            client.checker.check_held(now, Some(held))?;
         }
         Ok(())
     }
 
     /// How many stores keep the lock for `nonce`.
-    fn keeping(&self, nonce: Nonce) -> usize {
-        self.sites.iter().filter(|site| site.keeps(nonce, self.now)).count()
+    fn sites_reserving(&self, nonce: Nonce) -> usize {
+        self.sites.iter().filter(|site| site.is_reserved_for(nonce, self.now)).count()
     }
 
     /// A release has freed `nonce`: nobody may still rely on it (S8, S29).
     pub(crate) fn require_not_held(&self, nonce: Nonce) -> Result<(), Violation> {
-        if self.forgot {
+        if self.lost_data {
             return Ok(());
         }
         for (number, client) in self.clients.iter().enumerate() {
-            let holds = client.ledger.is_trusted()
-                && client.ledger.nonce() == Some(nonce)
+            let holds = client.checker.is_clock_trusted()
+                && client.checker.nonce() == Some(nonce)
                 && self.holds(number);
             require(!holds, "S8", || format!("a release freed what client {number} holds"))?;
         }
@@ -63,25 +64,26 @@ impl World {
     }
 
     /// A store has given it the lock, and it does not know yet.
-    pub(crate) fn owns_unknowingly(&self, client: usize) -> bool {
-        let life = self.clients[client].life;
-        let mine = |nonce| self.nonces.get(&nonce).is_some_and(|(_, owner, _)| *owner == life);
+    pub(crate) fn owns_in_store(&self, client: usize) -> bool {
+        let instance = self.clients[client].instance;
+        let mine = |nonce| self.nonces.get(&nonce).is_some_and(|(_, owner, _)| *owner == instance);
         self.sites.iter().any(|site| site.owner(self.now).is_some_and(mine))
     }
 
     /// What the world is made of.
     pub(crate) fn note_scenario(&mut self) {
         for client in &self.clients {
-            self.coverage.note(Seen::ConfigRefused);
+            self.coverage.note(Covered::ConfigRefused);
             let bound = self.scenario.bound;
             let at_bound = |rates: [i32; 2], sign: i32, of: i32| of > 0 && rates[0] == sign * of;
-            let slow = at_bound(client.plan.clock.rates, -1, bound - self.scenario.bound_of_store);
-            if slow || bound == self.scenario.bound_of_store {
-                self.coverage.note(Seen::DriftAtBound);
+            let slow =
+                at_bound(client.plan.clock.rates, -1, bound - self.scenario.store_drift_bound);
+            if slow || bound == self.scenario.store_drift_bound {
+                self.coverage.note(Covered::DriftAtBound);
             }
         }
         if self.scenario.same_host {
-            self.coverage.note(Seen::SameHost);
+            self.coverage.note(Covered::SameHost);
         }
     }
 
@@ -91,17 +93,17 @@ impl World {
         match event {
             Event::Acquired { .. } => {
                 if down > 0 {
-                    self.coverage.note(Seen::AcquiredWithNodesDown);
+                    self.coverage.note(Covered::AcquiredWithNodesDown);
                 }
                 if self.scenario.faults.hint_loss == 1_000_000 {
-                    self.coverage.note(Seen::AcquiredWithoutHints);
+                    self.coverage.note(Covered::AcquiredWithoutHints);
                 }
             }
-            Event::Denied { .. } if majority_down => self.coverage.note(Seen::MajorityDown),
+            Event::Denied { .. } if majority_down => self.coverage.note(Covered::MajorityDown),
             Event::Lost { reason: LossReason::Expired } => {
                 let Client { cut_to, cut_from, .. } = &self.clients[client];
                 if cut_from[0] > self.now && cut_to[0] <= self.now {
-                    self.coverage.note(Seen::LostWhileOnlyAnswersFail);
+                    self.coverage.note(Covered::LostWhileOnlyAnswersFail);
                 }
             }
             _ => {}
@@ -110,15 +112,15 @@ impl World {
 
     /// How long after the last message everything must have sorted itself out.
     pub(crate) fn settling_time(&self) -> Micros {
-        self.scenario.faults.slow_by + 4 * self.scenario.longest_term() + 100 * SECONDS
+        self.scenario.faults.slow_by + 4 * self.scenario.max_ttl() + 100 * SECONDS
     }
 
     /// From here on nothing goes wrong any more.
-    pub(crate) fn calm(&mut self) -> Result<(), Violation> {
-        self.coverage.note(Seen::Calm);
+    pub(crate) fn stop_faults(&mut self) -> Result<(), Violation> {
+        self.coverage.note(Covered::FaultsStopped);
         for (site, plan) in self.sites.iter_mut().zip(&self.scenario.sites) {
             site.stalled_until = 0;
-            site.store.limit_terms(plan.store.terms.1);
+            site.store.cap_ttl(plan.store.ttl_range.1);
         }
         for client in 0..self.clients.len() {
             let state = &mut self.clients[client];
@@ -127,14 +129,14 @@ impl World {
             state.locked_out_until = 0;
             state.paused_until = 0;
             state.undrained_until = 0;
-            self.after(0, Happens::Drain { client });
+            self.after(0, SimEvent::Drain { client });
         }
-        let each = 3 * self.scenario.longest_term() + 50 * SECONDS;
+        let each = 3 * self.scenario.max_ttl() + 50 * SECONDS;
         let bound = self.settling_time()
-            + self.scenario.longest_wait()
+            + self.scenario.rejoin_delay()
             + self.scenario.faults.pause_for
             + each * self.clients.len() as u64;
-        self.after(bound, Happens::TooLate);
+        self.after(bound, SimEvent::LivenessDeadline);
         Ok(())
     }
 

@@ -7,7 +7,7 @@ use tenure_core::{
 };
 
 use crate::{
-    machine::{Machine, Said, Told},
+    machine::{AnyInput, AnyOutput, Machine},
     scenario::{ClientPlan, Kind},
 };
 
@@ -20,7 +20,7 @@ struct Recording {
     config: LeaseConfig,
     instance: u32,
     /// What the host remembered from an earlier life.
-    remembers: Option<Token>,
+    remembered_token: Option<Token>,
     steps: Steps,
 }
 
@@ -46,7 +46,7 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
-    pub(crate) fn begins(&mut self, kind: Kind, plan: &ClientPlan, instance: u32) {
+    pub(crate) fn add_machine(&mut self, kind: Kind, plan: &ClientPlan, instance: u32) {
         let steps = match kind {
             _ if plan.elects && kind.is_quorum() => Steps::QuorumElection(kind.sites(), Vec::new()),
             Kind::Quorum3 => Steps::Quorum3(Vec::new()),
@@ -58,54 +58,54 @@ impl Recorder {
             }
         };
         let config = plan.config;
-        self.machines.push(Recording { config, instance, remembers: None, steps });
+        self.machines.push(Recording { config, instance, remembered_token: None, steps });
     }
 
-    pub(crate) fn remembers(&mut self, instance: u32, token: Token) {
+    pub(crate) fn record_token(&mut self, instance: u32, token: Token) {
         if let Some(machine) = self.machine(instance) {
-            machine.remembers = Some(token);
+            machine.remembered_token = Some(token);
         }
     }
 
-    pub(crate) fn told(&mut self, instance: u32, now: Instant, told: Told) {
+    pub(crate) fn record_input(&mut self, instance: u32, now: Instant, input: AnyInput) {
         let Some(machine) = self.machine(instance) else { return };
         match &mut machine.steps {
             Steps::Lease(steps) => {
-                steps.extend(told.input().map(|input| (now, input, Vec::new())));
+                steps.extend(input.input().map(|input| (now, input, Vec::new())));
             }
             Steps::Quorum3(steps) | Steps::Quorum4(steps) | Steps::Quorum5(steps) => {
-                steps.extend(told.quorum_input().map(|input| (now, input, Vec::new())));
+                steps.extend(input.quorum_input().map(|input| (now, input, Vec::new())));
             }
             Steps::QuorumElection(_, steps) => {
-                steps.extend(told.quorum_election_input().map(|input| (now, input, Vec::new())));
+                steps.extend(input.quorum_election_input().map(|input| (now, input, Vec::new())));
             }
             Steps::Election(steps) => {
-                steps.extend(told.election_input().map(|input| (now, input, Vec::new())));
+                steps.extend(input.election_input().map(|input| (now, input, Vec::new())));
             }
         }
     }
 
-    pub(crate) fn said(&mut self, instance: u32, said: Said) {
+    pub(crate) fn record_output(&mut self, instance: u32, output: AnyOutput) {
         let Some(machine) = self.machine(instance) else { return };
         match &mut machine.steps {
             Steps::Lease(steps) => {
                 if let Some((.., outputs)) = steps.last_mut() {
-                    outputs.extend(said.output());
+                    outputs.extend(output.output());
                 }
             }
             Steps::Quorum3(steps) | Steps::Quorum4(steps) | Steps::Quorum5(steps) => {
                 if let Some((.., outputs)) = steps.last_mut() {
-                    outputs.extend(said.quorum_output());
+                    outputs.extend(output.quorum_output());
                 }
             }
             Steps::QuorumElection(_, steps) => {
                 if let Some((.., outputs)) = steps.last_mut() {
-                    outputs.extend(said.quorum_election_output());
+                    outputs.extend(output.quorum_election_output());
                 }
             }
             Steps::Election(steps) => {
                 if let Some((.., outputs)) = steps.last_mut() {
-                    outputs.extend(said.election_output());
+                    outputs.extend(output.election_output());
                 }
             }
         }
@@ -137,55 +137,63 @@ pub fn replay_trace(bytes: &[u8]) -> Result<usize, String> {
 
 impl Recording {
     fn replay(self) -> Result<usize, String> {
-        let Self { config, instance, remembers, steps } = self;
+        let Self { config, instance, remembered_token, steps } = self;
         let same = match steps {
             Steps::Lease(steps) => {
-                run(Lease::new(config, instance), remembers, steps.into_iter().map(common))
+                run(Lease::new(config, instance), remembered_token, steps.into_iter().map(common))
             }
-            Steps::Election(steps) => {
-                run(Election::new(config, instance), remembers, steps.into_iter().map(common))
-            }
+            Steps::Election(steps) => run(
+                Election::new(config, instance),
+                remembered_token,
+                steps.into_iter().map(common),
+            ),
             Steps::QuorumElection(nodes, steps) => {
                 let steps = steps.into_iter().map(common);
                 match nodes {
-                    3 => run(QuorumElection::<3>::new(config, instance), remembers, steps),
-                    4 => run(QuorumElection::<4>::new(config, instance), remembers, steps),
-                    5 => run(QuorumElection::<5>::new(config, instance), remembers, steps),
+                    3 => run(QuorumElection::<3>::new(config, instance), remembered_token, steps),
+                    4 => run(QuorumElection::<4>::new(config, instance), remembered_token, steps),
+                    5 => run(QuorumElection::<5>::new(config, instance), remembered_token, steps),
                     _ => return Err(format!("machine {instance} has {nodes} nodes, not 3 to 5")),
                 }
             }
-            Steps::Quorum3(steps) => {
-                run(Quorum::<3>::new(config, instance), remembers, steps.into_iter().map(common))
-            }
-            Steps::Quorum4(steps) => {
-                run(Quorum::<4>::new(config, instance), remembers, steps.into_iter().map(common))
-            }
-            Steps::Quorum5(steps) => {
-                run(Quorum::<5>::new(config, instance), remembers, steps.into_iter().map(common))
-            }
+            Steps::Quorum3(steps) => run(
+                Quorum::<3>::new(config, instance),
+                remembered_token,
+                steps.into_iter().map(common),
+            ),
+            Steps::Quorum4(steps) => run(
+                Quorum::<4>::new(config, instance),
+                remembered_token,
+                steps.into_iter().map(common),
+            ),
+            Steps::Quorum5(steps) => run(
+                Quorum::<5>::new(config, instance),
+                remembered_token,
+                steps.into_iter().map(common),
+            ),
         };
         same.map_err(|step| format!("machine {instance} says something else at step {step}"))
     }
 }
 
-fn common<I: Into<Told>, O: Into<Said>>(
+fn common<I: Into<AnyInput>, O: Into<AnyOutput>>(
     (now, input, outputs): Step<I, O>,
-) -> (Instant, Told, Vec<Said>) {
+) -> (Instant, AnyInput, Vec<AnyOutput>) {
     (now, input.into(), outputs.into_iter().map(Into::into).collect())
 }
 
 fn run(
     mut machine: impl Machine,
-    remembers: Option<Token>,
-    steps: impl Iterator<Item = (Instant, Told, Vec<Said>)>,
+    remembered_token: Option<Token>,
+    steps: impl Iterator<Item = (Instant, AnyInput, Vec<AnyOutput>)>,
 ) -> Result<usize, usize> {
-    if let Some(token) = remembers {
+    if let Some(token) = remembered_token {
         machine.remember(token);
     }
     let mut taken = 0;
-    for (now, told, recorded) in steps {
-        machine.handle(now, told);
-        if recorded.iter().any(|said| machine.poll() != *said) {
+    for (now, input, recorded) in steps {
+        machine.handle(now, input);
+        if recorded.iter().any(|output| machine.poll() != *output) {
             return Err(taken);
         }
         taken += 1;

@@ -20,7 +20,7 @@ use crate::{
     violation::{Violation, require},
 };
 
-const TERM: Micros = 3 * SECONDS;
+const TTL: Micros = 3 * SECONDS;
 const LENGTH: Micros = 60 * SECONDS;
 
 /// What happened in runs that broke nothing.
@@ -35,24 +35,24 @@ pub struct RecordCoverage {
     pub takeovers: u64,
 }
 
-/// Runs these seeds on the record store. `by_harm_alone` leaves S41 itself unchecked.
+/// Runs these seeds on the record store. `outcomes_only` leaves S41 itself unchecked.
 ///
 /// # Errors
 ///
 /// The first failure, as `INVARIANT broken by seed N` and a line with the reason.
 pub fn run_records(
     seeds: impl Iterator<Item = u64>,
-    by_harm_alone: bool,
+    outcomes_only: bool,
 ) -> Result<RecordCoverage, String> {
     let mut coverage = RecordCoverage::default();
     for seed in seeds {
-        let outcome = World::new(seed, by_harm_alone, &mut coverage).run();
+        let outcome = World::new(seed, outcomes_only, &mut coverage).run();
         outcome.map_err(|it| format!("{} broken by seed {seed}\n{}", it.invariant, it.why))?;
     }
     Ok(coverage)
 }
 
-enum Happening {
+enum SimEvent {
     Tick,
     Acquire,
     Release,
@@ -66,7 +66,7 @@ struct Client {
     clock: Clock,
     seen: Option<Seen>,
     /// Raised by each crash. Nothing reaches an earlier process.
-    life: u32,
+    instance: u32,
     wake: Option<Micros>,
 }
 
@@ -74,13 +74,13 @@ struct World<'c> {
     random: Random,
     now: Micros,
     /// By time and then by order of scheduling, with the client and its life.
-    queue: BTreeMap<(Micros, u64), (usize, u32, Happening)>,
+    queue: BTreeMap<(Micros, u64), (usize, u32, SimEvent)>,
     scheduled: u64,
     clients: Vec<Client>,
     loss: Ppm,
     /// The stored document, and when it was written.
     object: Option<(String, Micros)>,
-    tells_age: bool,
+    reports_age: bool,
     /// Every document so far, unless only harm is judged.
     history: Option<BTreeSet<String>>,
     last_token: Option<Token>,
@@ -88,35 +88,35 @@ struct World<'c> {
 }
 
 impl<'c> World<'c> {
-    fn new(seed: u64, by_harm_alone: bool, coverage: &'c mut RecordCoverage) -> Self {
+    fn new(seed: u64, outcomes_only: bool, coverage: &'c mut RecordCoverage) -> Self {
         let mut random = Random::new(seed);
         let clients = (0..random.between(2, 4)).map(|_| {
             let clock = Clock::new(random.between(0, LENGTH), random.between(0, 800) as i32 - 400);
-            Client { lease: lease(0), clock, seen: None, life: 0, wake: None }
+            Client { lease: lease(0), clock, seen: None, instance: 0, wake: None }
         });
         Self {
             clients: clients.collect(),
             loss: random.pick(&[0, 20_000, 150_000]),
-            tells_age: random.coin(),
+            reports_age: random.coin(),
             random,
             now: 0,
             queue: BTreeMap::new(),
             scheduled: 0,
             object: None,
-            history: (!by_harm_alone).then(BTreeSet::new),
+            history: (!outcomes_only).then(BTreeSet::new),
             last_token: None,
             coverage,
         }
     }
 
     fn run(mut self) -> Result<(), Violation> {
-        (0..self.clients.len()).for_each(|client| self.within(TERM, client, Happening::Acquire));
-        while let Some(((now, _), (client, life, happening))) = self.queue.pop_first() {
+        (0..self.clients.len()).for_each(|client| self.within(TTL, client, SimEvent::Acquire));
+        while let Some(((now, _), (client, instance, sim_event))) = self.queue.pop_first() {
             if now > LENGTH {
                 break;
             }
             self.now = now;
-            self.happen(client, life, happening)?;
+            self.dispatch(client, instance, sim_event)?;
             let holds =
                 |it: &&Client| it.lease.held(Instant::from_micros(it.clock.read(now))).is_some();
             let holders = self.clients.iter().filter(holds).count();
@@ -125,20 +125,25 @@ impl<'c> World<'c> {
         Ok(())
     }
 
-    fn happen(&mut self, client: usize, life: u32, happening: Happening) -> Result<(), Violation> {
-        let is_alive = self.clients[client].life == life;
-        let input = match happening {
+    fn dispatch(
+        &mut self,
+        client: usize,
+        instance: u32,
+        sim_event: SimEvent,
+    ) -> Result<(), Violation> {
+        let is_alive = self.clients[client].instance == instance;
+        let input = match sim_event {
             // A request outlives its sender.
-            Happening::Arrives(request) => {
+            SimEvent::Arrives(request) => {
                 let (op, conversation, operation) = *request;
                 let answer = self.execute(operation)?;
                 if is_alive {
-                    self.send(client, Happening::Returns(Box::new((op, conversation, answer))));
+                    self.send(client, SimEvent::Returns(Box::new((op, conversation, answer))));
                 }
                 return Ok(());
             }
             _ if !is_alive => return Ok(()),
-            Happening::Returns(response) => {
+            SimEvent::Returns(response) => {
                 let (op, mut conversation, answer) = *response;
                 let step = conversation.next(answer, self.reading(client));
                 let known = &mut self.clients[client].seen;
@@ -146,18 +151,19 @@ impl<'c> World<'c> {
                 *known = conversation.seen().map(merged).or(*known);
                 self.proceed(client, op, conversation, step)
             }
-            Happening::Crash => {
+            SimEvent::Crash => {
                 let crashed = &mut self.clients[client];
-                (crashed.lease, crashed.seen, crashed.life) = (lease(life + 1), None, life + 1);
+                (crashed.lease, crashed.seen, crashed.instance) =
+                    (lease(instance + 1), None, instance + 1);
                 crashed.wake = None;
-                self.within(TERM, client, Happening::Acquire);
+                self.within(TTL, client, SimEvent::Acquire);
                 return Ok(());
             }
-            Happening::Acquire => {
+            SimEvent::Acquire => {
                 Input::Acquire { entropy: self.random.bytes(), wait: Wait::Forever }
             }
-            Happening::Release => Input::Release,
-            Happening::Tick => Input::Tick,
+            SimEvent::Release => Input::Release,
+            SimEvent::Tick => Input::Tick,
         };
         self.drive(client, input)
     }
@@ -177,18 +183,18 @@ impl<'c> World<'c> {
                     require(last < Some(token), "S13", || format!("{token} after {last:?}"))?;
                     self.coverage.grants += 1;
                     let crashes = self.random.chance(250_000);
-                    let end = if crashes { Happening::Crash } else { Happening::Release };
-                    self.within(3 * TERM, client, end);
+                    let end = if crashes { SimEvent::Crash } else { SimEvent::Release };
+                    self.within(3 * TTL, client, end);
                 }
                 Output::Event { event: Event::Closed, .. } => {
-                    self.within(TERM, client, Happening::Acquire);
+                    self.within(TTL, client, SimEvent::Acquire);
                 }
                 Output::Event { .. } => {}
                 Output::Wait(until) => {
                     let Client { clock, wake, .. } = &mut self.clients[client];
                     let next = until.map(|until| clock.when(self.now + 1, until.as_micros()));
                     if let Some(at) = next.filter(|_| next != std::mem::replace(wake, next)) {
-                        self.at(at, client, Happening::Tick);
+                        self.at(at, client, SimEvent::Tick);
                     }
                     return Ok(());
                 }
@@ -206,12 +212,12 @@ impl<'c> World<'c> {
     ) -> Input {
         match step {
             Step::Send(operation) => {
-                self.send(client, Happening::Arrives(Box::new((op, conversation, operation))));
+                self.send(client, SimEvent::Arrives(Box::new((op, conversation, operation))));
                 Input::Tick
             }
             Step::Done(Ok(reply)) => Input::Reply { op, reply, as_of: None },
-            Step::Done(Err(trouble)) => {
-                Input::Failed { op, failure: conversation.interrupted(trouble.failure()) }
+            Step::Done(Err(error)) => {
+                Input::Failed { op, failure: conversation.interrupted(error.failure()) }
             }
         }
     }
@@ -220,7 +226,7 @@ impl<'c> World<'c> {
         let current = self.object.as_ref().and_then(|(body, written)| {
             let (record, writes) = Document::read(body.as_bytes())?;
             // The store's clock may be as fast as any client's.
-            let age = (self.now - written) * u64::from(self.tells_age) * 10_004 / 10_000;
+            let age = (self.now - written) * u64::from(self.reports_age) * 10_004 / 10_000;
             Some((record, hash(body).with_writes(writes), Duration::from_micros(age)))
         });
         let record = match (operation, current) {
@@ -249,21 +255,21 @@ impl<'c> World<'c> {
         Ok(Answer::Written(version))
     }
 
-    fn send(&mut self, client: usize, message: Happening) {
+    fn send(&mut self, client: usize, message: SimEvent) {
         if !self.random.chance(self.loss) {
-            let longest = if self.random.chance(self.loss) { 2 * TERM } else { 50 * MILLIS };
+            let longest = if self.random.chance(self.loss) { 2 * TTL } else { 50 * MILLIS };
             self.within(longest, client, message);
         }
     }
 
-    fn within(&mut self, longest: Micros, client: usize, happening: Happening) {
+    fn within(&mut self, longest: Micros, client: usize, sim_event: SimEvent) {
         let at = self.now + self.random.between(1, longest);
-        self.at(at, client, happening);
+        self.at(at, client, sim_event);
     }
 
-    fn at(&mut self, at: Micros, client: usize, happening: Happening) {
+    fn at(&mut self, at: Micros, client: usize, sim_event: SimEvent) {
         self.scheduled += 1;
-        self.queue.insert((at, self.scheduled), (client, self.clients[client].life, happening));
+        self.queue.insert((at, self.scheduled), (client, self.clients[client].instance, sim_event));
     }
 
     fn reading(&self, client: usize) -> Instant {
@@ -272,7 +278,7 @@ impl<'c> World<'c> {
 }
 
 fn lease(instance: u32) -> Lease {
-    let config = LeaseConfig::builder().term(Duration::from_micros(TERM)).waiting(Waiting::Poll);
+    let config = LeaseConfig::builder().ttl(Duration::from_micros(TTL)).waiting(Waiting::Poll);
     Lease::new(config.build().unwrap_or_else(|error| unreachable!("{error}")), instance)
 }
 

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// How much of what happened goes into a failure's message.
-const LAST: usize = 30;
+const FAILURE_TRACE_LEN: usize = 30;
 
 /// Seeds that a thread takes at once.
 const CHUNK: u64 = 64;
@@ -32,8 +32,8 @@ const CHUNK: u64 = 64;
 /// The first invariant that did not hold.
 pub fn run(seed: u64, settings: Settings) -> Result<Coverage, Failure> {
     // Nothing is written down on the way. A seed that fails is run once more for its last events.
-    let outcome = conclude(seed, settings, &mut build(seed, settings, 0));
-    outcome.or_else(|_| conclude(seed, settings, &mut build(seed, settings, LAST)))
+    let outcome = run_world(seed, settings, &mut build(seed, settings, 0));
+    outcome.or_else(|_| run_world(seed, settings, &mut build(seed, settings, FAILURE_TRACE_LEN)))
 }
 
 /// Runs `seeds` seeds, from `first` on, on as many threads as there are processors. What comes out
@@ -59,7 +59,7 @@ pub fn survey(first: u64, seeds: u64, settings: Settings) -> (Summary, BTreeMap<
 pub fn replay(seed: u64, settings: Settings) -> Replay {
     let mut world = build(seed, settings, usize::MAX);
     world.record();
-    let outcome = conclude(seed, settings, &mut world);
+    let outcome = run_world(seed, settings, &mut world);
     Replay { seed, settings, world, outcome }
 }
 
@@ -84,7 +84,7 @@ impl Replay {
 
     /// Line by line.
     #[must_use]
-    pub fn story(&self) -> String {
+    pub fn log(&self) -> String {
         format!("{:#?}\n{}", self.world.scenario, self.world.trace)
     }
 
@@ -155,7 +155,7 @@ fn build(seed: u64, settings: Settings, keep: usize) -> World {
     World::new(scenario, random, Trace::of_last(keep))
 }
 
-fn conclude(seed: u64, settings: Settings, world: &mut World) -> Result<Coverage, Failure> {
+fn run_world(seed: u64, settings: Settings, world: &mut World) -> Result<Coverage, Failure> {
     // A machine that panics is a finding like any other, and its seed must be told.
     let outcome = catch_unwind(AssertUnwindSafe(|| world.run())).unwrap_or_else(|_| {
         Err(Violation { invariant: "panic", why: "see the message above".into() })
@@ -168,7 +168,7 @@ fn conclude(seed: u64, settings: Settings, world: &mut World) -> Result<Coverage
             kind: world.scenario.kind,
             at: world.now,
             violation,
-            trace: Box::new(world.trace.last(LAST)),
+            trace: Box::new(world.trace.last(FAILURE_TRACE_LEN)),
         }),
     }
 }

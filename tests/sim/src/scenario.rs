@@ -6,7 +6,7 @@ use crate::{
     bounds,
     clock::{MILLIS, Micros, SECONDS},
     random::{Ppm, Random},
-    settings::{Settings, Weather},
+    settings::{Profile, Settings},
     store::{ClockTokens, StorePlan},
     violation::Violation,
 };
@@ -75,7 +75,7 @@ pub(crate) struct Scenario {
     pub(crate) kind: Kind,
     /// The bound on the drift of a client's clock and a store's, and the stores' share in it.
     pub(crate) bound: i32,
-    pub(crate) bound_of_store: i32,
+    pub(crate) store_drift_bound: i32,
     pub(crate) clients: Vec<ClientPlan>,
     pub(crate) sites: Vec<SitePlan>,
     pub(crate) faults: Faults,
@@ -88,14 +88,14 @@ pub(crate) struct Scenario {
     /// A holder raises the fence before it first reads.
     pub(crate) installs: bool,
     /// The resource loses its fence when it restarts.
-    pub(crate) gate_forgets: bool,
+    pub(crate) resource_loses_fence: bool,
     /// The first two clients draw the same entropy.
     pub(crate) clones: bool,
     pub(crate) amnesia: Amnesia,
     /// Nodes may lose their counters, so nobody expects that tokens rise.
     pub(crate) may_regress: bool,
     /// From here on nothing goes wrong any more, and everybody must get the lock.
-    pub(crate) calm_from: Micros,
+    pub(crate) faults_stop_at: Micros,
 }
 
 /// A store, or one node.
@@ -127,11 +127,11 @@ pub(crate) struct ClientPlan {
     pub(crate) grace: Micros,
     /// The shortest and the longest pause between two polls.
     pub(crate) poll: (Micros, Micros),
-    pub(crate) by_harm_alone: bool,
+    pub(crate) outcomes_only: bool,
     /// It holds an election, and not a mere lock.
     pub(crate) elects: bool,
     /// Its configuration was accepted, or one at the bounds was not rightly judged.
-    pub(crate) judged: Result<(), Violation>,
+    pub(crate) config_check: Result<(), Violation>,
 }
 
 /// What comes off a term before it may be relied on.
@@ -144,18 +144,18 @@ pub(crate) struct Deductions {
 
 impl Deductions {
     /// D1: ρ, the store's tick and a margin come off what was granted.
-    pub(crate) fn usable(&self, term: Duration) -> Micros {
-        let term = term.as_micros();
-        let drift = (term * u128::from(self.drift)).div_ceil(1_000_000);
+    pub(crate) fn usable(&self, ttl: Duration) -> Micros {
+        let ttl = ttl.as_micros();
+        let drift = (ttl * u128::from(self.drift)).div_ceil(1_000_000);
         let off = drift + u128::from(self.quantum + self.margin);
-        term.saturating_sub(off) as Micros
+        ttl.saturating_sub(off) as Micros
     }
 
     /// L1: how long after its last renewal a lease is certainly gone.
-    pub(crate) fn lapse(&self, term: Duration) -> Micros {
-        let term = term.as_micros();
-        let drift = (term * u128::from(self.drift)).div_ceil(1_000_000);
-        (term + drift) as Micros + self.quantum
+    pub(crate) fn max_lifetime(&self, ttl: Duration) -> Micros {
+        let ttl = ttl.as_micros();
+        let drift = (ttl * u128::from(self.drift)).div_ceil(1_000_000);
+        (ttl + drift) as Micros + self.quantum
     }
 }
 
@@ -169,13 +169,13 @@ pub(crate) struct ClockPlan {
 /// What an application does with its lease.
 #[derive(Clone, Debug)]
 pub(crate) struct AppPlan {
-    pub(crate) think: Micros,
+    pub(crate) start_delay: Micros,
     pub(crate) hold: Micros,
     pub(crate) step: Micros,
     /// How likely it is, at each step, to stop waiting.
-    pub(crate) impatience: Ppm,
+    pub(crate) cancel_chance: Ppm,
     /// How likely it is to ask for a lease that it already has or waits for.
-    pub(crate) greed: Ppm,
+    pub(crate) reacquire_chance: Ppm,
     /// How late a write may reach the resource after the check that the lease is held.
     pub(crate) write_delay: Micros,
 }
@@ -214,34 +214,34 @@ pub(crate) struct Faults {
     pub(crate) break_every: Micros,
     pub(crate) flush_every: Micros,
     pub(crate) spurious_hint_every: Micros,
-    pub(crate) term_change_every: Micros,
+    pub(crate) ttl_change_every: Micros,
     pub(crate) node_crash_every: Micros,
     pub(crate) amnesia_every: Micros,
     pub(crate) failover_every: Micros,
-    pub(crate) gate_restart_every: Micros,
+    pub(crate) resource_restart_every: Micros,
 }
 
 impl Scenario {
     pub(crate) fn new(seed: u64, settings: Settings) -> (Self, Random) {
         let mut random = Random::new(seed);
-        let mut scenario = match settings.weather {
-            Weather::DriftAtBound => Self::of_drift(seed, &mut random, 0),
-            Weather::DriftBeyondBound => Self::of_drift(seed, &mut random, 1),
-            weather => Self::swarm(seed, &mut random, weather),
+        let mut scenario = match settings.profile {
+            Profile::DriftAtBound => Self::of_drift(seed, &mut random, 0),
+            Profile::DriftBeyondBound => Self::of_drift(seed, &mut random, 1),
+            profile => Self::swarm(seed, &mut random, profile),
         };
         for client in &mut scenario.clients {
-            client.by_harm_alone = settings.by_harm_alone;
+            client.outcomes_only = settings.outcomes_only;
         }
         settings.limit(&mut scenario);
         (scenario, random)
     }
 
-    fn swarm(seed: u64, random: &mut Random, weather: Weather) -> Self {
+    fn swarm(seed: u64, random: &mut Random, profile: Profile) -> Self {
         let nodes = [Kind::Quorum3, Kind::Quorum4, Kind::Quorum5];
-        let clock_tokens = ClockTokens::of(weather);
-        let kinds = match weather {
+        let clock_tokens = ClockTokens::of(profile);
+        let kinds = match profile {
             _ if clock_tokens.is_some() => &[Kind::Polled, Kind::Hinted][..],
-            Weather::Amnesia | Weather::DelayedRestart => &nodes[..],
+            Profile::Amnesia | Profile::DelayedRestart => &nodes[..],
             _ => &Kind::ALL[..],
         };
         let kind = kinds[(seed % kinds.len() as u64) as usize];
@@ -249,22 +249,22 @@ impl Scenario {
         let some = random.between(0, bound as u64) as i32;
         let at_store = random.pick(&[0, bound / 2, bound, some]);
         let tick = random.pick(&[1, MILLIS, MILLIS, 100 * MILLIS]);
-        let base_term = random.between(10, 50) * SECONDS;
+        let base_ttl = random.between(10, 50) * SECONDS;
         let mut sites: Vec<_> = (0..kind.sites())
             .map(|_| SitePlan {
-                store: StorePlan::new(random, kind, tick, base_term),
+                store: StorePlan::new(random, kind, tick, base_ttl),
                 clock: ClockPlan::new(random, at_store),
             })
             .collect();
         for site in &mut sites {
             // By the seed itself, so that no other draw changes.
-            site.store.hands_on = seed / kinds.len() as u64 % 2 == 1;
+            site.store.hands_off = seed / kinds.len() as u64 % 2 == 1;
         }
         let deductions = Deductions { drift: bound as Ppm, quantum: tick, margin: MILLIS };
         let mut clients: Vec<_> = (0..random.between(2, 5))
             .map(|_| {
                 let clock = ClockPlan::new(random, bound - at_store);
-                ClientPlan::new(random, kind, base_term, deductions, clock)
+                ClientPlan::new(random, kind, base_ttl, deductions, clock)
             })
             .collect();
         let one_in = if kind.is_quorum() { 4 } else { 2 };
@@ -275,7 +275,7 @@ impl Scenario {
         if same_host {
             clients[1].clock = clients[0].clock.clone();
         }
-        let faultless = weather == Weather::Swarm && random.between(0, 15) == 0;
+        let faultless = profile == Profile::Swarm && random.between(0, 15) == 0;
         let may_regress = kind.is_quorum() && random.between(0, 3) == 0;
         let mut faults =
             if faultless { Faults::none(random) } else { Faults::swarm(random, kind, may_regress) };
@@ -287,34 +287,34 @@ impl Scenario {
         let mut scenario = Self {
             kind,
             bound,
-            bound_of_store: at_store,
+            store_drift_bound: at_store,
             clients,
             sites,
             faultless,
             same_host,
             ordered: random.coin(),
-            installs: weather != Weather::NoInstall,
-            gate_forgets: weather == Weather::GateForgets,
-            clones: weather == Weather::Clones,
+            installs: profile != Profile::NoInstall,
+            resource_loses_fence: profile == Profile::ResourceLosesFence,
+            clones: profile == Profile::Clones,
             amnesia,
             may_regress,
-            calm_from: random.between(200, 500) * SECONDS,
+            faults_stop_at: random.between(200, 500) * SECONDS,
             faults: Faults::default(),
         };
-        if let Weather::Amnesia | Weather::DelayedRestart = weather {
+        if let Profile::Amnesia | Profile::DelayedRestart = profile {
             // The same, but nobody was told to expect it.
             faults.amnesia_every = random.between(25, 100) * SECONDS;
             scenario.may_regress = false;
-            let delayed = weather == Weather::DelayedRestart;
+            let delayed = profile == Profile::DelayedRestart;
             scenario.amnesia = if delayed { Amnesia::Delayed } else { Amnesia::Unnoticed };
         }
-        if weather == Weather::GateForgets {
-            faults.gate_restart_every = random.between(5, 25) * SECONDS;
+        if profile == Profile::ResourceLosesFence {
+            faults.resource_restart_every = random.between(5, 25) * SECONDS;
         }
         if clock_tokens.is_some() {
             faults.flush_every = random.between(10, 60) * SECONDS;
             let store = &mut scenario.sites[0].store;
-            (store.clock_tokens, store.counts_from) = (clock_tokens, 0);
+            (store.clock_tokens, store.initial_counter) = (clock_tokens, 0);
         }
         scenario.faults = faults;
         scenario
@@ -326,7 +326,7 @@ impl Scenario {
         let kinds = [Kind::Polled, Kind::Queue, Kind::Quorum3];
         let kind = kinds[(seed % kinds.len() as u64) as usize];
         let bound: i32 = random.pick(&[100, 1_000, 20_000, 100_000]);
-        let base_term = random.between(30, 60) * SECONDS;
+        let base_ttl = random.between(30, 60) * SECONDS;
         let sites = (0..kind.sites())
             .map(|_| SitePlan {
                 store: StorePlan::plain(1),
@@ -338,33 +338,38 @@ impl Scenario {
             .map(|_| {
                 let rate = -(bound + excess);
                 let clock = ClockPlan { reading: random.between(0, SECONDS), rates: [rate, rate] };
-                let plan = ClientPlan::new(random, kind, base_term, deductions, clock);
-                let app = AppPlan { hold: 4 * base_term, impatience: 0, greed: 0, ..plan.app };
+                let plan = ClientPlan::new(random, kind, base_ttl, deductions, clock);
+                let app = AppPlan {
+                    hold: 4 * base_ttl,
+                    cancel_chance: 0,
+                    reacquire_chance: 0,
+                    ..plan.app
+                };
                 ClientPlan { app, ..plan }
             })
             .collect();
         Self {
             kind,
             bound,
-            bound_of_store: 0,
+            store_drift_bound: 0,
             clients,
             sites,
             faults: Faults {
                 latency: 3,
                 reports: 1_000_000,
                 partition_every: 20 * SECONDS,
-                partition_for: 2 * base_term,
+                partition_for: 2 * base_ttl,
                 ..Faults::default()
             },
             faultless: false,
             same_host: false,
             ordered: true,
             installs: true,
-            gate_forgets: false,
+            resource_loses_fence: false,
             clones: false,
             amnesia: Amnesia::Sentinel,
             may_regress: false,
-            calm_from: 600 * SECONDS,
+            faults_stop_at: 600 * SECONDS,
         }
     }
 
@@ -373,51 +378,52 @@ impl Scenario {
     }
 
     /// How long an operator waits until nothing of an attempt can be under way any more.
-    pub(crate) fn longest_wait(&self) -> Micros {
-        2 * self.longest_term()
+    pub(crate) fn rejoin_delay(&self) -> Micros {
+        2 * self.max_ttl()
     }
 
-    pub(crate) fn longest_term(&self) -> Micros {
+    pub(crate) fn max_ttl(&self) -> Micros {
         let asked = self.clients.iter().map(|plan| plan.config.term().as_micros() as Micros).max();
-        let granted = self.sites.iter().map(|site| site.store.terms.0).max();
+        let granted = self.sites.iter().map(|site| site.store.ttl_range.0).max();
         asked.max(granted).unwrap_or(0)
     }
 }
 
 impl ClockTokens {
-    fn of(weather: Weather) -> Option<Self> {
+    fn of(profile: Profile) -> Option<Self> {
         let sound = Self { setback: 0, old_client: None };
-        match weather {
-            Weather::ClockTokens => Some(sound),
-            Weather::ClockTokensBehind => Some(Self { setback: 60 * SECONDS, ..sound }),
-            Weather::ClockTokensMixed => Some(Self { old_client: Some(0), ..sound }),
+        match profile {
+            Profile::ClockTokens => Some(sound),
+            Profile::ClockTokensBehind => Some(Self { setback: 60 * SECONDS, ..sound }),
+            Profile::ClockTokensMixed => Some(Self { old_client: Some(0), ..sound }),
             _ => None,
         }
     }
 }
 
 impl StorePlan {
-    fn new(random: &mut Random, kind: Kind, tick: Micros, base_term: Micros) -> Self {
-        let terms = match random.between(0, 7) {
-            0 => (base_term * 5 / 2, Micros::MAX),
-            1 => (0, base_term * 9 / 10),
+    fn new(random: &mut Random, kind: Kind, tick: Micros, base_ttl: Micros) -> Self {
+        let ttl_range = match random.between(0, 7) {
+            0 => (base_ttl * 5 / 2, Micros::MAX),
+            1 => (0, base_ttl * 9 / 10),
             _ => (0, Micros::MAX),
         };
         Self {
             tick,
-            terms,
-            tells_rest: random.coin(),
-            tells_holder: random.coin(),
-            hands_on: false,
+            ttl_range,
+            reports_remaining: random.coin(),
+            reports_holder: random.coin(),
+            hands_off: false,
             queue_grants: random.coin(),
             renews_exactly: random.coin(),
-            counts_from: match random.between(0, 39) {
+            initial_counter: match random.between(0, 39) {
                 0 if matches!(kind, Kind::Polled | Kind::Hinted | Kind::Queue) => {
                     Token::MAX.get() - random.between(1, 20)
                 }
                 _ => 0,
             },
-            lies: matches!(kind, Kind::Polled | Kind::Hinted) && random.between(0, 15) == 0,
+            renews_falsely: matches!(kind, Kind::Polled | Kind::Hinted)
+                && random.between(0, 15) == 0,
             clock_tokens: None,
         }
     }
@@ -426,14 +432,14 @@ impl StorePlan {
     pub(crate) fn plain(tick: Micros) -> Self {
         Self {
             tick,
-            terms: (0, Micros::MAX),
-            tells_rest: false,
-            tells_holder: false,
-            hands_on: false,
+            ttl_range: (0, Micros::MAX),
+            reports_remaining: false,
+            reports_holder: false,
+            hands_off: false,
             queue_grants: true,
             renews_exactly: false,
-            counts_from: 0,
-            lies: false,
+            initial_counter: 0,
+            renews_falsely: false,
             clock_tokens: None,
         }
     }
@@ -443,12 +449,12 @@ impl ClientPlan {
     fn new(
         random: &mut Random,
         kind: Kind,
-        base_term: Micros,
+        base_ttl: Micros,
         deductions: Deductions,
         clock: ClockPlan,
     ) -> Self {
         // Not every client asks for the same: half a fleet may have been upgraded.
-        let term = base_term * random.pick(&[100, 100, 100, 80, 130]) / 100;
+        let ttl = base_ttl * random.pick(&[100, 100, 100, 80, 130]) / 100;
         let floor = random.between(25, 250) * MILLIS;
         let waiting = match kind {
             Kind::Polled | Kind::Session | Kind::Quorum3 | Kind::Quorum4 | Kind::Quorum5 => {
@@ -459,34 +465,34 @@ impl ClientPlan {
             Kind::Blocking => Waiting::Block,
         };
         // The default, or any other that leaves room for two renewals.
-        let usual = (term / 10).clamp(100 * MILLIS, 5 * SECONDS);
-        let chosen = random.coin().then(|| term / random.between(9, 30));
+        let usual = (ttl / 10).clamp(100 * MILLIS, 5 * SECONDS);
+        let chosen = random.coin().then(|| ttl / random.between(9, 30));
         let mut builder = LeaseConfig::builder();
         if let Some(grace) = chosen {
             builder = builder.grace(Duration::from_micros(grace));
         }
         let (grace, ceiling) = (chosen.unwrap_or(usual), floor * random.between(4, 30));
         let builder = builder
-            .term(Duration::from_micros(term))
+            .ttl(Duration::from_micros(ttl))
             .drift(Drift::from_ppm(deductions.drift))
             .quantum(Duration::from_micros(deductions.quantum))
             .margin(Duration::from_micros(deductions.margin))
-            .attempt_timeout(Duration::from_micros(term / random.between(8, 16)))
+            .attempt_timeout(Duration::from_micros(ttl / random.between(8, 16)))
             .poll_pause(Duration::from_micros(floor), Duration::from_micros(ceiling))
             .waiting(waiting)
             // Two clients in three. This draws no number, so a seed keeps its other choices.
             .retry_refusals(!(floor / MILLIS).is_multiple_of(3))
             .assurance(if kind.is_session() { Assurance::Session } else { Assurance::Term });
-        let built = bounds::build(builder, term, grace, deductions);
+        let built = bounds::build(builder, ttl, grace, deductions);
         Self {
             config: builder.build().unwrap_or_default(),
-            judged: built.map(|_| ()),
+            config_check: built.map(|_| ()),
             grace,
             poll: (floor, ceiling),
             deductions,
             clock,
-            app: AppPlan::new(random, term),
-            by_harm_alone: false,
+            app: AppPlan::new(random, ttl),
+            outcomes_only: false,
             elects: false,
         }
     }
@@ -502,14 +508,14 @@ impl ClockPlan {
 }
 
 impl AppPlan {
-    fn new(random: &mut Random, term: Micros) -> Self {
+    fn new(random: &mut Random, ttl: Micros) -> Self {
         Self {
-            think: random.between(1, 15_000) * MILLIS,
-            hold: term * random.between(1, 30) / 10,
+            start_delay: random.between(1, 15_000) * MILLIS,
+            hold: ttl * random.between(1, 30) / 10,
             step: random.between(250, 4_000) * MILLIS,
-            impatience: random.pick(&[0, 10_000, 100_000]),
-            greed: random.pick(&[0, 0, 20_000]),
-            write_delay: random.pick(&[10 * MILLIS, SECONDS, 2 * term]),
+            cancel_chance: random.pick(&[0, 10_000, 100_000]),
+            reacquire_chance: random.pick(&[0, 0, 20_000]),
+            write_delay: random.pick(&[10 * MILLIS, SECONDS, 2 * ttl]),
         }
     }
 }
@@ -562,8 +568,8 @@ impl Faults {
         faults.node_crash_every = if kind.is_quorum() { every(random, 2) } else { 0 };
         faults.amnesia_every = if kind.is_quorum() { every(random, 5) } else { 0 };
         faults.failover_every = if may_regress { every(random, 5) } else { 0 };
-        faults.gate_restart_every = every(random, 5);
-        faults.term_change_every = if random.coin() { every(random, 10) } else { 0 };
+        faults.resource_restart_every = every(random, 5);
+        faults.ttl_change_every = if random.coin() { every(random, 10) } else { 0 };
         faults
     }
 }

@@ -8,7 +8,7 @@ use crate::{
 /// What kind of weather the worlds have.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Weather {
+pub enum Profile {
     /// Each seed has a random subset of the faults, at random rates; one in sixteen has none.
     #[default]
     Swarm,
@@ -26,7 +26,7 @@ pub enum Weather {
     /// the tokens (S13).
     DelayedRestart,
     /// The resource loses its fence when it restarts (S17, S18).
-    GateForgets,
+    ResourceLosesFence,
     /// Two hosts draw the same entropy, as a machine and its clone may. Both hold at once (S1).
     Clones,
     /// A token is the greater of the counter plus one and the store's time in microseconds, and the
@@ -39,7 +39,7 @@ pub enum Weather {
     ClockTokensMixed,
 }
 
-impl Weather {
+impl Profile {
     /// The flags of the command line, and what they choose.
     pub const FLAGS: [(&str, Self); 10] = [
         ("--drift-at-bound", Self::DriftAtBound),
@@ -47,7 +47,7 @@ impl Weather {
         ("--no-install", Self::NoInstall),
         ("--amnesia", Self::Amnesia),
         ("--delayed-restart", Self::DelayedRestart),
-        ("--gate-forgets", Self::GateForgets),
+        ("--gate-forgets", Self::ResourceLosesFence),
         ("--clones", Self::Clones),
         ("--clock-tokens", Self::ClockTokens),
         ("--clock-behind", Self::ClockTokensBehind),
@@ -60,10 +60,10 @@ impl Weather {
 #[non_exhaustive]
 pub struct Settings {
     /// What goes wrong.
-    pub weather: Weather,
+    pub profile: Profile,
     /// Judge deadlines by what the store keeps alone (S1, S2), not by how they were reckoned (S3): a
     /// wrong sum then passes until it does harm.
-    pub by_harm_alone: bool,
+    pub outcomes_only: bool,
     /// No more clients than this.
     pub clients: Option<usize>,
     /// Faults only for so many seconds.
@@ -78,7 +78,7 @@ impl Settings {
             scenario.clients.truncate(clients.max(2));
         }
         if let Some(seconds) = self.seconds {
-            scenario.calm_from = scenario.calm_from.min(seconds * SECONDS);
+            scenario.faults_stop_at = scenario.faults_stop_at.min(seconds * SECONDS);
         }
         for (number, (_, switch_off)) in SWITCHES.iter().enumerate() {
             if self.without.has(number) {
@@ -90,12 +90,12 @@ impl Settings {
 
 impl fmt::Display for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (flag, weather) in Weather::FLAGS {
-            if weather == self.weather {
+        for (flag, profile) in Profile::FLAGS {
+            if profile == self.profile {
                 write!(f, " {flag}")?;
             }
         }
-        if self.by_harm_alone {
+        if self.outcomes_only {
             f.write_str(" --by-harm-alone")?;
         }
         if let Some(clients) = self.clients {
@@ -181,11 +181,11 @@ const SWITCHES: [Switch; 27] = [
     ("broken-connections", |faults| faults.break_every = 0),
     ("flushes", |faults| faults.flush_every = 0),
     ("spurious-hints", |faults| faults.spurious_hint_every = 0),
-    ("term-changes", |faults| faults.term_change_every = 0),
+    ("term-changes", |faults| faults.ttl_change_every = 0),
     ("node-crashes", |faults| faults.node_crash_every = 0),
     ("amnesia", |faults| faults.amnesia_every = 0),
     ("failovers", |faults| faults.failover_every = 0),
-    ("gate-restarts", |faults| faults.gate_restart_every = 0),
+    ("gate-restarts", |faults| faults.resource_restart_every = 0),
 ];
 
 #[cfg(test)]
@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_set_of_faults_is_read_as_it_is_written() {
+    fn fault_sets_round_trip_through_text() {
         for set in Without::each() {
             assert_eq!(Without::parse(&set.to_string()), Ok(set));
         }

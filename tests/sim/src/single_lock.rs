@@ -23,16 +23,16 @@ impl SingleLock {
         let is_holder = self.holder.is_some_and(|(nonce, _)| nonce == request.nonce());
         let expiry = |ttl: Duration| now + ttl.as_micros() as Micros;
         match request {
-            RequestKind::Acquire { nonce, term, .. } if is_holder || self.holder.is_none() => {
+            RequestKind::Acquire { nonce, term: ttl, .. } if is_holder || self.holder.is_none() => {
                 self.grants += u64::from(!is_holder);
-                self.holder.get_or_insert_with(|| (nonce, expiry(term)));
+                self.holder.get_or_insert_with(|| (nonce, expiry(ttl)));
                 let token = Token::new(self.grants).unwrap_or(Token::MAX);
-                Reply::Granted { nonce, token, promise: Promise::Term(term) }
+                Reply::Granted { nonce, token, promise: Promise::Term(ttl) }
             }
             RequestKind::Acquire { .. } => Reply::Busy { retry_after: None, holder: None },
-            RequestKind::Renew { nonce, term } if is_holder => {
-                self.holder = self.holder.max(Some((nonce, expiry(term))));
-                Reply::Renewed { term }
+            RequestKind::Renew { nonce, term: ttl } if is_holder => {
+                self.holder = self.holder.max(Some((nonce, expiry(ttl))));
+                Reply::Renewed { term: ttl }
             }
             RequestKind::Release { .. } if is_holder => {
                 self.holder = None;

@@ -6,13 +6,13 @@ use tenure_core::{Failure, Instant, NodeReply, Nonce, OpId, Reply, RequestKind, 
 
 use crate::{
     clock::{Clock, MILLIS, Micros, SECONDS},
-    coverage::Seen,
-    machine::{Answer, Ask, Told},
+    coverage::Covered,
+    machine::{Answer, AnyInput, Request},
     scenario::{ClockPlan, Kind},
     store::{Arrival, Effects, Store, StorePlan},
-    trace::What,
+    trace::TraceEvent,
     violation::{Violation, require},
-    world::{Happens, World},
+    world::{SimEvent, World},
 };
 
 /// A store, or one node of a quorum.
@@ -23,7 +23,7 @@ pub(crate) struct Site {
     pub(crate) stalled_until: Micros,
     pub(crate) down_until: Micros,
     /// The earliest wake-up that it has coming.
-    alarm: Micros,
+    wake_at: Micros,
     last_renewal: Option<(Nonce, OpId)>,
 }
 
@@ -31,8 +31,8 @@ impl Site {
     pub(crate) fn new(kind: Kind, plan: StorePlan, clock: &ClockPlan) -> Self {
         Self {
             store: match kind {
-                Kind::Polled | Kind::Hinted => Store::term(plan),
-                Kind::Queue if plan.hands_on => Store::hand_off(plan),
+                Kind::Polled | Kind::Hinted => Store::ttl(plan),
+                Kind::Queue if plan.hands_off => Store::hand_off(plan),
                 Kind::Queue => Store::queue(plan),
                 Kind::Session | Kind::Blocking => Store::session(plan),
                 Kind::Quorum3 | Kind::Quorum4 | Kind::Quorum5 => Store::node(plan),
@@ -40,7 +40,7 @@ impl Site {
             clock: Clock::new(clock.reading, clock.rates[0]),
             stalled_until: 0,
             down_until: 0,
-            alarm: Micros::MAX,
+            wake_at: Micros::MAX,
             last_renewal: None,
         }
     }
@@ -55,11 +55,11 @@ impl Site {
 
     /// Nobody but `nonce` can get the lock here: it is the owner, or was when the node lost its data
     /// and stopped to vote.
-    pub(crate) fn keeps(&self, nonce: Nonce, now: Micros) -> bool {
+    pub(crate) fn is_reserved_for(&self, nonce: Nonce, now: Micros) -> bool {
         let kept = self.owner(now) == Some(nonce);
         let Store::Node(node) = &self.store else { return kept };
         let votes = node.votes() && !self.is_down(now);
-        kept || !votes && node.ghost(self.clock.read(now)) == Some(nonce)
+        kept || !votes && node.lost_owner(self.clock.read(now)) == Some(nonce)
     }
 
     /// What is left of the term of whoever has the lock, where one has.
@@ -74,11 +74,11 @@ impl Site {
 }
 
 impl World {
-    pub(crate) fn arrives(&mut self, arrival: Arrival) -> Result<(), Violation> {
-        let Arrival { client, site: number, op, ask, .. } = arrival;
+    pub(crate) fn on_arrival(&mut self, arrival: Arrival) -> Result<(), Violation> {
+        let Arrival { client, site: number, op, request, .. } = arrival;
         let site = &self.sites[number];
         if self.now < site.stalled_until {
-            self.at(site.stalled_until, Happens::ToStore(arrival));
+            self.at(site.stalled_until, SimEvent::ToStore(arrival));
             return Ok(());
         }
         if site.is_down(self.now) {
@@ -88,59 +88,59 @@ impl World {
             }
             return Ok(());
         }
-        let nonce = ask.nonce();
+        let nonce = request.nonce();
         if self.scenario.kind.is_session() && self.connections.get(nonce).is_none_or(|c| c.dead) {
             return Ok(());
         }
         self.coverage.messages += 1;
         if let Some(failure) = self.refusal(client) {
-            self.answer(client, number, op, Told::Failed { op, failure });
+            self.answer(client, number, op, AnyInput::Failed { op, failure });
             return Ok(());
         }
-        if ask.takes() && !self.executed.insert(op) {
-            self.coverage.note(Seen::DuplicateExecuted);
+        if request.acquires() && !self.executed.insert(op) {
+            self.coverage.note(Covered::DuplicateExecuted);
         }
-        self.trace.note(self.now, What::Executed(client, number, ask));
+        self.trace.note(self.now, TraceEvent::Executed(client, number, request));
         let mut effects = std::mem::take(&mut self.effects);
         let site = &mut self.sites[number];
         let promised = site.store.next();
         site.store.execute(site.clock.read(self.now), &arrival, &mut effects);
-        if ask.renews() && site.store.next() < promised {
-            self.gave_up(nonce);
+        if request.renews() && site.store.next() < promised {
+            self.ended_early(nonce);
         }
         self.note_execution(&arrival, &effects);
-        if let (true, Some(connection)) = (ask.releases(), self.connections.get(nonce)) {
+        if let (true, Some(connection)) = (request.releases(), self.connections.get(nonce)) {
             connection.idle = true;
         }
         if let Some(permanent) = effects.refused {
             let failure = Failure::Refused { permanent, retry_after: None };
-            self.answer(client, number, op, Told::Failed { op, failure });
-            self.exhausted |= permanent;
+            self.answer(client, number, op, AnyInput::Failed { op, failure });
+            self.tokens_exhausted |= permanent;
             self.coverage.note(if permanent {
-                Seen::TokensExhausted
+                Covered::TokensExhausted
             } else {
-                Seen::AmnesiacRefused
+                Covered::AmnesiacRefused
             });
         }
-        self.take_effect(number, effects)
+        self.apply_effects(number, effects)
     }
 
     fn note_execution(&mut self, arrival: &Arrival, effects: &Effects) {
-        let Arrival { client, site, op, ask, .. } = *arrival;
-        let nonce = ask.nonce();
+        let Arrival { client, site, op, request, .. } = *arrival;
+        let nonce = request.nonce();
         let taken = effects.taken.is_some() || !effects.granted.is_empty();
-        let newly = taken && ask.takes();
+        let newly = taken && request.acquires();
         let client = &self.clients[client];
-        if newly && (client.life != op.instance || client.ledger.gave_up(nonce)) {
-            self.coverage.note(Seen::ExecutedAfterGivenUp);
+        if newly && (client.instance != op.instance || client.checker.has_abandoned(nonce)) {
+            self.coverage.note(Covered::ExecutedAfterGivenUp);
         }
         if newly && self.released_early.contains(&(site, nonce)) {
-            self.coverage.note(Seen::ReleaseOvertookAcquire);
+            self.coverage.note(Covered::ReleaseOvertookAcquire);
         }
-        if ask.releases() && effects.released.is_none() {
+        if request.releases() && effects.released.is_none() {
             if self.taken.contains(&(site, nonce)) {
                 if self.sites[site].owner(self.now).is_some_and(|owner| owner != nonce) {
-                    self.coverage.note(Seen::ReleasedAfterSuccessor);
+                    self.coverage.note(Covered::ReleasedAfterSuccessor);
                 }
             } else {
                 self.released_early.insert((site, nonce));
@@ -149,18 +149,18 @@ impl World {
         if newly {
             self.taken.insert((site, nonce));
         }
-        if let Ask::Store(RequestKind::Acquire { block: true, .. }) = ask
+        if let Request::Store(RequestKind::Acquire { block: true, .. }) = request
             && effects.answers.is_empty()
         {
-            self.coverage.note(Seen::Blocked);
+            self.coverage.note(Covered::Blocked);
         }
-        if ask.renews() {
+        if request.renews() {
             let last = &mut self.sites[site].last_renewal;
             let overtaken = last.is_some_and(|(known, last)| {
                 known == nonce && last.instance == op.instance && op.sequence < last.sequence
             });
             if overtaken {
-                self.coverage.note(Seen::RenewalsReordered);
+                self.coverage.note(Covered::RenewalsReordered);
             } else {
                 *last = Some((nonce, op));
             }
@@ -174,20 +174,20 @@ impl World {
         });
         let owner = if busy { self.sites[site].owner(self.now) } else { None };
         let by = owner.and_then(|owner| self.nonces.get(&owner));
-        if by.is_some_and(|(_, life, _)| *life == op.instance) {
-            self.coverage.note(Seen::BlockedByOwnNonce);
+        if by.is_some_and(|(_, instance, _)| *instance == op.instance) {
+            self.coverage.note(Covered::BlockedByOwnNonce);
         }
     }
 
     pub(crate) fn refusal(&mut self, client: usize) -> Option<Failure> {
         if self.now < self.clients[client].locked_out_until {
-            self.coverage.note(Seen::RefusedForGood);
+            self.coverage.note(Covered::RefusedPermanently);
             return Some(Failure::Refused { permanent: true, retry_after: None });
         }
-        if !self.struck(self.scenario.faults.refused) {
+        if !self.fault_occurs(self.scenario.faults.refused) {
             return None;
         }
-        self.coverage.note(Seen::Refused);
+        self.coverage.note(Covered::Refused);
         let pause = Duration::from_micros(self.random.between(1, 500 * MILLIS));
         let retry_after = Some(pause).filter(|_| self.random.coin());
         Some(Failure::Refused { permanent: false, retry_after })
@@ -196,11 +196,11 @@ impl World {
     pub(crate) fn advance_store(&mut self, number: usize) -> Result<(), Violation> {
         let mut effects = std::mem::take(&mut self.effects);
         let site = &mut self.sites[number];
-        if site.alarm == self.now {
-            site.alarm = Micros::MAX;
+        if site.wake_at == self.now {
+            site.wake_at = Micros::MAX;
         }
         site.store.advance(site.clock.read(self.now), &mut effects);
-        self.take_effect(number, effects)
+        self.apply_effects(number, effects)
     }
 
     pub(crate) fn end_session(&mut self, nonce: Nonce) -> Result<(), Violation> {
@@ -209,13 +209,13 @@ impl World {
         }
         let mut effects = std::mem::take(&mut self.effects);
         self.sites[0].store.end_session(nonce, &mut effects);
-        self.take_effect(0, effects)
+        self.apply_effects(0, effects)
     }
 
-    fn take_effect(&mut self, site: usize, mut effects: Effects) -> Result<(), Violation> {
+    fn apply_effects(&mut self, site: usize, mut effects: Effects) -> Result<(), Violation> {
         for grant in &effects.granted {
             let client = self.nonces.get(&grant.nonce).map(|(client, ..)| *client);
-            self.trace.note(self.now, What::Granted(client, grant.token));
+            self.trace.note(self.now, TraceEvent::Granted(client, grant.token));
             self.grants.insert(grant.nonce, grant.token);
             let last = self.last_granted.replace(grant.token);
             require(!self.scenario.has_clock_tokens() || last < Some(grant.token), "S13", || {
@@ -224,47 +224,47 @@ impl World {
         }
         if let Some(nonce) = effects.taken {
             let client = self.nonces.get(&nonce).map(|(client, ..)| *client);
-            self.trace.note(self.now, What::Taken(client, site));
-            self.look_for_a_split_vote();
+            self.trace.note(self.now, TraceEvent::Taken(client, site));
+            self.note_split_vote();
         }
         if let Some((nonce, token)) = effects.accepted {
             self.accepted(site, nonce, token);
         }
-        if effects.lapsed > 0 {
-            self.trace.note(self.now, What::Lapsed(site));
-            self.coverage.note(Seen::TermRanOut);
+        if effects.expired > 0 {
+            self.trace.note(self.now, TraceEvent::Expired(site));
+            self.coverage.note(Covered::TtlExpired);
         }
         if effects.unclaimed {
-            self.coverage.note(Seen::HandOffUnclaimed);
+            self.coverage.note(Covered::HandOffUnclaimed);
         }
         if let Some(nonce) = effects.released {
-            self.trace.note(self.now, What::Freed(site));
+            self.trace.note(self.now, TraceEvent::Freed(site));
             self.require_not_held(nonce)?;
-            self.gave_up(nonce);
+            self.ended_early(nonce);
         }
-        if effects.lied {
-            self.lied = true;
-            self.coverage.note(Seen::FalseRenewal);
+        if effects.false_renewal {
+            self.false_renewal = true;
+            self.coverage.note(Covered::FalseRenewal);
         }
         for &(client, op, answer) in &effects.answers {
-            self.trace.note(self.now, What::Answered(client, site, answer));
+            self.trace.note(self.now, TraceEvent::Answered(client, site, answer));
             let answer = self.early_exchange(client, answer);
             let answer = self.garble(answer);
             let op = self.cross(client, site, op, answer);
-            self.answer(client, site, op, Told::Answered { op, answer });
+            self.answer(client, site, op, AnyInput::Answered { op, answer });
         }
-        if effects.hints.len() >= WAITERS_OF_A_STORM {
-            self.coverage.note(Seen::AllWoken);
+        if effects.hints.len() >= THUNDERING_HERD {
+            self.coverage.note(Covered::AllWoken);
         }
         for &client in &effects.hints {
             self.hint(client);
         }
-        if let Some((client, grant)) = effects.called {
-            self.call(client, grant);
+        if let Some((client, grant)) = effects.notified {
+            self.notify_grant(client, grant);
         }
         effects.clear();
         self.effects = effects;
-        self.expect_store(site);
+        self.schedule_expiry(site);
         Ok(())
     }
 
@@ -275,23 +275,23 @@ impl World {
     }
 
     /// All nodes are taken, and nobody has a majority.
-    fn look_for_a_split_vote(&mut self) {
+    fn note_split_vote(&mut self) {
         let owners = self.sites.iter().map(|site| site.owner(self.now));
         let Some(owners) = owners.collect::<Option<Vec<_>>>() else { return };
         let most = owners.iter().map(|one| owners.iter().filter(|other| *other == one).count());
         if most.max() < Some(self.scenario.kind.majority()) {
-            self.coverage.note(Seen::SplitVote);
+            self.coverage.note(Covered::SplitVote);
         }
     }
 
     /// Wakes the store at its next expiry, at that very instant.
-    pub(crate) fn expect_store(&mut self, number: usize) {
+    pub(crate) fn schedule_expiry(&mut self, number: usize) {
         let site = &mut self.sites[number];
         let Some(next) = site.store.next() else { return };
         let at = site.clock.when(self.now, next);
-        if at < site.alarm {
-            site.alarm = at;
-            self.at(at, Happens::StoreAdvances(number));
+        if at < site.wake_at {
+            site.wake_at = at;
+            self.at(at, SimEvent::StoreAdvances(number));
         }
     }
 
@@ -311,26 +311,27 @@ impl World {
     /// A grant for one attempt is taken for the answer to another's request, as by a client library
     /// that has lost count.
     fn cross(&mut self, client: usize, site: usize, op: OpId, answer: Answer) -> OpId {
-        let Some(nonce) = answer.gives().filter(|_| !self.scenario.kind.is_session()) else {
+        let Some(nonce) = answer.granted_nonce().filter(|_| !self.scenario.kind.is_session())
+        else {
             return op;
         };
-        let Some(other) = self.clients[client].ledger.asks_for_another(site, nonce) else {
+        let Some(other) = self.clients[client].checker.op_of_other_attempt(site, nonce) else {
             return op;
         };
         // A new process does not get the old one's grants under its own numbers.
-        if other.instance != op.instance || !self.struck(self.scenario.faults.garbled) {
+        if other.instance != op.instance || !self.fault_occurs(self.scenario.faults.garbled) {
             return op;
         }
-        self.coverage.note(Seen::Crossed);
+        self.coverage.note(Covered::Crossed);
         other
     }
 
     /// An answer that belongs to no request of this kind, as a proxy or a wrong key would give it.
     fn garble(&mut self, answer: Answer) -> Answer {
-        if !self.struck(self.scenario.faults.garbled) {
+        if !self.fault_occurs(self.scenario.faults.garbled) {
             return answer;
         }
-        self.coverage.note(Seen::Garbled);
+        self.coverage.note(Covered::Garbled);
         match answer {
             Answer::Store { reply: Reply::Watching, .. } => {
                 Answer::Store { reply: Reply::NotYet { retry_after: None }, as_of: None }
@@ -358,27 +359,27 @@ impl World {
             });
         let counters: Vec<_> = counters.collect();
         if counters.len() < self.scenario.kind.majority() {
-            self.after(SECONDS, Happens::OperatorReads(site));
+            self.after(SECONDS, SimEvent::OperatorReads(site));
             return;
         }
         let highest = counters.into_iter().max().flatten();
         let above = highest
             .map_or(Token::MIN, |highest| Token::new(highest.get() + 1).unwrap_or(Token::MAX));
         let pause = self.random.between(1, SECONDS);
-        self.after(pause, Happens::OperatorSeeds(site, above));
+        self.after(pause, SimEvent::OperatorSeeds(site, above));
     }
 
     pub(crate) fn operator_seeds(&mut self, number: usize, token: Token) {
         let site = &mut self.sites[number];
         if site.is_down(self.now) {
-            self.after(SECONDS, Happens::OperatorReads(number));
+            self.after(SECONDS, SimEvent::OperatorReads(number));
         } else if let Store::Node(node) = &mut site.store {
             node.seed(Some(token));
-            self.coverage.note(Seen::Seeded);
-            self.trace.note(self.now, What::Fault("is seeded again: node", Some(number), 0));
+            self.coverage.note(Covered::Seeded);
+            self.trace.note(self.now, TraceEvent::Fault("is seeded again: node", Some(number), 0));
         }
     }
 }
 
 /// As many as wait in a large world of this size.
-const WAITERS_OF_A_STORM: usize = 4;
+const THUNDERING_HERD: usize = 4;

@@ -1,6 +1,6 @@
 use std::fmt;
 
-use crate::coverage::{Coverage, Seen};
+use crate::coverage::{Coverage, Covered};
 
 /// What many seeds came to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,10 +18,10 @@ pub struct Summary {
 impl Summary {
     pub(crate) fn add(&mut self, coverage: &Coverage) {
         self.coverage.add(coverage);
-        if coverage.is_worth_something() {
+        if coverage.has_contention_and_faults() {
             self.counted += coverage.simulated;
         }
-        self.grants.push(coverage.times(Seen::Acquired));
+        self.grants.push(coverage.times(Covered::Acquired));
         self.losses.push(coverage.losses());
         self.faults.push(coverage.faults);
         self.messages.push(coverage.messages);

@@ -4,7 +4,7 @@ use tenure_core::Token;
 
 use crate::{
     clock::Micros,
-    machine::{Answer, Ask, Said, Told},
+    machine::{Answer, AnyInput, AnyOutput, Request},
     resource::Verdict,
 };
 
@@ -19,23 +19,23 @@ pub(crate) struct Trace {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) at: Micros,
-    pub(crate) what: What,
+    pub(crate) what: TraceEvent,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum What {
+pub(crate) enum TraceEvent {
     /// A machine was given an input, at this reading of its clock.
-    In(usize, Micros, Told),
-    Out(usize, Said),
+    In(usize, Micros, AnyInput),
+    Out(usize, AnyOutput),
     /// At a store: a request, and an answer.
-    Executed(usize, usize, Ask),
+    Executed(usize, usize, Request),
     Answered(usize, usize, Answer),
     /// A store gave a client the lock, under a token; or a node, without one yet.
     Granted(Option<usize>, Token),
     Taken(Option<usize>, usize),
     /// The store's answer to what only elections ask.
-    Board(usize, Told),
-    Lapsed(usize),
+    ElectionReply(usize, AnyInput),
+    Expired(usize),
     Freed(usize),
     Write {
         client: usize,
@@ -64,7 +64,7 @@ impl Trace {
         self.entries.iter()
     }
 
-    pub(crate) fn note(&mut self, at: Micros, what: What) {
+    pub(crate) fn note(&mut self, at: Micros, what: TraceEvent) {
         if self.keep == 0 {
             return;
         }
@@ -85,30 +85,36 @@ impl fmt::Display for Entry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:>12.6} ", self.at as f64 / 1e6)?;
         match self.what {
-            What::In(client, reading, told) => write!(f, "client {client} <- @{reading} {told:?}"),
-            What::Out(client, said) => write!(f, "client {client} -> {said:?}"),
-            What::Executed(client, site, ask) => write!(f, "store {site}  {client}: {ask:?}"),
-            What::Answered(client, site, answer) => {
+            TraceEvent::In(client, reading, input) => {
+                write!(f, "client {client} <- @{reading} {input:?}")
+            }
+            TraceEvent::Out(client, output) => write!(f, "client {client} -> {output:?}"),
+            TraceEvent::Executed(client, site, request) => {
+                write!(f, "store {site}  {client}: {request:?}")
+            }
+            TraceEvent::Answered(client, site, answer) => {
                 write!(f, "store {site} -> {client}: {answer:?}")
             }
-            What::Board(client, told) => write!(f, "store    -> {client}: {told:?}"),
-            What::Granted(client, token) => {
+            TraceEvent::ElectionReply(client, input) => {
+                write!(f, "store    -> {client}: {input:?}")
+            }
+            TraceEvent::Granted(client, token) => {
                 write!(f, "store    grants token {token} to {client:?}")
             }
-            What::Taken(client, site) => write!(f, "store {site}  is taken by {client:?}"),
-            What::Lapsed(site) => write!(f, "store {site}  lets a term run out"),
-            What::Freed(site) => write!(f, "store {site}  is freed"),
-            What::Write { client, token, verdict } => {
+            TraceEvent::Taken(client, site) => write!(f, "store {site}  is taken by {client:?}"),
+            TraceEvent::Expired(site) => write!(f, "store {site}  lets a term run out"),
+            TraceEvent::Freed(site) => write!(f, "store {site}  is freed"),
+            TraceEvent::Write { client, token, verdict } => {
                 write!(f, "resource  {client} writes under {token}: {verdict:?}")
             }
-            What::Install { client, token, accepted } => {
+            TraceEvent::Install { client, token, accepted } => {
                 let verdict = if accepted { "accepted" } else { "refused" };
                 write!(f, "resource  {client} installs {token}: {verdict}")
             }
-            What::Fault(name, Some(which), by) => {
+            TraceEvent::Fault(name, Some(which), by) => {
                 write!(f, "fault     {name} {which}, {by} us")
             }
-            What::Fault(name, None, by) => write!(f, "fault     {name}, {by} us"),
+            TraceEvent::Fault(name, None, by) => write!(f, "fault     {name}, {by} us"),
         }
     }
 }

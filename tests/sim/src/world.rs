@@ -7,21 +7,21 @@ use std::{
 use tenure_core::{Event, Instant, Nonce, OpId, RequestKind, Token, Wait};
 
 use crate::{
-    app::{Action, Patience},
+    app::{Action, WaitPlan},
     client::Client,
     clock::{MILLIS, Micros, SECONDS},
     connections::Connections,
-    coverage::{Coverage, Seen},
-    election::{Board, Question},
+    coverage::{Coverage, Covered},
+    election::{ElectionRequest, ElectionState},
     faults::Fault,
-    machine::{Ask, Said, Told},
+    machine::{AnyInput, AnyOutput, Request},
     random::Random,
     recording::Recorder,
     resource::{Resource, Verdict},
     scenario::Scenario,
     site::Site,
-    store::{Arrival, Effects, Grant, Kept},
-    trace::{Trace, What},
+    store::{Arrival, Effects, Grant, NodeData},
+    trace::{Trace, TraceEvent},
     violation::{Violation, require},
 };
 
@@ -39,13 +39,13 @@ pub(crate) struct World {
     pub(crate) trace: Trace,
     pub(crate) recorder: Option<Recorder>,
     /// A store has lost its memory, so nothing is promised about tokens, or about who holds.
-    pub(crate) forgot: bool,
+    pub(crate) lost_data: bool,
     /// A store has broken its contract: nothing is promised about time, but the fence holds.
-    pub(crate) lied: bool,
+    pub(crate) false_renewal: bool,
     /// There is no higher token left.
-    pub(crate) exhausted: bool,
+    pub(crate) tokens_exhausted: bool,
     pub(crate) resource: Resource,
-    pub(crate) board: Board,
+    pub(crate) election: ElectionState,
     /// Which client's machine has used a nonce, and in which of its lives and generations (S12).
     pub(crate) nonces: BTreeMap<Nonce, (usize, u32, u32)>,
     pub(crate) grants: BTreeMap<Nonce, Token>,
@@ -61,13 +61,13 @@ pub(crate) struct World {
     /// Three pauses in a row of some machine's, all there were.
     pauses: BTreeSet<[Micros; 3]>,
     highest_acquired: Option<Token>,
-    next_life: u32,
+    next_instance: u32,
     queue: BinaryHeap<Reverse<Scheduled>>,
     /// What is scheduled, by slot, and the slots that are free.
-    agenda: Vec<Happens>,
+    slots: Vec<SimEvent>,
     free: Vec<usize>,
     scheduled: u64,
-    winding_up: bool,
+    finishing: bool,
 }
 
 /// What happens at an instant. The number of its scheduling decides between equals.
@@ -79,59 +79,60 @@ struct Scheduled {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Happens {
-    Alarm { client: usize, timer: u64 },
+pub(crate) enum SimEvent {
+    Timer { client: usize, timer: u64 },
     Step { client: usize },
     Drain { client: usize },
     ToStore(Arrival),
-    ToBoard(Question),
-    ToClient { client: usize, life: u32, told: Told },
-    Called { client: usize, life: u32, grant: Grant },
+    ToElectionStore(ElectionRequest),
+    ToClient { client: usize, instance: u32, input: AnyInput },
+    GrantNotification { client: usize, instance: u32, grant: Grant },
     StoreAdvances(usize),
     SessionEnds(Nonce),
-    Install { client: usize, life: u32, token: Token },
-    Installed { client: usize, life: u32, token: Token, accepted: bool },
+    Install { client: usize, instance: u32, token: Token },
+    Installed { client: usize, instance: u32, token: Token, accepted: bool },
     Write { client: usize, token: Token, number: u64 },
     OperatorReads(usize),
     OperatorSeeds(usize, Token),
-    FailsOver { site: usize, kept: Kept },
+    FailsOver { site: usize, data: NodeData },
     Fault(Fault),
     Restart { client: usize },
-    Calm,
-    TooLate,
+    FaultsStopped,
+    LivenessDeadline,
     Finish,
 }
 
 /// More outputs than this in one drain, and it never ends.
-const LONGEST_DRAIN: u32 = 64;
+const MAX_OUTPUTS_PER_DRAIN: u32 = 64;
 
 /// More steps than this, and something spins.
-const MOST_STEPS: u64 = 1_000_000;
+const MAX_STEPS: u64 = 1_000_000;
 
 /// A world in which so much has happened has shown what it can: its faults end.
-const ENOUGH_STEPS: u64 = 4000;
+const MAX_FAULT_STEPS: u64 = 4000;
 
 impl World {
     pub(crate) fn new(scenario: Scenario, random: Random, trace: Trace) -> Self {
         let kind = scenario.kind;
         let plans = scenario.clients.iter().cloned().zip(1..);
-        let clients: Vec<_> = plans.map(|(plan, life)| Client::new(plan, life, kind)).collect();
+        let clients: Vec<_> =
+            plans.map(|(plan, instance)| Client::new(plan, instance, kind)).collect();
         let sites = scenario.sites.iter();
         let mut world = Self {
             now: 0,
             sites: sites.map(|plan| Site::new(kind, plan.store.clone(), &plan.clock)).collect(),
             random,
-            next_life: clients.len() as u32 + 1,
+            next_instance: clients.len() as u32 + 1,
             clients,
             connections: Connections::default(),
             coverage: Coverage::NONE,
             trace,
             recorder: None,
-            forgot: false,
-            lied: false,
-            exhausted: false,
+            lost_data: false,
+            false_renewal: false,
+            tokens_exhausted: false,
             resource: Resource::default(),
-            board: Board::default(),
+            election: ElectionState::default(),
             nonces: BTreeMap::new(),
             grants: BTreeMap::new(),
             last_granted: None,
@@ -143,21 +144,21 @@ impl World {
             pauses: BTreeSet::new(),
             highest_acquired: None,
             queue: BinaryHeap::new(),
-            agenda: Vec::new(),
+            slots: Vec::new(),
             free: Vec::new(),
             scheduled: 0,
-            winding_up: false,
+            finishing: false,
             scenario,
         };
         world.note_scenario();
         for client in 0..world.clients.len() {
-            let think = world.random.between(0, world.clients[client].plan.app.think);
-            world.after(think, Happens::Step { client });
+            let start_delay = world.random.between(0, world.clients[client].plan.app.start_delay);
+            world.after(start_delay, SimEvent::Step { client });
         }
         for fault in Fault::ALL {
             world.plan_fault(fault);
         }
-        world.after(world.scenario.calm_from, Happens::Calm);
+        world.after(world.scenario.faults_stop_at, SimEvent::FaultsStopped);
         world
     }
 
@@ -165,52 +166,52 @@ impl World {
     pub(crate) fn record(&mut self) {
         let mut recorder = Recorder::default();
         for client in &self.clients {
-            recorder.begins(self.scenario.kind, &client.plan, client.life);
+            recorder.add_machine(self.scenario.kind, &client.plan, client.instance);
         }
         self.recorder = Some(recorder);
     }
 
     /// Runs until everybody has had the lock after the faults and the store is empty.
     pub(crate) fn run(&mut self) -> Result<(), Violation> {
-        let mut judged = self.clients.iter().filter(|client| !client.plan.by_harm_alone);
-        judged.try_for_each(|client| client.plan.judged.clone())?;
+        let mut checked = self.clients.iter().filter(|client| !client.plan.outcomes_only);
+        checked.try_for_each(|client| client.plan.config_check.clone())?;
         let elects = self.clients.iter().any(|client| client.plan.elects);
         while let Some(Reverse(next)) = self.queue.pop() {
             self.now = next.at;
             self.coverage.steps += 1;
-            require(self.coverage.steps < MOST_STEPS, "C6", || "it spins".into())?;
-            let happens = self.agenda[next.slot];
+            require(self.coverage.steps < MAX_STEPS, "C6", || "it spins".into())?;
+            let event = self.slots[next.slot];
             self.free.push(next.slot);
-            if matches!(happens, Happens::Finish) {
+            if matches!(event, SimEvent::Finish) {
                 self.coverage.simulated += self.now;
-                return if self.exhausted { Ok(()) } else { self.finish() };
+                return if self.tokens_exhausted { Ok(()) } else { self.finish() };
             }
-            self.happen(happens)?;
-            if self.coverage.steps == ENOUGH_STEPS && !self.is_calm() {
-                self.scenario.calm_from = self.now;
-                self.calm()?;
+            self.dispatch(event)?;
+            if self.coverage.steps == MAX_FAULT_STEPS && !self.faults_stopped() {
+                self.scenario.faults_stop_at = self.now;
+                self.stop_faults()?;
             }
             self.check()?;
             if elects {
                 self.check_election()?;
             }
-            let done =
-                self.exhausted || self.is_calm() && self.clients.iter().all(Self::is_content);
-            if done && !self.winding_up {
-                self.winding_up = true;
-                self.after(self.settling_time(), Happens::Finish);
+            let done = self.tokens_exhausted
+                || self.faults_stopped() && self.clients.iter().all(Self::is_done);
+            if done && !self.finishing {
+                self.finishing = true;
+                self.after(self.settling_time(), SimEvent::Finish);
             }
         }
         Ok(())
     }
 
-    pub(crate) fn is_calm(&self) -> bool {
-        self.now >= self.scenario.calm_from
+    pub(crate) fn faults_stopped(&self) -> bool {
+        self.now >= self.scenario.faults_stop_at
     }
 
     /// Returns whether the store still promises that each token is higher than all before it.
     pub(crate) fn tokens_rise(&self) -> bool {
-        !self.forgot || self.scenario.has_clock_tokens()
+        !self.lost_data || self.scenario.has_clock_tokens()
     }
 
     /// The clients that share its host, itself among them.
@@ -218,133 +219,135 @@ impl World {
         if self.scenario.same_host && client < 2 { 0..2 } else { client..client + 1 }
     }
 
-    pub(crate) fn after(&mut self, delay: Micros, happens: Happens) {
-        self.at(self.now.saturating_add(delay), happens);
+    pub(crate) fn after(&mut self, delay: Micros, event: SimEvent) {
+        self.at(self.now.saturating_add(delay), event);
     }
 
-    pub(crate) fn at(&mut self, at: Micros, happens: Happens) {
+    pub(crate) fn at(&mut self, at: Micros, event: SimEvent) {
         self.scheduled += 1;
         let slot = match self.free.pop() {
             Some(slot) => {
-                self.agenda[slot] = happens;
+                self.slots[slot] = event;
                 slot
             }
             None => {
-                self.agenda.push(happens);
-                self.agenda.len() - 1
+                self.slots.push(event);
+                self.slots.len() - 1
             }
         };
         self.queue.push(Reverse(Scheduled { at, number: self.scheduled, slot }));
     }
 
-    fn happen(&mut self, happens: Happens) -> Result<(), Violation> {
-        if let Some(client) = happens.at_client() {
+    fn dispatch(&mut self, event: SimEvent) -> Result<(), Violation> {
+        if let Some(client) = event.at_client() {
             let Client { down, paused_until, .. } = self.clients[client];
             if down {
-                if let Happens::Step { .. } = happens {
-                    self.after(SECONDS, happens);
+                if let SimEvent::Step { .. } = event {
+                    self.after(SECONDS, event);
                 }
                 return Ok(());
             }
             if self.now < paused_until {
-                self.at(paused_until, happens);
+                self.at(paused_until, event);
                 return Ok(());
             }
         }
-        match happens {
-            Happens::Alarm { client, timer } => self.alarm(client, timer),
-            Happens::Step { client } => self.step(client),
-            Happens::Drain { client } => self.input(client, Told::Tick),
-            Happens::ToStore(arrival) => self.arrives(arrival),
-            Happens::ToBoard(question) => {
-                self.board_is_asked(question);
+        match event {
+            SimEvent::Timer { client, timer } => self.on_timer(client, timer),
+            SimEvent::Step { client } => self.step(client),
+            SimEvent::Drain { client } => self.input(client, AnyInput::Tick),
+            SimEvent::ToStore(arrival) => self.on_arrival(arrival),
+            SimEvent::ToElectionStore(request) => {
+                self.execute_election_request(request);
                 Ok(())
             }
-            Happens::ToClient { client, life, told } => self.delivered(client, life, told),
-            Happens::Called { client, life, grant } => {
-                self.clients[client].calls.hear(grant);
-                self.delivered(client, life, Told::Hint)
+            SimEvent::ToClient { client, instance, input } => {
+                self.delivered(client, instance, input)
             }
-            Happens::StoreAdvances(site) => self.advance_store(site),
-            Happens::SessionEnds(nonce) => self.end_session(nonce),
-            Happens::Install { client, life, token } => {
+            SimEvent::GrantNotification { client, instance, grant } => {
+                self.clients[client].notifications.receive(grant);
+                self.delivered(client, instance, AnyInput::Hint)
+            }
+            SimEvent::StoreAdvances(site) => self.advance_store(site),
+            SimEvent::SessionEnds(nonce) => self.end_session(nonce),
+            SimEvent::Install { client, instance, token } => {
                 let accepted =
                     self.resource.read(token, self.scenario.installs, self.tokens_rise())?;
-                self.trace.note(self.now, What::Install { client, token, accepted });
+                self.trace.note(self.now, TraceEvent::Install { client, token, accepted });
                 if !accepted {
-                    self.coverage.note(Seen::StaleInstallRefused);
+                    self.coverage.note(Covered::StaleInstallRefused);
                 }
                 let back = self.random.between(1, 5 * MILLIS);
-                self.after(back, Happens::Installed { client, life, token, accepted });
+                self.after(back, SimEvent::Installed { client, instance, token, accepted });
                 Ok(())
             }
-            Happens::Installed { client, life, token, accepted } => {
-                if self.clients[client].life != life {
+            SimEvent::Installed { client, instance, token, accepted } => {
+                if self.clients[client].instance != instance {
                     return Ok(());
                 }
                 let action = self.clients[client].app.installed(token, accepted);
                 self.act(client, action)
             }
-            Happens::Write { client, token, number } => self.write(client, token, number),
-            Happens::OperatorReads(site) => {
+            SimEvent::Write { client, token, number } => self.write(client, token, number),
+            SimEvent::OperatorReads(site) => {
                 self.operator_reads(site);
                 Ok(())
             }
-            Happens::OperatorSeeds(site, token) => {
+            SimEvent::OperatorSeeds(site, token) => {
                 self.operator_seeds(site, token);
                 Ok(())
             }
-            Happens::FailsOver { site, kept } => {
-                self.failed_over(site, kept);
+            SimEvent::FailsOver { site, data } => {
+                self.failed_over(site, data);
                 Ok(())
             }
-            Happens::Fault(fault) => self.strike(fault),
-            Happens::Restart { client } => {
+            SimEvent::Fault(fault) => self.inject_fault(fault),
+            SimEvent::Restart { client } => {
                 self.restart(client);
                 Ok(())
             }
             // It may have been calm for long.
-            Happens::Calm if self.now > self.scenario.calm_from => Ok(()),
-            Happens::Calm => self.calm(),
-            Happens::TooLate => {
+            SimEvent::FaultsStopped if self.now > self.scenario.faults_stop_at => Ok(()),
+            SimEvent::FaultsStopped => self.stop_faults(),
+            SimEvent::LivenessDeadline => {
                 let waiting: Vec<_> = self.clients.iter().map(|client| client.app).collect();
                 let number = if self.scenario.kind.is_quorum() { "L6" } else { "L1" };
-                require(self.winding_up, number, || {
+                require(self.finishing, number, || {
                     format!("not everybody got the lock and closed after the faults: {waiting:?}")
                 })
             }
-            Happens::Finish => Ok(()),
+            SimEvent::Finish => Ok(()),
         }
     }
 
     // The clients.
 
-    fn alarm(&mut self, client: usize, timer: u64) -> Result<(), Violation> {
-        let Client { clock, alarm, timer: current, .. } = &self.clients[client];
+    fn on_timer(&mut self, client: usize, timer: u64) -> Result<(), Violation> {
+        let Client { clock, wake_at, timer: current, .. } = &self.clients[client];
         let reading = clock.read(self.now);
-        match *alarm {
-            Some(alarm) if timer == *current && reading >= alarm => {
-                if reading >= alarm + 100 * MILLIS {
-                    self.coverage.note(Seen::WokeLate);
+        match *wake_at {
+            Some(wake_at) if timer == *current && reading >= wake_at => {
+                if reading >= wake_at + 100 * MILLIS {
+                    self.coverage.note(Covered::WokeLate);
                 }
-                self.input(client, Told::Tick)
+                self.input(client, AnyInput::Tick)
             }
             Some(_) | None => Ok(()),
         }
     }
 
     fn step(&mut self, client: usize) -> Result<(), Violation> {
-        let calm = self.is_calm();
+        let faults_stopped = self.faults_stopped();
         let Client { plan, app, .. } = &mut self.clients[client];
-        let action = app.step(self.now, &plan.app, calm, &mut self.random);
-        let pause = if calm { plan.app.step.min(500 * MILLIS) } else { plan.app.step };
+        let action = app.step(self.now, &plan.app, faults_stopped, &mut self.random);
+        let pause = if faults_stopped { plan.app.step.min(500 * MILLIS) } else { plan.app.step };
         let pause = self.random.between(pause / 2, pause);
         self.act(client, action)?;
         if self.clients[client].plan.elects {
-            self.take_part(client)?;
+            self.election_step(client)?;
         }
-        if !self.winding_up {
-            self.after(pause, Happens::Step { client });
+        if !self.finishing {
+            self.after(pause, SimEvent::Step { client });
         }
         Ok(())
     }
@@ -352,22 +355,22 @@ impl World {
     fn act(&mut self, client: usize, action: Action) -> Result<(), Violation> {
         match action {
             Action::Nothing => Ok(()),
-            Action::Acquire(patience) => {
+            Action::Acquire(plan) => {
                 let now = self.clients[client].clock.read(self.now);
-                let wait = match patience {
-                    Patience::Once => Wait::Once,
-                    Patience::For(span) => Wait::Until(Instant::from_micros(now + span)),
-                    Patience::Forever => Wait::Forever,
+                let wait = match plan {
+                    WaitPlan::Once => Wait::Once,
+                    WaitPlan::For(span) => Wait::Until(Instant::from_micros(now + span)),
+                    WaitPlan::Forever => Wait::Forever,
                 };
                 let entropy = self.entropy(client);
-                self.input(client, Told::Acquire { entropy, wait })
+                self.input(client, AnyInput::Acquire { entropy, wait })
             }
-            Action::Release => self.input(client, Told::Release),
-            Action::Cancel => self.input(client, Told::Cancel),
+            Action::Release => self.input(client, AnyInput::Release),
+            Action::Cancel => self.input(client, AnyInput::Cancel),
             Action::Install(token) => {
-                let life = self.clients[client].life;
+                let instance = self.clients[client].instance;
                 let delay = self.random.between(1, 5 * MILLIS);
-                self.after(delay, Happens::Install { client, life, token });
+                self.after(delay, SimEvent::Install { client, instance, token });
                 Ok(())
             }
             Action::Write(token) => {
@@ -378,7 +381,7 @@ impl World {
                     let last = self.clients[client].writes.filter(|(under, _)| *under == token);
                     let number = last.map_or(1, |(_, number)| number + 1);
                     self.clients[client].writes = Some((token, number));
-                    self.after(delay, Happens::Write { client, token, number });
+                    self.after(delay, SimEvent::Write { client, token, number });
                 }
                 Ok(())
             }
@@ -400,95 +403,100 @@ impl World {
         let ordered = self.scenario.ordered;
         let written = self.resource.write(token, number, ordered, self.tokens_rise())?;
         let verdict = written.verdict;
-        self.trace.note(self.now, What::Write { client, token, verdict });
+        self.trace.note(self.now, TraceEvent::Write { client, token, verdict });
         match verdict {
             Verdict::Applied => {}
-            Verdict::Stale => self.coverage.note(Seen::StaleWriteRefused),
-            Verdict::OutOfOrder => self.coverage.note(Seen::WriteOutOfOrder),
+            Verdict::Stale => self.coverage.note(Covered::StaleWriteRefused),
+            Verdict::OutOfOrder => self.coverage.note(Covered::WriteOutOfOrder),
         }
         if written.overwritten {
-            self.coverage.note(Seen::Overwritten);
+            self.coverage.note(Covered::Overwritten);
         }
         if written.by_install_alone {
-            self.coverage.note(Seen::RefusedByInstallAlone);
+            self.coverage.note(Covered::RefusedByInstallAlone);
         }
         if !self.holds(client) {
-            self.coverage.note(Seen::WroteAfterLoss);
+            self.coverage.note(Covered::WroteAfterLoss);
         }
         Ok(())
     }
 
-    fn delivered(&mut self, client: usize, life: u32, told: Told) -> Result<(), Violation> {
+    fn delivered(
+        &mut self,
+        client: usize,
+        instance: u32,
+        input: AnyInput,
+    ) -> Result<(), Violation> {
         // The new process has the old one's port: it may get the old one's answers.
-        if life != self.clients[client].life && self.scenario.kind.is_session() {
+        if instance != self.clients[client].instance && self.scenario.kind.is_session() {
             return Ok(());
         }
         self.coverage.messages += 1;
-        if told == Told::Hint {
-            self.coverage.note(Seen::Hinted);
+        if input == AnyInput::Hint {
+            self.coverage.note(Covered::Hinted);
             if self.sites[0].owner(self.now).is_some() {
-                self.coverage.note(Seen::HintedInVain);
+                self.coverage.note(Covered::SpuriousHint);
             }
         }
-        self.input(client, told)
+        self.input(client, input)
     }
 
     /// What a driver does: hand it over, drain, set the alarm.
-    pub(crate) fn input(&mut self, client: usize, told: Told) -> Result<(), Violation> {
-        let Client { clock, machine, ledger, undrained_until, holds, paused_holding, .. } =
+    pub(crate) fn input(&mut self, client: usize, input: AnyInput) -> Result<(), Violation> {
+        let Client { clock, machine, checker, undrained_until, holds, paused_holding, .. } =
             &mut self.clients[client];
         let now = clock.read(self.now);
         let instant = Instant::from_micros(now);
-        self.trace.note(self.now, What::In(client, now, told));
-        let before = ledger.before(now, &told, &**machine);
-        machine.handle(instant, told);
+        self.trace.note(self.now, TraceEvent::In(client, now, input));
+        let before = checker.before(now, &input, &**machine);
+        machine.handle(instant, input);
         if let Some(recorder) = &mut self.recorder {
-            recorder.told(ledger.instance(), instant, told);
+            recorder.record_input(checker.instance(), instant, input);
         }
-        let held = ledger.after(now, &told, &before, &**machine, &mut self.coverage)?;
+        let held = checker.after(now, &input, &before, &**machine, &mut self.coverage)?;
         *holds = held.is_some();
         if std::mem::take(paused_holding) && held.is_none() {
-            self.coverage.note(Seen::WokeUpLost);
+            self.coverage.note(Covered::WokeUpLost);
         }
         if self.now < *undrained_until {
             return Ok(());
         }
         self.drain(client, instant)?;
-        if !self.is_calm() && self.random.chance(self.scenario.faults.undrained) {
-            self.neglect(client);
+        if !self.faults_stopped() && self.random.chance(self.scenario.faults.undrained) {
+            self.suspend_polling(client);
         }
         Ok(())
     }
 
     fn drain(&mut self, client: usize, instant: Instant) -> Result<(), Violation> {
-        self.clients[client].ledger.drain_begins();
-        for _ in 0..LONGEST_DRAIN {
-            let Client { machine, ledger, .. } = &mut self.clients[client];
-            let said = machine.poll();
-            self.trace.note(self.now, What::Out(client, said));
+        self.clients[client].checker.drain_begins();
+        for _ in 0..MAX_OUTPUTS_PER_DRAIN {
+            let Client { machine, checker, .. } = &mut self.clients[client];
+            let output = machine.poll();
+            self.trace.note(self.now, TraceEvent::Out(client, output));
             if let Some(recorder) = &mut self.recorder {
-                recorder.said(ledger.instance(), said);
+                recorder.record_output(checker.instance(), output);
             }
-            if let Said::Event { event: Event::Released { .. }, .. } = said {
-                ledger.judge_release(machine.release_found_gone())?;
+            if let AnyOutput::Event { event: Event::Released { .. }, .. } = output {
+                checker.check_release(machine.release_found_gone())?;
             }
-            ledger.said(&said, machine.held(instant), &mut self.coverage)?;
-            match said {
-                Said::Event { event, .. } => self.told(client, event)?,
-                Said::Request { site, op, ask, respond_by } => {
-                    self.name_nonce(client, op, ask)?;
-                    self.send(client, site, op, ask, respond_by.saturating_since(instant));
+            checker.on_output(&output, machine.held(instant), &mut self.coverage)?;
+            match output {
+                AnyOutput::Event { event, .. } => self.on_event(client, event)?,
+                AnyOutput::Request { site, op, request, respond_by } => {
+                    self.check_nonce(client, op, request)?;
+                    self.send(client, site, op, request, respond_by.saturating_since(instant));
                 }
-                Said::Election(said) => {
+                AnyOutput::Election(output) => {
                     let held = machine.held(instant);
-                    self.said_by_election(client, said, held)?;
+                    self.on_election_output(client, output, held)?;
                 }
-                Said::Wait(until) => {
-                    let alarm = until.filter(|at| *at != Instant::NEVER);
-                    self.clients[client].alarm = alarm.map(Instant::as_micros);
+                AnyOutput::Wait(until) => {
+                    let wake_at = until.filter(|at| *at != Instant::NEVER);
+                    self.clients[client].wake_at = wake_at.map(Instant::as_micros);
                     self.set_timer(client);
-                    self.election_sleeps(client, instant)?;
-                    return self.judge_pauses(client);
+                    self.check_reported_leader(client, instant)?;
+                    return self.check_jitter(client);
                 }
             }
         }
@@ -496,19 +504,19 @@ impl World {
     }
 
     /// Contenders whose pauses are the same collide for ever.
-    fn judge_pauses(&mut self, client: usize) -> Result<(), Violation> {
+    fn check_jitter(&mut self, client: usize) -> Result<(), Violation> {
         if self.clients[client].plan.elects {
             // It may wake earlier, to look.
             return Ok(());
         }
-        let Some(pauses) = self.clients[client].ledger.pauses() else { return Ok(()) };
+        let Some(pauses) = self.clients[client].checker.pauses() else { return Ok(()) };
         require(self.pauses.insert(pauses), "L6", || {
             format!("client {client} pauses in step with another, or itself: {pauses:?}")
         })
     }
 
-    fn told(&mut self, client: usize, event: Event) -> Result<(), Violation> {
-        require(!self.scenario.faultless || !is_trouble(event), "L2", || {
+    fn on_event(&mut self, client: usize, event: Event) -> Result<(), Violation> {
+        require(!self.scenario.faultless || !indicates_fault(event), "L2", || {
             format!("{event:?}, though nothing went wrong")
         })?;
         let went_back = matches!(event, Event::TokenWentBack { .. });
@@ -516,38 +524,38 @@ impl World {
             format!("{event:?}, though the store has forgotten nothing")
         })?;
         self.note_event(client, event);
-        let calm = self.is_calm();
+        let faults_stopped = self.faults_stopped();
         let Client { plan, app, .. } = &mut self.clients[client];
-        match app.told(event, self.now, &plan.app, calm, &mut self.random) {
+        match app.on_event(event, self.now, &plan.app, faults_stopped, &mut self.random) {
             Some(token) => self.acquired(client, token),
             None => Ok(()),
         }
     }
 
     pub(crate) fn set_timer(&mut self, client: usize) {
-        let Client { alarm, timer, .. } = &mut self.clients[client];
+        let Client { wake_at, timer, .. } = &mut self.clients[client];
         *timer += 1;
-        let (Some(alarm), timer) = (*alarm, *timer) else { return };
+        let (Some(wake_at), timer) = (*wake_at, *timer) else { return };
         let late = match self.scenario.faults.late_wake {
-            most if most > 0 && !self.is_calm() => self.random.between(0, most),
+            most if most > 0 && !self.faults_stopped() => self.random.between(0, most),
             _ => 0,
         };
-        let at = self.clients[client].clock.when(self.now, alarm).saturating_add(late);
-        self.at(at, Happens::Alarm { client, timer });
+        let at = self.clients[client].clock.when(self.now, wake_at).saturating_add(late);
+        self.at(at, SimEvent::Timer { client, timer });
     }
 
     fn acquired(&mut self, client: usize, token: Token) -> Result<(), Violation> {
-        self.judge_token(client, token)?;
+        self.check_token(client, token)?;
         self.highest_acquired = self.highest_acquired.max(Some(token));
-        let life = self.clients[client].life;
+        let instance = self.clients[client].instance;
         let delay = self.random.between(1, 5 * MILLIS);
-        self.after(delay, Happens::Install { client, life, token });
+        self.after(delay, SimEvent::Install { client, instance, token });
         Ok(())
     }
 
     /// The token is the one that was granted, or that a majority of nodes accepted, and the highest.
-    fn judge_token(&self, client: usize, token: Token) -> Result<(), Violation> {
-        let Some(nonce) = self.clients[client].ledger.nonce().filter(|_| !self.forgot) else {
+    fn check_token(&self, client: usize, token: Token) -> Result<(), Violation> {
+        let Some(nonce) = self.clients[client].checker.nonce().filter(|_| !self.lost_data) else {
             return Ok(());
         };
         if self.scenario.kind.is_quorum() {
@@ -563,8 +571,8 @@ impl World {
                 format!("client {client} has token {token}, but the store granted {granted:?}")
             })?;
         }
-        let promised = !self.scenario.kind.is_session() && !self.lied;
-        if promised && self.clients[client].ledger.is_trusted() {
+        let promised = !self.scenario.kind.is_session() && !self.false_renewal;
+        if promised && self.clients[client].checker.is_clock_trusted() {
             require(self.highest_acquired < Some(token), "S13", || {
                 format!("token {token} after {:?}", self.highest_acquired)
             })?;
@@ -572,15 +580,15 @@ impl World {
         Ok(())
     }
 
-    fn name_nonce(&mut self, client: usize, op: OpId, ask: Ask) -> Result<(), Violation> {
-        let nonce = ask.nonce();
+    fn check_nonce(&mut self, client: usize, op: OpId, request: Request) -> Result<(), Violation> {
+        let nonce = request.nonce();
         if self.scenario.clones {
             // Whose it is nobody can tell.
             self.nonces.insert(nonce, (client, op.instance, op.generation));
             return Ok(());
         }
         let user = (client, op.instance, op.generation);
-        if ask.takes() || matches!(ask, Ask::Store(RequestKind::Watch { .. })) {
+        if request.acquires() || matches!(request, Request::Store(RequestKind::Watch { .. })) {
             let known = *self.nonces.entry(nonce).or_insert(user);
             return require(known == user, "S12", || {
                 format!("{user:?} reuses a nonce of {known:?}")
@@ -588,49 +596,49 @@ impl World {
         }
         let known = self.nonces.get(&nonce).map(|&(client, instance, _)| (client, instance));
         require(known == Some((client, op.instance)), "S8", || {
-            format!("{ask:?} by client {client}, for a nonce of {known:?}")
+            format!("{request:?} by client {client}, for a nonce of {known:?}")
         })
     }
 
-    fn is_content(client: &Client) -> bool {
-        client.app.is_content() && client.ledger.is_closed()
+    fn is_done(client: &Client) -> bool {
+        client.app.is_done() && client.checker.is_closed()
     }
 
     fn restart(&mut self, client: usize) {
-        let life = self.next_life;
-        self.next_life += 1;
-        self.clients[client].restart(life, self.scenario.kind);
+        let instance = self.next_instance;
+        self.next_instance += 1;
+        self.clients[client].restart(instance, self.scenario.kind);
         if let Some(recorder) = &mut self.recorder {
-            recorder.begins(self.scenario.kind, &self.clients[client].plan, life);
+            recorder.add_machine(self.scenario.kind, &self.clients[client].plan, instance);
         }
         if let Some(token) = self.resource.highest().filter(|_| self.random.coin()) {
             self.clients[client].machine.remember(token);
             if let Some(recorder) = &mut self.recorder {
-                recorder.remembers(life, token);
+                recorder.record_token(instance, token);
             }
         }
     }
 }
 
-fn is_trouble(event: Event) -> bool {
+fn indicates_fault(event: Event) -> bool {
     matches!(
         event,
         Event::AtRisk | Event::Stopping { .. } | Event::Lost { .. } | Event::TokenWentBack { .. }
     )
 }
 
-impl Happens {
+impl SimEvent {
     /// The process that must be running for it to happen.
     fn at_client(&self) -> Option<usize> {
         match *self {
-            Self::Alarm { client, .. }
+            Self::Timer { client, .. }
             | Self::Step { client }
             | Self::Drain { client }
             | Self::ToClient { client, .. }
-            | Self::Called { client, .. }
+            | Self::GrantNotification { client, .. }
             | Self::Installed { client, .. } => Some(client),
             Self::ToStore(_)
-            | Self::ToBoard(_)
+            | Self::ToElectionStore(_)
             | Self::StoreAdvances(_)
             | Self::OperatorReads(_)
             | Self::OperatorSeeds(..)
@@ -640,8 +648,8 @@ impl Happens {
             | Self::Write { .. }
             | Self::Fault(_)
             | Self::Restart { .. }
-            | Self::Calm
-            | Self::TooLate
+            | Self::FaultsStopped
+            | Self::LivenessDeadline
             | Self::Finish => None,
         }
     }

@@ -8,20 +8,20 @@ use tenure_core::{ConfigError, LeaseConfig};
 /// take all the time until the renew deadline; what is left to the lease's end is the grace.
 fn client_go(duration: u64, deadline: u64) -> Result<LeaseConfig, ConfigError> {
     LeaseConfig::builder()
-        .term(Duration::from_secs(duration))
+        .ttl(Duration::from_secs(duration))
         .grace(Duration::from_secs(duration - deadline))
         .attempt_timeout(Duration::from_secs(deadline))
         .build()
 }
 
 #[test]
-fn fifteen_fourteen_two_leaves_no_room_for_a_second_renewal() {
+fn client_go_settings_leave_no_room_for_a_second_renewal() {
     let refused = client_go(15, 14).unwrap_err();
     assert!(matches!(refused, ConfigError::NoRoomToRenew { .. }), "{refused:?}");
     // Nor do client-go's defaults, 15, 10 and 2.
     assert!(client_go(15, 10).is_err());
     // Two seconds an attempt, its retry period, would do.
-    let term = LeaseConfig::builder().term(Duration::from_secs(15));
-    let fits = term.grace(Duration::from_secs(1)).attempt_timeout(Duration::from_secs(2));
+    let ttl = LeaseConfig::builder().ttl(Duration::from_secs(15));
+    let fits = ttl.grace(Duration::from_secs(1)).attempt_timeout(Duration::from_secs(2));
     assert!(fits.build().is_ok());
 }

@@ -11,23 +11,23 @@ const WAITERS: u32 = 10_000;
 
 /// What a machine asked in one drain, and when it wants to be woken.
 fn drain(lease: &mut Lease) -> (Vec<(OpId, RequestKind)>, bool, Option<Instant>) {
-    let (mut asked, mut acquired) = (Vec::new(), false);
+    let (mut requests, mut acquired) = (Vec::new(), false);
     loop {
         match lease.poll() {
-            Output::Request { op, kind, .. } => asked.push((op, kind)),
+            Output::Request { op, kind, .. } => requests.push((op, kind)),
             Output::Event { event, .. } => acquired |= matches!(event, Event::Acquired { .. }),
-            Output::Wait(until) => return (asked, acquired, until),
+            Output::Wait(until) => return (requests, acquired, until),
         }
     }
 }
 
-fn one(asked: &[(OpId, RequestKind)]) -> (OpId, RequestKind) {
-    assert_eq!(asked.len(), 1, "{asked:?}");
-    asked[0]
+fn one(requests: &[(OpId, RequestKind)]) -> (OpId, RequestKind) {
+    assert_eq!(requests.len(), 1, "{requests:?}");
+    requests[0]
 }
 
 #[test]
-fn a_release_that_wakes_everybody_makes_one_question_each_and_one_holder() {
+fn waking_all_waiters_causes_bounded_requests_and_jittered_retries() {
     let config = LeaseConfig::builder()
         .waiting(Waiting::PollAndWatch)
         .poll_pause(Duration::from_millis(100), Duration::from_secs(10))
@@ -54,13 +54,13 @@ fn a_release_that_wakes_everybody_makes_one_question_each_and_one_holder() {
     for lease in &mut crowd {
         lease.handle(now, Input::Hint);
         let (op, kind) = one(&drain(lease).0);
-        let RequestKind::Acquire { nonce, term, .. } = kind else { panic!("{kind:?}") };
+        let RequestKind::Acquire { nonce, term: ttl, .. } = kind else { panic!("{kind:?}") };
         lease.handle(now, Input::Hint);
         lease.handle(now, Input::Hint);
         assert!(drain(lease).0.is_empty(), "a hint asks nothing beside a question under way");
         if holders == 0 {
             let token = Token::new(2).unwrap();
-            let reply = Reply::Granted { nonce, token, promise: Promise::Term(term) };
+            let reply = Reply::Granted { nonce, token, promise: Promise::Term(ttl) };
             lease.handle(now, Input::Reply { op, reply, as_of: None });
             holders += u32::from(drain(lease).1);
             continue;
@@ -69,8 +69,8 @@ fn a_release_that_wakes_everybody_makes_one_question_each_and_one_holder() {
         lease.handle(now, Input::Reply { op, reply: busy, as_of: None });
         let (op, _) = one(&drain(lease).0);
         lease.handle(now, Input::Reply { op, reply: busy, as_of: None });
-        let (asked, acquired, until) = drain(lease);
-        assert!(asked.is_empty() && !acquired);
+        let (requests, acquired, until) = drain(lease);
+        assert!(requests.is_empty() && !acquired);
         let pause = until.unwrap().saturating_since(now);
         *wakes.entry(pause.as_millis() as u64).or_default() += 1;
     }

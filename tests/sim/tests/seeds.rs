@@ -9,7 +9,7 @@ fn seeds() -> u64 {
 }
 
 #[test]
-fn every_invariant_holds_and_everything_worth_seeing_is_seen() {
+fn every_invariant_holds_and_every_coverage_point_is_reached() {
     let summary = match run_all(0, seeds(), Settings::default()) {
         Ok(summary) => summary,
         Err(failure) => panic!("{failure}"),
@@ -23,13 +23,13 @@ fn the_same_seed_gives_the_same_run() {
     for seed in 0..64 {
         let settings = Settings::default();
         let (one, other) = (replay(seed, settings), replay(seed, settings));
-        assert_eq!(one.story(), other.story(), "seed {seed}");
+        assert_eq!(one.log(), other.log(), "seed {seed}");
         assert_eq!(one.trace(), other.trace(), "seed {seed}");
     }
 }
 
 #[test]
-fn what_machines_were_told_makes_them_say_the_same_again() {
+fn recorded_inputs_replay_to_the_same_outputs() {
     for seed in (0..16).chain(52..56) {
         let bytes = replay(seed, Settings::default()).trace().unwrap();
         assert!(replay_trace(&bytes).unwrap() > 100, "seed {seed}");

@@ -1,11 +1,11 @@
 //! A failure is told by a command that repeats it, also in a smaller world.
 
-use tenure_sim::{Settings, Weather, run, shrink, survey};
+use tenure_sim::{Profile, Settings, run, shrink, survey};
 
 #[test]
 fn a_failing_world_shrinks_and_still_fails_by_the_same_invariant() {
     let mut settings = Settings::default();
-    settings.weather = Weather::NoInstall;
+    settings.profile = Profile::NoInstall;
     let (seed, failure) = survey(0, 100, settings).1.pop_first().unwrap();
     assert_eq!(run(seed, settings), Err(failure.clone()));
     assert_eq!(failure.command(), format!("cargo xtask sim --seed {seed} --no-install"));

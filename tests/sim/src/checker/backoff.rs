@@ -1,11 +1,11 @@
 //! How often a store is asked (L6): not before a pause is over, not long after, and not in step.
 
 use super::*;
-use crate::bounds::PAUSING;
+use crate::bounds::MAX_BACKOFF_TTL;
 
 /// When one kind of request may be sent again.
 #[derive(Clone, Copy, Debug)]
-struct Rest {
+struct Pause {
     /// Of a place in a queue, only this attempt rests.
     nonce: Nonce,
     /// When it began.
@@ -14,20 +14,20 @@ struct Rest {
     /// The next request must have been planned by then.
     at_most: Micros,
     /// It ends when something hints that asking is worth while.
-    light: bool,
+    ends_on_hint: bool,
     /// How long it is was left to chance.
-    chance: bool,
+    jittered: bool,
 }
 
 /// The pauses of one machine.
 #[derive(Debug)]
-pub(super) struct Pace {
-    term: Micros,
+pub(super) struct Backoff {
+    ttl: Micros,
     poll: (Micros, Micros),
-    by_place: bool,
+    per_entry: bool,
     retry_refusals: bool,
-    establish: Option<Rest>,
-    claim: Option<Rest>,
+    acquire_or_renew: Option<Pause>,
+    claim: Option<Pause>,
     /// A hint has come that no question has answered yet.
     hinted: bool,
     /// The last pauses that were left to chance.
@@ -35,14 +35,14 @@ pub(super) struct Pace {
     known: usize,
 }
 
-impl Pace {
+impl Backoff {
     pub(super) fn new(plan: &ClientPlan, kind: Kind) -> Self {
         Self {
-            term: plan.config.term().as_micros() as Micros,
+            ttl: plan.config.term().as_micros() as Micros,
             poll: plan.poll,
-            by_place: kind == Kind::Queue,
+            per_entry: kind == Kind::Queue,
             retry_refusals: plan.config.retry_refusals(),
-            establish: None,
+            acquire_or_renew: None,
             claim: None,
             hinted: false,
             pauses: [0; 3],
@@ -52,14 +52,14 @@ impl Pace {
 
     /// Nothing that was asked before matters any more.
     pub(super) fn begin(&mut self) {
-        self.forget();
+        self.clear();
         self.hinted = false;
         self.known = 0;
     }
 
     /// What was asked for last is gone, or is there.
-    pub(super) fn forget(&mut self) {
-        self.establish = None;
+    pub(super) fn clear(&mut self) {
+        self.acquire_or_renew = None;
         self.claim = None;
     }
 
@@ -69,96 +69,106 @@ impl Pace {
 
     /// Another machine is busy with it: it is worth asking again within the bounds that were
     /// configured, and when the other's term is over.
-    pub(super) fn busy(&mut self, ask: Ask, now: Micros, holder_has: Option<Duration>) {
+    pub(super) fn busy(&mut self, request: Request, now: Micros, holder_ttl: Option<Duration>) {
         let (floor, ceiling) = self.poll;
-        let left = holder_has.map_or(Micros::MAX, |left| left.as_micros() as Micros);
-        let rest = Rest {
-            nonce: ask.nonce(),
+        let left = holder_ttl.map_or(Micros::MAX, |left| left.as_micros() as Micros);
+        let pause = Pause {
+            nonce: request.nonce(),
             from: now,
             until: now + floor.min(left).max(MILLIS),
             at_most: now + ceiling.min(left.saturating_add(floor)).max(MILLIS),
-            light: true,
-            chance: holder_has.is_none(),
+            ends_on_hint: true,
+            jittered: holder_ttl.is_none(),
         };
-        *self.of(ask) = Some(rest);
+        *self.pause_for(request) = Some(pause);
     }
 
     /// The store will hint when it is this attempt's turn, and says how long to wait at most before a
     /// look whether that was lost.
-    pub(super) fn in_line(&mut self, nonce: Nonce, now: Micros, longest: Duration) {
+    pub(super) fn queued(&mut self, nonce: Nonce, now: Micros, longest: Duration) {
         let longest = (longest.as_micros() as Micros).max(MILLIS);
-        self.claim = Some(Rest {
+        self.claim = Some(Pause {
             nonce,
             from: now,
             until: now + (longest / 2).max(MILLIS),
             at_most: now + longest,
-            light: true,
-            chance: false,
+            ends_on_hint: true,
+            jittered: false,
         });
     }
 
     /// A request brought nothing. `holding` says that the machine holds the lease.
-    pub(super) fn failed(&mut self, ask: Ask, now: Micros, failure: Failure, holding: bool) {
-        let (until, at_most) = pause_after(failure, self.term, holding && self.retry_refusals);
-        let rest = Rest {
-            nonce: ask.nonce(),
+    pub(super) fn failed(
+        &mut self,
+        request: Request,
+        now: Micros,
+        failure: Failure,
+        holding: bool,
+    ) {
+        let (until, at_most) = pause_after(failure, self.ttl, holding && self.retry_refusals);
+        let pause = Pause {
+            nonce: request.nonce(),
             from: now,
             until: now.saturating_add(until),
             at_most: now.saturating_add(at_most),
-            light: false,
-            chance: !matches!(failure, Failure::Refused { retry_after: Some(_), .. }),
+            ends_on_hint: false,
+            jittered: !matches!(failure, Failure::Refused { retry_after: Some(_), .. }),
         };
-        *self.of(ask) = Some(rest);
+        *self.pause_for(request) = Some(pause);
     }
 
-    /// A request that was sent at `sent` has renewed for another `term`, of which so much may be spent
+    /// A request that was sent at `sent` has renewed for another `ttl`, of which so much may be spent
     /// before the next.
     pub(super) fn renewed(
         &mut self,
-        ask: Ask,
+        request: Request,
         now: Micros,
         sent: Micros,
-        term: Duration,
-        spendable: Micros,
+        ttl: Duration,
+        max_renewal_delay: Micros,
     ) {
         // What a place was refused before it was renewed is worth asking for, where a hint says so.
         if let Some(claim) = &mut self.claim {
-            claim.light = true;
+            claim.ends_on_hint = true;
         }
-        let term = term.as_micros() as Micros;
-        self.establish = Some(Rest {
-            nonce: ask.nonce(),
+        let ttl = ttl.as_micros() as Micros;
+        self.acquire_or_renew = Some(Pause {
+            nonce: request.nonce(),
             from: now,
-            until: (sent + spendable.min(term / 3))
-                .max(now + term.min(self.term).min(PAUSING) / 64),
+            until: (sent + max_renewal_delay.min(ttl / 3))
+                .max(now + ttl.min(self.ttl).min(MAX_BACKOFF_TTL) / 64),
             at_most: Micros::MAX,
-            light: false,
-            chance: false,
+            ends_on_hint: false,
+            jittered: false,
         });
     }
 
-    /// `ask` is sent.
-    pub(super) fn asks(&mut self, ask: Ask, now: Micros) -> Result<(), Violation> {
-        let (by_place, hinted) = (self.by_place, self.hinted);
-        let Some(rest) = self.of(ask).take() else { return Ok(()) };
-        let another = by_place && rest.nonce != ask.nonce();
-        let excused = another || rest.light && hinted;
-        if rest.light && !another && now < rest.until {
+    /// `request` is sent.
+    pub(super) fn check_send(&mut self, request: Request, now: Micros) -> Result<(), Violation> {
+        let (per_entry, hinted) = (self.per_entry, self.hinted);
+        let Some(pause) = self.pause_for(request).take() else { return Ok(()) };
+        let another = per_entry && pause.nonce != request.nonce();
+        let exempt = another || pause.ends_on_hint && hinted;
+        if pause.ends_on_hint && !another && now < pause.until {
             self.hinted = false;
         }
-        require(excused || now >= rest.until, "L6", || {
-            format!("{ask:?} at {now}, before a pause until {} is over", rest.until)
+        require(exempt || now >= pause.until, "L6", || {
+            format!("{request:?} at {now}, before a pause until {} is over", pause.until)
         })
     }
 
-    /// Everything is said, and nothing in flight but for what undoes. `wakes`: when it goes on.
-    pub(super) fn sleeps(&self, now: Micros, wakes: Option<Micros>) -> Result<(), Violation> {
-        for rest in [self.establish, self.claim].into_iter().flatten() {
-            if rest.from != now {
+    /// Everything is said, and nothing in flight but for what undoes. `wake_at`: when it goes on.
+    pub(super) fn check_wake_time(
+        &self,
+        now: Micros,
+        wake_at: Option<Micros>,
+    ) -> Result<(), Violation> {
+        for pause in [self.acquire_or_renew, self.claim].into_iter().flatten() {
+            if pause.from != now {
                 continue;
             }
-            require(wakes.is_some_and(|at| at <= rest.at_most), "L6", || {
-                format!("sleeps until {wakes:?}, though it should ask by {}", rest.at_most)
+            require(wake_at.is_some_and(|at| at <= pause.at_most), "L6", || {
+                format!("sleeps until {wake_at:?}, though it should ask by {}", pause.at_most)
             })?;
         }
         Ok(())
@@ -166,35 +176,40 @@ impl Pace {
 
     /// The last three pauses that were left to chance, if one has just begun. Machines do not pause
     /// in step.
-    pub(super) fn by_chance(&mut self, now: Micros, wakes: Option<Micros>) -> Option<[Micros; 3]> {
-        let rest = self.establish.as_mut().filter(|rest| rest.from == now && rest.chance)?;
-        rest.chance = false;
-        let pause = wakes?.checked_sub(now)?;
+    pub(super) fn jittered_pauses(
+        &mut self,
+        now: Micros,
+        wake_at: Option<Micros>,
+    ) -> Option<[Micros; 3]> {
+        let pause =
+            self.acquire_or_renew.as_mut().filter(|pause| pause.from == now && pause.jittered)?;
+        pause.jittered = false;
+        let length = wake_at?.checked_sub(now)?;
         // The first pause of all is the shortest.
-        if rest.light && pause <= self.poll.0 {
+        if pause.ends_on_hint && length <= self.poll.0 {
             return None;
         }
         self.pauses.rotate_left(1);
-        self.pauses[2] = pause;
+        self.pauses[2] = length;
         self.known += 1;
         (self.known >= self.pauses.len()).then_some(self.pauses)
     }
 
-    fn of(&mut self, ask: Ask) -> &mut Option<Rest> {
-        if let Ask::Store(RequestKind::Claim { .. }) = ask {
+    fn pause_for(&mut self, request: Request) -> &mut Option<Pause> {
+        if let Request::Store(RequestKind::Claim { .. }) = request {
             &mut self.claim
         } else {
-            &mut self.establish
+            &mut self.acquire_or_renew
         }
     }
 }
 
 /// The shortest and the longest pause after a request that brought nothing. With `retried`, even a
 /// permanent refusal must be followed by another request (L12).
-pub(super) fn pause_after(failure: Failure, term: Micros, retried: bool) -> (Micros, Micros) {
-    let term = term.min(PAUSING);
+pub(super) fn pause_after(failure: Failure, ttl: Micros, retried: bool) -> (Micros, Micros) {
+    let ttl = ttl.min(MAX_BACKOFF_TTL);
     // Half of the first retry's, and the longest of all.
-    let (shortest, longest) = (term / 128, term / 12);
+    let (shortest, longest) = (ttl / 128, ttl / 12);
     match failure {
         Failure::Refused { permanent: true, .. } if !retried => (Micros::MAX, Micros::MAX),
         Failure::Refused { retry_after: Some(after), .. } => {

@@ -10,50 +10,50 @@ use crate::{
 /// What one machine's requests may have left in the store: each must be undone before the machine
 /// says that nothing is owed (S7, S10).
 #[derive(Debug, Default)]
-pub(crate) struct Dues {
+pub(crate) struct Leftovers {
     /// So many debts are remembered in any case, of those that can be seen from outside.
-    remembered: usize,
+    capacity: usize,
     open: BTreeMap<OpId, Nonce>,
     /// Those of them whose answer has come.
     answered: BTreeSet<OpId>,
     /// When an attempt was first undone: a term later its lease has lapsed by itself.
-    undone: BTreeMap<Nonce, Micros>,
+    cleanup_sent_at: BTreeMap<Nonce, Micros>,
     /// Undone, as far as we know, but the store has not said so.
     unconfirmed: BTreeSet<Nonce>,
     /// The machine undoes them once more: a grant came while the release was under way.
     again: BTreeSet<Nonce>,
     /// More was open at once than a machine's memory must hold. That is safe, for a ghost lapses.
-    overflown: bool,
+    overflowed: bool,
 }
 
-impl Dues {
-    pub(crate) fn new(remembered: usize) -> Self {
-        Self { remembered, ..Self::default() }
+impl Leftovers {
+    pub(crate) fn new(capacity: usize) -> Self {
+        Self { capacity, ..Self::default() }
     }
 
     /// `op` may leave something under `nonce`.
     pub(crate) fn open(&mut self, op: OpId, nonce: Nonce) {
         self.open.insert(op, nonce);
-        self.count();
+        self.note_overflow();
     }
 
     /// The machine may undo `nonce` here, though nothing of it is known to be here.
-    pub(crate) fn suspect(&mut self, nonce: Nonce) {
+    pub(crate) fn may_clean_up(&mut self, nonce: Nonce) {
         if !self.unconfirmed.insert(nonce) {
             self.again.insert(nonce);
         }
-        self.count();
+        self.note_overflow();
     }
 
-    fn count(&mut self) {
-        if self.open.len() + self.unconfirmed.len() > self.remembered {
+    fn note_overflow(&mut self) {
+        if self.open.len() + self.unconfirmed.len() > self.capacity {
             let nonces: BTreeSet<_> = self.open.values().chain(&self.unconfirmed).collect();
-            self.overflown |= nonces.len() > self.remembered;
+            self.overflowed |= nonces.len() > self.capacity;
         }
     }
 
     /// `op` has taken the lock.
-    pub(crate) fn took(&mut self, op: OpId) {
+    pub(crate) fn locked(&mut self, op: OpId) {
         if self.open.contains_key(&op) {
             self.answered.insert(op);
         }
@@ -61,24 +61,24 @@ impl Dues {
 
     /// Somebody else has the lock, so what `nonce` was known to have taken has lapsed. What was not
     /// answered may yet be executed.
-    pub(crate) fn lapsed(&mut self, nonce: Nonce) {
+    pub(crate) fn expired(&mut self, nonce: Nonce) {
         let Self { open, answered, .. } = self;
         open.retain(|op, open| *open != nonce || !answered.contains(op));
     }
 
     /// `op` has left nothing. `late`: the machine had stopped to listen, and may undo it all the same.
-    pub(crate) fn settle(&mut self, op: OpId, late: bool) {
+    pub(crate) fn had_no_effect(&mut self, op: OpId, late: bool) {
         if let Some(nonce) = self.open.remove(&op)
             && late
         {
-            self.suspect(nonce);
+            self.may_clean_up(nonce);
         }
     }
 
     /// The store is told to forget `nonce`, at `now`.
-    pub(crate) fn undo(&mut self, nonce: Nonce, now: Micros) {
+    pub(crate) fn cleanup_sent(&mut self, nonce: Nonce, now: Micros) {
         self.open.retain(|_, open| *open != nonce);
-        self.undone.entry(nonce).or_insert(now);
+        self.cleanup_sent_at.entry(nonce).or_insert(now);
         self.unconfirmed.insert(nonce);
     }
 
@@ -90,42 +90,43 @@ impl Dues {
     }
 
     /// The store has nothing of `nonce`.
-    pub(crate) fn confirm(&mut self, nonce: Nonce) {
+    pub(crate) fn confirm_absent(&mut self, nonce: Nonce) {
         self.open.retain(|_, open| *open != nonce);
         self.unconfirmed.remove(&nonce);
     }
 
-    /// More was open at once, with `begun` that are being undone, than a machine must remember.
-    pub(crate) fn is_overflown(&mut self, begun: usize) -> bool {
+    /// More was open at once, with `in_progress` that are being undone, than a machine must remember.
+    pub(crate) fn has_overflowed(&mut self, in_progress: usize) -> bool {
         let open = self.open.values().enumerate();
         let first = |(at, nonce)| !self.open.values().take(at).any(|known| known == nonce);
-        let distinct = open.filter(|one| first(*one)).take(self.remembered + 1).count();
-        self.overflown |= distinct + begun > self.remembered;
-        self.overflown
+        let distinct = open.filter(|one| first(*one)).take(self.capacity + 1).count();
+        self.overflowed |= distinct + in_progress > self.capacity;
+        self.overflowed
     }
 
-    pub(crate) fn is_undone(&self, nonce: Nonce) -> bool {
-        self.undone.contains_key(&nonce)
+    pub(crate) fn was_cleanup_sent(&self, nonce: Nonce) -> bool {
+        self.cleanup_sent_at.contains_key(&nonce)
     }
 
     /// The clock went back: when a lease lapses cannot be told any more.
-    pub(crate) fn forgive(&mut self) {
-        self.overflown = true;
+    pub(crate) fn disable_check(&mut self) {
+        self.overflowed = true;
     }
 
-    /// Nothing is said to be owed any more. `lapse`: how long a lease lasts after it was undone in vain.
-    pub(crate) fn close(&mut self, now: Micros, lapse: Micros) -> Result<(), Violation> {
-        let undone = &self.undone;
-        let lapsed = |nonce| undone.get(nonce).is_some_and(|at| now.abs_diff(*at) >= lapse);
-        let owed = self.open.iter().find(|(_, nonce)| !lapsed(nonce));
-        require(self.overflown || owed.is_none(), "S7", || {
-            format!("nothing is said to be owed, but {owed:?} was never undone")
+    /// Nothing is said to be owed any more. `max_lifetime`: how long a lease lasts after it was undone in vain.
+    pub(crate) fn close(&mut self, now: Micros, max_lifetime: Micros) -> Result<(), Violation> {
+        let cleanup_sent_at = &self.cleanup_sent_at;
+        let expired =
+            |nonce| cleanup_sent_at.get(nonce).is_some_and(|at| now.abs_diff(*at) >= max_lifetime);
+        let pending = self.open.iter().find(|(_, nonce)| !expired(nonce));
+        require(self.overflowed || pending.is_none(), "S7", || {
+            format!("nothing is said to be owed, but {pending:?} was never undone")
         })?;
         self.open.clear();
         self.answered.clear();
         self.unconfirmed.clear();
         self.again.clear();
-        self.overflown = false;
+        self.overflowed = false;
         Ok(())
     }
 }

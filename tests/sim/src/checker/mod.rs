@@ -16,38 +16,38 @@ use tenure_core::{
 };
 
 use self::{
-    backoff::Pace, leftovers::Dues, releases::Undoing, requests::Class, votes::Votes,
-    waiting::Patience,
+    backoff::Backoff, leftovers::Leftovers, releases::Releases, requests::Class, votes::Votes,
+    waiting::WaitState,
 };
 use crate::{
     clock::{MILLIS, Micros},
-    coverage::{Coverage, Seen},
-    machine::{Answer, Ask, Machine, Told},
+    coverage::{Coverage, Covered},
+    machine::{Answer, AnyInput, Machine, Request},
     scenario::{ClientPlan, Deductions, Kind},
     violation::{Violation, require},
 };
 
 /// The books kept on one machine, from its creation to its crash.
 #[derive(Debug)]
-pub(crate) struct Ledger {
+pub(crate) struct Checker {
     instance: u32,
     deductions: Deductions,
     grace: Micros,
-    by_harm_alone: bool,
+    outcomes_only: bool,
     session: bool,
     now: Micros,
     generation: u32,
     sequence: u32,
     stage: Stage,
     /// The application gave a lease back that was held.
-    gave_back: bool,
-    patience: Patience,
-    pace: Pace,
-    undoing: Undoing,
+    app_released: bool,
+    wait: WaitState,
+    backoff: Backoff,
+    releases: Releases,
     /// Why what was held is lost, where it is and was not told.
-    lost_by: Vec<LossReason>,
+    loss_reasons: Vec<LossReason>,
     /// Sessions of which nothing is known since a request on them brought no answer (S10).
-    silent: Vec<Nonce>,
+    unknown_sessions: Vec<Nonce>,
     /// The watch that was asked for and not ended.
     watched: Option<Nonce>,
     /// The highest counter that a node has told.
@@ -58,34 +58,34 @@ pub(crate) struct Ledger {
     /// What is claimed since the last input.
     held: Option<Held>,
     /// The clock went back unseen, so nothing is proven about deadlines until the next generation.
-    distrusted: bool,
+    clock_distrusted: bool,
     grant: Option<Grant>,
     last_nonce: Option<Nonce>,
     /// When it was first asked for.
-    first_asked: Micros,
+    first_sent_at: Micros,
     /// S3: per nonce, the latest deadline that an answered request can justify.
     justified: Option<(Nonce, Micros)>,
-    last_term: Option<Duration>,
+    last_ttl: Option<Duration>,
     /// Or the term that was asked for, of a place.
-    either_term: bool,
+    ttl_is_ambiguous: bool,
     /// The last grant's token, if it did not exceed the highest seen before, until that is told.
     regressed: Option<Token>,
     in_flight: Vec<Sent>,
     /// Where and when the last requests that may take the lock were sent.
-    taking: [Option<(OpId, usize, Micros)>; 64],
+    recent_acquires: [Option<(OpId, usize, Micros)>; 64],
     last_renewed: u32,
     /// How often the last attempt was asked for.
-    asked: u32,
+    send_count: u32,
     /// What may be left at each site.
-    dues: Vec<Dues>,
+    leftovers: Vec<Leftovers>,
     votes: Votes,
     /// Renewals sent since the last good one, where none of them had to be late (D7).
-    probes: Option<u32>,
-    alarm: Option<Micros>,
+    renewal_attempts: Option<u32>,
+    wake_at: Option<Micros>,
     /// What it plans for later it does at this instant at the earliest, as far as that is known.
-    planned: Option<Micros>,
+    planned_wake: Option<Micros>,
     drained: bool,
-    term: Duration,
+    ttl: Duration,
     renewals_failed: u32,
     recoveries: u32,
     /// No renewal has succeeded since the last alarm.
@@ -114,7 +114,7 @@ struct Grant {
 struct Sent {
     op: OpId,
     site: usize,
-    ask: Ask,
+    request: Request,
     at: Micros,
     respond_by: Micros,
 }
@@ -131,50 +131,50 @@ pub(crate) struct Before {
     went_back: bool,
 }
 
-impl Ledger {
+impl Checker {
     pub(crate) fn new(instance: u32, plan: &ClientPlan, kind: Kind) -> Self {
         // Of its three, a quorum may keep one for a node that was silent when the round was decided.
-        let remembered = if kind.is_quorum() { 2 } else { 3 };
+        let capacity = if kind.is_quorum() { 2 } else { 3 };
         Self {
             instance,
             deductions: plan.deductions,
             grace: plan.grace,
-            by_harm_alone: plan.by_harm_alone,
+            outcomes_only: plan.outcomes_only,
             session: kind.is_session(),
             now: 0,
             generation: 0,
             sequence: 0,
             stage: Stage::Closed,
-            gave_back: false,
-            patience: Patience::default(),
-            pace: Pace::new(plan, kind),
-            undoing: Undoing::new(plan, kind),
-            lost_by: Vec::new(),
-            silent: Vec::new(),
+            app_released: false,
+            wait: WaitState::default(),
+            backoff: Backoff::new(plan, kind),
+            releases: Releases::new(plan, kind),
+            loss_reasons: Vec::new(),
+            unknown_sessions: Vec::new(),
             watched: None,
             counter: None,
             offered: None,
             highest: None,
             held: None,
-            distrusted: false,
+            clock_distrusted: false,
             grant: None,
             last_nonce: None,
-            first_asked: 0,
+            first_sent_at: 0,
             justified: None,
-            last_term: None,
-            either_term: false,
+            last_ttl: None,
+            ttl_is_ambiguous: false,
             regressed: None,
             in_flight: Vec::new(),
-            taking: [None; 64],
+            recent_acquires: [None; 64],
             last_renewed: 0,
-            asked: 0,
-            dues: (0..kind.sites()).map(|_| Dues::new(remembered)).collect(),
+            send_count: 0,
+            leftovers: (0..kind.sites()).map(|_| Leftovers::new(capacity)).collect(),
             votes: Votes::new(kind),
-            probes: None,
-            alarm: None,
-            planned: None,
+            renewal_attempts: None,
+            wake_at: None,
+            planned_wake: None,
             drained: true,
-            term: plan.config.term(),
+            ttl: plan.config.term(),
             renewals_failed: 0,
             recoveries: 0,
             at_risk: false,
@@ -186,12 +186,12 @@ impl Ledger {
         self.instance
     }
 
-    pub(crate) fn distrust(&mut self) {
-        self.distrusted = true;
+    pub(crate) fn distrust_clock(&mut self) {
+        self.clock_distrusted = true;
     }
 
-    pub(crate) fn is_trusted(&self) -> bool {
-        !self.distrusted
+    pub(crate) fn is_clock_trusted(&self) -> bool {
+        !self.clock_distrusted
     }
 
     pub(crate) fn is_closed(&self) -> bool {
@@ -199,7 +199,7 @@ impl Ledger {
     }
 
     /// The application was told that it has the lease, and not yet that it has not.
-    pub(crate) fn believes(&self) -> bool {
+    pub(crate) fn app_holds(&self) -> bool {
         matches!(self.stage, Stage::Acquired | Stage::AtRisk | Stage::Stopping)
     }
 
@@ -209,57 +209,62 @@ impl Ledger {
     }
 
     /// Nobody waits for `nonce` any more.
-    pub(crate) fn gave_up(&self, nonce: Nonce) -> bool {
+    pub(crate) fn has_abandoned(&self, nonce: Nonce) -> bool {
         self.last_nonce != Some(nonce) || matches!(self.stage, Stage::Over | Stage::Closed)
     }
 
     /// A request in flight that may be granted the lock, for another attempt than `nonce`.
-    pub(crate) fn asks_for_another(&self, site: usize, nonce: Nonce) -> Option<OpId> {
-        let may = |sent: &&Sent| sent.ask.takes() || Class::of(sent.ask) == Class::Claims;
-        let other = |sent: &&Sent| sent.site == site && sent.ask.nonce() != nonce;
+    pub(crate) fn op_of_other_attempt(&self, site: usize, nonce: Nonce) -> Option<OpId> {
+        let may = |sent: &&Sent| sent.request.acquires() || Class::of(sent.request) == Class::Claim;
+        let other = |sent: &&Sent| sent.site == site && sent.request.nonce() != nonce;
         self.in_flight.iter().filter(may).find(other).map(|sent| sent.op)
     }
 
-    fn is_asking(&self, what: impl Fn(&Ask) -> bool) -> bool {
-        self.in_flight.iter().any(|sent| what(&sent.ask))
+    fn has_in_flight(&self, what: impl Fn(&Request) -> bool) -> bool {
+        self.in_flight.iter().any(|sent| what(&sent.request))
     }
 
-    pub(crate) fn before(&mut self, now: Micros, told: &Told, machine: &dyn Machine) -> Before {
+    pub(crate) fn before(
+        &mut self,
+        now: Micros,
+        input: &AnyInput,
+        machine: &dyn Machine,
+    ) -> Before {
         let held = machine.held(Instant::from_micros(now));
         let highest = machine.highest_token();
         let went_back = now < self.now;
-        let op = match *told {
-            Told::Answered { op, .. } | Told::Failed { op, .. } => Some(op),
-            Told::Acquire { .. }
-            | Told::Release
-            | Told::Cancel
-            | Told::Hint
-            | Told::SessionLost { .. }
-            | Told::Tick
-            | Told::Election(_) => None,
+        let op = match *input {
+            AnyInput::Answered { op, .. } | AnyInput::Failed { op, .. } => Some(op),
+            AnyInput::Acquire { .. }
+            | AnyInput::Release
+            | AnyInput::Cancel
+            | AnyInput::Hint
+            | AnyInput::SessionLost { .. }
+            | AnyInput::Tick
+            | AnyInput::Election(_) => None,
         };
-        self.planned = self.alarm.filter(|_| self.drained);
+        self.planned_wake = self.wake_at.filter(|_| self.drained);
         if went_back {
-            self.dues.iter_mut().for_each(Dues::forgive);
+            self.leftovers.iter_mut().for_each(Leftovers::disable_check);
             self.in_flight.clear();
-            self.undoing.clock_went_back(now);
-            self.pace.forget();
+            self.releases.clock_went_back(now);
+            self.backoff.clear();
         }
         let overdue = |sent: &Sent| now >= sent.respond_by;
         if self.in_flight.iter().any(overdue) {
             let overdue: Vec<_> = self.in_flight.iter().copied().filter(overdue).collect();
-            overdue.iter().for_each(|sent| self.silence(sent, now));
+            overdue.iter().for_each(|sent| self.on_timeout(sent, now));
         }
-        if went_back || self.alarm.is_some_and(|alarm| now > alarm) {
-            self.probes = None;
+        if went_back || self.wake_at.is_some_and(|wake_at| now > wake_at) {
+            self.renewal_attempts = None;
         }
         let over = went_back || self.session && self.in_flight.iter().any(overdue);
         self.in_flight.retain(|sent| !overdue(sent));
         let answers = op
             .and_then(|op| self.in_flight.iter().position(|sent| sent.op == op))
             .map(|at| self.in_flight.swap_remove(at));
-        if answers.is_some_and(|sent| !Class::of(sent.ask).is_undoing()) {
-            self.patience.meet();
+        if answers.is_some_and(|sent| !Class::of(sent.request).is_cleanup()) {
+            self.wait.request_ended();
         }
         Before { held, highest, answers, over, went_back }
     }
@@ -268,7 +273,7 @@ impl Ledger {
     pub(crate) fn after(
         &mut self,
         now: Micros,
-        told: &Told,
+        input: &AnyInput,
         before: &Before,
         machine: &dyn Machine,
         coverage: &mut Coverage,
@@ -292,61 +297,61 @@ impl Ledger {
             })?;
         }
         if before.went_back {
-            self.patience.clock_went_back();
+            self.wait.clock_went_back();
         }
         self.drained = false;
-        self.note_loss(before, told, held);
-        if let Told::Answered { answer, .. } = told
-            && let Some(nonce) = answer.gives()
+        self.note_loss(before, input, held);
+        if let AnyInput::Answered { answer, .. } = input
+            && let Some(nonce) = answer.granted_nonce()
         {
-            self.undoing.came_late(nonce);
+            self.releases.on_possible_late_effect(nonce);
         }
         let mut may_shorten = false;
-        match *told {
-            Told::Acquire { wait, .. } if self.stage == Stage::Closed => self.begin(wait),
-            Told::Acquire { .. } | Told::Hint | Told::Tick | Told::Election(_) => {
-                if *told == Told::Hint {
-                    self.pace.hint();
+        match *input {
+            AnyInput::Acquire { wait, .. } if self.stage == Stage::Closed => self.begin(wait),
+            AnyInput::Acquire { .. } | AnyInput::Hint | AnyInput::Tick | AnyInput::Election(_) => {
+                if *input == AnyInput::Hint {
+                    self.backoff.hint();
                 }
-                same(before, held, "S27", "what grants nothing")?;
+                require_unchanged(before, held, "S27", "what grants nothing")?;
             }
-            Told::Release | Told::Cancel => {
+            AnyInput::Release | AnyInput::Cancel => {
                 require(held.is_none(), "D4", || "still held after it was given back".into())?;
                 if before.held.is_some() && !before.went_back {
-                    self.gave_back = true;
+                    self.app_released = true;
                     if let Some(nonce) = self.nonce() {
-                        self.undoing.asked_for(nonce, before.held, now);
+                        self.releases.app_releases(nonce, before.held, now);
                     }
-                    coverage.note(Seen::GaveBack);
-                    if self.is_asking(Ask::renews) {
-                        coverage.note(Seen::ReleasedDuringRenewal);
+                    coverage.note(Covered::ReleasedByApp);
+                    if self.has_in_flight(Request::renews) {
+                        coverage.note(Covered::ReleasedDuringRenewal);
                     }
                 } else if self.stage == Stage::Waiting {
-                    self.patience.cancel();
-                    if self.is_asking(Ask::takes) {
-                        coverage.note(Seen::CancelledInFlight);
+                    self.wait.cancel();
+                    if self.has_in_flight(Request::acquires) {
+                        coverage.note(Covered::CancelledInFlight);
                     }
                 }
             }
-            Told::SessionLost { nonce } => {
-                self.in_flight.retain(|sent| sent.ask.nonce() != nonce);
-                self.undoing.session_lost(nonce);
-                self.silent.retain(|silent| *silent != nonce);
-                self.pace.forget();
-                self.patience.meet();
-                self.dues[0].confirm(nonce);
+            AnyInput::SessionLost { nonce } => {
+                self.in_flight.retain(|sent| sent.request.nonce() != nonce);
+                self.releases.session_lost(nonce);
+                self.unknown_sessions.retain(|session| *session != nonce);
+                self.backoff.clear();
+                self.wait.request_ended();
+                self.leftovers[0].confirm_absent(nonce);
                 if before.held.is_some() && self.nonce() == Some(nonce) {
                     require(held.is_none(), "S10", || "held without its session".into())?;
                 } else {
-                    same(before, held, "S6", "the end of another session")?;
+                    require_unchanged(before, held, "S6", "the end of another session")?;
                 }
             }
-            Told::Failed { failure, .. } => self.failed(before, failure, held)?,
-            Told::Answered { op, answer: Answer::Store { reply, as_of } } => {
-                may_shorten = self.replied(before, op, reply, as_of, held, coverage)?;
+            AnyInput::Failed { failure, .. } => self.failed(before, failure, held)?,
+            AnyInput::Answered { op, answer: Answer::Store { reply, as_of } } => {
+                may_shorten = self.on_store_reply(before, op, reply, as_of, held, coverage)?;
             }
-            Told::Answered { op, answer: Answer::Node(reply) } => {
-                may_shorten = self.voted(before, op, reply, held, coverage)?;
+            AnyInput::Answered { op, answer: Answer::Node(reply) } => {
+                may_shorten = self.on_node_reply(before, op, reply, held, coverage)?;
             }
         }
         if let (Some(grant), Some(Basis::Term { until })) =
@@ -354,7 +359,7 @@ impl Ledger {
         {
             let until = until.as_micros();
             let earlier = grant.until.is_some_and(|last| until < last);
-            require(!earlier || may_shorten || self.distrusted, "S4", || {
+            require(!earlier || may_shorten || self.clock_distrusted, "S4", || {
                 format!("the deadline went from {:?} back to {until}", grant.until)
             })?;
             let moved = grant.until.is_some_and(|last| until != last);
@@ -368,61 +373,62 @@ impl Ledger {
         {
             require(last_ok >= last, "S4", || format!("{last:?} went back to {last_ok:?}"))?;
         }
-        self.claims(now, held)?;
+        self.check_held(now, held)?;
         self.held = held;
         Ok(held)
     }
 
     /// What must be true of a claim at any moment.
-    pub(crate) fn claims(&self, now: Micros, held: Option<Held>) -> Result<(), Violation> {
+    pub(crate) fn check_held(&self, now: Micros, held: Option<Held>) -> Result<(), Violation> {
         let Some(held) = held else { return Ok(()) };
         require(!matches!(self.stage, Stage::Over | Stage::Closed), "S5", || {
             format!("held again after the end of generation {}: {held:?}", self.generation)
         })?;
-        require(!self.gave_back, "S5", || "held after it was given back".into())?;
+        require(!self.app_released, "S5", || "held after it was given back".into())?;
         let Some(grant) = self.grant else {
             return require(false, "S6", || format!("held without a grant: {held:?}"));
         };
         require(held.token == grant.token, "S14", || {
             format!("token {} where {} was granted", held.token, grant.token)
         })?;
-        let (Basis::Term { until: rests_on } | Basis::Session { last_ok: rests_on }) = held.basis
+        let (Basis::Term { until: basis_time } | Basis::Session { last_ok: basis_time }) =
+            held.basis
         else {
             return require(false, "S3", || format!("an unknown basis {:?}", held.basis));
         };
         if matches!(held.basis, Basis::Term { .. }) {
             require(!self.session, "S10", || "a term without one that a store promised".into())?;
-            require(rests_on.as_micros() > now, "S21", || {
-                format!("held at {now}, after its deadline {}", rests_on.as_micros())
+            require(basis_time.as_micros() > now, "S21", || {
+                format!("held at {now}, after its deadline {}", basis_time.as_micros())
             })?;
         }
         let justified = self.justified.filter(|(nonce, _)| *nonce == grant.nonce).map(|(_, at)| at);
-        let excused = self.distrusted || self.by_harm_alone;
-        require(excused || Some(rests_on.as_micros()) <= justified, "S3", || {
+        let exempt = self.clock_distrusted || self.outcomes_only;
+        require(exempt || Some(basis_time.as_micros()) <= justified, "S3", || {
             format!(
                 "the holding rests on {}, but the requests answered justify no more than {justified:?}",
-                rests_on.as_micros()
+                basis_time.as_micros()
             )
         })
     }
 
     fn begin(&mut self, wait: Wait) {
         // What came too late for the last generation is undone in this one.
-        self.in_flight.retain(|sent| Class::of(sent.ask).is_undoing());
+        self.in_flight.retain(|sent| Class::of(sent.request).is_cleanup());
         self.generation += 1;
         self.stage = Stage::Waiting;
-        self.gave_back = false;
-        self.distrusted = false;
+        self.app_released = false;
+        self.clock_distrusted = false;
         self.grant = None;
-        self.last_term = None;
-        self.either_term = false;
+        self.last_ttl = None;
+        self.ttl_is_ambiguous = false;
         self.renewals_failed = 0;
         self.recoveries = 0;
         self.at_risk = false;
         self.held = None;
-        self.lost_by.clear();
-        self.patience = Patience::new(wait, self.now);
-        self.pace.begin();
+        self.loss_reasons.clear();
+        self.wait = WaitState::new(wait, self.now);
+        self.backoff.begin();
     }
 
     fn failed(
@@ -432,110 +438,112 @@ impl Ledger {
         held: Option<Held>,
     ) -> Result<(), Violation> {
         let Some(sent) = before.answers else {
-            return same(before, held, "S6", "a failure of a request that is over");
+            return require_unchanged(before, held, "S6", "a failure of a request that is over");
         };
         let now = self.now;
         if let Failure::Refused { permanent: true, .. } = failure {
-            self.patience.may_give_up();
+            self.wait.may_give_up();
         }
-        if Class::of(sent.ask).is_undoing() {
-            self.undoing.failed(sent.site, sent.op, sent.ask, failure, now);
-        } else if self.awaits(&sent, before) && matches!(sent.ask, Ask::Store(_)) {
+        if Class::of(sent.request).is_cleanup() {
+            self.releases.failed(sent.site, sent.op, sent.request, failure, now);
+        } else if self.awaits(&sent, before) && matches!(sent.request, Request::Store(_)) {
             if failure == Failure::Unknown {
-                self.falls_silent(sent.ask.nonce());
+                self.mark_session_unknown(sent.request.nonce());
             }
-            self.pace.failed(sent.ask, now, failure, before.held.is_some());
-            if self.stage == Stage::Waiting && before.held.is_none() && sent.ask.takes() {
+            self.backoff.failed(sent.request, now, failure, before.held.is_some());
+            if self.stage == Stage::Waiting && before.held.is_none() && sent.request.acquires() {
                 if failure != Failure::Unknown {
-                    self.patience.answer();
+                    self.wait.definite_answer();
                 }
                 if let Failure::Refused { permanent: true, .. } = failure {
-                    self.patience.refuse_for_good();
+                    self.wait.permanent_refusal();
                 }
             }
         }
-        let establishes = sent.ask.takes() || sent.ask.renews();
-        if establishes && self.session && failure == Failure::Unknown {
+        let sets_ttl = sent.request.acquires() || sent.request.renews();
+        if sets_ttl && self.session && failure == Failure::Unknown {
             return require(held.is_none(), "S10", || "held on a session that fell silent".into());
         }
-        let late = self.votes.fail(&sent) && matches!(sent.ask, Ask::Node(_));
-        if sent.ask.renews() {
+        let late = self.votes.fail(&sent) && matches!(sent.request, Request::Node(_));
+        if sent.request.renews() {
             self.renewals_failed += 1;
         }
         if failure != Failure::Unknown {
-            self.dues[sent.site].settle(sent.op, late);
+            self.leftovers[sent.site].had_no_effect(sent.op, late);
         }
         if let Failure::Refused { .. } = failure {
-            self.probes = None;
+            self.renewal_attempts = None;
         }
-        same(before, held, "S11", "a failure")
+        require_unchanged(before, held, "S11", "a failure")
     }
 
     /// The time for an answer to `sent` is over.
-    fn silence(&mut self, sent: &Sent, now: Micros) {
+    fn on_timeout(&mut self, sent: &Sent, now: Micros) {
         self.votes.fail(sent);
-        if sent.ask.renews() {
+        if sent.request.renews() {
             self.renewals_failed += 1;
         }
-        let class = Class::of(sent.ask);
-        if class.is_undoing() {
-            self.undoing.failed(sent.site, sent.op, sent.ask, Failure::Unknown, now);
+        let class = Class::of(sent.request);
+        if class.is_cleanup() {
+            self.releases.failed(sent.site, sent.op, sent.request, Failure::Unknown, now);
             return;
         }
-        self.patience.meet();
-        let nonce = sent.ask.nonce();
-        let goes_on = match self.held {
+        self.wait.request_ended();
+        let nonce = sent.request.nonce();
+        let continues = match self.held {
             Some(Held { basis: Basis::Term { until }, .. }) => {
                 until.as_micros().saturating_sub(self.grace) > now
             }
             Some(_) => true,
-            None => sent.ask.takes() && self.stage == Stage::Waiting && !self.patience.is_over(now),
+            None => {
+                sent.request.acquires() && self.stage == Stage::Waiting && !self.wait.is_over(now)
+            }
         };
         let mine = self.held.map_or(self.last_nonce, |_| self.nonce()) == Some(nonce);
-        if class == Class::Establishes && goes_on && mine && !self.gave_back {
-            self.falls_silent(nonce);
-            if let Ask::Store(_) = sent.ask {
-                self.pace.failed(sent.ask, now, Failure::Unknown, false);
+        if class == Class::SetsTtl && continues && mine && !self.app_released {
+            self.mark_session_unknown(nonce);
+            if let Request::Store(_) = sent.request {
+                self.backoff.failed(sent.request, now, Failure::Unknown, false);
             }
         }
     }
 
     /// Whether the machine still waits for the answer to `sent`, as far as can be seen from outside.
     fn awaits(&self, sent: &Sent, before: &Before) -> bool {
-        let nonce = sent.ask.nonce();
+        let nonce = sent.request.nonce();
         if before.held.is_some() {
             let useful = self.session || self.could_extend(before);
-            return sent.ask.renews() && self.nonce() == Some(nonce) && useful;
+            return sent.request.renews() && self.nonce() == Some(nonce) && useful;
         }
         let waiting = self.stage == Stage::Waiting && self.grant.is_none();
-        if !waiting || self.patience.is_over(self.now) || self.last_nonce != Some(nonce) {
+        if !waiting || self.wait.is_over(self.now) || self.last_nonce != Some(nonce) {
             return false;
         }
-        if !matches!(Class::of(sent.ask), Class::Establishes | Class::Claims) {
+        if !matches!(Class::of(sent.request), Class::SetsTtl | Class::Claim) {
             return false;
         }
         // A place that was kept too short may be gone.
         let kept = self.justified.is_some_and(|(known, at)| known == nonce && self.now < at);
-        sent.ask.takes() || kept && !self.either_term
+        sent.request.acquires() || kept && !self.ttl_is_ambiguous
     }
 
     /// Nothing is known of a session any more on which a request brought no answer.
-    fn falls_silent(&mut self, nonce: Nonce) {
+    fn mark_session_unknown(&mut self, nonce: Nonce) {
         if self.session {
-            self.silent.push(nonce);
+            self.unknown_sessions.push(nonce);
         }
     }
 
     /// What was held is not held any more: by what it can have been lost.
-    fn note_loss(&mut self, before: &Before, told: &Told, held: Option<Held>) {
+    fn note_loss(&mut self, before: &Before, input: &AnyInput, held: Option<Held>) {
         let Some(last) = self.held.take().filter(|_| held.is_none()) else { return };
         let timed = matches!(last.basis, Basis::Term { .. });
-        self.lost_by = match *told {
+        self.loss_reasons = match *input {
             _ if before.went_back => vec![LossReason::ClockWentBack],
             _ if before.held.is_none() && timed => vec![LossReason::Expired],
             _ if before.held.is_none() => vec![LossReason::Expired, LossReason::SessionUnknown],
-            Told::SessionLost { .. } => vec![LossReason::SessionLost],
-            Told::Answered {
+            AnyInput::SessionLost { .. } => vec![LossReason::SessionLost],
+            AnyInput::Answered {
                 answer:
                     Answer::Store { reply: Reply::Gone, .. }
                     | Answer::Node(NodeReply::Gone | NodeReply::Locked { .. } | NodeReply::Busy { .. }),
@@ -553,27 +561,27 @@ impl Ledger {
     }
 
     /// A grant or a place came that nothing waits for. The live attempt's own is not released.
-    fn left_over(
+    fn on_late_grant(
         &mut self,
         op: OpId,
         nonce: Nonce,
-        term: Option<Duration>,
+        ttl: Option<Duration>,
         coverage: &mut Coverage,
     ) {
         if op.instance != self.instance {
             return;
         }
-        let known = self.taking[op.sequence as usize % self.taking.len()];
+        let known = self.recent_acquires[op.sequence as usize % self.recent_acquires.len()];
         let Some((_, site, sent)) = known.filter(|(known, ..)| *known == op) else {
             // Too old to tell where it came from.
-            self.dues.iter_mut().for_each(|dues| dues.suspect(nonce));
+            self.leftovers.iter_mut().for_each(|leftovers| leftovers.may_clean_up(nonce));
             return;
         };
-        if self.gave_up(nonce) {
-            self.dues[site].open(op, nonce);
+        if self.has_abandoned(nonce) {
+            self.leftovers[site].open(op, nonce);
         }
-        if term.is_some_and(|term| self.now >= sent + self.deductions.usable(term)) {
-            coverage.note(Seen::GrantedTooLate);
+        if ttl.is_some_and(|ttl| self.now >= sent + self.deductions.usable(ttl)) {
+            coverage.note(Covered::GrantedTooLate);
         }
     }
 
@@ -584,22 +592,22 @@ impl Ledger {
         highest: Option<Token>,
         coverage: &mut Coverage,
     ) {
-        self.pace.forget();
+        self.backoff.clear();
         self.regressed = highest.filter(|highest| token <= *highest).map(|_| token);
-        if self.asked > 1 {
-            coverage.note(Seen::LostReplyResolved);
+        if self.send_count > 1 {
+            coverage.note(Covered::LostReplyResolved);
         }
         self.grant = Some(Grant { nonce, token, until: None });
-        self.probes = None;
+        self.renewal_attempts = None;
         self.renewals_failed = 0;
     }
 
-    fn justify(&mut self, nonce: Nonce, sent_at: Micros, term: Duration) {
-        self.last_term = Some(term);
-        if self.deductions.usable(term) <= self.grace {
-            self.patience.may_give_up();
+    fn justify(&mut self, nonce: Nonce, sent_at: Micros, ttl: Duration) {
+        self.last_ttl = Some(ttl);
+        if self.deductions.usable(ttl) <= self.grace {
+            self.wait.may_give_up();
         }
-        self.raise(nonce, sent_at + self.deductions.usable(term));
+        self.raise(nonce, sent_at + self.deductions.usable(ttl));
     }
 
     fn justify_session(&mut self, nonce: Nonce, sent_at: Micros) {
@@ -616,28 +624,30 @@ impl Ledger {
     }
 
     /// Whether the term granted was more or less than what was asked for, or of no use.
-    fn weigh(&self, term: Duration, coverage: &mut Coverage) {
-        if self.deductions.usable(term) == 0 {
-            coverage.note(Seen::NothingLeftOfTerm);
-        } else if term > self.term {
-            coverage.note(Seen::TermLonger);
-        } else if term < self.term {
-            coverage.note(Seen::TermShorter);
+    fn note_granted_ttl(&self, ttl: Duration, coverage: &mut Coverage) {
+        if self.deductions.usable(ttl) == 0 {
+            coverage.note(Covered::TtlUnusable);
+        } else if ttl > self.ttl {
+            coverage.note(Covered::TtlLonger);
+        } else if ttl < self.ttl {
+            coverage.note(Covered::TtlShorter);
         }
     }
 
     /// A machine remembers only so much of what it owes.
-    fn is_overflown(&mut self) -> bool {
-        let undoing = &self.undoing;
-        let over = |(site, dues): (_, &mut Dues)| dues.is_overflown(undoing.owed_at(site));
+    fn has_overflowed(&mut self) -> bool {
+        let releases = &self.releases;
+        let over = |(site, leftovers): (_, &mut Leftovers)| {
+            leftovers.has_overflowed(releases.pending_at(site))
+        };
         // Each of them, since each takes note of it.
-        self.dues.iter_mut().enumerate().map(over).fold(false, |any, one| any | one)
+        self.leftovers.iter_mut().enumerate().map(over).fold(false, |any, one| any | one)
     }
 
-    fn close_dues(&mut self) -> Result<(), Violation> {
-        self.undoing.closed();
-        let lapse = self.deductions.lapse(self.term);
-        self.dues.iter_mut().try_for_each(|dues| dues.close(self.now, lapse))
+    fn check_no_leftovers(&mut self) -> Result<(), Violation> {
+        self.releases.closed();
+        let max_lifetime = self.deductions.max_lifetime(self.ttl);
+        self.leftovers.iter_mut().try_for_each(|leftovers| leftovers.close(self.now, max_lifetime))
     }
 }
 
@@ -649,7 +659,7 @@ fn until(held: Option<Held>) -> Option<Micros> {
 }
 
 /// The input must not have changed what is claimed, unless time did.
-fn same(
+fn require_unchanged(
     before: &Before,
     held: Option<Held>,
     invariant: &'static str,

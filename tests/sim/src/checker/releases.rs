@@ -1,15 +1,15 @@
 //! What a machine gives back to the store: until when it goes on, and what it says of it (L5, S10).
 
 use super::{backoff::pause_after, *};
-use crate::client::MOST_SITES;
+use crate::client::MAX_SITES;
 
 /// What one machine has to undo, as far as it has begun to.
 #[derive(Debug)]
-pub(super) struct Undoing {
-    term: Micros,
+pub(super) struct Releases {
+    ttl: Micros,
     /// L1: a term later than its release was sent, a lease is gone by itself.
-    lapse: Micros,
-    attempt: Micros,
+    max_lifetime: Micros,
+    attempt_timeout: Micros,
     session: bool,
     /// Whether a refused release must be retried (L12).
     retry_refusals: bool,
@@ -17,85 +17,85 @@ pub(super) struct Undoing {
     majority: usize,
     sites: usize,
     /// The undo under way at each site.
-    flying: [Option<(OpId, Nonce)>; MOST_SITES],
-    owed: Vec<Owed>,
+    in_flight: [Option<(OpId, Nonce)>; MAX_SITES],
+    pending: Vec<Cleanup>,
     /// Until then something may lapse that was sent by the old clock.
-    shaken: Micros,
-    asked: Option<Asked>,
+    unchecked_until: Micros,
+    app_release: Option<AppRelease>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Owed {
+struct Cleanup {
     site: usize,
     nonce: Nonce,
     /// When it is gone by itself: at the earliest, and at the latest.
-    lapses: (Micros, Micros),
+    expires: (Micros, Micros),
     /// It is not sent again before, and must be by.
-    rests: Micros,
+    not_before: Micros,
     due: Micros,
     /// Nothing but the end of the session will do.
-    disconnect: bool,
-    disconnects: bool,
+    must_disconnect: bool,
+    is_disconnect: bool,
     /// The store has said that it is over; unless it is sent again.
     done: bool,
 }
 
 /// The release that the application asked for.
 #[derive(Debug)]
-struct Asked {
+struct AppRelease {
     nonce: Nonce,
     at: Micros,
     first: Option<Micros>,
-    sent: [bool; MOST_SITES],
-    acknowledged: [bool; MOST_SITES],
+    sent: [bool; MAX_SITES],
+    acknowledged: [bool; MAX_SITES],
     /// The lease's deadline. A session has none that can be seen from outside.
     deadline: Option<Micros>,
     /// How many copies of the release may have reached each site.
-    copies: [u32; MOST_SITES],
+    copies: [u32; MAX_SITES],
     /// The sites that answered `Gone` to the only copy, before the deadline.
-    gone: [bool; MOST_SITES],
+    gone: [bool; MAX_SITES],
     /// It may have to be sent twice, or came to nothing with its session.
-    disturbed: bool,
+    ambiguous: bool,
 }
 
-impl Undoing {
+impl Releases {
     pub(super) fn new(plan: &ClientPlan, kind: Kind) -> Self {
-        let term = plan.config.term();
+        let ttl = plan.config.term();
         Self {
-            term: term.as_micros() as Micros,
-            lapse: plan.deductions.lapse(term),
-            attempt: plan.config.attempt_timeout().as_micros() as Micros,
+            ttl: ttl.as_micros() as Micros,
+            max_lifetime: plan.deductions.max_lifetime(ttl),
+            attempt_timeout: plan.config.attempt_timeout().as_micros() as Micros,
             session: kind.is_session(),
             retry_refusals: plan.config.retry_refusals() && !kind.is_session(),
             quorum: kind.is_quorum(),
             majority: kind.majority(),
             sites: kind.sites(),
-            flying: [None; MOST_SITES],
-            owed: Vec::new(),
-            shaken: 0,
-            asked: None,
+            in_flight: [None; MAX_SITES],
+            pending: Vec::new(),
+            unchecked_until: 0,
+            app_release: None,
         }
     }
 
     /// The application gives back what it holds under `nonce`. That goes before any other.
-    pub(super) fn asked_for(&mut self, nonce: Nonce, held: Option<Held>, now: Micros) {
+    pub(super) fn app_releases(&mut self, nonce: Nonce, held: Option<Held>, now: Micros) {
         let deadline = match held.map(|held| held.basis) {
             Some(Basis::Term { until }) => Some(until.as_micros()),
             Some(_) | None => None,
         };
-        self.asked = Some(Asked {
+        self.app_release = Some(AppRelease {
             nonce,
             at: now,
             first: None,
-            sent: [false; MOST_SITES],
-            acknowledged: [false; MOST_SITES],
+            sent: [false; MAX_SITES],
+            acknowledged: [false; MAX_SITES],
             deadline,
-            copies: [0; MOST_SITES],
-            gone: [false; MOST_SITES],
-            disturbed: false,
+            copies: [0; MAX_SITES],
+            gone: [false; MAX_SITES],
+            ambiguous: false,
         });
-        if !self.quorum && self.flying[0].take().is_some() {
-            self.owed.iter_mut().for_each(|owed| owed.rests = 0);
+        if !self.quorum && self.in_flight[0].take().is_some() {
+            self.pending.iter_mut().for_each(|pending| pending.not_before = 0);
         }
     }
 
@@ -103,49 +103,51 @@ impl Undoing {
         &mut self,
         site: usize,
         op: OpId,
-        ask: Ask,
+        request: Request,
         now: Micros,
     ) -> Result<(), Violation> {
-        let nonce = ask.nonce();
-        self.flying[site] = Some((op, nonce));
-        if let Some(asked) = self.asked.as_mut().filter(|asked| asked.nonce == nonce) {
-            asked.first.get_or_insert(now);
-            asked.sent[site] = true;
-            asked.copies[site] += 1;
+        let nonce = request.nonce();
+        self.in_flight[site] = Some((op, nonce));
+        if let Some(app_release) =
+            self.app_release.as_mut().filter(|app_release| app_release.nonce == nonce)
+        {
+            app_release.first.get_or_insert(now);
+            app_release.sent[site] = true;
+            app_release.copies[site] += 1;
         }
-        let disconnects = !ask.releases();
-        let lapse = if disconnects { Micros::MAX } else { now + self.lapse };
+        let is_disconnect = !request.releases();
+        let max_lifetime = if is_disconnect { Micros::MAX } else { now + self.max_lifetime };
         // One that has lapsed is owed anew.
-        self.forget_lapsed(now);
-        let Some(owed) = self.of(site, nonce) else {
-            let (rests, due, disconnect) = (0, 0, false);
-            self.owed.push(Owed {
+        self.remove_expired(now);
+        let Some(pending) = self.find(site, nonce) else {
+            let (not_before, due, must_disconnect) = (0, 0, false);
+            self.pending.push(Cleanup {
                 site,
                 nonce,
-                lapses: (lapse, lapse),
-                rests,
+                expires: (max_lifetime, max_lifetime),
+                not_before,
                 due,
-                disconnect,
-                disconnects,
+                must_disconnect,
+                is_disconnect,
                 done: false,
             });
             return Ok(());
         };
-        if disconnects {
-            owed.lapses = (lapse, lapse);
-        } else if owed.done {
+        if is_disconnect {
+            pending.expires = (max_lifetime, max_lifetime);
+        } else if pending.done {
             // It may be owed anew.
-            owed.lapses.1 = lapse;
+            pending.expires.1 = max_lifetime;
         }
-        owed.disconnects = disconnects;
-        owed.done = false;
-        let (rests, closes) = (owed.rests, owed.disconnect);
-        require(disconnects || !closes, "S10", || {
-            format!("{ask:?} on a session that refused it, or fell silent")
+        pending.is_disconnect = is_disconnect;
+        pending.done = false;
+        let (not_before, closes) = (pending.not_before, pending.must_disconnect);
+        require(is_disconnect || !closes, "S10", || {
+            format!("{request:?} on a session that refused it, or fell silent")
         })?;
         // What a quorum's lease asks for again is sent at once.
-        require(disconnects || self.quorum || now >= rests, "L6", || {
-            format!("{ask:?} at {now}, before a pause until {rests} is over")
+        require(is_disconnect || self.quorum || now >= not_before, "L6", || {
+            format!("{request:?} at {now}, before a pause until {not_before} is over")
         })
     }
 
@@ -153,22 +155,25 @@ impl Undoing {
         &mut self,
         site: usize,
         op: OpId,
-        ask: Ask,
+        request: Request,
         gone: bool,
         now: Micros,
     ) {
-        if !self.lands(site, op) {
+        if !self.complete(site, op) {
             return;
         }
-        let nonce = ask.nonce();
-        if let Some(owed) = self.of(site, nonce) {
-            owed.done = true;
-            owed.rests = 0;
+        let nonce = request.nonce();
+        if let Some(pending) = self.find(site, nonce) {
+            pending.done = true;
+            pending.not_before = 0;
         }
-        if let Some(asked) = self.asked.as_mut().filter(|asked| asked.nonce == nonce) {
-            asked.acknowledged[site] = ask.releases();
-            let in_time = asked.deadline.is_none_or(|deadline| now < deadline);
-            asked.gone[site] |= gone && in_time && ask.releases() && asked.copies[site] == 1;
+        if let Some(app_release) =
+            self.app_release.as_mut().filter(|app_release| app_release.nonce == nonce)
+        {
+            app_release.acknowledged[site] = request.releases();
+            let in_time = app_release.deadline.is_none_or(|deadline| now < deadline);
+            app_release.gone[site] |=
+                gone && in_time && request.releases() && app_release.copies[site] == 1;
         }
     }
 
@@ -176,123 +181,136 @@ impl Undoing {
         &mut self,
         site: usize,
         op: OpId,
-        ask: Ask,
+        request: Request,
         failure: Failure,
         now: Micros,
     ) {
-        if !self.lands(site, op) {
+        if !self.complete(site, op) {
             return;
         }
-        if let Some(asked) = self.asked.as_mut().filter(|asked| asked.nonce == ask.nonce()) {
-            asked.copies[site] -= u32::from(failure == Failure::NotSent && asked.copies[site] > 0);
+        if let Some(app_release) =
+            self.app_release.as_mut().filter(|app_release| app_release.nonce == request.nonce())
+        {
+            app_release.copies[site] -=
+                u32::from(failure == Failure::NotSent && app_release.copies[site] > 0);
         }
-        let (shortest, longest) = pause_after(failure, self.term, self.retry_refusals);
-        let for_good = matches!(failure, Failure::Refused { permanent: true, .. });
+        let (shortest, longest) = pause_after(failure, self.ttl, self.retry_refusals);
+        let permanent = matches!(failure, Failure::Refused { permanent: true, .. });
         let session = self.session;
-        let Some(owed) = self.of(site, ask.nonce()) else { return };
-        owed.rests = now.saturating_add(shortest);
-        owed.due = now.saturating_add(longest);
-        owed.disconnect |= session && (for_good || failure == Failure::Unknown);
+        let Some(pending) = self.find(site, request.nonce()) else { return };
+        pending.not_before = now.saturating_add(shortest);
+        pending.due = now.saturating_add(longest);
+        pending.must_disconnect |= session && (permanent || failure == Failure::Unknown);
     }
 
     /// What `nonce` left may have come after its undo.
-    pub(super) fn came_late(&mut self, nonce: Nonce) {
-        for owed in self.owed.iter_mut().filter(|owed| owed.nonce == nonce) {
-            owed.rests = 0;
+    pub(super) fn on_possible_late_effect(&mut self, nonce: Nonce) {
+        for pending in self.pending.iter_mut().filter(|pending| pending.nonce == nonce) {
+            pending.not_before = 0;
         }
-        if let Some(asked) = self.asked.as_mut().filter(|asked| asked.nonce == nonce) {
-            asked.disturbed = true;
+        if let Some(app_release) =
+            self.app_release.as_mut().filter(|app_release| app_release.nonce == nonce)
+        {
+            app_release.ambiguous = true;
         }
     }
 
     pub(super) fn session_lost(&mut self, nonce: Nonce) {
-        for flying in &mut self.flying {
-            flying.take_if(|(_, flying)| *flying == nonce);
+        for in_flight in &mut self.in_flight {
+            in_flight.take_if(|(_, in_flight)| *in_flight == nonce);
         }
-        self.owed.retain(|owed| owed.nonce != nonce);
-        self.came_late(nonce);
+        self.pending.retain(|pending| pending.nonce != nonce);
+        self.on_possible_late_effect(nonce);
     }
 
     /// Nothing that was reckoned by the old clock counts.
     pub(super) fn clock_went_back(&mut self, now: Micros) {
-        self.shaken = now + 2 * self.lapse;
-        self.flying = [None; MOST_SITES];
-        self.owed.clear();
-        if let Some(asked) = &mut self.asked {
-            asked.first = None;
-            asked.disturbed = true;
+        self.unchecked_until = now + 2 * self.max_lifetime;
+        self.in_flight = [None; MAX_SITES];
+        self.pending.clear();
+        if let Some(app_release) = &mut self.app_release {
+            app_release.first = None;
+            app_release.ambiguous = true;
         }
     }
 
     pub(super) fn closed(&mut self) {
-        self.owed.clear();
-        self.flying = [None; MOST_SITES];
-        self.asked = None;
+        self.pending.clear();
+        self.in_flight = [None; MAX_SITES];
+        self.app_release = None;
     }
 
     /// Checks that the release reports a loss if it proves one, and only then.
-    pub(super) fn judge_gone(&self, found_gone: bool, now: Micros) -> Result<(), Violation> {
-        let Some(asked) = &self.asked else { return Ok(()) };
-        let (gone, tolerated) = (times(&asked.gone), self.sites - self.majority);
+    pub(super) fn check_found_gone(&self, found_gone: bool, now: Micros) -> Result<(), Violation> {
+        let Some(app_release) = &self.app_release else { return Ok(()) };
+        let (gone, tolerated) = (count_true(&app_release.gone), self.sites - self.majority);
         // A quorum does not ask the nodes that it knows not to have the lock.
-        let unasked = if self.quorum { self.sites - times(&asked.sent) } else { 0 };
-        require(!found_gone || gone + unasked > tolerated, "S9", || {
-            format!("a loss is reported at {now} without proof: {asked:?}")
+        let skipped = if self.quorum { self.sites - count_true(&app_release.sent) } else { 0 };
+        require(!found_gone || gone + skipped > tolerated, "S9", || {
+            format!("a loss is reported at {now} without proof: {app_release:?}")
         })?;
-        let repeated = self.quorum && asked.at + self.attempt <= now;
-        let in_time = asked.deadline.is_some_and(|deadline| now < deadline);
-        let proven = in_time && gone > tolerated && !repeated && !asked.disturbed;
+        let repeated = self.quorum && app_release.at + self.attempt_timeout <= now;
+        let in_time = app_release.deadline.is_some_and(|deadline| now < deadline);
+        let proven = in_time && gone > tolerated && !repeated && !app_release.ambiguous;
         require(found_gone || !proven, "S9", || {
-            format!("a loss is not reported at {now}: {asked:?}")
+            format!("a loss is not reported at {now}: {app_release:?}")
         })
     }
 
     /// The application is told how its release ended.
-    pub(super) fn told(&mut self, confirmed: bool, now: Micros) -> Result<(), Violation> {
-        let Some(asked) = self.asked.take() else { return Ok(()) };
+    pub(super) fn check_released(&mut self, confirmed: bool, now: Micros) -> Result<(), Violation> {
+        let Some(app_release) = self.app_release.take() else { return Ok(()) };
         if confirmed {
-            return require(self.is_acknowledged(&asked), "L5", || {
-                format!("a release is told as confirmed, but {:?}", asked.acknowledged)
+            return require(self.is_acknowledged(&app_release), "L5", || {
+                format!("a release is told as confirmed, but {:?}", app_release.acknowledged)
             });
         }
-        let from = self.begun(&asked);
-        let lapsed = from.is_some_and(|from| from + self.lapse <= now);
-        require(lapsed || self.session || asked.disturbed, "L5", || {
+        let from = self.started_at(&app_release);
+        let expired = from.is_some_and(|from| from + self.max_lifetime <= now);
+        require(expired || self.session || app_release.ambiguous, "L5", || {
             format!("a release of {from:?} is told as lapsed at {now}")
         })
     }
 
-    /// Everything is said. `believed`: the application was not told yet that its release is over.
-    pub(super) fn sleeps(
+    /// Everything is said. `result_pending`: the application was not told yet that its release is over.
+    pub(super) fn check_wake_time(
         &mut self,
         now: Micros,
-        wakes: Option<Micros>,
-        believed: bool,
-        overflown: bool,
+        wake_at: Option<Micros>,
+        result_pending: bool,
+        overflowed: bool,
     ) -> Result<(), Violation> {
-        if let Some(asked) = self.asked.as_ref().filter(|_| believed) {
-            let lapsed = asked.first.is_some_and(|first| first + self.lapse <= now);
-            require(self.session || !lapsed, "L5", || {
-                format!("a release of {:?} has lapsed by {now}, and that is not told", asked.first)
+        if let Some(app_release) = self.app_release.as_ref().filter(|_| result_pending) {
+            let expired = app_release.first.is_some_and(|first| first + self.max_lifetime <= now);
+            require(self.session || !expired, "L5", || {
+                format!(
+                    "a release of {:?} has lapsed by {now}, and that is not told",
+                    app_release.first
+                )
             })?;
             // A quorum asks everybody anew after that.
-            let anew = self.begun(asked).is_some_and(|begun| begun + self.attempt <= now);
-            let done = !(self.quorum && anew) && times(&asked.acknowledged) >= self.majority;
-            require(!done || asked.disturbed, "L5", || "a release is done, and not told".into())?;
-        }
-        self.forget_lapsed(now);
-        let idle = |owed: &&Owed| {
-            let surely = now < owed.lapses.0 || self.session;
-            !owed.done && surely && self.flying[owed.site].is_none()
-        };
-        let certain = !overflown && now > self.shaken;
-        for owed in self.owed.iter().filter(|_| certain).filter(idle) {
-            require(!owed.disconnect || owed.disconnects, "L5", || {
-                format!("a session is owed its end: {owed:?}")
+            let restarted = self
+                .started_at(app_release)
+                .is_some_and(|begun| begun + self.attempt_timeout <= now);
+            let done = !(self.quorum && restarted)
+                && count_true(&app_release.acknowledged) >= self.majority;
+            require(!done || app_release.ambiguous, "L5", || {
+                "a release is done, and not told".into()
             })?;
-            let by = owed.due.min(owed.lapses.1);
-            require(wakes.is_some_and(|at| at <= by), "L5", || {
-                format!("sleeps until {wakes:?}, and owes the store {owed:?}")
+        }
+        self.remove_expired(now);
+        let idle = |pending: &&Cleanup| {
+            let unexpired = now < pending.expires.0 || self.session;
+            !pending.done && unexpired && self.in_flight[pending.site].is_none()
+        };
+        let certain = !overflowed && now > self.unchecked_until;
+        for pending in self.pending.iter().filter(|_| certain).filter(idle) {
+            require(!pending.must_disconnect || pending.is_disconnect, "L5", || {
+                format!("a session is owed its end: {pending:?}")
+            })?;
+            let by = pending.due.min(pending.expires.1);
+            require(wake_at.is_some_and(|at| at <= by), "L5", || {
+                format!("sleeps until {wake_at:?}, and owes the store {pending:?}")
             })?;
         }
         Ok(())
@@ -300,40 +318,41 @@ impl Undoing {
 
     /// A quorum counts from when it was asked, though all its nodes may be busy with an older release:
     /// nothing has been renewed since.
-    fn begun(&self, asked: &Asked) -> Option<Micros> {
-        if self.quorum { Some(asked.at) } else { asked.first }
+    fn started_at(&self, app_release: &AppRelease) -> Option<Micros> {
+        if self.quorum { Some(app_release.at) } else { app_release.first }
     }
 
     /// By so many sites that nobody else is kept out any more. Where it was not sent nothing was.
-    fn is_acknowledged(&self, asked: &Asked) -> bool {
+    fn is_acknowledged(&self, app_release: &AppRelease) -> bool {
         // Nodes may have said before that they do not have it.
         let least = usize::from(!self.quorum);
-        let enough = (self.majority + times(&asked.sent)).saturating_sub(self.sites).max(least);
-        times(&asked.acknowledged) >= enough
+        let enough =
+            (self.majority + count_true(&app_release.sent)).saturating_sub(self.sites).max(least);
+        count_true(&app_release.acknowledged) >= enough
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.owed.iter().all(|owed| owed.done)
+        self.pending.iter().all(|pending| pending.done)
     }
 
     /// How much is being undone at a site.
-    pub(super) fn owed_at(&self, site: usize) -> usize {
-        self.owed.iter().filter(|owed| owed.site == site && !owed.done).count()
+    pub(super) fn pending_at(&self, site: usize) -> usize {
+        self.pending.iter().filter(|pending| pending.site == site && !pending.done).count()
     }
 
-    fn forget_lapsed(&mut self, now: Micros) {
-        self.owed.retain(|owed| self.session || owed.lapses.1 > now);
+    fn remove_expired(&mut self, now: Micros) {
+        self.pending.retain(|pending| self.session || pending.expires.1 > now);
     }
 
-    fn lands(&mut self, site: usize, op: OpId) -> bool {
-        self.flying[site].take_if(|(flying, _)| *flying == op).is_some()
+    fn complete(&mut self, site: usize, op: OpId) -> bool {
+        self.in_flight[site].take_if(|(in_flight, _)| *in_flight == op).is_some()
     }
 
-    fn of(&mut self, site: usize, nonce: Nonce) -> Option<&mut Owed> {
-        self.owed.iter_mut().find(|owed| owed.site == site && owed.nonce == nonce)
+    fn find(&mut self, site: usize, nonce: Nonce) -> Option<&mut Cleanup> {
+        self.pending.iter_mut().find(|pending| pending.site == site && pending.nonce == nonce)
     }
 }
 
-fn times(these: &[bool; MOST_SITES]) -> usize {
-    these.iter().filter(|&&this| this).count()
+fn count_true(flags: &[bool; MAX_SITES]) -> usize {
+    flags.iter().filter(|&&flag| flag).count()
 }

@@ -4,7 +4,7 @@ use super::*;
 use tenure_core::NodeRequest;
 
 /// The most nodes that a world has.
-const MOST: usize = 5;
+const MAX_NODES: usize = 5;
 
 /// What each node has acknowledged of the present attempt.
 #[derive(Debug)]
@@ -13,18 +13,18 @@ pub(super) struct Votes {
     nodes: usize,
     nonce: Option<Nonce>,
     /// Until when each node's acknowledgements justify relying on it.
-    until: [Micros; MOST],
+    until: [Micros; MAX_NODES],
     /// The token that each node accepted last.
-    accepted: [Option<Token>; MOST],
+    accepted: [Option<Token>; MAX_NODES],
     /// When the last renewal was put to the nodes, and what they said.
     renewal: Micros,
-    renewed: [Option<Duration>; MOST],
-    gone: [bool; MOST],
+    renewed: [Option<Duration>; MAX_NODES],
+    gone: [bool; MAX_NODES],
     /// How many of them have failed, or stayed silent.
     failed: usize,
     /// When the last lock was asked for, and which nodes did not give it. One may have been asked before the others.
     locking: Micros,
-    refused: [bool; MOST],
+    refused: [bool; MAX_NODES],
 }
 
 impl Votes {
@@ -33,14 +33,14 @@ impl Votes {
             majority: kind.majority(),
             nodes: kind.sites(),
             nonce: None,
-            until: [0; MOST],
-            accepted: [None; MOST],
+            until: [0; MAX_NODES],
+            accepted: [None; MAX_NODES],
             renewal: 0,
-            renewed: [None; MOST],
-            gone: [false; MOST],
+            renewed: [None; MAX_NODES],
+            gone: [false; MAX_NODES],
             failed: 0,
             locking: 0,
-            refused: [false; MOST],
+            refused: [false; MAX_NODES],
         }
     }
 
@@ -51,10 +51,10 @@ impl Votes {
 
     pub(super) fn begin(&mut self, nonce: Nonce) {
         self.nonce = Some(nonce);
-        self.until = [0; MOST];
-        self.accepted = [None; MOST];
+        self.until = [0; MAX_NODES];
+        self.accepted = [None; MAX_NODES];
         self.renewal = 0;
-        self.refused = [false; MOST];
+        self.refused = [false; MAX_NODES];
     }
 
     /// Returns whether it is another renewal than the last, rather than the same to another node.
@@ -62,8 +62,8 @@ impl Votes {
         let another = self.nonce != Some(nonce) || self.renewal != now || self.nodes == 1;
         if another {
             self.renewal = now;
-            self.renewed = [None; MOST];
-            self.gone = [false; MOST];
+            self.renewed = [None; MAX_NODES];
+            self.gone = [false; MAX_NODES];
             self.failed = 0;
         }
         another
@@ -72,8 +72,8 @@ impl Votes {
     /// `sent` brought no answer, or no vote. Returns whether so many had not voted before that it
     /// could change nothing any more.
     pub(super) fn fail(&mut self, sent: &Sent) -> bool {
-        self.failed += usize::from(sent.ask.renews() && sent.at == self.renewal);
-        if !sent.ask.takes() {
+        self.failed += usize::from(sent.request.renews() && sent.at == self.renewal);
+        if !sent.request.acquires() {
             return false;
         }
         if sent.at != self.locking {
@@ -102,9 +102,9 @@ impl Votes {
     }
 }
 
-impl Ledger {
+impl Checker {
     /// Returns whether the reply may have shortened the deadline.
-    pub(super) fn voted(
+    pub(super) fn on_node_reply(
         &mut self,
         before: &Before,
         op: OpId,
@@ -118,28 +118,28 @@ impl Ledger {
             self.counter = self.counter.max(counter);
         }
         let Some(sent) = before.answers else {
-            self.late_vote(before, op, reply, held, coverage)?;
+            self.on_late_node_reply(before, op, reply, held, coverage)?;
             return Ok(false);
         };
-        let Ask::Node(request) = sent.ask else { return Ok(false) };
-        let (site, nonce) = (sent.site, sent.ask.nonce());
+        let Request::Node(request) = sent.request else { return Ok(false) };
+        let (site, nonce) = (sent.site, sent.request.nonce());
         match (request, reply) {
             (NodeRequest::Lock { .. }, NodeReply::Locked { nonce: named, .. })
                 if named != nonce =>
             {
                 self.votes.fail(&sent);
-                return self.strays(before, &sent, named, false, held).map(|()| false);
+                return self.on_mismatched_grant(before, &sent, named, false, held).map(|()| false);
             }
-            (NodeRequest::Lock { guess, .. }, NodeReply::Locked { term, accepted, .. }) => {
-                self.weigh(term, coverage);
-                if self.deductions.usable(term) <= self.grace {
-                    self.patience.may_give_up();
+            (NodeRequest::Lock { guess, .. }, NodeReply::Locked { term: ttl, accepted, .. }) => {
+                self.note_granted_ttl(ttl, coverage);
+                if self.deductions.usable(ttl) <= self.grace {
+                    self.wait.may_give_up();
                 }
-                self.acknowledged(site, nonce, sent.at, term);
-                self.dues[site].took(sent.op);
+                self.acknowledged(site, nonce, sent.at, ttl);
+                self.leftovers[site].locked(sent.op);
                 if self.regains(before, &sent) {
-                    coverage.note(Seen::Regained);
-                    return self.gone_from(&sent, before, held).map(|()| false);
+                    coverage.note(Covered::Regained);
+                    return self.on_node_without_lock(&sent, before, held).map(|()| false);
                 }
                 if accepted && self.votes.nonce == Some(nonce) {
                     self.votes.accepted[site] = Some(guess);
@@ -152,43 +152,49 @@ impl Ledger {
                 }
                 self.majority_grants(before, nonce, held, coverage)?;
             }
-            (NodeRequest::Renew { .. }, NodeReply::Renewed { term }) => {
-                self.acknowledged(site, nonce, sent.at, term);
-                return self.node_renewed(before, &sent, term, held, coverage);
+            (NodeRequest::Renew { .. }, NodeReply::Renewed { term: ttl }) => {
+                self.acknowledged(site, nonce, sent.at, ttl);
+                return self.node_renewed(before, &sent, ttl, held, coverage);
             }
             (NodeRequest::Renew { .. }, NodeReply::Gone) => {
-                self.dues[site].confirm(nonce);
-                self.gone_from(&sent, before, held)?;
+                self.leftovers[site].confirm_absent(nonce);
+                self.on_node_without_lock(&sent, before, held)?;
             }
             (NodeRequest::Release { .. }, NodeReply::Released | NodeReply::Gone) => {
-                self.dues[site].acknowledge(nonce);
-                self.undoing.acknowledged(site, op, sent.ask, reply == NodeReply::Gone, self.now);
-                same(before, held, "S6", "the end of a release")?;
+                self.leftovers[site].acknowledge(nonce);
+                self.releases.acknowledged(
+                    site,
+                    op,
+                    sent.request,
+                    reply == NodeReply::Gone,
+                    self.now,
+                );
+                require_unchanged(before, held, "S6", "the end of a release")?;
             }
             (NodeRequest::Lock { .. }, NodeReply::Busy { .. }) => {
-                coverage.note(Seen::Contended);
-                self.patience.busy();
+                coverage.note(Covered::Contended);
+                self.wait.busy();
                 let late = self.votes.fail(&sent);
-                self.dues[site].settle(sent.op, late);
-                self.dues[site].lapsed(nonce);
+                self.leftovers[site].had_no_effect(sent.op, late);
+                self.leftovers[site].expired(nonce);
                 if self.regains(before, &sent) {
-                    self.gone_from(&sent, before, held)?;
+                    self.on_node_without_lock(&sent, before, held)?;
                 } else {
-                    same(before, held, "S25", "a node's `Busy`")?;
+                    require_unchanged(before, held, "S25", "a node's `Busy`")?;
                 }
             }
             (NodeRequest::Raise { .. }, NodeReply::Gone) => {
-                self.dues[site].confirm(nonce);
-                same(before, held, "S25", "one node's `Gone`")?;
+                self.leftovers[site].confirm_absent(nonce);
+                require_unchanged(before, held, "S25", "one node's `Gone`")?;
             }
             (NodeRequest::Raise { .. }, NodeReply::Higher { .. }) => {
-                coverage.note(Seen::TokenOvertaken);
-                same(before, held, "S25", "a counter that is higher")?;
+                coverage.note(Covered::TokenOvertaken);
+                require_unchanged(before, held, "S25", "a counter that is higher")?;
             }
             _ => {
                 self.votes.fail(&sent);
-                self.brings_nothing(&sent, false);
-                same(before, held, "S11", "an answer to something else")?;
+                self.treat_as_unknown(&sent, false);
+                require_unchanged(before, held, "S11", "an answer to something else")?;
             }
         }
         Ok(false)
@@ -196,12 +202,12 @@ impl Ledger {
 
     /// Whether a renewal asked for the lock, of a node that was away.
     fn regains(&self, before: &Before, sent: &Sent) -> bool {
-        let held = before.held.is_some() && self.nonce() == Some(sent.ask.nonce());
+        let held = before.held.is_some() && self.nonce() == Some(sent.request.nonce());
         held && sent.at == self.votes.renewal
     }
 
     /// A node did not have the lock when it was to be renewed.
-    fn gone_from(
+    fn on_node_without_lock(
         &mut self,
         sent: &Sent,
         before: &Before,
@@ -212,16 +218,16 @@ impl Ledger {
         let undecided = self.votes.nodes - gone - self.votes.failed >= self.votes.majority;
         let fatal = self.votes.nodes - gone <= self.votes.majority;
         self.votes.gone[sent.site] |= sent.at == self.votes.renewal;
-        if self.nonce() == Some(sent.ask.nonce()) && fatal {
+        if self.nonce() == Some(sent.request.nonce()) && fatal {
             let lost = held.is_none() || !undecided;
             return require(lost, "S5", || format!("held after {} nodes had lost it", gone + 1));
         }
-        same(before, held, "S25", "one node that had lost it")
+        require_unchanged(before, held, "S25", "one node that had lost it")
     }
 
-    fn acknowledged(&mut self, site: usize, nonce: Nonce, sent: Micros, term: Duration) {
+    fn acknowledged(&mut self, site: usize, nonce: Nonce, sent: Micros, ttl: Duration) {
         if self.votes.nonce == Some(nonce) {
-            let until = sent + self.deductions.usable(term);
+            let until = sent + self.deductions.usable(ttl);
             self.votes.until[site] = self.votes.until[site].max(until);
             self.raise(nonce, self.votes.justify());
         }
@@ -235,60 +241,66 @@ impl Ledger {
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
         let (None, Some(held)) = (before.held, held) else {
-            return same(before, held, "S4", "a vote for what is held");
+            return require_unchanged(before, held, "S4", "a vote for what is held");
         };
         let accepted =
             self.votes.accepted.iter().filter(|token| **token == Some(held.token)).count();
         require(accepted >= self.votes.majority, "S25", || {
             format!("held, but only {accepted} nodes have accepted token {}", held.token)
         })?;
-        self.last_term = None;
+        self.last_ttl = None;
         self.granted(nonce, held.token, before.highest, coverage);
-        self.entered(Some(held))
+        self.check_usable_on_grant(Some(held))
     }
 
     fn node_renewed(
         &mut self,
         before: &Before,
         sent: &Sent,
-        term: Duration,
+        ttl: Duration,
         held: Option<Held>,
         coverage: &mut Coverage,
     ) -> Result<bool, Violation> {
         self.last_renewed = self.last_renewed.max(sent.op.sequence);
-        if sent.at != self.votes.renewal || self.votes.nonce != Some(sent.ask.nonce()) {
-            return same(before, held, "S6", "a renewal that is over").map(|()| false);
+        if sent.at != self.votes.renewal || self.votes.nonce != Some(sent.request.nonce()) {
+            return require_unchanged(before, held, "S6", "a renewal that is over").map(|()| false);
         }
-        self.votes.renewed[sent.site] = Some(term);
+        self.votes.renewed[sent.site] = Some(ttl);
         let renewed = self.votes.renewed_by();
         if renewed != self.votes.majority {
             if renewed < self.votes.majority {
-                coverage.note(Seen::RenewedByMinority);
+                coverage.note(Covered::RenewedByMinority);
             }
-            return same(before, held, "S25", "one node's renewal").map(|()| false);
+            return require_unchanged(before, held, "S25", "one node's renewal").map(|()| false);
         }
-        coverage.note(Seen::Renewed);
+        coverage.note(Covered::Renewed);
         if std::mem::take(&mut self.renewals_failed) > 0 {
-            coverage.note(Seen::RenewalRetried);
+            coverage.note(Covered::RenewalRetried);
         }
         let least = self.votes.renewed.iter().flatten().min().copied().unwrap_or_default();
         if self.could_extend(before) {
-            self.pace.renewed(sent.ask, self.now, sent.at, least, self.spendable(least));
+            self.backoff.renewed(
+                sent.request,
+                self.now,
+                sent.at,
+                least,
+                self.max_renewal_delay(least),
+            );
             self.at_risk = false;
         }
-        let shorter = self.last_term.is_none_or(|last| least < last);
-        self.last_term = Some(least);
-        let deserved = sent.at + self.deductions.usable(least);
-        self.probes = (least >= self.term && self.could_extend(before)).then_some(0);
-        let counts = self.could_extend(before) && deserved > self.now;
-        require(!counts || until(held) >= Some(deserved), "L2", || {
-            format!("a renewal by a majority, good for {deserved}, left {held:?}")
+        let shorter = self.last_ttl.is_none_or(|last| least < last);
+        self.last_ttl = Some(least);
+        let expected_deadline = sent.at + self.deductions.usable(least);
+        self.renewal_attempts = (least >= self.ttl && self.could_extend(before)).then_some(0);
+        let counts = self.could_extend(before) && expected_deadline > self.now;
+        require(!counts || until(held) >= Some(expected_deadline), "L2", || {
+            format!("a renewal by a majority, good for {expected_deadline}, left {held:?}")
         })?;
         Ok(shorter)
     }
 
     /// An answer to a request that is over.
-    fn late_vote(
+    fn on_late_node_reply(
         &mut self,
         before: &Before,
         op: OpId,
@@ -297,20 +309,20 @@ impl Ledger {
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
         match reply {
-            NodeReply::Locked { nonce, term, .. } => {
-                self.left_over(op, nonce, Some(term), coverage);
+            NodeReply::Locked { nonce, term: ttl, .. } => {
+                self.on_late_grant(op, nonce, Some(ttl), coverage);
                 coverage.note(if self.nonce() == Some(nonce) {
-                    Seen::DuplicateGrant
+                    Covered::DuplicateGrant
                 } else {
-                    Seen::LateGrant
+                    Covered::LateGrant
                 });
-                same(before, held, "S7", "a late grant")
+                require_unchanged(before, held, "S7", "a late grant")
             }
             NodeReply::Renewed { .. } if op.instance == self.instance => {
                 self.late_renewal(op, coverage);
-                same(before, held, "S6", "a late renewal")
+                require_unchanged(before, held, "S6", "a late renewal")
             }
-            _ => same(before, held, "S6", "an answer to a request that is over"),
+            _ => require_unchanged(before, held, "S6", "an answer to a request that is over"),
         }
     }
 }

@@ -5,7 +5,7 @@ use tenure_core::DenyReason;
 
 /// What was met in one generation that may end the waiting.
 #[derive(Debug, Default)]
-pub(super) struct Patience {
+pub(super) struct WaitState {
     /// One answer is enough.
     once: bool,
     /// When the waiting ends.
@@ -13,20 +13,20 @@ pub(super) struct Patience {
     cancelled: bool,
     clock_went_back: bool,
     /// A request to take the lease has come to an end, well or badly.
-    met: bool,
+    request_ended: bool,
     /// The one answer that is enough has come.
     answered: bool,
     /// Somebody else had it.
     busy: bool,
-    refused_for_good: bool,
+    refused_permanently: bool,
     /// It is known for certain only to the machine, since many answers decided it, or which one did
     /// cannot be told.
     may_give_up: bool,
     /// The store grants no term that could be used.
-    hopeless: bool,
+    ttl_unusable: bool,
 }
 
-impl Patience {
+impl WaitState {
     pub(super) fn new(wait: Wait, now: Micros) -> Self {
         let limit = if let Wait::Until(at) = wait { Some(at.as_micros()) } else { None };
         let once = wait == Wait::Once || limit.is_some_and(|limit| limit <= now);
@@ -41,24 +41,24 @@ impl Patience {
         self.clock_went_back = true;
     }
 
-    pub(super) fn meet(&mut self) {
-        self.met = true;
+    pub(super) fn request_ended(&mut self) {
+        self.request_ended = true;
     }
 
     pub(super) fn busy(&mut self) {
         self.busy = true;
     }
 
-    pub(super) fn answer(&mut self) {
+    pub(super) fn definite_answer(&mut self) {
         self.answered = true;
     }
 
-    pub(super) fn refuse_for_good(&mut self) {
-        self.refused_for_good = true;
+    pub(super) fn permanent_refusal(&mut self) {
+        self.refused_permanently = true;
     }
 
-    pub(super) fn despair(&mut self) {
-        self.hopeless = true;
+    pub(super) fn unusable_ttl(&mut self) {
+        self.ttl_unusable = true;
     }
 
     pub(super) fn may_give_up(&mut self) {
@@ -70,9 +70,11 @@ impl Patience {
     }
 
     /// The application is told that it does not get the lease.
-    pub(super) fn denied(&self, reason: DenyReason, now: Micros) -> Result<(), Violation> {
-        let enough =
-            self.once && self.met || self.may_give_up || self.refused_for_good || self.hopeless;
+    pub(super) fn check_denial(&self, reason: DenyReason, now: Micros) -> Result<(), Violation> {
+        let enough = self.once && self.request_ended
+            || self.may_give_up
+            || self.refused_permanently
+            || self.ttl_unusable;
         require(enough || self.is_over(now), "C5", || {
             format!("{reason:?} at {now} ends the waiting too soon: {self:?}")
         })?;
@@ -90,20 +92,24 @@ impl Patience {
         }
     }
 
-    /// The waiting goes on, asleep until `wakes`.
-    pub(super) fn goes_on(&self, now: Micros, wakes: Option<Instant>) -> Result<(), Violation> {
-        let on = |ended: bool, number: &'static str, why: &str| {
-            require(!ended, number, || format!("waits on at {now}, though {why}"))
+    /// The waiting goes on, asleep until `wake_at`.
+    pub(super) fn check_still_waiting(
+        &self,
+        now: Micros,
+        wake_at: Option<Instant>,
+    ) -> Result<(), Violation> {
+        let on = |ended: bool, invariant: &'static str, why: &str| {
+            require(!ended, invariant, || format!("waits on at {now}, though {why}"))
         };
         on(self.clock_went_back, "S23", "the clock went backwards")?;
         on(self.cancelled, "C5", "it was told to stop")?;
         on(self.limit.is_some_and(|limit| limit <= now), "C5", "its time is over")?;
         on(self.once && self.answered, "C5", "one answer was enough")?;
-        on(self.refused_for_good, "L6", "it was refused for good")?;
-        on(self.hopeless, "L6", "no term that is granted can be used")?;
-        let oversleeps = wakes.is_none_or(|at| Some(at.as_micros()) > self.limit);
+        on(self.refused_permanently, "L6", "it was refused for good")?;
+        on(self.ttl_unusable, "L6", "no term that is granted can be used")?;
+        let oversleeps = wake_at.is_none_or(|at| Some(at.as_micros()) > self.limit);
         require(self.limit.is_none() || !oversleeps, "C5", || {
-            format!("sleeps until {wakes:?}, though told to stop at {:?}", self.limit)
+            format!("sleeps until {wake_at:?}, though told to stop at {:?}", self.limit)
         })
     }
 }

@@ -16,7 +16,7 @@ use tenure_core::{
 use self::holder::Holder;
 use crate::{
     clock::{Clock, MILLIS, Micros, SECONDS},
-    event_queue::Agenda,
+    event_queue::EventQueue,
     random::{Ppm, Random},
     single_lock::SingleLock,
     tally::Tally,
@@ -52,7 +52,7 @@ struct World<'t> {
     random: Random,
     now: Micros,
     clock: Clock,
-    agenda: Agenda<Step>,
+    events: EventQueue<Step>,
     faults: Ppm,
     lock: SingleLock,
     /// The TTL of a grant before its first renewal.
@@ -79,7 +79,7 @@ impl<'t> World<'t> {
             first_ttl: Duration::from_micros(random.pick(&[TTL, TTL / 3])),
             random,
             now: 0,
-            agenda: Agenda::new(),
+            events: EventQueue::new(),
             lock: SingleLock::default(),
             holders: [0, 1].map(|instance| Holder::new(Lease::new(config, instance))),
             timers: [None; 2],
@@ -90,7 +90,7 @@ impl<'t> World<'t> {
 
     fn run(mut self) -> Result<(), Violation> {
         (0..self.holders.len()).for_each(|client| self.acquire(client));
-        while let Some((at, step)) = self.agenda.pop().filter(|(at, _)| *at < LENGTH) {
+        while let Some((at, step)) = self.events.pop().filter(|(at, _)| *at < LENGTH) {
             self.now = at;
             self.take(step)?;
             self.check_deadlines()?;
@@ -112,8 +112,8 @@ impl<'t> World<'t> {
                 self.drive(client)?;
             }
             Step::Execute(op, mut kind) => {
-                if let RequestKind::Acquire { term, .. } = &mut kind {
-                    *term = self.first_ttl;
+                if let RequestKind::Acquire { term: ttl, .. } = &mut kind {
+                    *ttl = self.first_ttl;
                 }
                 let (client, reply) = (op.instance as usize, self.lock.execute(self.now, kind));
                 let is_late = self.holders[client].detached.contains(&kind.nonce());
@@ -166,7 +166,7 @@ impl<'t> World<'t> {
             && let Some(timer) = timer
         {
             let at = self.clock.when(self.now, timer.as_micros()) + self.delay();
-            self.agenda.add(at, Step::Input(client, Input::Tick));
+            self.events.add(at, Step::Input(client, Input::Tick));
         }
         Ok(())
     }
@@ -201,7 +201,7 @@ impl<'t> World<'t> {
         let copies = if self.random.chance(self.faults) { self.random.pick(&[0, 2]) } else { 1 };
         for _ in 0..copies {
             let at = self.now + self.delay();
-            self.agenda.add(at, message);
+            self.events.add(at, message);
         }
     }
 
@@ -211,7 +211,7 @@ impl<'t> World<'t> {
     }
 
     fn within(&mut self, longest: Micros, step: Step) {
-        self.agenda.add(self.now + self.random.between(1, longest), step);
+        self.events.add(self.now + self.random.between(1, longest), step);
     }
 
     fn instant(&self) -> Instant {

@@ -25,7 +25,7 @@ use self::{
 };
 use crate::{
     clock::{Clock, MILLIS, Micros, SECONDS},
-    event_queue::Agenda,
+    event_queue::EventQueue,
     random::{Ppm, Random},
     single_lock::SingleLock,
     tally::Tally,
@@ -38,20 +38,20 @@ const EPOCH: Micros = 1_800_000_000 * SECONDS;
 
 const REQUEST_TIMEOUT: Micros = 5 * SECONDS;
 
-/// Runs these seeds of the simulation of periods. `by_harm_alone` judges only which jobs run and
+/// Runs these seeds of the simulation of periods. `outcomes_only` judges only which jobs run and
 /// which skips are silent.
 ///
 /// # Errors
 ///
 /// The first failure, as `INVARIANT broken by seed N` and lines with the reason.
-pub fn run_periods(seeds: impl Iterator<Item = u64>, by_harm_alone: bool) -> Result<Tally, String> {
+pub fn run_periods(seeds: impl Iterator<Item = u64>, outcomes_only: bool) -> Result<Tally, String> {
     Tally::of(seen::ALL, seeds, |seed, tally| {
-        World::new(seed, Oracle::new(by_harm_alone, tally)).run()
+        World::new(seed, Oracle::new(outcomes_only, tally)).run()
     })
 }
 
 /// What happens to a process, or to one of its requests.
-enum Happening {
+enum SimEvent {
     Lease(Input),
     /// Sends the request for the record, if this is still the current attempt.
     Send(u32),
@@ -76,7 +76,7 @@ struct Process {
     busy: bool,
     crashed: bool,
     paused_until: Micros,
-    alarm: Option<Instant>,
+    wake_at: Option<Instant>,
     /// The number of the current attempt at the record, and the first attempt of its request.
     attempt: u32,
     first_attempt: (u32, Micros),
@@ -85,12 +85,12 @@ struct Process {
 struct World<'t> {
     random: Random,
     now: Micros,
-    agenda: Agenda<(usize, Happening)>,
+    events: EventQueue<(usize, SimEvent)>,
     processes: Vec<Process>,
     network: Network,
     ttl: Micros,
     /// The chance of each of a crash, a pause and a termination signal, at each step of a process.
-    mishaps: Ppm,
+    fault_chance: Ppm,
     lock: SingleLock,
     fence: Fence,
     oracle: Oracle<'t>,
@@ -102,10 +102,10 @@ impl<'t> World<'t> {
         let mut world = Self {
             network: Network::new(&mut random, LENGTH),
             ttl: random.pick(&[9, 9, 45]) * SECONDS,
-            mishaps: random.pick(&[0, 30_000, 100_000]),
+            fault_chance: random.pick(&[0, 30_000, 100_000]),
             random,
             now: 0,
-            agenda: Agenda::new(),
+            events: EventQueue::new(),
             processes: Vec::new(),
             lock: SingleLock::default(),
             fence: Fence::new(),
@@ -131,14 +131,14 @@ impl<'t> World<'t> {
         while at < LENGTH {
             let timetable = if at < edited { before } else { after };
             let timetable = if old { timetable.without_explicit_periods() } else { timetable };
-            let meant = match clock.read(at) {
+            let intended = match clock.read(at) {
                 now if punctual => timetable.period(now).1,
                 now => now + self.random.between(1, timetable.length),
             };
-            at = clock.when(at, meant);
+            at = clock.when(at, intended);
             let lateness = self.random.pick(&[0, SECONDS, SECONDS, timetable.length]);
             let start = at + self.random.between(0, lateness);
-            self.add_process(clock, old, timetable, meant, start);
+            self.add_process(clock, old, timetable, intended, start);
         }
     }
 
@@ -147,11 +147,11 @@ impl<'t> World<'t> {
         clock: &Clock,
         old: bool,
         timetable: Timetable,
-        meant: Micros,
+        intended: Micros,
         start: Micros,
     ) {
         let (id, now) = (self.processes.len(), clock.read(start));
-        let scheduled = timetable.scheduled(meant, now);
+        let scheduled = timetable.scheduled(intended, now);
         self.oracle.launched(old, timetable, scheduled);
         let check = if old {
             Check::Old(OldCheck::new(timetable, scheduled))
@@ -160,7 +160,7 @@ impl<'t> World<'t> {
             Check::New(check.unwrap_or_else(|error| unreachable!("{timetable:?}: {error}")))
         };
         let pause = Duration::from_secs(1);
-        let config = LeaseConfig::builder().term(Duration::from_micros(self.ttl));
+        let config = LeaseConfig::builder().ttl(Duration::from_micros(self.ttl));
         let config = config.poll_pause(pause, 3 * pause).build();
         self.processes.push(Process {
             clock: clock.clone(),
@@ -170,66 +170,66 @@ impl<'t> World<'t> {
             busy: false,
             crashed: false,
             paused_until: 0,
-            alarm: None,
+            wake_at: None,
             attempt: 0,
             first_attempt: (0, 0),
         });
         let wait = Wait::Until(Instant::from_micros(now + self.random.between(0, 90 * SECONDS)));
         let acquire = Input::Acquire { entropy: self.random.bytes(), wait };
-        self.agenda.add(start, (id, Happening::Lease(acquire)));
+        self.events.add(start, (id, SimEvent::Lease(acquire)));
     }
 
     fn run(mut self) -> Result<(), Violation> {
-        while let Some((now, (id, happening))) = self.agenda.pop() {
+        while let Some((now, (id, sim_event))) = self.events.pop() {
             self.now = now;
             // Every wait, job and retry is bounded, so every process ends.
             require(now < 4 * LENGTH, "C6", || format!("process {id} does not end"))?;
-            self.happen(id, happening)?;
+            self.dispatch(id, sim_event)?;
         }
         Ok(())
     }
 
-    fn happen(&mut self, id: usize, happening: Happening) -> Result<(), Violation> {
+    fn dispatch(&mut self, id: usize, sim_event: SimEvent) -> Result<(), Violation> {
         let process = &mut self.processes[id];
-        match happening {
+        match sim_event {
             // A request outlives its sender.
-            Happening::LockExecutes(op, kind) => {
+            SimEvent::LockExecutes(op, kind) => {
                 let reply = self.lock.execute(self.now, kind);
-                self.transmit(id, Happening::Lease(Input::Reply { op, reply, as_of: None }));
+                self.transmit(id, SimEvent::Lease(Input::Reply { op, reply, as_of: None }));
             }
-            Happening::FenceExecutes(attempt, seconds) => {
+            SimEvent::FenceExecutes(attempt, seconds) => {
                 let abandoned = process.crashed || !process.busy;
                 let before = self.oracle.executed(id, seconds, abandoned);
                 let stale = self.fence.admit(Token::new(seconds).unwrap_or(Token::MAX)).err();
                 let higher = stale.map(|stale| stale.highest.get());
-                self.transmit(id, Happening::Answer(attempt, Ok((higher, before))));
+                self.transmit(id, SimEvent::Answer(attempt, Ok((higher, before))));
             }
             _ if process.crashed => {}
             _ if self.now < process.paused_until => {
-                self.agenda.add(process.paused_until, (id, happening));
+                self.events.add(process.paused_until, (id, sim_event));
             }
-            Happening::Crash => {
+            SimEvent::Crash => {
                 process.crashed = true;
                 if std::mem::take(&mut process.busy) {
                     self.oracle.job_ends(id, Job::Failed);
-                    self.oracle.excuse(id, seen::TWICE_CRASH);
+                    self.oracle.allow_repeat(id, seen::TWICE_CRASH);
                 }
             }
-            Happening::Pause => {
+            SimEvent::Pause => {
                 process.paused_until = self.now + self.random.between(1, 2 * self.ttl);
             }
-            Happening::Lease(input) => self.drive(id, input)?,
-            Happening::Send(attempt) if attempt == process.attempt => self.send(id)?,
-            Happening::Answer(attempt, result) if attempt == process.attempt => {
+            SimEvent::Lease(input) => self.drive(id, input)?,
+            SimEvent::Send(attempt) if attempt == process.attempt => self.send(id)?,
+            SimEvent::Answer(attempt, result) if attempt == process.attempt => {
                 process.attempt += 1;
                 self.answer(id, result)?;
             }
-            Happening::Send(_) | Happening::Answer(..) => {}
-            Happening::Terminate => {
+            SimEvent::Send(_) | SimEvent::Answer(..) => {}
+            SimEvent::Terminate => {
                 process.job.handle(JobInput::Stop);
                 self.oracle.job_ends(id, Job::Stopped);
             }
-            Happening::JobExits { success } => self.job_exits(id, success)?,
+            SimEvent::JobExits { success } => self.job_exits(id, success)?,
         }
         Ok(())
     }
@@ -244,9 +244,9 @@ impl<'t> World<'t> {
                     if self.network.refusal(&mut self.random, self.now, true).is_some() {
                         let refused = Failure::Refused { permanent: false, retry_after: None };
                         let failure = self.random.pick(&[Failure::NotSent, refused]);
-                        self.within(MILLIS, id, Happening::Lease(Input::Failed { op, failure }));
+                        self.within(MILLIS, id, SimEvent::Lease(Input::Failed { op, failure }));
                     } else {
-                        self.transmit(id, Happening::LockExecutes(op, kind));
+                        self.transmit(id, SimEvent::LockExecutes(op, kind));
                     }
                 }
                 Output::Event { event: Event::Acquired { .. }, .. } => granted = true,
@@ -257,10 +257,10 @@ impl<'t> World<'t> {
                     }
                 }
                 Output::Wait(next) => {
-                    let Process { clock, alarm, .. } = &mut self.processes[id];
-                    if let Some(next) = next.filter(|_| next != std::mem::replace(alarm, next)) {
+                    let Process { clock, wake_at, .. } = &mut self.processes[id];
+                    if let Some(next) = next.filter(|_| next != std::mem::replace(wake_at, next)) {
                         let at = clock.when(self.now + 1, next.as_micros());
-                        self.agenda.add(at, (id, Happening::Lease(Input::Tick)));
+                        self.events.add(at, (id, SimEvent::Lease(Input::Tick)));
                     }
                     return if granted { self.granted(id) } else { Ok(()) };
                 }
@@ -271,7 +271,7 @@ impl<'t> World<'t> {
     fn granted(&mut self, id: usize) -> Result<(), Violation> {
         for other in (0..self.processes.len()).filter(|other| self.processes[*other].busy) {
             require(!self.holds(other), "S1", || format!("{id} and {other} hold the lock"))?;
-            self.oracle.excuse(other, seen::TWICE_LOST);
+            self.oracle.allow_repeat(other, seen::TWICE_LOST);
         }
         self.processes[id].busy = true;
         self.oracle.granted(id);
@@ -283,9 +283,9 @@ impl<'t> World<'t> {
         let (now, step) = (self.reading(id), self.processes[id].check.poll());
         let starts_job = step == PeriodStep::Run && self.holds(id);
         let span = if starts_job { self.random.pick(&[1, 10, 30]) * SECONDS } else { 40 * MILLIS };
-        for mishap in [Happening::Crash, Happening::Pause, Happening::Terminate] {
-            if self.random.chance(self.mishaps) {
-                self.within(span, id, mishap);
+        for fault in [SimEvent::Crash, SimEvent::Pause, SimEvent::Terminate] {
+            if self.random.chance(self.fault_chance) {
+                self.within(span, id, fault);
             }
         }
         match step {
@@ -297,7 +297,7 @@ impl<'t> World<'t> {
             PeriodStep::Run if starts_job => {
                 self.processes[id].job = JobProgress::default();
                 let success = self.random.chance(700_000);
-                self.within(span, id, Happening::JobExits { success });
+                self.within(span, id, SimEvent::JobExits { success });
                 return self.oracle.job_starts(id);
             }
             PeriodStep::Run => self.oracle.tally.count(seen::LOST_BEFORE_JOB),
@@ -313,11 +313,11 @@ impl<'t> World<'t> {
             unreachable!("only an answer changes the step");
         };
         if let Some(failure) = self.network.refusal(&mut self.random, self.now, false) {
-            self.within(50 * MILLIS, id, Happening::Answer(attempt, Err(failure)));
+            self.within(50 * MILLIS, id, SimEvent::Answer(attempt, Err(failure)));
         } else {
-            self.transmit(id, Happening::FenceExecutes(attempt, seconds));
-            let timeout = Happening::Answer(attempt, Err(RecordFailure::Temporary));
-            self.agenda.add(self.now + REQUEST_TIMEOUT, (id, timeout));
+            self.transmit(id, SimEvent::FenceExecutes(attempt, seconds));
+            let timeout = SimEvent::Answer(attempt, Err(RecordFailure::Temporary));
+            self.events.add(self.now + REQUEST_TIMEOUT, (id, timeout));
         }
         self.oracle.sends(id, seconds)
     }
@@ -342,7 +342,7 @@ impl<'t> World<'t> {
             Err(failure) => failure,
         };
         if let Some(pause) = check.retry(failure, now - *since, self.ttl) {
-            self.agenda.add(self.now + pause, (id, Happening::Send(*attempt)));
+            self.events.add(self.now + pause, (id, SimEvent::Send(*attempt)));
             return Ok(());
         }
         self.oracle.gave_up(id, failure, now - *since, self.ttl);
@@ -366,14 +366,14 @@ impl<'t> World<'t> {
         self.drive(id, Input::Release)
     }
 
-    fn transmit(&mut self, id: usize, message: Happening) {
+    fn transmit(&mut self, id: usize, message: SimEvent) {
         if let Some(delay) = self.network.delay(&mut self.random) {
-            self.agenda.add(self.now + delay, (id, message));
+            self.events.add(self.now + delay, (id, message));
         }
     }
 
-    fn within(&mut self, longest: Micros, id: usize, happening: Happening) {
-        self.agenda.add(self.now + self.random.between(1, longest), (id, happening));
+    fn within(&mut self, longest: Micros, id: usize, sim_event: SimEvent) {
+        self.events.add(self.now + self.random.between(1, longest), (id, sim_event));
     }
 
     fn holds(&self, id: usize) -> bool {

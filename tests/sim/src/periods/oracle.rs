@@ -40,7 +40,7 @@ struct Run {
     /// Until when this run holds off others, once it is recorded.
     until: Micros,
     /// Why its success may be repeated.
-    excuse: Option<&'static str>,
+    repeat_reason: Option<&'static str>,
 }
 
 pub(super) struct Oracle<'t> {
@@ -49,13 +49,13 @@ pub(super) struct Oracle<'t> {
     /// The runs whose requests raised the record to each value, or confirmed it.
     writers: BTreeMap<Micros, Vec<usize>>,
     /// Whether to judge only which jobs run and which skips are silent, not each request and reply.
-    by_harm_alone: bool,
+    outcomes_only: bool,
     pub(super) tally: &'t mut Tally,
 }
 
 impl<'t> Oracle<'t> {
-    pub(super) const fn new(by_harm_alone: bool, tally: &'t mut Tally) -> Self {
-        Self { runs: Vec::new(), record: 0, writers: BTreeMap::new(), by_harm_alone, tally }
+    pub(super) const fn new(outcomes_only: bool, tally: &'t mut Tally) -> Self {
+        Self { runs: Vec::new(), record: 0, writers: BTreeMap::new(), outcomes_only, tally }
     }
 
     /// Runs are numbered in the order of these calls.
@@ -71,7 +71,7 @@ impl<'t> Oracle<'t> {
             at_first: None,
             at_last: 0,
             until: period.1,
-            excuse: None,
+            repeat_reason: None,
         });
     }
 
@@ -90,7 +90,7 @@ impl<'t> Oracle<'t> {
         let records =
             if run.timetable.records_first() { is_due } else { run.job == Job::Succeeded };
         let expected = if records { run.until.div_ceil(SECONDS) } else { 1 };
-        let right = run.old || self.by_harm_alone || seconds == expected;
+        let right = run.old || self.outcomes_only || seconds == expected;
         require(right, "S42", || format!("sends {seconds} instead of {expected}: {run:?}"))
     }
 
@@ -116,17 +116,17 @@ impl<'t> Oracle<'t> {
     }
 
     /// The run crashed, or another got the lock, before it had finished with the record.
-    pub(super) fn excuse(&mut self, run: usize, why: &'static str) {
-        self.runs[run].excuse.get_or_insert(why);
+    pub(super) fn allow_repeat(&mut self, run: usize, why: &'static str) {
+        self.runs[run].repeat_reason.get_or_insert(why);
     }
 
     /// Giving up excuses a repeat only after the documented time, or after a permanent refusal.
     pub(super) fn gave_up(&mut self, run: usize, why: RecordFailure, after: Micros, ttl: Micros) {
         let old = self.runs[run].old;
         if why == RecordFailure::Permanent || old && why == RecordFailure::Denied {
-            self.excuse(run, seen::TWICE_REFUSED);
+            self.allow_repeat(run, seen::TWICE_REFUSED);
         } else if after >= 30 * SECONDS && (old || after >= ttl) {
-            self.excuse(run, seen::TWICE_OUTAGE);
+            self.allow_repeat(run, seen::TWICE_OUTAGE);
         }
     }
 
@@ -136,17 +136,17 @@ impl<'t> Oracle<'t> {
         require(run.at_grant <= run.scheduled, "S40", || format!("runs although done: {run:?}"))?;
         let record = run.at_first.unwrap_or(Micros::MAX);
         let claim_stands = run.at_last <= run.until.next_multiple_of(SECONDS);
-        let due = self.by_harm_alone || record <= run.scheduled && claim_stands;
+        let due = self.outcomes_only || record <= run.scheduled && claim_stands;
         require(due, "S42", || format!("runs although not due: {run:?}"))?;
 
         let earlier = self.runs.iter().filter(|other| other.job != Job::NotStarted);
         for other in earlier.filter(|other| run.scheduled < other.until) {
             let repeats = || format!("{run:?}\nrepeats {other:?}");
             require(!other.timetable.records_first(), "S40", repeats)?;
-            require(other.job != Job::Succeeded || other.excuse.is_some(), "S40", repeats)?;
-            match (other.job, other.excuse) {
+            require(other.job != Job::Succeeded || other.repeat_reason.is_some(), "S40", repeats)?;
+            match (other.job, other.repeat_reason) {
                 _ if run.old || other.old || other.period != run.period => {}
-                (Job::Succeeded, Some(excuse)) => self.tally.count(excuse),
+                (Job::Succeeded, Some(repeat_reason)) => self.tally.count(repeat_reason),
                 (Job::Failed, _) => self.tally.count(seen::RUN_AFTER_FAILURE),
                 (Job::Stopped, _) => self.tally.count(seen::RUN_AFTER_STOP),
                 _ => {}
@@ -203,7 +203,7 @@ impl<'t> Oracle<'t> {
         };
         let silent = matches!(step, PeriodStep::Done { .. });
         require(!silent || reason.is_some(), "S43", || format!("a silent skip: {}", what()))?;
-        let right = self.by_harm_alone || step == expected;
+        let right = self.outcomes_only || step == expected;
         require(right, "S43", || format!("{expected:?} was expected, not {}", what()))?;
         self.tally.count(situation);
         Ok(())

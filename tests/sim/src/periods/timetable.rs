@@ -63,10 +63,10 @@ impl Timetable {
         (start, start + count * self.length)
     }
 
-    /// Returns the scheduled time of a run that was meant for `meant` and starts at `now`.
-    pub(super) fn scheduled(self, meant: Micros, now: Micros) -> Micros {
+    /// Returns the scheduled time of a run that was meant for `intended` and starts at `now`.
+    pub(super) fn scheduled(self, intended: Micros, now: Micros) -> Micros {
         match self.kind {
-            _ if self.passes_due => meant,
+            _ if self.passes_due => intended,
             Kind::Weekdays => self.period(now).0,
             Kind::Every | Kind::AtLeast => now,
         }

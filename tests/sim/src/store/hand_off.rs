@@ -2,11 +2,11 @@ use std::{collections::VecDeque, time::Duration};
 
 use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
 
-use super::{Arrival, Effects, Grant, StorePlan, is_used_up, next_token, ticked};
+use super::{Arrival, Effects, Grant, StorePlan, is_exhausted, next_token, truncate_to_tick};
 use crate::clock::{MILLIS, Micros, SECONDS};
 
 /// Who is handed the lock has it for so long, and for a term once it claims or renews it.
-pub(crate) const HANDED: Micros = 5 * SECONDS;
+pub(crate) const HAND_OFF_TTL: Micros = 5 * SECONDS;
 
 /// A lock that is handed on in the order of waiting, as the Redis script does: in the step that frees it,
 /// and with one call, which may be lost.
@@ -14,7 +14,7 @@ pub(crate) const HANDED: Micros = 5 * SECONDS;
 pub(crate) struct HandOffStore {
     plan: StorePlan,
     owner: Option<Owner>,
-    places: VecDeque<Place>,
+    entries: VecDeque<Entry>,
     counter: u64,
 }
 
@@ -23,12 +23,12 @@ struct Owner {
     grant: Grant,
     expires: Micros,
     /// Until when it is kept once it is claimed, at least.
-    place: Micros,
+    entry: Micros,
     claimed: bool,
 }
 
 #[derive(Debug)]
-struct Place {
+struct Entry {
     nonce: Nonce,
     client: usize,
     expires: Micros,
@@ -36,7 +36,7 @@ struct Place {
 
 impl HandOffStore {
     pub(super) fn new(plan: StorePlan) -> Self {
-        Self { counter: plan.counts_from, plan, owner: None, places: VecDeque::new() }
+        Self { counter: plan.initial_counter, plan, owner: None, entries: VecDeque::new() }
     }
 
     pub(super) fn execute(
@@ -46,14 +46,14 @@ impl HandOffStore {
         kind: RequestKind,
         effects: &mut Effects,
     ) {
-        let now = ticked(now, self.plan.tick);
+        let now = truncate_to_tick(now, self.plan.tick);
         let reply = match kind {
             RequestKind::Release { nonce } => Some(self.release(now, nonce, effects)),
-            RequestKind::Enqueue { nonce, term } => {
-                self.enqueue(now, nonce, term, arrival.client, effects)
+            RequestKind::Enqueue { nonce, term: ttl } => {
+                self.enqueue(now, nonce, ttl, arrival.client, effects)
             }
-            RequestKind::Claim { nonce, term } => self.claim(now, nonce, term, effects),
-            RequestKind::Renew { nonce, term } => self.renew(now, nonce, term, effects),
+            RequestKind::Claim { nonce, term: ttl } => self.claim(now, nonce, ttl, effects),
+            RequestKind::Renew { nonce, term: ttl } => self.renew(now, nonce, ttl, effects),
             other => unreachable!("{other:?} is not asked of a store that hands on"),
         };
         match reply {
@@ -67,7 +67,7 @@ impl HandOffStore {
             && self.owner(now).is_none()
         {
             self.owner = None;
-            effects.lapsed += 1;
+            effects.expired += 1;
             effects.unclaimed |= !owner.claimed;
         }
     }
@@ -77,22 +77,22 @@ impl HandOffStore {
     }
 
     pub(super) fn owner(&self, now: Micros) -> Option<Nonce> {
-        let now = ticked(now, self.plan.tick);
+        let now = truncate_to_tick(now, self.plan.tick);
         self.owner.filter(|owner| now < owner.expires).map(|owner| owner.grant.nonce)
     }
 
     pub(super) fn is_empty(&self, now: Micros) -> bool {
-        let ticked = ticked(now, self.plan.tick);
-        self.owner(now).is_none() && self.places.iter().all(|place| place.expires <= ticked)
+        let truncated = truncate_to_tick(now, self.plan.tick);
+        self.owner(now).is_none() && self.entries.iter().all(|entry| entry.expires <= truncated)
     }
 
-    pub(super) fn limit_terms(&mut self, most: Micros) {
-        self.plan.limit_terms(most);
+    pub(super) fn cap_ttl(&mut self, max: Micros) {
+        self.plan.cap_ttl(max);
     }
 
     pub(super) fn flush(&mut self) {
         self.owner = None;
-        self.places.clear();
+        self.entries.clear();
         self.counter = 0;
     }
 
@@ -101,41 +101,41 @@ impl HandOffStore {
         &mut self,
         now: Micros,
         nonce: Nonce,
-        asked: Duration,
+        requested: Duration,
         client: usize,
         effects: &mut Effects,
     ) -> Option<Reply> {
-        self.hand_on_if_free(now, effects)?;
-        let term = self.plan.grants(asked);
+        self.hand_off_if_free(now, effects)?;
+        let ttl = self.plan.granted_ttl(requested);
         if self.owner.is_none() {
-            self.grant(nonce, now + term, now + term, effects)?;
+            self.grant(nonce, now + ttl, now + ttl, effects)?;
         }
-        if let Some(token) = self.keep_own(now, nonce, term) {
-            let promise = Promise::Term(Duration::from_micros(term));
+        if let Some(token) = self.extend_if_owner(now, nonce, ttl) {
+            let promise = Promise::Term(Duration::from_micros(ttl));
             return Some(Reply::Granted { nonce, token, promise });
         }
-        match self.places.iter_mut().find(|place| place.nonce == nonce) {
+        match self.entries.iter_mut().find(|entry| entry.nonce == nonce) {
             // A copy that comes late takes nothing back.
-            Some(place) => place.expires = place.expires.max(now + term),
-            None => self.places.push_back(Place { nonce, client, expires: now + term }),
+            Some(entry) => entry.expires = entry.expires.max(now + ttl),
+            None => self.entries.push_back(Entry { nonce, client, expires: now + ttl }),
         }
-        let retry_after = self.look_again(nonce);
-        Some(Reply::Enqueued { nonce, term: Duration::from_micros(term), retry_after })
+        let retry_after = self.retry_after(nonce);
+        Some(Reply::Enqueued { nonce, term: Duration::from_micros(ttl), retry_after })
     }
 
     fn claim(
         &mut self,
         now: Micros,
         nonce: Nonce,
-        asked: Duration,
+        requested: Duration,
         effects: &mut Effects,
     ) -> Option<Reply> {
-        self.hand_on_if_free(now, effects)?;
-        let term = self.plan.grants(asked);
-        if let Some(token) = self.keep_own(now, nonce, term) {
+        self.hand_off_if_free(now, effects)?;
+        let ttl = self.plan.granted_ttl(requested);
+        if let Some(token) = self.extend_if_owner(now, nonce, ttl) {
             return Some(Reply::Granted { nonce, token, promise: Promise::Place });
         }
-        Some(match self.look_again(nonce) {
+        Some(match self.retry_after(nonce) {
             None => Reply::Gone,
             retry_after => Reply::NotYet { retry_after },
         })
@@ -145,47 +145,47 @@ impl HandOffStore {
         &mut self,
         now: Micros,
         nonce: Nonce,
-        asked: Duration,
+        requested: Duration,
         effects: &mut Effects,
     ) -> Option<Reply> {
-        self.hand_on_if_free(now, effects)?;
+        self.hand_off_if_free(now, effects)?;
         let owner = self.owner.as_mut().filter(|owner| owner.grant.nonce == nonce);
         let expires = match owner {
             Some(owner) => {
                 owner.claimed = true;
                 &mut owner.expires
             }
-            None => match self.places.iter_mut().find(|place| place.nonce == nonce) {
-                Some(place) => &mut place.expires,
+            None => match self.entries.iter_mut().find(|entry| entry.nonce == nonce) {
+                Some(entry) => &mut entry.expires,
                 None => return Some(Reply::Gone),
             },
         };
-        let term;
-        (term, *expires) = self.plan.renews(now, asked, *expires);
-        Some(Reply::Renewed { term: Duration::from_micros(term) })
+        let ttl;
+        (ttl, *expires) = self.plan.renews(now, requested, *expires);
+        Some(Reply::Renewed { term: Duration::from_micros(ttl) })
     }
 
     fn release(&mut self, now: Micros, nonce: Nonce, effects: &mut Effects) -> Reply {
         if self.owner.is_some_and(|owner| owner.grant.nonce == nonce) {
             self.owner = None;
             effects.released = Some(nonce);
-            self.hand_on_if_free(now, effects);
+            self.hand_off_if_free(now, effects);
             return Reply::Released;
         }
-        let before = self.places.len();
-        self.places.retain(|place| place.nonce != nonce);
-        if self.places.len() < before { Reply::Released } else { Reply::Gone }
+        let before = self.entries.len();
+        self.entries.retain(|entry| entry.nonce != nonce);
+        if self.entries.len() < before { Reply::Released } else { Reply::Gone }
     }
 
     /// Gives a free lock to the first whose place has not ended.
-    fn hand_on_if_free(&mut self, now: Micros, effects: &mut Effects) -> Option<()> {
+    fn hand_off_if_free(&mut self, now: Micros, effects: &mut Effects) -> Option<()> {
         while self.owner.is_none()
-            && let Some(place) = self.places.pop_front()
+            && let Some(entry) = self.entries.pop_front()
         {
-            if now < place.expires {
-                let expires = place.expires.min(now + HANDED);
-                self.grant(place.nonce, expires, place.expires, effects)?;
-                effects.called = self.owner.map(|owner| (place.client, owner.grant));
+            if now < entry.expires {
+                let expires = entry.expires.min(now + HAND_OFF_TTL);
+                self.grant(entry.nonce, expires, entry.expires, effects)?;
+                effects.notified = self.owner.map(|owner| (entry.client, owner.grant));
             }
         }
         Some(())
@@ -195,27 +195,27 @@ impl HandOffStore {
         &mut self,
         nonce: Nonce,
         expires: Micros,
-        place: Micros,
+        entry: Micros,
         effects: &mut Effects,
     ) -> Option<()> {
-        if is_used_up(self.counter) {
+        if is_exhausted(self.counter) {
             return None;
         }
         let grant = Grant { nonce, token: next_token(&mut self.counter) };
-        self.owner = Some(Owner { grant, expires, place, claimed: false });
+        self.owner = Some(Owner { grant, expires, entry, claimed: false });
         effects.granted.push(grant);
         Some(())
     }
 
-    fn keep_own(&mut self, now: Micros, nonce: Nonce, term: Micros) -> Option<Token> {
+    fn extend_if_owner(&mut self, now: Micros, nonce: Nonce, ttl: Micros) -> Option<Token> {
         let owner = self.owner.as_mut().filter(|owner| owner.grant.nonce == nonce)?;
         owner.claimed = true;
-        owner.expires = owner.expires.max(owner.place).max(now + term);
+        owner.expires = owner.expires.max(owner.entry).max(now + ttl);
         Some(owner.grant.token)
     }
 
-    fn look_again(&self, nonce: Nonce) -> Option<Duration> {
-        let ahead = self.places.iter().position(|place| place.nonce == nonce)? as Micros;
+    fn retry_after(&self, nonce: Nonce) -> Option<Duration> {
+        let ahead = self.entries.iter().position(|entry| entry.nonce == nonce)? as Micros;
         Some(Duration::from_micros((500 * MILLIS * (ahead + 1)).min(5 * SECONDS)))
     }
 }
@@ -228,8 +228,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        machine::{Answer, Ask},
-        notifications::Calls,
+        machine::{Answer, Request},
+        notifications::Notifications,
         store::Store,
     };
 
@@ -239,11 +239,11 @@ mod tests {
     struct Crowd {
         store: Store,
         leases: Vec<Lease>,
-        calls: Vec<Calls>,
+        notifications: Vec<Notifications>,
         /// Who has something to say.
         due: VecDeque<usize>,
         holder: Option<usize>,
-        asked: usize,
+        requested: usize,
         served: Vec<usize>,
         effects: Effects,
     }
@@ -265,13 +265,13 @@ mod tests {
                         }
                         Output::Event { .. } => {}
                         Output::Request { op, kind, .. } => {
-                            let (ask, patience) = (Ask::Store(kind), 0);
-                            if let Some(answer) = self.calls[client].answer(now, ask) {
+                            let (request, timeout) = (Request::Store(kind), 0);
+                            if let Some(answer) = self.notifications[client].answer(now, request) {
                                 self.effects.answers.push((client, op, answer));
                                 continue;
                             }
-                            self.asked += 1;
-                            let arrival = Arrival { client, site: 0, op, ask, patience };
+                            self.requested += 1;
+                            let arrival = Arrival { client, site: 0, op, request, timeout };
                             self.store.execute(now, &arrival, &mut self.effects);
                         }
                     }
@@ -281,8 +281,8 @@ mod tests {
                     let Answer::Store { reply, as_of } = answer else { unreachable!() };
                     self.handle(client, now, Input::Reply { op, reply, as_of });
                 }
-                if let Some((client, grant)) = self.effects.called.take() {
-                    self.calls[client].hear(grant);
+                if let Some((client, grant)) = self.effects.notified.take() {
+                    self.notifications[client].receive(grant);
                     self.handle(client, now, Input::Hint);
                 }
             }
@@ -290,15 +290,15 @@ mod tests {
     }
 
     #[test]
-    fn of_ten_thousand_one_is_called_at_a_time_and_asks_nothing() {
+    fn each_hand_off_notifies_one_waiter_and_costs_one_request() {
         let config = LeaseConfig::builder().waiting(Waiting::Queue).build().unwrap();
         let mut crowd = Crowd {
             store: Store::hand_off(StorePlan::plain(1)),
             leases: (0..WAITERS as u32).map(|number| Lease::new(config, number)).collect(),
-            calls: vec![Calls::default(); WAITERS],
+            notifications: vec![Notifications::default(); WAITERS],
             due: VecDeque::new(),
             holder: None,
-            asked: 0,
+            requested: 0,
             served: Vec::new(),
             effects: Effects::default(),
         };
@@ -307,13 +307,13 @@ mod tests {
             crowd.handle(client, 1, Input::Acquire { entropy, wait: Wait::Forever });
             crowd.settle(1);
         }
-        assert_eq!(crowd.asked, WAITERS, "to take a place is one request");
+        assert_eq!(crowd.requested, WAITERS, "to take a place is one request");
         for now in 2.. {
             let Some(holder) = crowd.holder.take() else { break };
-            let asked = crowd.asked;
+            let requested = crowd.requested;
             crowd.handle(holder, now, Input::Release);
             crowd.settle(now);
-            assert_eq!(crowd.asked, asked + 1, "a release, whoever waits");
+            assert_eq!(crowd.requested, requested + 1, "a release, whoever waits");
         }
         assert_eq!(crowd.served, (0..WAITERS).collect::<Vec<_>>(), "first come, first served");
     }

@@ -12,14 +12,14 @@ use tenure_core::{NodeReply, Nonce, OpId, Reply, Token};
 
 use crate::{
     clock::Micros,
-    machine::{Answer, Ask},
+    machine::{Answer, Request},
 };
-pub(crate) use hand_off::HANDED;
+pub(crate) use hand_off::HAND_OFF_TTL;
 use hand_off::HandOffStore;
-pub(crate) use node::{Kept, NodeStore};
+pub(crate) use node::{NodeData, NodeStore};
 use queue::QueueStore;
 use session::SessionStore;
-use ttl::TermStore;
+use ttl::TtlStore;
 
 /// How a store reckons; drawn from the seed.
 #[derive(Clone, Debug)]
@@ -27,21 +27,21 @@ pub(crate) struct StorePlan {
     /// Its clock's tick: a term may end this much early.
     pub(crate) tick: Micros,
     /// No term is granted below or above these.
-    pub(crate) terms: (Micros, Micros),
+    pub(crate) ttl_range: (Micros, Micros),
     /// A repeated `Acquire` is answered with what is left of the term, not with the term.
-    pub(crate) tells_rest: bool,
+    pub(crate) reports_remaining: bool,
     /// `Busy` tells the holder's remaining term and token.
-    pub(crate) tells_holder: bool,
+    pub(crate) reports_holder: bool,
     /// A queue hands the lock on by itself.
-    pub(crate) hands_on: bool,
+    pub(crate) hands_off: bool,
     /// An empty queue grants at once.
     pub(crate) queue_grants: bool,
     /// A renewal sets the expiry to just what it asks for, even if more was left.
     pub(crate) renews_exactly: bool,
     /// The token before its first one.
-    pub(crate) counts_from: u64,
+    pub(crate) initial_counter: u64,
     /// It breaks its contract: a renewal of what it has freed succeeds.
-    pub(crate) lies: bool,
+    pub(crate) renews_falsely: bool,
     /// Tokens are at least the store's time in microseconds.
     pub(crate) clock_tokens: Option<ClockTokens>,
 }
@@ -56,26 +56,26 @@ pub(crate) struct ClockTokens {
 }
 
 impl StorePlan {
-    fn limit_terms(&mut self, most: Micros) {
-        let (least, _) = self.terms;
-        self.terms = (least.min(most), most);
+    fn cap_ttl(&mut self, max: Micros) {
+        let (min, _) = self.ttl_range;
+        self.ttl_range = (min.min(max), max);
     }
 
-    /// The term that is granted where `asked` is asked for.
-    fn grants(&self, asked: Duration) -> Micros {
-        let (least, most) = self.terms;
-        (asked.as_micros() as Micros).clamp(least, most)
+    /// The term that is granted where `requested` is asked for.
+    fn granted_ttl(&self, requested: Duration) -> Micros {
+        let (min, max) = self.ttl_range;
+        (requested.as_micros() as Micros).clamp(min, max)
     }
 
     /// The term and the expiry that a renewal at `now` leaves, where `expires` was set.
-    fn renews(&self, now: Micros, asked: Duration, expires: Micros) -> (Micros, Micros) {
+    fn renews(&self, now: Micros, requested: Duration, expires: Micros) -> (Micros, Micros) {
         if self.renews_exactly {
-            let term = asked.as_micros() as Micros;
-            return (term, now + term);
+            let ttl = requested.as_micros() as Micros;
+            return (ttl, now + ttl);
         }
         // What was promised before is kept.
-        let term = self.grants(asked);
-        (term, expires.max(now + term))
+        let ttl = self.granted_ttl(requested);
+        (ttl, expires.max(now + ttl))
     }
 }
 
@@ -85,9 +85,9 @@ pub(crate) struct Arrival {
     pub(crate) client: usize,
     pub(crate) site: usize,
     pub(crate) op: OpId,
-    pub(crate) ask: Ask,
+    pub(crate) request: Request,
     /// How long the answer may be held back.
-    pub(crate) patience: Micros,
+    pub(crate) timeout: Micros,
 }
 
 /// What one step of a store gave rise to.
@@ -98,7 +98,7 @@ pub(crate) struct Effects {
     pub(crate) refused: Option<bool>,
     pub(crate) hints: Vec<usize>,
     /// Who is told that it has the lock now.
-    pub(crate) called: Option<(usize, Grant)>,
+    pub(crate) notified: Option<(usize, Grant)>,
     pub(crate) granted: Vec<Grant>,
     /// A node has a new owner.
     pub(crate) taken: Option<Nonce>,
@@ -107,11 +107,11 @@ pub(crate) struct Effects {
     /// Freed by a `Release` that named it.
     pub(crate) released: Option<Nonce>,
     /// A grant's term ran out with the grant still there.
-    pub(crate) lapsed: u32,
+    pub(crate) expired: u32,
     /// Whoever it was handed to has not claimed it in time.
     pub(crate) unclaimed: bool,
     /// A renewal succeeded that should not have.
-    pub(crate) lied: bool,
+    pub(crate) false_renewal: bool,
 }
 
 impl Effects {
@@ -145,7 +145,7 @@ pub(crate) struct Grant {
 
 #[derive(Debug)]
 pub(crate) enum Store {
-    Term(TermStore),
+    Ttl(TtlStore),
     Queue(QueueStore),
     HandOff(HandOffStore),
     Session(SessionStore),
@@ -153,8 +153,8 @@ pub(crate) enum Store {
 }
 
 impl Store {
-    pub(crate) fn term(plan: StorePlan) -> Self {
-        Self::Term(TermStore::new(plan))
+    pub(crate) fn ttl(plan: StorePlan) -> Self {
+        Self::Ttl(TtlStore::new(plan))
     }
 
     pub(crate) fn queue(plan: StorePlan) -> Self {
@@ -175,23 +175,29 @@ impl Store {
 
     pub(crate) fn execute(&mut self, now: Micros, arrival: &Arrival, effects: &mut Effects) {
         self.advance(now, effects);
-        match (self, arrival.ask) {
-            (Self::Term(store), Ask::Store(kind)) => store.execute(now, arrival, kind, effects),
-            (Self::Queue(store), Ask::Store(kind)) => store.execute(now, arrival, kind, effects),
-            (Self::HandOff(store), Ask::Store(kind)) => store.execute(now, arrival, kind, effects),
-            (Self::Session(store), Ask::Store(kind)) => store.execute(now, arrival, kind, effects),
-            (Self::Node(store), Ask::Node(request)) => {
+        match (self, arrival.request) {
+            (Self::Ttl(store), Request::Store(kind)) => store.execute(now, arrival, kind, effects),
+            (Self::Queue(store), Request::Store(kind)) => {
+                store.execute(now, arrival, kind, effects)
+            }
+            (Self::HandOff(store), Request::Store(kind)) => {
+                store.execute(now, arrival, kind, effects)
+            }
+            (Self::Session(store), Request::Store(kind)) => {
+                store.execute(now, arrival, kind, effects)
+            }
+            (Self::Node(store), Request::Node(request)) => {
                 let vote = store.answer(now, request, effects);
                 effects.vote(arrival, vote);
             }
-            (store, ask) => unreachable!("{ask:?} is not asked of {store:?}"),
+            (store, request) => unreachable!("{request:?} is not asked of {store:?}"),
         }
     }
 
     /// Only time has passed: expiries, and the end of somebody's patience.
     pub(crate) fn advance(&mut self, now: Micros, effects: &mut Effects) {
         match self {
-            Self::Term(store) => store.advance(now, effects),
+            Self::Ttl(store) => store.advance(now, effects),
             Self::Queue(store) => store.advance(now, effects),
             Self::HandOff(store) => store.advance(now, effects),
             Self::Session(store) => store.advance(now, effects),
@@ -202,7 +208,7 @@ impl Store {
     /// When `advance` next has something to do.
     pub(crate) fn next(&self) -> Option<Micros> {
         match self {
-            Self::Term(store) => store.next(),
+            Self::Ttl(store) => store.next(),
             Self::Queue(store) => store.next(),
             Self::HandOff(store) => store.next(),
             Self::Session(store) => store.next(),
@@ -213,7 +219,7 @@ impl Store {
     /// Who has the lock at `now`. The ground truth of S1 and S2.
     pub(crate) fn owner(&self, now: Micros) -> Option<Nonce> {
         match self {
-            Self::Term(store) => store.owner(now),
+            Self::Ttl(store) => store.owner(now),
             Self::Queue(store) => store.owner(now),
             Self::HandOff(store) => store.owner(now),
             Self::Session(store) => store.owner(),
@@ -223,7 +229,7 @@ impl Store {
 
     pub(crate) fn is_empty(&self, now: Micros) -> bool {
         match self {
-            Self::Term(store) => store.owner(now).is_none(),
+            Self::Ttl(store) => store.owner(now).is_none(),
             Self::Queue(store) => store.is_empty(now),
             Self::HandOff(store) => store.is_empty(now),
             Self::Session(store) => store.is_empty(),
@@ -238,13 +244,13 @@ impl Store {
         }
     }
 
-    /// From now on no term is granted above `most`.
-    pub(crate) fn limit_terms(&mut self, most: Micros) {
+    /// From now on no term is granted above `max`.
+    pub(crate) fn cap_ttl(&mut self, max: Micros) {
         match self {
-            Self::Term(store) => store.limit_terms(most),
-            Self::Queue(store) => store.limit_terms(most),
-            Self::HandOff(store) => store.limit_terms(most),
-            Self::Node(store) => store.limit_terms(most),
+            Self::Ttl(store) => store.cap_ttl(max),
+            Self::Queue(store) => store.cap_ttl(max),
+            Self::HandOff(store) => store.cap_ttl(max),
+            Self::Node(store) => store.cap_ttl(max),
             Self::Session(_) => {}
         }
     }
@@ -252,7 +258,7 @@ impl Store {
     /// Everything is forgotten, the token counter too.
     pub(crate) fn flush(&mut self) {
         match self {
-            Self::Term(store) => store.flush(),
+            Self::Ttl(store) => store.flush(),
             Self::Queue(store) => store.flush(),
             Self::HandOff(store) => store.flush(),
             Self::Node(store) => store.forget(false),
@@ -262,12 +268,12 @@ impl Store {
 }
 
 /// The last multiple of `tick` at or before `now`: what a coarse clock shows.
-fn ticked(now: Micros, tick: Micros) -> Micros {
+fn truncate_to_tick(now: Micros, tick: Micros) -> Micros {
     now - now % tick
 }
 
 /// There is no higher token, and none is used twice.
-fn is_used_up(counter: u64) -> bool {
+fn is_exhausted(counter: u64) -> bool {
     counter >= Token::MAX.get()
 }
 

@@ -5,22 +5,22 @@ use std::{
 
 use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
 
-use super::{Arrival, Effects, Grant, StorePlan, is_used_up, next_token, ticked};
+use super::{Arrival, Effects, Grant, StorePlan, is_exhausted, next_token, truncate_to_tick};
 use crate::clock::Micros;
 
 /// A first-in, first-out queue of places that expire, as sequential nodes or keys under a lease are.
 #[derive(Debug)]
 pub(crate) struct QueueStore {
     plan: StorePlan,
-    places: VecDeque<Place>,
+    entries: VecDeque<Entry>,
     counter: u64,
     watchers: BTreeMap<Nonce, usize>,
 }
 
 #[derive(Debug)]
-struct Place {
+struct Entry {
     nonce: Nonce,
-    term: Micros,
+    ttl: Micros,
     expires: Micros,
     /// Once claimed.
     token: Option<Token>,
@@ -28,7 +28,12 @@ struct Place {
 
 impl QueueStore {
     pub(super) fn new(plan: StorePlan) -> Self {
-        Self { counter: plan.counts_from, plan, places: VecDeque::new(), watchers: BTreeMap::new() }
+        Self {
+            counter: plan.initial_counter,
+            plan,
+            entries: VecDeque::new(),
+            watchers: BTreeMap::new(),
+        }
     }
 
     pub(super) fn execute(
@@ -39,15 +44,17 @@ impl QueueStore {
         effects: &mut Effects,
     ) {
         let reply = match kind {
-            RequestKind::Enqueue { nonce, term } => match self.enqueue(now, nonce, term, effects) {
-                Some(reply) => reply,
-                None => return effects.refused = Some(true),
-            },
+            RequestKind::Enqueue { nonce, term: ttl } => {
+                match self.enqueue(now, nonce, ttl, effects) {
+                    Some(reply) => reply,
+                    None => return effects.refused = Some(true),
+                }
+            }
             RequestKind::Claim { nonce, .. } => match self.claim(nonce, effects) {
                 Some(reply) => reply,
                 None => return effects.refused = Some(true),
             },
-            RequestKind::Renew { nonce, term } => self.renew(now, nonce, term),
+            RequestKind::Renew { nonce, term: ttl } => self.renew(now, nonce, ttl),
             RequestKind::Release { nonce } => self.release(nonce, effects),
             RequestKind::Watch { nonce } => {
                 self.watchers.insert(nonce, arrival.client);
@@ -63,38 +70,38 @@ impl QueueStore {
     }
 
     pub(super) fn advance(&mut self, now: Micros, effects: &mut Effects) {
-        let now = ticked(now, self.plan.tick);
+        let now = truncate_to_tick(now, self.plan.tick);
         let first = self.first();
         let had_owner = self.claimed().is_some();
-        self.places.retain(|place| now < place.expires);
+        self.entries.retain(|entry| now < entry.expires);
         if first != self.first() {
-            effects.lapsed += u32::from(had_owner);
+            effects.expired += u32::from(had_owner);
             self.hint(effects);
         }
     }
 
     pub(super) fn next(&self) -> Option<Micros> {
-        let first = self.places.iter().map(|place| place.expires).min()?;
+        let first = self.entries.iter().map(|entry| entry.expires).min()?;
         Some(first.next_multiple_of(self.plan.tick))
     }
 
     pub(super) fn owner(&self, now: Micros) -> Option<Nonce> {
-        let now = ticked(now, self.plan.tick);
-        let first = self.places.iter().find(|place| now < place.expires)?;
+        let now = truncate_to_tick(now, self.plan.tick);
+        let first = self.entries.iter().find(|entry| now < entry.expires)?;
         first.token.map(|_| first.nonce)
     }
 
     pub(super) fn is_empty(&self, now: Micros) -> bool {
-        let now = ticked(now, self.plan.tick);
-        self.places.iter().all(|place| place.expires <= now)
+        let now = truncate_to_tick(now, self.plan.tick);
+        self.entries.iter().all(|entry| entry.expires <= now)
     }
 
-    pub(super) fn limit_terms(&mut self, most: Micros) {
-        self.plan.limit_terms(most);
+    pub(super) fn cap_ttl(&mut self, max: Micros) {
+        self.plan.cap_ttl(max);
     }
 
     pub(super) fn flush(&mut self) {
-        self.places.clear();
+        self.entries.clear();
         self.counter = 0;
     }
 
@@ -102,37 +109,38 @@ impl QueueStore {
         &mut self,
         now: Micros,
         nonce: Nonce,
-        asked: Duration,
+        requested: Duration,
         effects: &mut Effects,
     ) -> Option<Reply> {
-        let now = ticked(now, self.plan.tick);
-        if let Some(place) = self.places.iter().find(|place| place.nonce == nonce) {
-            let rest = if self.plan.tells_rest { place.expires - now } else { place.term };
-            let term = Duration::from_micros(rest);
-            return Some(match place.token {
-                Some(token) => Reply::Granted { nonce, token, promise: Promise::Term(term) },
-                None => Reply::Enqueued { nonce, term, retry_after: None },
+        let now = truncate_to_tick(now, self.plan.tick);
+        if let Some(entry) = self.entries.iter().find(|entry| entry.nonce == nonce) {
+            let remaining =
+                if self.plan.reports_remaining { entry.expires - now } else { entry.ttl };
+            let ttl = Duration::from_micros(remaining);
+            return Some(match entry.token {
+                Some(token) => Reply::Granted { nonce, token, promise: Promise::Term(ttl) },
+                None => Reply::Enqueued { nonce, term: ttl, retry_after: None },
             });
         }
-        let term = self.plan.grants(asked);
-        let at_once = self.plan.queue_grants && self.places.is_empty();
-        self.places.push_back(Place { nonce, term, expires: now + term, token: None });
-        let term = Duration::from_micros(term);
+        let ttl = self.plan.granted_ttl(requested);
+        let at_once = self.plan.queue_grants && self.entries.is_empty();
+        self.entries.push_back(Entry { nonce, ttl, expires: now + ttl, token: None });
+        let ttl = Duration::from_micros(ttl);
         if !at_once {
-            return Some(Reply::Enqueued { nonce, term, retry_after: None });
+            return Some(Reply::Enqueued { nonce, term: ttl, retry_after: None });
         }
         let Some(token) = self.grant_first(effects) else {
-            self.places.pop_back();
+            self.entries.pop_back();
             return None;
         };
-        Some(Reply::Granted { nonce, token, promise: Promise::Term(term) })
+        Some(Reply::Granted { nonce, token, promise: Promise::Term(ttl) })
     }
 
     fn claim(&mut self, nonce: Nonce, effects: &mut Effects) -> Option<Reply> {
-        Some(match self.places.iter().position(|place| place.nonce == nonce) {
+        Some(match self.entries.iter().position(|entry| entry.nonce == nonce) {
             None => Reply::Gone,
             Some(0) => {
-                let token = match self.places[0].token {
+                let token = match self.entries[0].token {
                     Some(token) => token,
                     None => self.grant_first(effects)?,
                 };
@@ -142,23 +150,23 @@ impl QueueStore {
         })
     }
 
-    fn renew(&mut self, now: Micros, nonce: Nonce, asked: Duration) -> Reply {
-        let now = ticked(now, self.plan.tick);
-        let Some(place) = self.places.iter_mut().find(|place| place.nonce == nonce) else {
+    fn renew(&mut self, now: Micros, nonce: Nonce, requested: Duration) -> Reply {
+        let now = truncate_to_tick(now, self.plan.tick);
+        let Some(entry) = self.entries.iter_mut().find(|entry| entry.nonce == nonce) else {
             return Reply::Gone;
         };
-        (place.term, place.expires) = self.plan.renews(now, asked, place.expires);
-        Reply::Renewed { term: Duration::from_micros(place.term) }
+        (entry.ttl, entry.expires) = self.plan.renews(now, requested, entry.expires);
+        Reply::Renewed { term: Duration::from_micros(entry.ttl) }
     }
 
     fn release(&mut self, nonce: Nonce, effects: &mut Effects) -> Reply {
-        let Some(at) = self.places.iter().position(|place| place.nonce == nonce) else {
+        let Some(at) = self.entries.iter().position(|entry| entry.nonce == nonce) else {
             return Reply::Gone;
         };
-        if self.places[at].token.is_some() {
+        if self.entries[at].token.is_some() {
             effects.released = Some(nonce);
         }
-        self.places.remove(at);
+        self.entries.remove(at);
         if at == 0 {
             self.hint(effects);
         }
@@ -166,22 +174,22 @@ impl QueueStore {
     }
 
     fn grant_first(&mut self, effects: &mut Effects) -> Option<Token> {
-        if is_used_up(self.counter) {
+        if is_exhausted(self.counter) {
             return None;
         }
         let token = next_token(&mut self.counter);
-        let place = &mut self.places[0];
-        place.token = Some(token);
-        effects.granted.push(Grant { nonce: place.nonce, token });
+        let entry = &mut self.entries[0];
+        entry.token = Some(token);
+        effects.granted.push(Grant { nonce: entry.nonce, token });
         Some(token)
     }
 
     fn first(&self) -> Option<Nonce> {
-        self.places.front().map(|place| place.nonce)
+        self.entries.front().map(|entry| entry.nonce)
     }
 
     fn claimed(&self) -> Option<Token> {
-        self.places.front().and_then(|place| place.token)
+        self.entries.front().and_then(|entry| entry.token)
     }
 
     /// Tells whoever is first now.

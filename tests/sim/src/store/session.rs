@@ -18,12 +18,12 @@ pub(crate) struct SessionStore {
 #[derive(Debug)]
 struct Blocked {
     arrival: Arrival,
-    gives_up: Micros,
+    times_out_at: Micros,
 }
 
 impl SessionStore {
     pub(super) fn new(plan: StorePlan) -> Self {
-        Self { counter: plan.counts_from, plan, owner: None, waiting: VecDeque::new() }
+        Self { counter: plan.initial_counter, plan, owner: None, waiting: VecDeque::new() }
     }
 
     pub(super) fn execute(
@@ -38,14 +38,14 @@ impl SessionStore {
                 None => self.grant(arrival, effects),
                 Some(owner) if owner.nonce == nonce => effects.answer(arrival, granted(owner)),
                 Some(_) if block => {
-                    let gives_up = now.saturating_add(arrival.patience);
-                    self.waiting.push_back(Blocked { arrival: *arrival, gives_up });
+                    let times_out_at = now.saturating_add(arrival.timeout);
+                    self.waiting.push_back(Blocked { arrival: *arrival, times_out_at });
                 }
                 Some(_) => effects.answer(arrival, self.busy()),
             },
-            RequestKind::Renew { nonce, term } => {
+            RequestKind::Renew { nonce, term: ttl } => {
                 let reply =
-                    if self.is_owner(nonce) { Reply::Renewed { term } } else { Reply::Gone };
+                    if self.is_owner(nonce) { Reply::Renewed { term: ttl } } else { Reply::Gone };
                 effects.answer(arrival, reply);
             }
             RequestKind::Release { nonce } => {
@@ -62,16 +62,16 @@ impl SessionStore {
     pub(super) fn advance(&mut self, now: Micros, effects: &mut Effects) {
         let busy = self.busy();
         self.waiting.retain(|blocked| {
-            let goes_on = now < blocked.gives_up;
-            if !goes_on {
+            let still_waiting = now < blocked.times_out_at;
+            if !still_waiting {
                 effects.answer(&blocked.arrival, busy);
             }
-            goes_on
+            still_waiting
         });
     }
 
     pub(super) fn next(&self) -> Option<Micros> {
-        self.waiting.iter().map(|blocked| blocked.gives_up).min()
+        self.waiting.iter().map(|blocked| blocked.times_out_at).min()
     }
 
     pub(super) fn owner(&self) -> Option<Nonce> {
@@ -84,7 +84,7 @@ impl SessionStore {
 
     /// The session of `nonce` is over, and whatever it had or waited for with it.
     pub(super) fn end(&mut self, nonce: Nonce, effects: &mut Effects) {
-        self.waiting.retain(|blocked| blocked.arrival.ask.nonce() != nonce);
+        self.waiting.retain(|blocked| blocked.arrival.request.nonce() != nonce);
         if self.is_owner(nonce) {
             self.owner = None;
             if let Some(next) = self.waiting.pop_front() {
@@ -96,13 +96,13 @@ impl SessionStore {
     /// A statement of this session that still waits is answered before the next one is.
     fn cancel(&self, nonce: Nonce, effects: &mut Effects) {
         let busy = self.busy();
-        for blocked in self.waiting.iter().filter(|b| b.arrival.ask.nonce() == nonce) {
+        for blocked in self.waiting.iter().filter(|b| b.arrival.request.nonce() == nonce) {
             effects.answer(&blocked.arrival, busy);
         }
     }
 
     fn grant(&mut self, to: &Arrival, effects: &mut Effects) {
-        let grant = Grant { nonce: to.ask.nonce(), token: next_token(&mut self.counter) };
+        let grant = Grant { nonce: to.request.nonce(), token: next_token(&mut self.counter) };
         self.owner = Some(grant);
         effects.granted.push(grant);
         effects.answer(to, granted(grant));
@@ -113,7 +113,7 @@ impl SessionStore {
     }
 
     fn busy(&self) -> Reply {
-        let holder = self.owner.map(|owner| owner.token).filter(|_| self.plan.tells_holder);
+        let holder = self.owner.map(|owner| owner.token).filter(|_| self.plan.reports_holder);
         Reply::Busy { retry_after: None, holder }
     }
 }

@@ -2,12 +2,12 @@ use std::{collections::BTreeSet, time::Duration};
 
 use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
 
-use super::{Arrival, Effects, Grant, StorePlan, is_used_up, next_token, ticked};
+use super::{Arrival, Effects, Grant, StorePlan, is_exhausted, next_token, truncate_to_tick};
 use crate::clock::Micros;
 
 /// One key with an owner, a token and an expiry, as a Redis script keeps it.
 #[derive(Debug)]
-pub(crate) struct TermStore {
+pub(crate) struct TtlStore {
     plan: StorePlan,
     record: Option<Record>,
     counter: u64,
@@ -19,15 +19,15 @@ pub(crate) struct TermStore {
 #[derive(Clone, Copy, Debug)]
 struct Record {
     grant: Grant,
-    term: Micros,
+    ttl: Micros,
     expires: Micros,
 }
 
-impl TermStore {
+impl TtlStore {
     pub(super) fn new(plan: StorePlan) -> Self {
         // Early in 2026.
         let epoch = 1_770_000_000_000_000;
-        Self { counter: plan.counts_from, epoch, plan, record: None, watchers: BTreeSet::new() }
+        Self { counter: plan.initial_counter, epoch, plan, record: None, watchers: BTreeSet::new() }
     }
 
     pub(super) fn execute(
@@ -38,13 +38,13 @@ impl TermStore {
         effects: &mut Effects,
     ) {
         let reply = match kind {
-            RequestKind::Acquire { nonce, term, .. } => {
-                match self.acquire(now, arrival.client, nonce, term, effects) {
+            RequestKind::Acquire { nonce, term: ttl, .. } => {
+                match self.acquire(now, arrival.client, nonce, ttl, effects) {
                     Some(reply) => reply,
                     None => return effects.refused = Some(true),
                 }
             }
-            RequestKind::Renew { nonce, term } => self.renew(now, nonce, term, effects),
+            RequestKind::Renew { nonce, term: ttl } => self.renew(now, nonce, ttl, effects),
             RequestKind::Release { nonce } => self.release(nonce, effects),
             RequestKind::Watch { .. } => {
                 self.watchers.insert(arrival.client);
@@ -62,7 +62,7 @@ impl TermStore {
     pub(super) fn advance(&mut self, now: Micros, effects: &mut Effects) {
         if self.record.is_some() && self.owner(now).is_none() {
             self.record = None;
-            effects.lapsed += 1;
+            effects.expired += 1;
             self.hint(effects);
         }
     }
@@ -72,12 +72,12 @@ impl TermStore {
     }
 
     pub(super) fn owner(&self, now: Micros) -> Option<Nonce> {
-        let now = ticked(now, self.plan.tick);
+        let now = truncate_to_tick(now, self.plan.tick);
         self.record.filter(|record| now < record.expires).map(|record| record.grant.nonce)
     }
 
-    pub(super) fn limit_terms(&mut self, most: Micros) {
-        self.plan.limit_terms(most);
+    pub(super) fn cap_ttl(&mut self, max: Micros) {
+        self.plan.cap_ttl(max);
     }
 
     pub(super) fn flush(&mut self) {
@@ -91,52 +91,52 @@ impl TermStore {
         now: Micros,
         client: usize,
         nonce: Nonce,
-        asked: Duration,
+        requested: Duration,
         effects: &mut Effects,
     ) -> Option<Reply> {
         let time_of_day = self.epoch + now;
-        let now = ticked(now, self.plan.tick);
+        let now = truncate_to_tick(now, self.plan.tick);
         if let Some(record) = self.record {
-            let rest = record.expires - now;
+            let remaining = record.expires - now;
             if record.grant.nonce != nonce {
-                let tell = self.plan.tells_holder;
+                let report = self.plan.reports_holder;
                 return Some(Reply::Busy {
-                    retry_after: tell.then(|| Duration::from_micros(rest)),
-                    holder: tell.then_some(record.grant.token),
+                    retry_after: report.then(|| Duration::from_micros(remaining)),
+                    holder: report.then_some(record.grant.token),
                 });
             }
-            let term = if self.plan.tells_rest { rest } else { record.term };
-            return Some(granted(nonce, record.grant.token, term));
+            let ttl = if self.plan.reports_remaining { remaining } else { record.ttl };
+            return Some(granted(nonce, record.grant.token, ttl));
         }
-        let term = self.plan.grants(asked);
-        if is_used_up(self.counter) {
+        let ttl = self.plan.granted_ttl(requested);
+        if is_exhausted(self.counter) {
             return None;
         }
         if self.plan.clock_tokens.is_some_and(|tokens| tokens.old_client != Some(client)) {
             self.counter = self.counter.max(time_of_day - 1);
         }
         let grant = Grant { nonce, token: next_token(&mut self.counter) };
-        self.record = Some(Record { grant, term, expires: now + term });
+        self.record = Some(Record { grant, ttl, expires: now + ttl });
         effects.granted.push(grant);
-        Some(granted(nonce, grant.token, term))
+        Some(granted(nonce, grant.token, ttl))
     }
 
     fn renew(
         &mut self,
         now: Micros,
         nonce: Nonce,
-        asked: Duration,
+        requested: Duration,
         effects: &mut Effects,
     ) -> Reply {
-        let now = ticked(now, self.plan.tick);
+        let now = truncate_to_tick(now, self.plan.tick);
         match &mut self.record {
             Some(record) if record.grant.nonce == nonce => {
-                (record.term, record.expires) = self.plan.renews(now, asked, record.expires);
-                Reply::Renewed { term: Duration::from_micros(record.term) }
+                (record.ttl, record.expires) = self.plan.renews(now, requested, record.expires);
+                Reply::Renewed { term: Duration::from_micros(record.ttl) }
             }
-            Some(_) | None if self.plan.lies => {
-                effects.lied = true;
-                Reply::Renewed { term: asked }
+            Some(_) | None if self.plan.renews_falsely => {
+                effects.false_renewal = true;
+                Reply::Renewed { term: requested }
             }
             Some(_) | None => Reply::Gone,
         }
@@ -157,6 +157,6 @@ impl TermStore {
     }
 }
 
-fn granted(nonce: Nonce, token: Token, term: Micros) -> Reply {
-    Reply::Granted { nonce, token, promise: Promise::Term(Duration::from_micros(term)) }
+fn granted(nonce: Nonce, token: Token, ttl: Micros) -> Reply {
+    Reply::Granted { nonce, token, promise: Promise::Term(Duration::from_micros(ttl)) }
 }

@@ -15,7 +15,7 @@ use tenure_core::{
 use self::oracle::Oracle;
 use crate::{
     clock::{MILLIS, Micros, SECONDS},
-    event_queue::Agenda,
+    event_queue::EventQueue,
     random::{Ppm, Random},
     single_lock::SingleLock,
     tally::Tally,
@@ -34,7 +34,7 @@ pub fn run_time_limits(seeds: impl Iterator<Item = u64>) -> Result<Tally, String
     Tally::of(seen::ALL, seeds, |seed, tally| World::new(seed, tally).run())
 }
 
-enum Happening {
+enum SimEvent {
     Lease(Input),
     Executes(OpId, RequestKind),
     /// The holder waits for another lease.
@@ -46,8 +46,8 @@ enum Happening {
 struct World<'t> {
     random: Random,
     now: Micros,
-    agenda: Agenda<Happening>,
-    alarm: Option<Instant>,
+    events: EventQueue<SimEvent>,
+    wake_at: Option<Instant>,
     faults: Ppm,
     lock: SingleLock,
     lease: Lease,
@@ -59,7 +59,7 @@ struct World<'t> {
 impl<'t> World<'t> {
     fn new(seed: u64, tally: &'t mut Tally) -> Self {
         let mut random = Random::new(seed);
-        let config = LeaseConfig::builder().term(Duration::from_micros(TTL)).build();
+        let config = LeaseConfig::builder().ttl(Duration::from_micros(TTL)).build();
         let config = config.unwrap_or_else(|error| unreachable!("{error}"));
         let length = random.pick(&[1, 5, 12, 30]) * SECONDS;
         let grace = random.coin().then(|| random.between(0, length - 1));
@@ -73,8 +73,8 @@ impl<'t> World<'t> {
             faults: random.pick(&[0, 100_000, 300_000]),
             random,
             now: 0,
-            agenda: Agenda::new(),
-            alarm: None,
+            events: EventQueue::new(),
+            wake_at: None,
             lock: SingleLock::default(),
             lease: Lease::new(config, 0),
             limit: limit.unwrap_or_else(|error| unreachable!("{error}")),
@@ -85,26 +85,26 @@ impl<'t> World<'t> {
 
     fn run(mut self) -> Result<(), Violation> {
         self.acquire();
-        while let Some((at, happening)) = self.agenda.pop().filter(|(at, _)| *at < LENGTH) {
+        while let Some((at, sim_event)) = self.events.pop().filter(|(at, _)| *at < LENGTH) {
             // The process may be suspended. Everything that it missed then happens at once.
             let pause = if self.random.chance(self.faults / 10) { TTL } else { 0 };
             self.now = self.now.max(at + self.random.between(0, pause));
             let (now, held) = (self.instant(), self.lease.held(self.instant()).is_some());
-            let input = match happening {
-                Happening::Lease(input) => input,
-                Happening::Executes(op, kind) => {
+            let input = match sim_event {
+                SimEvent::Lease(input) => input,
+                SimEvent::Executes(op, kind) => {
                     let reply = self.lock.execute(self.now, kind);
-                    self.transmit(Happening::Lease(Input::Reply { op, reply, as_of: None }));
+                    self.transmit(SimEvent::Lease(Input::Reply { op, reply, as_of: None }));
                     continue;
                 }
-                Happening::Pause | Happening::Start if !held => continue,
-                Happening::Pause => {
+                SimEvent::Pause | SimEvent::Start if !held => continue,
+                SimEvent::Pause => {
                     self.limit.pause(now);
                     self.oracle.adjusts(self.now, false);
-                    self.within(2 * self.length, Happening::Start);
+                    self.within(2 * self.length, SimEvent::Start);
                     Input::Tick
                 }
-                Happening::Start => {
+                SimEvent::Start => {
                     self.limit.start(now);
                     self.oracle.adjusts(self.now, true);
                     Input::Tick
@@ -127,18 +127,18 @@ impl<'t> World<'t> {
             match self.lease.poll() {
                 Output::Request { op, .. } if self.random.chance(self.faults) => {
                     let failed = Input::Failed { op, failure: Failure::NotSent };
-                    self.within(MILLIS, Happening::Lease(failed));
+                    self.within(MILLIS, SimEvent::Lease(failed));
                 }
-                Output::Request { op, kind, .. } => self.transmit(Happening::Executes(op, kind)),
+                Output::Request { op, kind, .. } => self.transmit(SimEvent::Executes(op, kind)),
                 Output::Event { event, .. } => {
-                    let told = self.limit.filter(now, event);
-                    self.oracle.passes(self.now, event, told)?;
+                    let reported = self.limit.filter(now, event);
+                    self.oracle.passes(self.now, event, reported)?;
                     self.react(event);
                 }
                 Output::Wait(next) => {
-                    let told = self.limit.poll(now);
-                    self.oracle.polls(self.now, told)?;
-                    match told {
+                    let reported = self.limit.poll(now);
+                    self.oracle.polls(self.now, reported)?;
+                    match reported {
                         Some(Event::Lost { .. }) => self.lease.handle(now, Input::Release),
                         Some(_) => {}
                         None => break next.into_iter().chain(self.limit.due()).min(),
@@ -146,8 +146,8 @@ impl<'t> World<'t> {
                 }
             }
         };
-        if let Some(at) = next.filter(|_| next != std::mem::replace(&mut self.alarm, next)) {
-            self.agenda.add(at.as_micros(), Happening::Lease(Input::Tick));
+        if let Some(at) = next.filter(|_| next != std::mem::replace(&mut self.wake_at, next)) {
+            self.events.add(at.as_micros(), SimEvent::Lease(Input::Tick));
         }
         let validity = self.lease.held(now).map(|held| (held.basis, self.limit.cap(held.basis)));
         self.oracle.waits(self.now, self.limit.due(), validity)
@@ -156,9 +156,9 @@ impl<'t> World<'t> {
     fn react(&mut self, event: Event) {
         match event {
             Event::Acquired { .. } => {
-                for happening in [Happening::Pause, Happening::Lease(Input::Release)] {
+                for sim_event in [SimEvent::Pause, SimEvent::Lease(Input::Release)] {
                     if self.random.chance(300_000) {
-                        self.within(self.length, happening);
+                        self.within(self.length, sim_event);
                     }
                 }
             }
@@ -169,17 +169,17 @@ impl<'t> World<'t> {
 
     fn acquire(&mut self) {
         let acquire = Input::Acquire { entropy: self.random.bytes(), wait: Wait::Forever };
-        self.within(SECONDS, Happening::Lease(acquire));
+        self.within(SECONDS, SimEvent::Lease(acquire));
     }
 
-    fn transmit(&mut self, message: Happening) {
+    fn transmit(&mut self, message: SimEvent) {
         if !self.random.chance(self.faults) {
             self.within(50 * MILLIS, message);
         }
     }
 
-    fn within(&mut self, longest: Micros, happening: Happening) {
-        self.agenda.add(self.now + self.random.between(1, longest), happening);
+    fn within(&mut self, longest: Micros, sim_event: SimEvent) {
+        self.events.add(self.now + self.random.between(1, longest), sim_event);
     }
 
     const fn instant(&self) -> Instant {

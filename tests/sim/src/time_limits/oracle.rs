@@ -46,12 +46,12 @@ impl<'t> Oracle<'t> {
         self.tally.count_if(warned, seen::RELEASED);
     }
 
-    /// The lease reported `event`, and the holder is told `told`.
+    /// The lease reported `event`, and the holder is told `reported`.
     pub(super) fn passes(
         &mut self,
         now: Micros,
         event: Event,
-        told: Option<Event>,
+        reported: Option<Event>,
     ) -> Result<(), Violation> {
         let before = self.hold;
         let expected = match (event, &mut self.hold) {
@@ -83,13 +83,13 @@ impl<'t> Oracle<'t> {
             }
             _ => Some(event),
         };
-        require(told == expected, "S44", || {
-            format!("at {now}, {event:?} became {told:?} instead of {expected:?}: {before:?}")
+        require(reported == expected, "S44", || {
+            format!("at {now}, {event:?} became {reported:?} instead of {expected:?}: {before:?}")
         })
     }
 
-    /// The limit was polled, and returned `told`.
-    pub(super) fn polls(&mut self, now: Micros, told: Option<Event>) -> Result<(), Violation> {
+    /// The limit was polled, and returned `reported`.
+    pub(super) fn polls(&mut self, now: Micros, reported: Option<Event>) -> Result<(), Violation> {
         let before = self.hold;
         let expected = match &mut self.hold {
             Some(hold) if now >= hold.end => {
@@ -108,8 +108,8 @@ impl<'t> Oracle<'t> {
             }
             _ => None,
         };
-        require(told == expected, "S44", || {
-            format!("at {now}, the limit reports {told:?} instead of {expected:?}: {before:?}")
+        require(reported == expected, "S44", || {
+            format!("at {now}, the limit reports {reported:?} instead of {expected:?}: {before:?}")
         })
     }
 
