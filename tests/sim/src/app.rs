@@ -2,11 +2,12 @@ use tenure_core::{Event, Token};
 
 use crate::{clock::Micros, random::Random, scenario::AppPlan};
 
-/// The application behind one machine: it wants the lease, works under it, gives it back.
+/// The application that uses one machine. It acquires the lease, writes to the resource, and
+/// releases the lease, in a loop.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct App {
     stage: Stage,
-    /// It has had the lease since the weather became calm, and wants no more.
+    /// Whether it has acquired the lease since the faults stopped. It then does not acquire again.
     pub(crate) served: bool,
 }
 
@@ -17,15 +18,15 @@ enum Stage {
     Waiting,
     Holding {
         token: Token,
-        /// The fence was raised, so writing may begin.
+        /// Whether the resource has accepted the token, so that writes may start.
         installed: bool,
         until: Micros,
     },
-    /// Given back or lost; something may still be owed.
+    /// Released, lost or denied, and waiting for `Closed`.
     Ending,
 }
 
-/// What it does at one step.
+/// The application's action in one step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     Nothing,
@@ -70,7 +71,7 @@ impl App {
             }
             Stage::Waiting | Stage::Ending => Action::Nothing,
             Stage::Holding { until, .. } if now >= until => release_or_cancel(random),
-            // Whether the last installation was heard of, one cannot always know.
+            // Sometimes install again, as an application does after a lost reply.
             Stage::Holding { token, installed: true, .. } if random.chance(20_000) => {
                 Action::Install(token)
             }
@@ -79,7 +80,7 @@ impl App {
         }
     }
 
-    /// Returns the token to install, where there is one.
+    /// Handles an event. For `Acquired`, returns the token to install at the resource.
     pub(crate) fn on_event(
         &mut self,
         event: Event,
@@ -101,13 +102,13 @@ impl App {
                 self.stage = Stage::Ending;
             }
             Event::Closed => self.stage = Stage::Idle,
-            // A careless application: it works on until the lease is gone.
+            // Ignore warnings on purpose: the worst case is to write until the lease is lost.
             _ => {}
         }
         None
     }
 
-    /// The resource has answered the holder of `token`. A refused one has nothing to do here.
+    /// Handles the resource's reply to an install. If the token was refused, releases the lease.
     pub(crate) fn installed(&mut self, offered: Token, accepted: bool) -> Action {
         match &mut self.stage {
             Stage::Holding { token, installed, .. } if *token == offered => {
@@ -122,7 +123,7 @@ impl App {
         self.stage == Stage::Waiting
     }
 
-    /// The same application in a new process.
+    /// Returns the application's state after a crash.
     pub(crate) fn restarted(&self) -> Self {
         Self { served: self.served, ..Self::default() }
     }
@@ -132,7 +133,7 @@ impl App {
     }
 }
 
-/// `Release` while waiting and `Cancel` while holding are to do what was meant.
+/// Picks one at random, because both must work while waiting and while holding.
 fn release_or_cancel(random: &mut Random) -> Action {
     if random.coin() { Action::Release } else { Action::Cancel }
 }

@@ -1,4 +1,5 @@
-//! Which configurations a machine accepts: just those that leave room for what it promises.
+//! Checks that the configuration builder accepts values at its limits and rejects values beyond
+//! them.
 
 use std::time::Duration;
 
@@ -10,10 +11,10 @@ use crate::{
     violation::{Violation, require},
 };
 
-/// The longest term by which pauses after a failure are reckoned.
+/// Retry pauses grow with the TTL only up to this TTL.
 pub(crate) const MAX_BACKOFF_TTL: Micros = 48 * SECONDS;
 
-/// Builds it, and others like it that are at the very bounds and beyond them.
+/// Builds the configuration, and checks variants of it at and beyond each limit.
 pub(crate) fn build(
     builder: LeaseConfigBuilder,
     ttl: Micros,
@@ -24,13 +25,13 @@ pub(crate) fn build(
         builder.build().map_err(|error| Violation { invariant: "D7", why: error.to_string() })
     };
     let config = fits(builder)?;
-    // D7: two attempts and the pause between them, from a third of the term to the warning.
+    // D7: two attempts and one pause must fit between a third of the TTL and the grace period.
     let usable = deductions.usable(Duration::from_micros(ttl));
     let room = usable.saturating_sub(ttl / 3 + ttl.min(MAX_BACKOFF_TTL) / 64 + grace);
     fits(builder.attempt_timeout(Duration::from_micros(room / 2)))?;
     let beyond = builder.attempt_timeout(Duration::from_micros(room / 2 + 1)).build();
     require(matches!(beyond, Err(ConfigError::NoRoomToRenew { .. })), "D7", || {
-        format!("an attempt longer than half of {room} leaves room for no second one: {beyond:?}")
+        format!("an attempt longer than half of {room} must be rejected: {beyond:?}")
     })?;
     let (short, long) = (LeaseConfig::MIN_TERM, LeaseConfig::MAX_TERM);
     let tick = Duration::from_micros(1);
@@ -41,13 +42,13 @@ pub(crate) fn build(
         ("C3", builder.attempt_timeout(Duration::ZERO)),
         ("L6", builder.poll_pause(Duration::ZERO, Duration::from_secs(1))),
         ("L6", builder.poll_pause(Duration::from_secs(2), Duration::from_secs(1))),
-        // A term counts from the send, and the answer to a blocking request comes late.
+        // A TTL counts from the send, so it may be used up when a blocking request returns.
         ("D1", builder.waiting(Waiting::Block).assurance(Assurance::Term)),
     ];
     for (invariant, builder) in refused {
         let built = builder.build();
         let what = || format!("a configuration beyond its bounds was accepted: {builder:?}");
-        // Not for want of room alone, which a term or a drift without bounds leaves none of.
+        // `NoRoomToRenew` does not count, because it would hide a missing range check.
         let rejected_as_invalid = !matches!(built, Ok(_) | Err(ConfigError::NoRoomToRenew { .. }));
         require(rejected_as_invalid, invariant, what)?;
     }

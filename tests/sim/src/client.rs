@@ -10,10 +10,10 @@ use crate::{
     scenario::{ClientPlan, Kind},
 };
 
-/// The most stores, or nodes of a quorum, that a world has.
+/// The size of the largest simulated quorum.
 pub(crate) const MAX_SITES: usize = 5;
 
-/// One process: a machine, its driver's state, its application, its clock.
+/// A simulated process: a machine with its driver, application and clock.
 #[derive(Debug)]
 pub(crate) struct Client {
     pub(crate) plan: ClientPlan,
@@ -22,30 +22,31 @@ pub(crate) struct Client {
     pub(crate) checker: Checker,
     pub(crate) app: App,
     pub(crate) participant: Participant,
-    /// The machine's number; another one after each crash.
+    /// The machine's instance number, which changes at each restart.
     pub(crate) instance: u32,
     pub(crate) down: bool,
-    /// The process is stopped until then, while its clock goes on.
+    /// The process is paused until this time. Its clock keeps running.
     pub(crate) paused_until: Micros,
-    /// It held the lease when it was stopped.
+    /// Whether it held the lease when the pause began.
     pub(crate) paused_holding: bool,
-    /// The driver feeds the machine but does not drain it until then.
+    /// Until this time, the driver passes inputs to the machine but does not poll it.
     pub(crate) undrained_until: Micros,
-    /// What the machine last waited for, by its own clock.
+    /// The time in the machine's last `Wait`, on the client's clock.
     pub(crate) wake_at: Option<Micros>,
-    /// Timers of an older number mean nothing any more.
+    /// The ID of the current timer. Older timers are ignored.
     pub(crate) timer: u64,
-    /// Under which token it wrote last, and how often.
+    /// The token and sequence number of the last write.
     pub(crate) writes: Option<(Token, u64)>,
-    /// How often the host has drawn entropy.
+    /// How often a cloned host has drawn entropy.
     pub(crate) drawn: u64,
-    /// It held the lease after its last input; without another one it can only lose it.
+    /// Whether it held the lease after its last input. If not, it cannot hold before the next
+    /// input.
     pub(crate) holds: bool,
-    /// Messages to each store are dropped until then, and from each.
+    /// For each site, until when messages to it (`cut_to`) and from it (`cut_from`) are dropped.
     pub(crate) cut_to: [Micros; MAX_SITES],
     pub(crate) cut_from: [Micros; MAX_SITES],
     pub(crate) notifications: Notifications,
-    /// Stores refuse everything from it until then, and say that they will for ever.
+    /// Until this time, stores answer all its requests with a permanent refusal.
     pub(crate) locked_out_until: Micros,
 }
 
@@ -75,7 +76,7 @@ impl Client {
         }
     }
 
-    /// A new process on the same host: no memory, the same clock.
+    /// Starts a new process on the same host. The machine's state is lost, and the clock continues.
     pub(crate) fn restart(&mut self, instance: u32, kind: Kind) {
         self.machine = machine(kind, &self.plan, instance);
         self.checker = Checker::new(instance, &self.plan, kind);

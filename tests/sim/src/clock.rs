@@ -1,15 +1,15 @@
-/// True time, which only the world sees, in microseconds.
+/// A time or a duration in microseconds.
 pub(crate) type Micros = u64;
 
 pub(crate) const MILLIS: Micros = 1_000;
 pub(crate) const SECONDS: Micros = 1_000_000;
 
-/// One actor's clock: piecewise linear in true time.
+/// The clock of a client or a store: a piecewise linear function of true time.
 #[derive(Clone, Debug)]
 pub(crate) struct Clock {
     since: Micros,
     reading: Micros,
-    /// How much faster than true time it runs.
+    /// The drift in parts per million. A positive rate is faster than true time.
     rate: i32,
 }
 
@@ -26,7 +26,7 @@ impl Clock {
     /// The first true instant, from `now` on, at which the clock shows `reading` or more.
     pub(crate) fn when(&self, now: Micros, reading: Micros) -> Micros {
         let ahead = reading.saturating_sub(self.reading);
-        // Beyond the end of any run where the product does not fit.
+        // If the product saturates, the result is still later than the end of any run.
         let elapsed = ahead.saturating_mul(MILLION).div_ceil(self.speed());
         self.since.saturating_add(elapsed).max(now)
     }

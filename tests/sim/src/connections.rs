@@ -4,8 +4,8 @@ use tenure_core::{Nonce, OpId};
 
 use crate::clock::Micros;
 
-/// The pinned connections of a session store, one an attempt: in order, never doubled, and dead for
-/// good once anything is lost on them.
+/// The connections to a session store, one per attempt. Each delivers messages in order and without
+/// duplicates, and breaks permanently if one is lost.
 #[derive(Debug, Default)]
 pub(crate) struct Connections {
     by_nonce: BTreeMap<Nonce, Connection>,
@@ -15,11 +15,11 @@ pub(crate) struct Connections {
 #[derive(Debug)]
 pub(crate) struct Connection {
     pub(crate) client: usize,
-    /// The client's end knows of nothing wrong.
+    /// Whether the client's end is still open.
     pub(crate) open: bool,
-    /// Nothing passes any more, whoever knows it.
+    /// Whether the connection is broken, even if neither end has noticed.
     pub(crate) dead: bool,
-    /// Nothing of its attempt is left at the store.
+    /// Whether the store has executed the attempt's release.
     pub(crate) idle: bool,
     last_at_store: Micros,
     last_at_client: Micros,
@@ -45,12 +45,12 @@ impl Connections {
         self.requests.insert(op, nonce);
     }
 
-    /// The connection that the request came on, and its answer goes back on.
+    /// Returns the connection that carries `op` and its reply.
     pub(crate) fn carrying(&self, op: OpId) -> Option<Nonce> {
         self.requests.get(&op).copied()
     }
 
-    /// Those that matter to the store.
+    /// Returns the client's connections that are neither broken nor idle.
     pub(crate) fn in_use(&self, client: usize) -> Vec<Nonce> {
         let mine = |connection: &Connection| {
             connection.client == client && !connection.dead && !connection.idle
@@ -64,7 +64,7 @@ impl Connections {
 }
 
 impl Connection {
-    /// When a message that could arrive at `at` does, behind those before it.
+    /// Returns a message's arrival time: `at`, or later if it would overtake an earlier message.
     pub(crate) fn reaches_store(&mut self, at: Micros) -> Micros {
         self.last_at_store = self.last_at_store.max(at);
         self.last_at_store

@@ -2,10 +2,10 @@ use std::fmt;
 
 use crate::required_scenarios;
 
-/// Declares what a run may come by; each is counted, and each must be met.
+/// Defines `Covered` and the names of its variants.
 macro_rules! coverage_points {
     ($($(#[$doc:meta])* $name:ident,)*) => {
-        /// Something worth having come by.
+        /// A coverage point: a situation that a long run must reach at least once.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum Covered { $($(#[$doc])* $name,)* }
 
@@ -25,7 +25,7 @@ coverage_points! {
     LostSession,
     LostSessionUnknown,
     LostClockWentBack,
-    /// `Lost` took the place of an `Acquired` that nobody had polled.
+    /// `Lost` replaced an `Acquired` that had not been polled.
     LostBeforeReported,
     ReleasedConfirmed,
     ReleasedUnconfirmed,
@@ -35,15 +35,15 @@ coverage_points! {
     DeniedInUse,
     TokenWentBack,
     SecondGeneration,
-    /// A grant came for a request that nobody waited for any more.
+    /// A grant arrived for a request that had already ended.
     LateGrant,
     DuplicateGrant,
     DuplicateExecuted,
-    /// An acquire whose answer was lost, asked again with the same nonce and granted.
+    /// An acquire was granted after a retry with the same nonce.
     LostReplyResolved,
-    /// A renewal was answered after at least one that was not.
+    /// A renewal succeeded after at least one failure.
     RenewalRetried,
-    /// The store executed a release before the acquire that it undoes.
+    /// The store executed a release before the acquire with the same nonce.
     ReleaseOvertookAcquire,
     Slowed,
     Misdelivered,
@@ -52,9 +52,9 @@ coverage_points! {
     Enqueued,
     NotYet,
     QueueEntryLost,
-    /// Whoever a store handed the lock to was dead, stopped or not told.
+    /// A lock was handed to a waiter, and expired unclaimed.
     HandOffUnclaimed,
-    /// Who was handed the lock had it by the call alone.
+    /// A `Claim` was answered from a grant notification, without a request to the store.
     ClaimedLocally,
     Blocked,
     NotSent,
@@ -72,13 +72,13 @@ coverage_points! {
     TtlExpired,
     StaleWriteRefused,
     StaleInstallRefused,
-    /// Without a fence, an older holder's write replaced a newer one's.
+    /// Without a fence, an older holder's write would have replaced a newer holder's.
     Overwritten,
-    /// Somebody who had held was stopped for so long that it had lost when it woke.
+    /// A holder's lease ended while its process was paused.
     WokeUpLost,
     /// A write reached the resource after its writer had lost the lease.
     WroteAfterLoss,
-    /// An older holder's write was refused although the successor had only installed its token yet.
+    /// A stale write was refused after the next holder's install, but before its first write.
     RefusedByInstallAlone,
     GrantedTooLate,
     ExecutedAfterGivenUp,
@@ -90,13 +90,13 @@ coverage_points! {
     SuspendedBeyondDeadline,
     TtlUnusable,
     AcquiredWithNodesDown,
-    /// A node that was away for longer than a term was asked to take the lock again, and did.
+    /// A holder locked a node again that no longer had its lock.
     Regained,
     MajorityDown,
     SplitVote,
     Amnesia,
     AmnesiacRefused,
-    /// A node came back without its data and voted at once, later than any lock can last.
+    /// A node lost its data, and stays down until every lock that it had has expired.
     DelayedRestart,
     Seeded,
     FailedOver,
@@ -104,7 +104,7 @@ coverage_points! {
     RenewedByMinority,
     CancelledInFlight,
     LostWhileOnlyAnswersFail,
-    /// Renewals failed and succeeded again, twice or more under one grant.
+    /// One lease recovered from `AtRisk` twice.
     Flapped,
     DriftAtBound,
     AllWoken,
@@ -119,30 +119,30 @@ coverage_points! {
     WokeLate,
     ReleasedByApp,
     Garbled,
-    /// A grant came in answer to a request of another attempt.
+    /// A grant was delivered as the reply to another attempt's request.
     Crossed,
     TtlLonger,
     TtlShorter,
     ReleasedDuringRenewal,
-    /// An observer was told of another leader, value or none.
+    /// An observer reported a new leader, a new value, or no leader.
     LeaderChanged,
-    /// A value came to the store too late to be shown.
+    /// The store refused a value from a former leader, or an outdated edition.
     ValueRefused,
-    /// Everybody had time to hear of the leader.
+    /// A leader was stable for long enough to check L9.
     ObserversConverged,
     ConfigRefused,
     FaultsStopped,
 }
 
-/// How often each thing was come by.
+/// How often each coverage point was reached, and other totals.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Coverage {
     seen: [u64; NAMES.len()],
     /// Messages that reached a store or a client.
     pub(crate) messages: u64,
-    /// Things that went wrong, counting each message.
+    /// Injected faults, including each fault of a single message.
     pub(crate) faults: u64,
-    /// Steps of the worlds.
+    /// Simulation events processed.
     pub(crate) steps: u64,
     /// Simulated microseconds.
     pub(crate) simulated: u64,
@@ -173,7 +173,7 @@ impl Coverage {
         .sum()
     }
 
-    /// Somebody wanted what another had, and something went wrong: no idle time.
+    /// Returns whether clients competed for the lock and at least one fault was injected.
     pub(crate) fn has_contention_and_faults(&self) -> bool {
         let contended =
             [Covered::Contended, Covered::NotYet, Covered::Blocked].map(|seen| self.times(seen));
@@ -190,7 +190,7 @@ impl Coverage {
         self.simulated += other.simulated;
     }
 
-    /// What was never come by.
+    /// Returns the coverage points that were never reached.
     #[must_use]
     pub fn missing(&self) -> Vec<&'static str> {
         NAMES
@@ -205,7 +205,7 @@ impl Coverage {
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         required_scenarios::print(self, f)?;
-        writeln!(f, "\nwhat was come by:")?;
+        writeln!(f, "\ncoverage points:")?;
         for (line, names) in NAMES.chunks(4).enumerate() {
             for (column, name) in names.iter().enumerate() {
                 write!(f, "{:>10} {name:<24}", self.seen[line * 4 + column])?;

@@ -1,4 +1,4 @@
-//! What an election adds to a lock: the leader's value beside it, and the clients who look at it.
+//! Simulates and checks elections: the leader publishes a value, and observers read it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,53 +20,54 @@ use crate::{
     world::{SimEvent, World},
 };
 
-/// What the store shows beside the lock, and what the judges know of it.
+/// The value published in the store, and the history that the election checks need.
 #[derive(Debug, Default)]
 pub(crate) struct ElectionState {
     published: Option<(Leader, u64)>,
-    /// Which value each edition stands for.
+    /// The value first sent for each nonce and edition.
     values: BTreeMap<(Nonce, u32), u64>,
-    /// Who was shown in answer to a look.
+    /// The nonce and edition that the store returned for each `Look`.
     answers: BTreeSet<(OpId, Nonce, u32)>,
-    /// Whoever had the lock and gave up some of its term.
+    /// Nonces that released or shortened their lease. Observers may still report them.
     ended_early: BTreeSet<Nonce>,
-    /// Who leads with which value, and since when.
+    /// The current leader and its value, and since when both are unchanged.
     stable_leader: (Option<(Nonce, u64)>, Micros),
-    /// Since when there are candidates and no leader.
+    /// Since when there have been candidates but no leader.
     vacant_since: Option<Micros>,
 }
 
-/// One client's part in it.
+/// One client's election state.
 #[derive(Debug, Default)]
 pub(crate) struct Participant {
-    /// What it would say as the leader. No two clients ever have the same.
+    /// The value that it publishes as the leader.
     value: u64,
-    /// Since when it wants to know who leads.
+    /// When it started to observe.
     observing_since: Option<Micros>,
     look: Option<OpId>,
     reported: Option<Leader>,
-    /// Its clock went back, so what it saw may seem fresh for longer, until then.
+    /// S31 is not checked until this time, because the client's clock went back.
     exempt_until: Micros,
 }
 
 impl Participant {
-    /// What it saw would have been forgotten by `expiry`, and seems fresh for `by` longer.
+    /// Exempts the client from S31: an observation that would have ended by `expiry` now lasts `by`
+    /// longer.
     pub(crate) fn clock_went_back(&mut self, expiry: Micros, by: Micros) {
         self.exempt_until = self.exempt_until.max(expiry) + by;
     }
 }
 
-/// A question to the board.
+/// A `Proclaim` or `Look` on its way to the store.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ElectionRequest {
     client: usize,
     op: OpId,
-    /// The value to show; otherwise it is a look.
+    /// The value to publish, or `None` for a `Look`.
     publishes: Option<(Leader, u64)>,
 }
 
 impl World {
-    /// What an application does in an election, beside what it does with any lock.
+    /// Makes the application start observing, or occasionally change its value.
     pub(crate) fn election_step(&mut self, client: usize) -> Result<(), Violation> {
         let proclaim_chance = if self.faults_stopped() { 20_000 } else { 100_000 };
         let input = if self.clients[client].participant.observing_since.is_none() {
@@ -81,7 +82,7 @@ impl World {
         self.input(client, AnyInput::Election(input))
     }
 
-    /// What a driver does with what only elections say.
+    /// Checks an election output and acts on it as a driver would.
     pub(crate) fn on_election_output(
         &mut self,
         client: usize,
@@ -100,11 +101,11 @@ impl World {
                     publishes: Some((leader, value)),
                 });
                 require(holds == (Some(leader.nonce), Some(leader.token)), "S28", || {
-                    format!("client {client} speaks as {leader:?}, and holds {holds:?}")
+                    format!("client {client} proclaims as {leader:?}, but holds {holds:?}")
                 })?;
                 let first =
                     *self.election.values.entry((leader.nonce, leader.edition)).or_insert(value);
-                require(first == value, "S32", || format!("{leader:?} is said of two values"))
+                require(first == value, "S32", || format!("{leader:?} was used for two values"))
             }
             ElectionOutput::Look { op, .. } => {
                 state.participant.look = Some(op);
@@ -115,19 +116,21 @@ impl World {
                 let (look, last) = (state.participant.look, state.participant.reported);
                 state.participant.reported = leader;
                 self.coverage.note(Covered::LeaderChanged);
-                require(leader != last, "C1", || format!("{leader:?} is told twice"))?;
+                require(leader != last, "C1", || format!("{leader:?} was reported twice"))?;
                 let answers = &self.election.answers;
                 let published = |leader: Leader| {
                     look.is_some_and(|op| answers.contains(&(op, leader.nonce, leader.edition)))
                 };
                 require(leader.is_none_or(published), "S31", || {
-                    format!("client {client} names {leader:?}, whom its last look did not show")
+                    format!(
+                        "client {client} reports {leader:?}, which its last `Look` did not read"
+                    )
                 })
             }
         }
     }
 
-    /// Everything is said: what was told is what the machine would answer.
+    /// Checks at `Wait` that `leader()` agrees with the last `LeaderChanged` (S31).
     pub(crate) fn check_reported_leader(
         &self,
         client: usize,
@@ -136,7 +139,10 @@ impl World {
         let Client { machine, participant, .. } = &self.clients[client];
         let leader = machine.leader(now);
         require(leader == participant.reported, "S31", || {
-            format!("client {client} was told of {:?}, but names {leader:?}", participant.reported)
+            format!(
+                "client {client} reported {:?}, but now returns {leader:?}",
+                participant.reported
+            )
         })
     }
 
@@ -194,7 +200,7 @@ impl World {
         }
     }
 
-    /// `nonce` has the lock for less long than it was promised.
+    /// Records that the lease of `nonce` was released or shortened.
     pub(crate) fn ended_early(&mut self, nonce: Nonce) {
         self.election.ended_early.insert(nonce);
     }
@@ -206,7 +212,7 @@ impl World {
         owners().find(|nonce| votes(nonce) >= self.scenario.kind.majority())
     }
 
-    /// What a look would show now.
+    /// Returns what a `Look` would read now.
     fn visible(&self) -> Option<(Leader, u64)> {
         let owner = self.lock_owner()?;
         self.election.published.filter(|(leader, _)| leader.nonce == owner)
@@ -216,8 +222,8 @@ impl World {
         matches!(self.scenario.kind, Kind::Polled | Kind::Hinted)
     }
 
-    /// After every step: nobody names a leader whom somebody may have succeeded (S31), and in calm times
-    /// everybody names the one there is, with its last value (L9).
+    /// Runs after every step. Checks that no observer reports an expired leader (S31), and that
+    /// after the faults all observers learn the current leader and value (L9).
     pub(crate) fn check_election(&mut self) -> Result<(), Violation> {
         let owner = self.lock_owner();
         if self.reports_remaining() && !self.lost_data && !self.false_renewal {
@@ -228,7 +234,7 @@ impl World {
                 let leads = owner == Some(leader.nonce)
                     || self.election.ended_early.contains(&leader.nonce);
                 require(exempt || leads, "S31", || {
-                    format!("client {number} still names {leader:?}, but {owner:?} has the lock")
+                    format!("client {number} still reports {leader:?}, but {owner:?} has the lock")
                 })?;
             }
         }
@@ -249,7 +255,8 @@ impl World {
         self.check_succession(leads.is_some())?;
         let (recovery, propagation) = self.convergence_times();
         let since = self.election.stable_leader.1.max(self.scenario.faults_stop_at + recovery);
-        // One that was refused for good renews no more, and is forgotten a little early.
+        // Skip a lease that is about to expire, as after a permanent refusal. Observers drop such a
+        // leader slightly early.
         let owned = self.sites.iter().filter(|site| site.owner(self.now) == owner);
         let ends = owned.filter_map(|site| site.remaining(self.now)).min();
         let ends =
@@ -260,7 +267,9 @@ impl World {
         self.coverage.note(Covered::ObserversConverged);
         let visible = self.visible();
         let published = visible.map(|(leader, value)| (leader.nonce, value));
-        require(published == leads, "L9", || format!("{leads:?} leads, but {visible:?} is shown"))?;
+        require(published == leads, "L9", || {
+            format!("{leads:?} leads, but {visible:?} is published")
+        })?;
         let leader = visible.map(|(leader, _)| leader);
         let is_observing = |client: &&Client| {
             !client.down && client.participant.observing_since.is_some_and(|from| from <= since)
@@ -272,13 +281,13 @@ impl World {
             .find(|client| client.participant.reported != leader);
         require(outdated.is_none(), "L9", || {
             format!(
-                "{leader:?} leads, but {:?} was told of",
+                "{leader:?} leads, but an observer has {:?}",
                 outdated.map(|client| &client.participant)
             )
         })
     }
 
-    /// One term after faults stop, somebody leads again (L1).
+    /// Checks that after the faults a vacancy lasts at most one TTL plus the recovery time (L1).
     fn check_succession(&mut self, led: bool) -> Result<(), Violation> {
         let mut clients = self.clients.iter().filter(|client| !client.down);
         // Split votes have no such bound (L6).
@@ -287,7 +296,7 @@ impl World {
             self.election.vacant_since = None;
             return Ok(());
         }
-        // What was slow on its way may take the lock until then.
+        // A delayed acquire can still take the lock this long after the faults stop.
         let slow = if self.scenario.faults.slow > 0 { self.scenario.faults.slow_by } else { 0 };
         let since = *self.election.vacant_since.get_or_insert(self.now);
         let since = since.max(self.scenario.faults_stop_at + slow);
@@ -296,11 +305,11 @@ impl World {
         let max_lifetime =
             self.clients.iter().map(|client| client.plan.deductions.max_lifetime(ttl)).max();
         let bound = since + max_lifetime.unwrap_or(0) + recovery;
-        require(self.now < bound, "L1", || format!("nobody has led since {since}"))
+        require(self.now < bound, "L1", || format!("no leader since {since}"))
     }
 
-    /// How long it takes until nobody waits for a message that was lost in bad times, and until everybody
-    /// has heard then what a leader says. By the slowest clock there may be.
+    /// Returns two bounds that allow for the slowest clock: the time to retry a lost request, and
+    /// the time for a published value to reach every observer.
     fn convergence_times(&self) -> (Micros, Micros) {
         let longest = |of: fn(&LeaseConfig) -> Duration| {
             let spans = self.clients.iter().map(|client| of(&client.plan.config));

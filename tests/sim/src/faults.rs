@@ -1,4 +1,4 @@
-//! What goes wrong now and then, beyond what goes wrong with single messages.
+//! Injects faults into processes, clocks and stores. See `network` for faults of single messages.
 
 use crate::{
     clock::{MILLIS, Micros, SECONDS},
@@ -96,7 +96,7 @@ impl World {
                 if span > self.scenario.max_ttl() {
                     self.coverage.note(Covered::PausedBeyondTtl);
                 }
-                self.trace_fault("stops client", Some(client), span);
+                self.trace_fault("pauses client", Some(client), span);
             }
             Fault::Stall => {
                 let span = self.random.between(1, self.scenario.faults.stall_for);
@@ -162,7 +162,7 @@ impl World {
                 self.trace_fault("flushes store", Some(0), 0);
             }
             Fault::SpuriousHint => {
-                self.trace_fault("wakes in vain client", Some(client), 0);
+                self.trace_fault("sends a spurious hint to client", Some(client), 0);
                 self.hint(client);
             }
             Fault::TtlChange => {
@@ -173,7 +173,7 @@ impl World {
                     self.random.between(5 * SECONDS, self.scenario.max_ttl())
                 };
                 self.sites[site].store.cap_ttl(most);
-                self.trace_fault("limits the terms of store", Some(site), 0);
+                self.trace_fault("caps the TTL of store", Some(site), 0);
             }
             Fault::NodeCrash => {
                 let span = self.random.between(1, 30 * SECONDS);
@@ -190,7 +190,8 @@ impl World {
         Ok(())
     }
 
-    /// The driver is busy elsewhere: it hands on what happens, but does not poll for a while.
+    /// Simulates a busy driver, which passes inputs to the machine but does not poll it for a
+    /// while.
     pub(crate) fn suspend_polling(&mut self, client: usize) {
         let span = self.random.between(1, 2 * self.scenario.max_ttl());
         self.clients[client].undrained_until = self.now + span;
@@ -203,7 +204,7 @@ impl World {
         let span = self.random.between(500 * MILLIS, self.scenario.faults.partition_for);
         let until = self.now + span;
         let (to, from) = (self.random.coin(), self.random.coin());
-        // All of its way to the stores, or to one of them.
+        // Cut the client off from all sites, or from one.
         let all = self.random.coin();
         let one = self.random.between(0, self.sites.len() as u64 - 1) as usize;
         let cut = &mut self.clients[client];
@@ -238,15 +239,14 @@ impl World {
         self.trace_fault("crashes client", Some(client), span);
     }
 
-    /// A node is gone for a while, and comes back with what it had.
+    /// Takes a node down for `span`. It keeps its data.
     fn take_down(&mut self, site: usize, span: Micros) {
         let down = self.sites[site].down_until.max(self.now + span);
         self.sites[site].down_until = down;
         self.trace_fault("takes down node", Some(site), span);
     }
 
-    /// A node comes back with nothing. With a sentinel it knows, and an operator seeds it; without
-    /// one it votes at once.
+    /// Restarts a node without its data. [`Amnesia`] determines when it votes again.
     fn lose_data(&mut self, number: usize) {
         let longest = self.scenario.rejoin_delay();
         let amnesia = self.scenario.amnesia;
@@ -255,7 +255,7 @@ impl World {
             .sites
             .iter()
             .filter(|site| matches!(&site.store, Store::Node(node) if !node.votes()));
-        // Of more than a minority nobody could seed the rest.
+        // Keep a voting majority, which the operator needs to seed the other nodes.
         if !node.votes() || others.count() >= self.sites.len() - self.scenario.kind.majority() {
             return;
         }
@@ -278,7 +278,7 @@ impl World {
         self.lost_data |= self.scenario.may_regress;
     }
 
-    /// A replica inside a node takes over that has not seen the last of its writes.
+    /// Schedules a failover to a replica that misses all of the node's writes from now on.
     fn fail_over(&mut self, site: usize) {
         let Store::Node(node) = &self.sites[site].store else { return };
         let data = node.snapshot();

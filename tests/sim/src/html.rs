@@ -1,4 +1,4 @@
-//! A run as a picture: one page that needs nothing else.
+//! Renders a run as a timeline in a self-contained HTML page.
 
 use std::fmt::Write as _;
 
@@ -13,13 +13,13 @@ use crate::{
     world::World,
 };
 
-/// Pixels for each second of true time, and the left margin with the lanes' names.
+/// The layout in pixels: width per second, left margin, lane height and top margin.
 const SCALE: f64 = 24.0;
 const LEFT: f64 = 132.0;
 const LANE: f64 = 34.0;
 const TOP: f64 = 44.0;
 
-/// Draws everything that the world's trace has.
+/// Returns the page for the world's trace.
 pub(crate) fn page(seed: u64, settings: Settings, world: &World, failure: Option<&str>) -> String {
     let drawing = Drawing::of(world);
     let command = format!("cargo xtask sim --seed {seed}{settings}");
@@ -35,7 +35,7 @@ pub(crate) fn page(seed: u64, settings: Settings, world: &World, failure: Option
         .replace("{{svg}}", &drawing.svg(failure))
 }
 
-/// A stretch of time in a lane.
+/// An interval in a lane.
 struct Span {
     lane: usize,
     from: Micros,
@@ -44,7 +44,7 @@ struct Span {
     label: String,
 }
 
-/// A moment in a lane.
+/// A point in time in a lane.
 struct Mark {
     lane: usize,
     at: Micros,
@@ -60,7 +60,7 @@ struct Drawing {
     faults_stop_at: Micros,
 }
 
-/// What a lane shows at the moment.
+/// A lane's current span, whose end is not known yet.
 #[derive(Clone, Default)]
 struct LaneState {
     since: Micros,
@@ -115,7 +115,7 @@ impl Drawing {
             TraceEvent::Freed(site) | TraceEvent::Expired(site) => {
                 let lane = clients + site;
                 if let TraceEvent::Expired(_) = what {
-                    self.mark(lane, at, "lapse", "the term ran out".into());
+                    self.mark(lane, at, "expiry", "the TTL expired".into());
                 }
                 self.set_state(&mut open[lane], lane, at, None, String::new());
             }
@@ -180,7 +180,7 @@ impl Drawing {
             let to = (at + span).min(self.end);
             self.spans.push(Span { lane, from: at, to, class: "fault", label });
         } else {
-            self.mark(lane, at, "jolt", label);
+            self.mark(lane, at, "point-fault", label);
         }
     }
 
@@ -210,7 +210,7 @@ impl Drawing {
             "<svg width=\"{width:.0}\" height=\"{height:.0}\" role=\"img\" aria-label=\"time line\">"
         );
         self.background(&mut svg, height);
-        // Faults lie behind everything else, over the whole height of their lane.
+        // Draw faults first, so that they are in the background.
         for fault in [true, false] {
             for span in self.spans.iter().filter(|span| (span.class == "fault") == fault) {
                 bar(&mut svg, span);
@@ -236,8 +236,8 @@ impl Drawing {
         let faults_stop_at = LEFT + x(self.faults_stop_at);
         let _ = write!(
             svg,
-            "<rect class=\"calm\" x=\"{faults_stop_at:.1}\" y=\"22\" width=\"{:.1}\" height=\"{:.1}\"/>\
-             <text class=\"note\" x=\"{:.1}\" y=\"36\">nothing goes wrong any more</text>",
+            "<rect class=\"fault-free\" x=\"{faults_stop_at:.1}\" y=\"22\" width=\"{:.1}\" height=\"{:.1}\"/>\
+             <text class=\"note\" x=\"{:.1}\" y=\"36\">no more faults</text>",
             x(self.end - self.faults_stop_at) + 20.0,
             height - 22.0,
             faults_stop_at + 6.0,
@@ -282,7 +282,7 @@ fn bar(svg: &mut String, span: &Span) {
     // Text only where it fits.
     let room = (width / 6.6) as usize;
     if span.class != "fault" && room >= 3 {
-        // The whole, or the first part of it that says something.
+        // Use the whole label if it fits, or else its first clause.
         let parts = [span.label.as_str(), span.label.split([',', ':']).next().unwrap_or_default()];
         if let Some(fits) = parts.into_iter().find(|part| part.len() <= room) {
             let _ = write!(
@@ -316,7 +316,8 @@ fn dot(svg: &mut String, mark: &Mark) {
 }
 
 fn owner(client: Option<usize>, token: Option<Token>) -> String {
-    let client = client.map_or_else(|| "nobody known".into(), |client| format!("client {client}"));
+    let client =
+        client.map_or_else(|| "unknown client".into(), |client| format!("client {client}"));
     match token {
         Some(token) => format!("{client}, token {token}"),
         None => client,

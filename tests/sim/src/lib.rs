@@ -1,19 +1,33 @@
-//! Deterministic simulation of the shipped machines.
+//! Deterministic simulation of the core's state machines.
 //!
-//! A seed decides everything: the kind of store, two to five clients, their clocks, what goes wrong
-//! and when. The machines run as drivers run them, against a modelled store, in virtual time; after
-//! every step an oracle for each invariant looks at the whole world. The same seed gives the same
-//! run, so a failure is replayed by its number.
+//! A seed determines the kind of store, two to five clients, their clocks, and all faults. The real
+//! machines run against a modelled store in virtual time, and the invariants are checked after
+//! every step. The same seed always gives the same run.
 //!
-//! A failure names what did not hold: an invariant (`S1`…), a liveness property (`L1`…), a deadline rule
-//! (`D4`), a rule of the machines' conduct (`C1`…), or `panic`.
+//! A failure names a rule of `docs/invariants.md` (such as `S1`, `L1`, `D4` or `C1`), or `panic`.
 //!
-//! Each run ends with a calm time: nothing goes wrong any more, so everybody must get the lock, close,
-//! and leave an empty store behind.
+//! Each run ends with a phase without faults, in which every client must acquire the lock and
+//! close. The store must then be empty.
+//!
+//! # Where to start
+//!
+//! - `scenario` derives a run's parameters from the seed, and `world` is the event loop.
+//! - `network`, `faults`, `site` and `store` model the environment.
+//! - `checker` checks each machine alone, and `oracles` compares all clients with the stores.
+//! - `resource` checks fencing, and `election` checks leaders and observers.
+//! - `records`, `periods`, `time_limits` and `hand_over` are separate, smaller simulations.
+//!
+//! # Vocabulary
+//!
+//! - *True time* is the simulator's clock. Clients and stores see only their own clocks.
+//! - A *site* is a single store, or one node of a quorum.
+//! - An *attempt* is all requests with one nonce.
+//! - A *cleanup* is a `Release` or `Disconnect` request.
+//! - To *drain* a machine is to poll it until it returns `Wait`.
 
 #![expect(
     clippy::wildcard_enum_match_arm,
-    reason = "the core's enums may grow, and most judgements are about one or two of their cases"
+    reason = "the core's enums may grow, and most checks concern one or two of their cases"
 )]
 
 mod app;

@@ -1,4 +1,4 @@
-//! One vocabulary for every machine, so that one world, one driver and one application serve them all.
+//! A common interface to the core's machines, so that one driver can run any of them.
 
 use std::fmt;
 
@@ -18,13 +18,13 @@ pub(crate) trait Machine: fmt::Debug {
     fn release_found_gone(&self) -> bool;
     fn highest_token(&self) -> Option<Token>;
     fn remember(&mut self, token: Token);
-    /// Whom it takes for the leader, if it has an opinion.
+    /// Returns the observed leader. Only elections have one.
     fn leader(&self, _now: Instant) -> Option<Leader> {
         None
     }
 }
 
-/// The machine of a client in worlds of this kind.
+/// Creates the machine for this kind of store and client.
 pub(crate) fn machine(kind: Kind, plan: &ClientPlan, instance: u32) -> Box<dyn Machine> {
     let config = plan.config;
     match kind {
@@ -41,7 +41,7 @@ pub(crate) fn machine(kind: Kind, plan: &ClientPlan, instance: u32) -> Box<dyn M
     }
 }
 
-/// What a machine is told: the inputs of all of them.
+/// An input of any machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AnyInput {
     Acquire {
@@ -63,11 +63,11 @@ pub(crate) enum AnyInput {
         nonce: Nonce,
     },
     Tick,
-    /// What only an election is told.
+    /// An input that only elections have.
     Election(ElectionInput),
 }
 
-/// What a machine says: the outputs of all of them.
+/// An output of any machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AnyOutput {
     Event {
@@ -81,11 +81,11 @@ pub(crate) enum AnyOutput {
         respond_by: Instant,
     },
     Wait(Option<Instant>),
-    /// What only an election says.
+    /// An output that only elections have.
     Election(ElectionOutput),
 }
 
-/// What is asked of a store, or of one node of a quorum.
+/// A request to a single store, or to one node of a quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Request {
     Store(RequestKind),
@@ -99,7 +99,7 @@ pub(crate) enum Answer {
 }
 
 impl Answer {
-    /// The attempt that was given the lock, or a place, or a node's vote.
+    /// Returns the nonce to which this reply grants a lock or a queue entry.
     pub(crate) fn granted_nonce(&self) -> Option<Nonce> {
         match *self {
             Self::Store {
@@ -122,11 +122,11 @@ impl Request {
                 | NodeRequest::Renew { nonce, .. }
                 | NodeRequest::Release { nonce },
             ) => nonce,
-            Self::Node(other) => unreachable!("{other:?} is unknown here"),
+            Self::Node(other) => unreachable!("{other:?} is not simulated"),
         }
     }
 
-    /// It may make its nonce the owner, or give it a place.
+    /// Returns whether this request can create a lock or a queue entry.
     pub(crate) fn acquires(&self) -> bool {
         matches!(
             self,
@@ -271,7 +271,7 @@ impl<const N: usize> Machine for QuorumElection<N> {
 }
 
 impl AnyInput {
-    /// As a [`Lease`] is told; nothing if it is a node's answer.
+    /// Converts this to an input of a [`Lease`], if there is one.
     pub(crate) fn input(self) -> Option<Input> {
         Some(match self {
             Self::Acquire { entropy, wait } => Input::Acquire { entropy, wait },
@@ -288,7 +288,7 @@ impl AnyInput {
         })
     }
 
-    /// As an [`Election`] is told.
+    /// Converts this to an input of an [`Election`], if there is one.
     pub(crate) fn election_input(self) -> Option<ElectionInput> {
         if let Self::Election(input) = self { Some(input) } else { self.input().map(Into::into) }
     }
@@ -307,7 +307,7 @@ impl AnyInput {
         })
     }
 
-    /// As a [`Quorum`] is told; nothing if it is no node's answer, or about a session.
+    /// Converts this to an input of a [`Quorum`], if there is one.
     pub(crate) fn quorum_input(self) -> Option<QuorumInput> {
         Some(match self {
             Self::Acquire { entropy, wait } => QuorumInput::Acquire { entropy, wait },

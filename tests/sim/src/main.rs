@@ -1,4 +1,4 @@
-//! Runs more seeds than the tests do, or tells, draws or shrinks one.
+//! The simulator's command line: runs many seeds, or prints, draws or shrinks one.
 
 use std::{
     collections::BTreeMap,
@@ -14,37 +14,37 @@ use tenure_sim::{
 };
 
 const USAGE: &str = "\
-usage: sim [--seeds N] [--first N] [--survey | --expect-failure] [WORLD]
-       sim --seed N [--shrink] [--trace FILE] [--html FILE] [WORLD]
+usage: sim [--seeds N] [--first N] [--survey | --expect-failure] [SETTINGS]
+       sim --seed N [--shrink] [--trace FILE] [--html FILE] [SETTINGS]
 
   --seeds N          how many seeds to run (10000)
-  --first N          the first of them (0)
+  --first N          the first seed (0)
   --survey           do not stop at a failure; count them by invariant and kind of store
   --expect-failure   succeed only if an invariant breaks, and print which
-  --seed N           run just this one, and print everything that happens
-  --shrink           make its world smaller while it fails by the same invariant
-  --trace FILE       store what every machine was told and said, with postcard
-  --html FILE        draw it
+  --seed N           run one seed and print every event
+  --shrink           minimise the run while it breaks the same invariant
+  --trace FILE       save every machine's inputs and outputs in postcard format
+  --html FILE        save a timeline of the run
   --records          run the record dialect, on a store whose versions are hashes of the content
   --periods          run a scheduled job on several machines, old clients among them
   --time-limits      run a time limit around a lease
   --hand-over        run leases that are detached, and their tickets
 
-the world:
-  --drift-at-bound   clocks as slow as the bound allows, and nothing to hide it
+settings:
+  --drift-at-bound   clocks as slow as the bound allows, with no safety margin
   --drift-beyond     the same, one part per million slower: must break S1 or S2
-  --no-install       holders read before they raise the fence: must break S18
-  --amnesia          nodes lose their data and vote on: must break S13
-  --delayed-restart  nodes lose their data and stay away for a term: must break S13
+  --no-install       holders read without installing their token: must break S18
+  --amnesia          nodes lose their data and keep voting: must break S13
+  --delayed-restart  nodes lose their data and stay down for over a TTL: must break S13
   --gate-forgets     the resource loses its fence: must break S17 or S18
   --clones           two hosts draw the same entropy: must break S1
   --clock-tokens     tokens follow the store's clock, and the store often loses its data
   --clock-behind     the same, but its clock goes back with each loss: must break S13
   --clock-mixed      the same, but one client only increments the counter: must break S13
-  --clients N        at most so many clients
-  --seconds N        faults only for so long
-  --without A,B      without these faults
-  --by-harm-alone    do not check how deadlines were reckoned, only what they do (S1, S2)";
+  --clients N        use at most N clients
+  --seconds N        stop the faults after N simulated seconds
+  --without A,B      disable these faults
+  --by-harm-alone    check the effects of deadlines, not their arithmetic (S1, S2)";
 
 fn main() -> ExitCode {
     match Options::parse(std::env::args().skip(1)) {
@@ -77,7 +77,7 @@ struct Options {
 }
 
 impl Options {
-    /// `None`: only the usage is wanted.
+    /// Returns `None` for `--help`.
     fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Option<Self>, String> {
         let mut options = Self {
             seeds: 10_000,
@@ -217,13 +217,13 @@ impl Options {
         self.check_coverage(&summary)
     }
 
-    /// A long run must have come by everything.
+    /// Fails if a long run with the default settings missed a coverage point.
     fn check_coverage(&self, summary: &Summary) -> ExitCode {
         let missing = summary.coverage().missing();
         if missing.is_empty() || self.settings != Settings::default() || self.seeds < 5_000 {
             return ExitCode::SUCCESS;
         }
-        eprintln!("never met: {}", missing.join(", "));
+        eprintln!("coverage points not reached: {}", missing.join(", "));
         ExitCode::FAILURE
     }
 
@@ -252,7 +252,7 @@ impl Options {
                 ExitCode::SUCCESS
             }
             None => {
-                eprintln!("{} seeds broke nothing, but one should have", self.seeds);
+                eprintln!("expected a failure, but all {} seeds passed", self.seeds);
                 ExitCode::FAILURE
             }
         }
@@ -279,13 +279,13 @@ fn write_failed(path: &Path, error: &io::Error) -> ExitCode {
     ExitCode::FAILURE
 }
 
-/// What this process has used of all processors so far, where the system tells.
+/// Returns the CPU time of this process, if `/proc` is available.
 fn cpu_seconds() -> Option<f64> {
     let stat = fs::read_to_string("/proc/self/stat").ok()?;
     let (_, fields) = stat.rsplit_once(')')?;
     let mut times = fields.split_whitespace().skip(11);
     let user: f64 = times.next()?.parse().ok()?;
     let system: f64 = times.next()?.parse().ok()?;
-    // Linux counts in hundredths wherever it runs.
+    // Linux reports these times in hundredths of a second.
     Some((user + system) / 100.0)
 }

@@ -1,4 +1,5 @@
-//! The way between clients and the store.
+//! The network between clients and stores, which loses, delays, duplicates and misdelivers
+//! messages.
 
 use std::time::Duration;
 
@@ -14,11 +15,11 @@ use crate::{
     world::{SimEvent, World},
 };
 
-/// How long a dead connection may go unnoticed by the store: its keep-alive.
+/// The longest time that a store takes to notice a broken connection.
 const KEEP_ALIVE: Micros = 40 * SECONDS;
 
 impl World {
-    /// What a driver does with a request.
+    /// Sends a request as a driver would.
     pub(crate) fn send(
         &mut self,
         client: usize,
@@ -50,7 +51,7 @@ impl World {
         }
     }
 
-    /// Brings an answer from the store.
+    /// Sends a store's reply or refusal to the client.
     pub(crate) fn answer(&mut self, client: usize, site: usize, op: OpId, input: AnyInput) {
         if self.scenario.kind.is_session() {
             self.answer_pinned(client, op, input);
@@ -76,7 +77,7 @@ impl World {
         }
     }
 
-    /// Tells a client that it has the lock.
+    /// Notifies a waiter that the lock was handed to it. The notification may be lost.
     pub(crate) fn notify_grant(&mut self, client: usize, grant: Grant) {
         let cut = self.now < self.clients[client].cut_from[0];
         if cut || self.fault_occurs(self.scenario.faults.hint_loss) {
@@ -101,7 +102,7 @@ impl World {
         }
     }
 
-    /// The connection of `nonce` is cut; each end finds out by its own keep-alive.
+    /// Breaks the connection of `nonce`. Each end notices after its own random delay.
     pub(crate) fn break_connection(&mut self, nonce: Nonce) {
         let store_delay = self.random.between(0, KEEP_ALIVE);
         let client_delay = self.random.between(0, 2 * KEEP_ALIVE);
@@ -116,7 +117,7 @@ impl World {
         self.after(client_delay, SimEvent::ToClient { client, instance, input });
     }
 
-    /// The store ends a session by itself, as when an administrator terminates it.
+    /// Ends a session at the store, as when an administrator terminates it.
     pub(crate) fn kill_session(&mut self, nonce: Nonce) {
         let client_delay = self.random.between(0, SECONDS);
         let Some(connection) = self.connections.get(nonce) else { return };
@@ -128,7 +129,8 @@ impl World {
         self.after(client_delay, SimEvent::ToClient { client, instance, input });
     }
 
-    /// A process dies: its host closes what it had open, unless nobody can hear it.
+    /// Closes a crashed client's connections. During a partition, the store notices only at the
+    /// keep-alive timeout.
     pub(crate) fn close_connections(&mut self, client: usize) {
         for nonce in self.connections.in_use(client) {
             let silent = self.now < self.clients[client].cut_to[0];
@@ -210,7 +212,8 @@ impl World {
         );
     }
 
-    /// The delays of each copy that arrives: none, one or two.
+    /// Returns the delay of each delivered copy of a message: none if it is lost, two if it is
+    /// duplicated.
     pub(crate) fn copies(&mut self) -> [Option<Micros>; 2] {
         if self.fault_occurs(self.scenario.faults.loss) {
             self.trace.note(self.now, TraceEvent::Fault("loses a message", None, 0));
@@ -233,7 +236,7 @@ impl World {
         self.random.between(1, self.scenario.faults.latency)
     }
 
-    /// Whether something that goes wrong at this rate does so now.
+    /// Decides whether a fault with probability `ppm` occurs now, and counts it.
     pub(crate) fn fault_occurs(&mut self, ppm: Ppm) -> bool {
         let fault_occurs = ppm > 0 && !self.faults_stopped() && self.random.chance(ppm);
         self.coverage.faults += u64::from(fault_occurs);

@@ -1,4 +1,4 @@
-//! What an adapter knows of the locks that were handed to its attempts.
+//! Models how an adapter answers a `Claim` locally after the store has notified it of a grant.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use crate::{
     store::{Grant, HAND_OFF_TTL},
 };
 
-/// The attempt that waits in a queue, and the call that told it that it has the lock.
+/// A client's queued attempt, and the grant notification for it, if one has arrived.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Notifications {
-    /// When it first asked for a place, by the client's clock.
+    /// The attempt's nonce and the time of its first `Enqueue`, on the client's clock.
     waits: Option<(Nonce, Micros)>,
     notified: Option<Grant>,
 }
@@ -25,8 +25,8 @@ impl Notifications {
         }
     }
 
-    /// The answer to a request that need not leave the host: once, and as of when the attempt first
-    /// asked, since nobody can tell how old the call is.
+    /// Returns a local reply if `request` claims a notified grant. Each notification is used once.
+    /// Its age is unknown, so the TTL counts from the first `Enqueue`.
     pub(crate) fn answer(&mut self, now: Micros, request: Request) -> Option<Answer> {
         match request {
             Request::Store(RequestKind::Enqueue { nonce, .. }) => {

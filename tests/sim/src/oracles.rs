@@ -1,4 +1,4 @@
-//! What must hold of the whole world, and what is only noted of it.
+//! Checks and coverage points that need a global view of clients and stores.
 
 use tenure_core::{Basis, Event, Instant, LossReason, Nonce};
 
@@ -12,7 +12,11 @@ use crate::{
 };
 
 impl World {
-    /// After every step: no two hold at once (S1), and nobody for longer than the store does (S2).
+    /// Runs after every step. Checks that at most one client holds the lease (S1), and that the
+    /// store still reserves the lock for it (S2).
+    ///
+    /// Both checks are skipped for sessions, for a client whose clock went back, and once
+    /// `lost_data` or `false_renewal` is set.
     pub(crate) fn check(&self) -> Result<(), Violation> {
         let mut holder = None;
         for (number, client) in self.clients.iter().enumerate() {
@@ -30,7 +34,7 @@ impl World {
                 holder = Some(number);
                 let kept = client.checker.nonce().map_or(0, |nonce| self.sites_reserving(nonce));
                 require(kept >= self.scenario.kind.majority(), "S2", || {
-                    format!("client {number} holds {held:?}, which {kept} stores keep for it")
+                    format!("client {number} holds {held:?}, but only {kept} sites reserve it")
                 })?;
             }
             client.checker.check_held(now, Some(held))?;
@@ -38,12 +42,12 @@ impl World {
         Ok(())
     }
 
-    /// How many stores keep the lock for `nonce`.
+    /// Returns how many sites reserve the lock for `nonce`.
     fn sites_reserving(&self, nonce: Nonce) -> usize {
         self.sites.iter().filter(|site| site.is_reserved_for(nonce, self.now)).count()
     }
 
-    /// A release has freed `nonce`: nobody may still rely on it (S8, S29).
+    /// Checks that no client still holds the lease that a release has just freed (S8, S29).
     pub(crate) fn require_not_held(&self, nonce: Nonce) -> Result<(), Violation> {
         if self.lost_data {
             return Ok(());
@@ -52,25 +56,25 @@ impl World {
             let holds = client.checker.is_clock_trusted()
                 && client.checker.nonce() == Some(nonce)
                 && self.holds(number);
-            require(!holds, "S8", || format!("a release freed what client {number} holds"))?;
+            require(!holds, "S8", || format!("a release freed the lease of client {number}"))?;
         }
         Ok(())
     }
 
-    /// Whether the client believes right now that it holds.
+    /// Returns whether the client is up and its machine reports the lease as held.
     pub(crate) fn holds(&self, client: usize) -> bool {
         let Client { machine, clock, down, .. } = &self.clients[client];
         !down && machine.held(Instant::from_micros(clock.read(self.now))).is_some()
     }
 
-    /// A store has given it the lock, and it does not know yet.
+    /// Returns whether a nonce of the client's current machine owns the lock at any site.
     pub(crate) fn owns_in_store(&self, client: usize) -> bool {
         let instance = self.clients[client].instance;
         let mine = |nonce| self.nonces.get(&nonce).is_some_and(|(_, owner, _)| *owner == instance);
         self.sites.iter().any(|site| site.owner(self.now).is_some_and(mine))
     }
 
-    /// What the world is made of.
+    /// Counts the coverage points that depend only on the scenario.
     pub(crate) fn note_scenario(&mut self) {
         for client in &self.clients {
             self.coverage.note(Covered::ConfigRefused);
@@ -110,12 +114,12 @@ impl World {
         }
     }
 
-    /// How long after the last message everything must have sorted itself out.
+    /// Returns a generous bound for delayed messages to arrive and leftover locks to expire.
     pub(crate) fn settling_time(&self) -> Micros {
         self.scenario.faults.slow_by + 4 * self.scenario.max_ttl() + 100 * SECONDS
     }
 
-    /// From here on nothing goes wrong any more.
+    /// Ends the faults, and sets the deadline by which every client must have acquired and closed.
     pub(crate) fn stop_faults(&mut self) -> Result<(), Violation> {
         self.coverage.note(Covered::FaultsStopped);
         for (site, plan) in self.sites.iter_mut().zip(&self.scenario.sites) {
@@ -140,12 +144,12 @@ impl World {
         Ok(())
     }
 
-    /// Everybody is done, so nothing may be left.
+    /// Checks that the stores are empty at the end of the run (S7).
     pub(crate) fn finish(&self) -> Result<(), Violation> {
         let empty = self.sites.iter().all(|site| site.is_empty(self.now));
         require(empty, "S7", || {
             let stores: Vec<&Store> = self.sites.iter().map(|site| &site.store).collect();
-            format!("everybody is done, but the stores still have {stores:?}")
+            format!("all clients have closed, but the stores still have {stores:?}")
         })
     }
 }

@@ -1,5 +1,4 @@
-/// SplitMix64. Written out, so that a seed means the same run for ever, whatever a crate's next
-/// version makes of it.
+/// SplitMix64. It is implemented here so that no dependency update can change a seed's run.
 #[derive(Clone, Debug)]
 pub(crate) struct Random(u64);
 
@@ -19,7 +18,7 @@ impl Random {
         z ^ (z >> 31)
     }
 
-    /// From `low` to `high`, both included.
+    /// Returns a number in `low..=high`.
     pub(crate) fn between(&mut self, low: u64, high: u64) -> u64 {
         debug_assert!(low <= high, "{low}..={high} is empty");
         let span = u128::from(high - low) + 1;

@@ -1,4 +1,4 @@
-//! What every machine of a run was told and said, as `postcard` stores it.
+//! Records every machine's inputs and outputs in `postcard` format, and replays them.
 
 use serde::{Deserialize, Serialize};
 use tenure_core::{
@@ -19,13 +19,12 @@ const VERSION: u8 = 1;
 struct Recording {
     config: LeaseConfig,
     instance: u32,
-    /// What the host remembered from an earlier life.
+    /// The token passed to `remember` after a restart.
     remembered_token: Option<Token>,
     steps: Steps,
 }
 
-/// An input with its instant, and what was polled after it: nothing at all where a driver was busy
-/// elsewhere.
+/// A time, an input, and the outputs polled after it. There are none if the driver did not poll.
 type Step<I, O> = (Instant, I, Vec<O>);
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -39,7 +38,7 @@ enum Steps {
     QuorumElection(usize, Vec<Step<QuorumElectionInput, QuorumElectionOutput>>),
 }
 
-/// Writes down what happens to the machines of one world.
+/// Records all machines of one run.
 #[derive(Debug, Default)]
 pub(crate) struct Recorder {
     machines: Vec<Recording>,
@@ -111,7 +110,7 @@ impl Recorder {
         }
     }
 
-    /// The whole, as bytes.
+    /// Serializes the recording.
     pub(crate) fn bytes(&self) -> Result<Vec<u8>, postcard::Error> {
         postcard::to_stdvec(&(VERSION, &self.machines))
     }
@@ -121,16 +120,16 @@ impl Recorder {
     }
 }
 
-/// Gives what was recorded to new machines, and returns how many steps they took just as before.
+/// Replays a recorded trace on new machines, and returns the number of steps.
 ///
 /// # Errors
 ///
-/// The file is no such trace, or a machine says something else now: which, and at which step.
+/// The bytes are not a trace, or an output differs from the recorded one.
 pub fn replay_trace(bytes: &[u8]) -> Result<usize, String> {
     let (version, machines): (u8, Vec<Recording>) =
         postcard::from_bytes(bytes).map_err(|error| format!("not a trace: {error}"))?;
     if version != VERSION {
-        return Err(format!("a trace of version {version}, where {VERSION} is known"));
+        return Err(format!("unsupported trace version {version}, expected {VERSION}"));
     }
     machines.into_iter().map(|machine| machine.replay()).sum()
 }
@@ -172,7 +171,7 @@ impl Recording {
                 steps.into_iter().map(common),
             ),
         };
-        same.map_err(|step| format!("machine {instance} says something else at step {step}"))
+        same.map_err(|step| format!("machine {instance} gives a different output at step {step}"))
     }
 }
 

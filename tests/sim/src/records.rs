@@ -23,7 +23,7 @@ use crate::{
 const TTL: Micros = 3 * SECONDS;
 const LENGTH: Micros = 60 * SECONDS;
 
-/// What happened in runs that broke nothing.
+/// Totals of the runs that passed.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct RecordCoverage {
@@ -31,7 +31,7 @@ pub struct RecordCoverage {
     pub grants: u64,
     /// How often a holder rewrote its own record.
     pub renewals: u64,
-    /// How often a record that still had a holder went to another.
+    /// How often a client took over a record that still named another holder.
     pub takeovers: u64,
 }
 
@@ -65,7 +65,7 @@ struct Client {
     lease: Lease,
     clock: Clock,
     seen: Option<Seen>,
-    /// Raised by each crash. Nothing reaches an earlier process.
+    /// Incremented at each crash. Events for an earlier instance are dropped.
     instance: u32,
     wake: Option<Micros>,
 }
@@ -73,7 +73,7 @@ struct Client {
 struct World<'c> {
     random: Random,
     now: Micros,
-    /// By time and then by order of scheduling, with the client and its life.
+    /// Future events with their client and instance, by time and then by order of scheduling.
     queue: BTreeMap<(Micros, u64), (usize, u32, SimEvent)>,
     scheduled: u64,
     clients: Vec<Client>,
@@ -81,7 +81,7 @@ struct World<'c> {
     /// The stored document, and when it was written.
     object: Option<(String, Micros)>,
     reports_age: bool,
-    /// Every document so far, unless only harm is judged.
+    /// Every document written so far, for S41. `None` with `outcomes_only`.
     history: Option<BTreeSet<String>>,
     last_token: Option<Token>,
     coverage: &'c mut RecordCoverage,

@@ -1,10 +1,10 @@
-//! The scenarios that a run must come by. A simulation that never met one proves nothing about it.
+//! The failure scenarios that the simulation must reach, as listed in its report.
 
 use std::fmt;
 
 use crate::coverage::{Coverage, Covered};
 
-/// Every scenario that can be simulated: its number, and by what it is recognised.
+/// Each simulated scenario's number, description and coverage point.
 const SCENARIOS: [(u8, &str, Covered); 48] = [
     (1, "a holder is paused for longer than its TTL", Covered::WokeUpLost),
     (2, "a pause between the check and the write", Covered::WroteAfterLoss),
@@ -60,13 +60,13 @@ const SCENARIOS: [(u8, &str, Covered); 48] = [
     (33, "a node that lost its data is seeded, and votes again", Covered::Seeded),
 ];
 
-/// Those that cannot be met here, and why.
+/// The scenarios that a default run does not cover, with the reason.
 const NOT_SIMULATED: [(u8, &str); 5] = [
     (19, "a cloned machine shares its nonces: `--clones`, which must break S1"),
-    (37, "no members of a quorum change while it is used"),
-    (61, "ZooKeeper's ids run over: no store here numbers as it does"),
-    (69, "the counter is a file: the file store's own tests tear and fill it"),
-    (81, "which lock a fence guards only its user knows"),
+    (37, "a quorum's membership changes: not modelled"),
+    (61, "ZooKeeper's IDs overflow: not modelled"),
+    (69, "a counter file is torn or full: covered by the file store's tests"),
+    (81, "a fence is used with the wrong lock: only the caller can know"),
 ];
 
 pub(crate) fn print(coverage: &Coverage, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -76,6 +76,6 @@ pub(crate) fn print(coverage: &Coverage, f: &mut fmt::Formatter<'_>) -> fmt::Res
     for (number, what, seen) in scenarios {
         writeln!(f, "{number:>4} {what:<62} {:>10}", coverage.times(seen))?;
     }
-    writeln!(f, "not to be met here:")?;
+    writeln!(f, "not covered by this run:")?;
     NOT_SIMULATED.iter().try_for_each(|(number, why)| writeln!(f, "{number:>4} {why}"))
 }

@@ -2,35 +2,34 @@ use tenure_core::{Fence, Token, WriteRefused};
 
 use crate::violation::{Violation, require};
 
-/// What the lock protects: a register behind a fence, and one without as a control.
+/// The resource that the lock protects: a register behind a real `Fence`.
 ///
-/// Where a store keeps its memory, a newer holder has the higher token (S13, judged elsewhere), so
-/// that "older" means lower here.
+/// Its checks assume that a newer holder has a higher token (S13, checked elsewhere).
 #[derive(Debug, Default)]
 pub(crate) struct Resource {
     fence: Fence,
     newest_installed: Option<Token>,
     newest_admitted: Option<Token>,
     newest_written: Option<Token>,
-    /// The number of the last write that was applied, since the resource's last restart.
+    /// The token and number of the last write applied since the last restart.
     last: Option<(Token, u64)>,
 }
 
-/// What became of a write.
+/// The result of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Applied,
     Stale,
-    /// The same holder has written this or something later already.
+    /// A write with the same token and an equal or higher number was already applied.
     OutOfOrder,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Written {
     pub(crate) verdict: Verdict,
-    /// The register without a fence held a newer holder's value, and holds it no more.
+    /// Whether this write would have replaced a newer holder's value without the fence.
     pub(crate) overwritten: bool,
-    /// The newer holder had only installed its token.
+    /// Whether it was refused although the newer holder had not written yet.
     pub(crate) by_install_alone: bool,
 }
 
@@ -39,7 +38,8 @@ impl Resource {
         self.fence.highest()
     }
 
-    /// A new holder reads what is there. `raise`: it installs its token first, as it must (S18).
+    /// Simulates a new holder's read, and returns whether it is accepted. With `raise`, the holder
+    /// installs its token first, as S18 requires.
     pub(crate) fn read(
         &mut self,
         token: Token,
@@ -59,7 +59,8 @@ impl Resource {
         Ok(accepted)
     }
 
-    /// `tokens_rise`: the store has kept its memory, so that the fence can promise something.
+    /// Passes a write to the fence and checks the verdict. S17 and S18 are checked only if
+    /// `tokens_rise`, and S19 only if `ordered`.
     pub(crate) fn write(
         &mut self,
         token: Token,
@@ -108,8 +109,7 @@ impl Resource {
         Ok(Written { verdict, overwritten, by_install_alone })
     }
 
-    /// It comes back with the highest token that it kept beside its data; or, if it `forgets` even
-    /// that, with none.
+    /// Restarts the resource. It restores the highest token unless `forgets` is set.
     pub(crate) fn restart(&mut self, forgets: bool) {
         self.fence = match self.fence.highest() {
             Some(highest) if !forgets => Fence::restored(highest),

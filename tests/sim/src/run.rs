@@ -19,7 +19,7 @@ use crate::{
     world::World,
 };
 
-/// How much of what happened goes into a failure's message.
+/// How many of the last events a failure's message shows.
 const FAILURE_TRACE_LEN: usize = 30;
 
 /// Seeds that a thread takes at once.
@@ -31,13 +31,13 @@ const CHUNK: u64 = 64;
 ///
 /// The first invariant that did not hold.
 pub fn run(seed: u64, settings: Settings) -> Result<Coverage, Failure> {
-    // Nothing is written down on the way. A seed that fails is run once more for its last events.
+    // Run without a trace for speed. If the seed fails, run it again to collect the last events.
     let outcome = run_world(seed, settings, &mut build(seed, settings, 0));
     outcome.or_else(|_| run_world(seed, settings, &mut build(seed, settings, FAILURE_TRACE_LEN)))
 }
 
-/// Runs `seeds` seeds, from `first` on, on as many threads as there are processors. What comes out
-/// does not depend on how many there are.
+/// Runs `seeds` seeds in parallel, starting at `first`. The result does not depend on the number of
+/// threads.
 ///
 /// # Errors
 ///
@@ -50,12 +50,12 @@ pub fn run_all(first: u64, seeds: u64, settings: Settings) -> Result<Summary, Fa
     }
 }
 
-/// Runs all of them, whether or not some fail: what those that passed came to, and the failures.
+/// Runs all seeds, even after a failure. Returns a summary of those that passed, and the failures.
 pub fn survey(first: u64, seeds: u64, settings: Settings) -> (Summary, BTreeMap<u64, Failure>) {
     run_each(first, seeds, settings, false)
 }
 
-/// Runs one seed, and tells everything that happened.
+/// Runs one seed and records every event.
 pub fn replay(seed: u64, settings: Settings) -> Replay {
     let mut world = build(seed, settings, usize::MAX);
     world.record();
@@ -63,7 +63,7 @@ pub fn replay(seed: u64, settings: Settings) -> Replay {
     Replay { seed, settings, world, outcome }
 }
 
-/// All that happened in one run.
+/// The complete record of one run.
 #[derive(Debug)]
 pub struct Replay {
     seed: u64,
@@ -73,7 +73,7 @@ pub struct Replay {
 }
 
 impl Replay {
-    /// How it ended.
+    /// Returns the result of the run.
     ///
     /// # Errors
     ///
@@ -82,22 +82,22 @@ impl Replay {
         &self.outcome
     }
 
-    /// Line by line.
+    /// Returns the scenario, followed by one line per event.
     #[must_use]
     pub fn log(&self) -> String {
         format!("{:#?}\n{}", self.world.scenario, self.world.trace)
     }
 
-    /// What every machine was told and said, for [`replay_trace`](crate::replay_trace).
+    /// Returns every machine's inputs and outputs, for [`replay_trace`](crate::replay_trace).
     ///
     /// # Errors
     ///
-    /// What `postcard` says.
+    /// Serialization failed.
     pub fn trace(&self) -> Result<Vec<u8>, postcard::Error> {
         self.world.recorder.as_ref().map_or(Ok(Vec::new()), |recorder| recorder.bytes())
     }
 
-    /// A picture of the run: one page, complete in itself.
+    /// Returns a timeline of the run as a self-contained HTML page.
     #[must_use]
     pub fn html(&self) -> String {
         let failure = self.outcome.as_ref().err().map(|failure| failure.violation.to_string());
@@ -113,7 +113,7 @@ fn run_each(
 ) -> (Summary, BTreeMap<u64, Failure>) {
     let end = first.saturating_add(seeds);
     let next = AtomicU64::new(first);
-    // Seeds from here on are of no interest any more.
+    // No chunk starts at or above this seed. With `stop`, a failure lowers it.
     let limit = AtomicU64::new(end);
     let work = || {
         let mut summary = Summary::default();
@@ -156,7 +156,7 @@ fn build(seed: u64, settings: Settings, keep: usize) -> World {
 }
 
 fn run_world(seed: u64, settings: Settings, world: &mut World) -> Result<Coverage, Failure> {
-    // A machine that panics is a finding like any other, and its seed must be told.
+    // Report a panic as a failure, so that its seed is printed.
     let outcome = catch_unwind(AssertUnwindSafe(|| world.run())).unwrap_or_else(|_| {
         Err(Violation { invariant: "panic", why: "see the message above".into() })
     });
@@ -173,7 +173,7 @@ fn run_world(seed: u64, settings: Settings, world: &mut World) -> Result<Coverag
     }
 }
 
-/// An invariant that did not hold, and what led to it.
+/// A violated invariant, and the events before it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     seed: u64,
@@ -191,7 +191,7 @@ impl Failure {
         self.violation.invariant
     }
 
-    /// The kind of store that it was with.
+    /// The kind of store in the failing run.
     #[must_use]
     pub fn kind(&self) -> Kind {
         self.kind
@@ -203,12 +203,12 @@ impl Failure {
         self.seed
     }
 
-    /// How long the world had run, in whole seconds, rounded up.
+    /// The simulated time of the failure in seconds, rounded up.
     pub(crate) fn seconds(&self) -> u64 {
         self.at.div_ceil(crate::clock::SECONDS)
     }
 
-    /// The command that repeats it.
+    /// The command that reproduces the failure.
     #[must_use]
     pub fn command(&self) -> String {
         format!("cargo xtask sim --seed {}{}", self.seed, self.settings)

@@ -11,25 +11,25 @@ use crate::{
     violation::Violation,
 };
 
-/// Which kind of store a world has.
+/// The kind of store in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Kind {
-    /// A term, asked for again and again.
+    /// A lock with a TTL, which waiters poll.
     Polled,
-    /// The same, with wake-ups.
+    /// Like `Polled`, but the store also notifies waiters.
     Hinted,
-    /// A queue of places.
+    /// A FIFO queue whose entries have a TTL.
     Queue,
-    /// A session, asked for again and again.
+    /// A lock tied to a session, which waiters poll.
     Session,
-    /// A session whose store holds the answer back until the lock is free.
+    /// A lock tied to a session, whose acquire blocks until the lock is free.
     Blocking,
-    /// Three nodes, of which two decide.
+    /// Three nodes, with a majority of two.
     Quorum3,
-    /// Four nodes, of which three decide: a tie is possible.
+    /// Four nodes, with a majority of three. A tie is possible.
     Quorum4,
-    /// Five nodes, of which three decide.
+    /// Five nodes, with a majority of three.
     Quorum5,
 }
 
@@ -54,7 +54,7 @@ impl Kind {
         self.sites() > 1
     }
 
-    /// How many stores hold the lock together.
+    /// Returns the number of nodes, or 1 for a single store.
     pub(crate) fn sites(self) -> usize {
         match self {
             Self::Polled | Self::Hinted | Self::Queue | Self::Session | Self::Blocking => 1,
@@ -73,68 +73,69 @@ impl Kind {
 #[derive(Clone, Debug)]
 pub(crate) struct Scenario {
     pub(crate) kind: Kind,
-    /// The bound on the drift of a client's clock and a store's, and the stores' share in it.
+    /// The maximum drift between a client and a store in ppm, of which the store may use
+    /// `store_drift_bound`.
     pub(crate) bound: i32,
     pub(crate) store_drift_bound: i32,
     pub(crate) clients: Vec<ClientPlan>,
     pub(crate) sites: Vec<SitePlan>,
     pub(crate) faults: Faults,
-    /// Nothing at all goes wrong in it.
+    /// Whether the run has no faults.
     pub(crate) faultless: bool,
     /// The first two clients share a host, hence its clock and its pauses.
     pub(crate) same_host: bool,
-    /// Writes carry a number, and come in order within one token.
+    /// Whether the resource also enforces the order of each holder's writes.
     pub(crate) ordered: bool,
-    /// A holder raises the fence before it first reads.
+    /// Whether a holder installs its token before its first read.
     pub(crate) installs: bool,
     /// The resource loses its fence when it restarts.
     pub(crate) resource_loses_fence: bool,
     /// The first two clients draw the same entropy.
     pub(crate) clones: bool,
     pub(crate) amnesia: Amnesia,
-    /// Nodes may lose their counters, so nobody expects that tokens rise.
+    /// Whether nodes may lose their counters unnoticed. Such a loss sets `World::lost_data`.
     pub(crate) may_regress: bool,
-    /// From here on nothing goes wrong any more, and everybody must get the lock.
+    /// When fault injection ends. Every client must then acquire the lock.
     pub(crate) faults_stop_at: Micros,
 }
 
-/// A store, or one node.
+/// The parameters of a store, or of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct SitePlan {
     pub(crate) store: StorePlan,
     pub(crate) clock: ClockPlan,
 }
 
-/// What a node does that comes back without its data.
+/// How a node behaves after it restarts without its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Amnesia {
-    /// It misses its sentinel, and refuses to vote until an operator has seeded it.
+    /// It detects the missing sentinel key, and refuses to vote until an operator seeds it.
     Sentinel,
     /// It votes at once.
     Unnoticed,
-    /// It stays away for longer than any term, and votes then.
+    /// It stays down for longer than any TTL, and then votes.
     Delayed,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct ClientPlan {
     pub(crate) config: LeaseConfig,
-    /// How D1 reckons, by the simulation's own arithmetic.
+    /// The parameters of the simulator's independent implementation of D1.
     pub(crate) deductions: Deductions,
     pub(crate) clock: ClockPlan,
     pub(crate) app: AppPlan,
-    /// How long before the deadline it must be told to stop.
+    /// How long before the deadline `Stopping` is due.
     pub(crate) grace: Micros,
     /// The shortest and the longest pause between two polls.
     pub(crate) poll: (Micros, Micros),
     pub(crate) outcomes_only: bool,
-    /// It holds an election, and not a mere lock.
+    /// Whether the client runs an election instead of a plain lock.
     pub(crate) elects: bool,
-    /// Its configuration was accepted, or one at the bounds was not rightly judged.
+    /// The result of the checks in `bounds::build`.
     pub(crate) config_check: Result<(), Violation>,
 }
 
-/// What comes off a term before it may be relied on.
+/// The amounts subtracted from a TTL to get a safe deadline.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deductions {
     pub(crate) drift: Ppm,
@@ -143,7 +144,7 @@ pub(crate) struct Deductions {
 }
 
 impl Deductions {
-    /// D1: ρ, the store's tick and a margin come off what was granted.
+    /// Returns the TTL minus the drift, the store's clock resolution and the margin (D1).
     pub(crate) fn usable(&self, ttl: Duration) -> Micros {
         let ttl = ttl.as_micros();
         let drift = (ttl * u128::from(self.drift)).div_ceil(1_000_000);
@@ -151,7 +152,7 @@ impl Deductions {
         ttl.saturating_sub(off) as Micros
     }
 
-    /// L1: how long after its last renewal a lease is certainly gone.
+    /// Returns how long after its last renewal a lease has certainly expired (L1).
     pub(crate) fn max_lifetime(&self, ttl: Duration) -> Micros {
         let ttl = ttl.as_micros();
         let drift = (ttl * u128::from(self.drift)).div_ceil(1_000_000);
@@ -166,21 +167,22 @@ pub(crate) struct ClockPlan {
     pub(crate) rates: [i32; 2],
 }
 
-/// What an application does with its lease.
+/// The parameters of a client's application.
 #[derive(Clone, Debug)]
 pub(crate) struct AppPlan {
     pub(crate) start_delay: Micros,
     pub(crate) hold: Micros,
     pub(crate) step: Micros,
-    /// How likely it is, at each step, to stop waiting.
+    /// The probability per step of cancelling a wait.
     pub(crate) cancel_chance: Ppm,
-    /// How likely it is to ask for a lease that it already has or waits for.
+    /// The probability per step of an `Acquire` while the machine is in use.
     pub(crate) reacquire_chance: Ppm,
-    /// How late a write may reach the resource after the check that the lease is held.
+    /// The longest delay between checking the lease and the write's arrival at the resource.
     pub(crate) write_delay: Micros,
 }
 
-/// What goes wrong, and how often. Zero is never. `*_every` are mean distances in time.
+/// The rates and durations of faults. Zero disables a fault. `*_every` is a mean interval, and
+/// `*_for` a maximum duration.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Faults {
     pub(crate) latency: Micros,
@@ -191,14 +193,15 @@ pub(crate) struct Faults {
     pub(crate) hint_loss: Ppm,
     pub(crate) not_sent: Ppm,
     pub(crate) refused: Ppm,
-    /// The share of lost requests that the driver reports as `Unknown`, rather than keep silent.
+    /// The share of lost messages that the driver reports as `Unknown`. The others time out.
     pub(crate) reports: Ppm,
     pub(crate) misdelivered: Ppm,
-    /// Answers that belong to another kind of request.
+    /// The probability of a reply of the wrong kind, or for the wrong attempt.
     pub(crate) garbled: Ppm,
+    /// The probability that a renewal's reply has an `as_of` time.
     pub(crate) early_exchange: Ppm,
     pub(crate) late_wake: Micros,
-    /// How likely a driver is to leave the machine alone for a while after it has drained it.
+    /// The probability that a driver stops polling for a while after a drain.
     pub(crate) undrained: Ppm,
     pub(crate) pause_every: Micros,
     pub(crate) pause_for: Micros,
@@ -257,7 +260,7 @@ impl Scenario {
             })
             .collect();
         for site in &mut sites {
-            // By the seed itself, so that no other draw changes.
+            // Derived from the seed directly, to leave the random sequence unchanged.
             site.store.hands_off = seed / kinds.len() as u64 % 2 == 1;
         }
         let deductions = Deductions { drift: bound as Ppm, quantum: tick, margin: MILLIS };
@@ -302,7 +305,7 @@ impl Scenario {
             faults: Faults::default(),
         };
         if let Profile::Amnesia | Profile::DelayedRestart = profile {
-            // The same, but nobody was told to expect it.
+            // Nodes lose data, but the checks stay enabled, so they must fail.
             faults.amnesia_every = random.between(25, 100) * SECONDS;
             scenario.may_regress = false;
             let delayed = profile == Profile::DelayedRestart;
@@ -320,8 +323,8 @@ impl Scenario {
         scenario
     }
 
-    /// Clients as slow as allowed, or `excess` parts per million slower, cut off until they lose. No
-    /// margin and next to no delay hides the difference.
+    /// Builds a scenario whose clients' clocks are `excess` ppm slower than the bound. Partitions
+    /// make leases expire. There is no margin and almost no latency to hide an error.
     fn of_drift(seed: u64, random: &mut Random, excess: i32) -> Self {
         let kinds = [Kind::Polled, Kind::Queue, Kind::Quorum3];
         let kind = kinds[(seed % kinds.len() as u64) as usize];
@@ -377,7 +380,7 @@ impl Scenario {
         self.sites[0].store.clock_tokens.is_some()
     }
 
-    /// How long an operator waits until nothing of an attempt can be under way any more.
+    /// Returns how long a node that lost its data must wait for all earlier attempts to end.
     pub(crate) fn rejoin_delay(&self) -> Micros {
         2 * self.max_ttl()
     }
@@ -428,7 +431,7 @@ impl StorePlan {
         }
     }
 
-    /// One without whims.
+    /// Returns a store that grants the requested TTL and has no unusual behaviour.
     pub(crate) fn plain(tick: Micros) -> Self {
         Self {
             tick,
@@ -453,7 +456,7 @@ impl ClientPlan {
         deductions: Deductions,
         clock: ClockPlan,
     ) -> Self {
-        // Not every client asks for the same: half a fleet may have been upgraded.
+        // Clients may request different TTLs, as during a rolling upgrade.
         let ttl = base_ttl * random.pick(&[100, 100, 100, 80, 130]) / 100;
         let floor = random.between(25, 250) * MILLIS;
         let waiting = match kind {
@@ -464,7 +467,7 @@ impl ClientPlan {
             Kind::Queue => Waiting::Queue,
             Kind::Blocking => Waiting::Block,
         };
-        // The default, or any other that leaves room for two renewals.
+        // Use the default grace period, or a random one that leaves room for two renewals.
         let usual = (ttl / 10).clamp(100 * MILLIS, 5 * SECONDS);
         let chosen = random.coin().then(|| ttl / random.between(9, 30));
         let mut builder = LeaseConfig::builder();
@@ -499,7 +502,7 @@ impl ClientPlan {
 }
 
 impl ClockPlan {
-    /// Within ±`bound`, and often at its very edge.
+    /// Picks rates within ±`bound`, usually exactly at the bound.
     fn new(random: &mut Random, bound: i32) -> Self {
         let within = random.between(0, 2 * bound as u64) as i32 - bound;
         let rates = random.pick(&[[-bound, -bound], [bound, bound], [-bound, bound], [0, within]]);

@@ -5,25 +5,25 @@ use crate::{
     scenario::{Faults, Scenario},
 };
 
-/// What kind of weather the worlds have.
+/// The fault profile. Several profiles break an assumption on purpose, to show that the checks
+/// detect it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Profile {
     /// Each seed has a random subset of the faults, at random rates; one in sixteen has none.
     #[default]
     Swarm,
-    /// Clients' clocks are as slow as the configured bound allows, no margin hides it, and holders
-    /// are cut off until they lose. The time theorem holds, but only just.
+    /// Clients' clocks are as slow as the bound allows, there is no margin, and partitions make
+    /// leases expire. The time guarantee must hold.
     DriftAtBound,
-    /// The same, with clocks slower by one part per million: the theorem does not hold, and a
-    /// simulation that cannot show it proves nothing.
+    /// Like `DriftAtBound`, but one part per million slower. Must break S1 or S2.
     DriftBeyondBound,
-    /// New holders read before they raise the fence. An older write gets through (S18).
+    /// New holders read without installing their token. A stale write is accepted (S18).
     NoInstall,
-    /// Nodes lose their data and vote on at once. Tokens repeat (S13).
+    /// Nodes lose their data and vote again immediately. Tokens repeat (S13).
     Amnesia,
-    /// Nodes lose their data and stay away for longer than any term, which saves the lock, but not
-    /// the tokens (S13).
+    /// Nodes lose their data and stay down for longer than any TTL. Mutual exclusion holds, but
+    /// token order does not (S13).
     DelayedRestart,
     /// The resource loses its fence when it restarts (S17, S18).
     ResourceLosesFence,
@@ -40,7 +40,7 @@ pub enum Profile {
 }
 
 impl Profile {
-    /// The flags of the command line, and what they choose.
+    /// The command-line flag of each profile.
     pub const FLAGS: [(&str, Self); 10] = [
         ("--drift-at-bound", Self::DriftAtBound),
         ("--drift-beyond", Self::DriftBeyondBound),
@@ -55,18 +55,18 @@ impl Profile {
     ];
 }
 
-/// How worlds are made, and judged. Shown as the flags of the command line that choose them.
+/// Options for generating and checking runs. `Display` prints them as command-line flags.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Settings {
-    /// What goes wrong.
+    /// Which faults are injected.
     pub profile: Profile,
-    /// Judge deadlines by what the store keeps alone (S1, S2), not by how they were reckoned (S3): a
-    /// wrong sum then passes until it does harm.
+    /// Skips the checks of deadline arithmetic (S3) and of configuration limits. A wrong deadline
+    /// then fails only if it breaks another rule, such as S1 or S2.
     pub outcomes_only: bool,
-    /// No more clients than this.
+    /// The maximum number of clients.
     pub clients: Option<usize>,
-    /// Faults only for so many seconds.
+    /// The maximum duration of fault injection, in seconds.
     pub seconds: Option<u64>,
     /// Faults that are switched off.
     pub without: Without,
@@ -111,12 +111,12 @@ impl fmt::Display for Settings {
     }
 }
 
-/// A set of faults, written as their names with commas between them.
+/// A set of faults, written as a comma-separated list of names.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Without(u32);
 
 impl Without {
-    /// One set for each fault there is.
+    /// Returns a one-element set for each fault.
     pub(crate) fn each() -> impl Iterator<Item = Self> {
         (0..SWITCHES.len()).map(|number| Self(1 << number))
     }
@@ -129,18 +129,18 @@ impl Without {
         self.0 >> number & 1 == 1
     }
 
-    /// Reads what [`Display`](fmt::Display) writes.
+    /// Parses a comma-separated list of fault names.
     ///
     /// # Errors
     ///
-    /// A name that is no fault's; it says which there are.
+    /// A name is unknown. The message lists the valid names.
     pub fn parse(names: &str) -> Result<Self, String> {
         names.split(',').try_fold(Self::default(), |set, name| {
             match SWITCHES.iter().position(|(known, _)| *known == name) {
                 Some(number) => Ok(set.and(Self(1 << number))),
                 None => {
                     let known: Vec<_> = SWITCHES.iter().map(|(name, _)| *name).collect();
-                    Err(format!("no fault is called {name}; there are {}", known.join(", ")))
+                    Err(format!("unknown fault {name}; expected one of {}", known.join(", ")))
                 }
             }
         })
@@ -157,7 +157,7 @@ impl fmt::Display for Without {
 
 type Switch = (&'static str, fn(&mut Faults));
 
-/// How each fault is switched off.
+/// Each fault's name for `--without`, and the function that disables it.
 const SWITCHES: [Switch; 27] = [
     ("loss", |faults| faults.loss = 0),
     ("duplicates", |faults| faults.duplicate = 0),
@@ -199,6 +199,6 @@ mod tests {
         }
         let all = Without::each().fold(Without::default(), Without::and);
         assert_eq!(Without::parse(&all.to_string()), Ok(all));
-        assert!(Without::parse("weather").is_err());
+        assert!(Without::parse("unknown").is_err());
     }
 }

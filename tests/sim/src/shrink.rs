@@ -3,9 +3,8 @@ use crate::{
     settings::{Settings, Without},
 };
 
-/// Makes a failing seed's world smaller while it still fails by the same invariant: fewer clients,
-/// fewer kinds of fault, a shorter time. Returns the failure in the smallest world found, or nothing
-/// if the seed does not fail.
+/// Reduces a failing run's clients, kinds of fault and duration while it still breaks the same
+/// invariant. Returns the smallest failure found, or `None` if the seed passes.
 #[must_use]
 pub fn shrink(seed: u64, settings: Settings) -> Option<Failure> {
     let mut smallest = run(seed, settings).err()?;
@@ -32,7 +31,7 @@ pub fn shrink(seed: u64, settings: Settings) -> Option<Failure> {
         for fault in Without::each() {
             attempt(&|best, _| Settings { without: best.without.and(fault), ..best });
         }
-        // What came after the failure was not needed, and perhaps not all before it.
+        // Try to stop the faults at a fraction of the time of the failure.
         for (number, of) in [(1, 4), (1, 2), (3, 4), (7, 8), (1, 1)] {
             attempt(&|best, failure| {
                 let seconds = (failure.seconds() * number / of).max(1);

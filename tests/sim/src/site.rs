@@ -1,4 +1,5 @@
-//! Stores as they are reached: each with its own clock, and up, down or slow.
+//! Delivers requests to the stores and applies their effects. Each store has its own clock, and may
+//! be down or stalled.
 
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ pub(crate) struct Site {
     pub(crate) clock: Clock,
     pub(crate) stalled_until: Micros,
     pub(crate) down_until: Micros,
-    /// The earliest wake-up that it has coming.
+    /// The true time of its next scheduled expiry check.
     wake_at: Micros,
     last_renewal: Option<(Nonce, OpId)>,
 }
@@ -53,8 +54,8 @@ impl Site {
         self.store.owner(self.clock.read(now))
     }
 
-    /// Nobody but `nonce` can get the lock here: it is the owner, or was when the node lost its data
-    /// and stopped to vote.
+    /// Returns whether only `nonce` can have the lock here. Either it is the owner, or the node
+    /// lost its unexpired lock and is not voting.
     pub(crate) fn is_reserved_for(&self, nonce: Nonce, now: Micros) -> bool {
         let kept = self.owner(now) == Some(nonce);
         let Store::Node(node) = &self.store else { return kept };
@@ -62,7 +63,8 @@ impl Site {
         kept || !votes && node.lost_owner(self.clock.read(now)) == Some(nonce)
     }
 
-    /// What is left of the term of whoever has the lock, where one has.
+    /// Returns the time until the store's next expiry. For a single lock, this is the holder's
+    /// remaining TTL.
     pub(crate) fn remaining(&self, now: Micros) -> Option<Duration> {
         let ends = self.store.next()?;
         Some(Duration::from_micros(ends.saturating_sub(self.clock.read(now))))
@@ -82,7 +84,7 @@ impl World {
             return Ok(());
         }
         if site.is_down(self.now) {
-            // The host is there and says that nobody listens; or it is not.
+            // The connection is either refused or times out.
             if self.random.coin() {
                 self.fail(client, op, Failure::NotSent);
             }
@@ -274,7 +276,7 @@ impl World {
         nodes.push((site, nonce));
     }
 
-    /// All nodes are taken, and nobody has a majority.
+    /// Counts a split vote: every node is locked, and no nonce has a majority.
     fn note_split_vote(&mut self) {
         let owners = self.sites.iter().map(|site| site.owner(self.now));
         let Some(owners) = owners.collect::<Option<Vec<_>>>() else { return };
@@ -284,7 +286,7 @@ impl World {
         }
     }
 
-    /// Wakes the store at its next expiry, at that very instant.
+    /// Schedules an event for the exact time of the store's next expiry.
     pub(crate) fn schedule_expiry(&mut self, number: usize) {
         let site = &mut self.sites[number];
         let Some(next) = site.store.next() else { return };
@@ -295,6 +297,7 @@ impl World {
         }
     }
 
+    /// Sometimes adds an `as_of` time to a renewal's reply.
     fn early_exchange(&mut self, client: usize, answer: Answer) -> Answer {
         let Answer::Store { reply: reply @ Reply::Renewed { .. }, .. } = answer else {
             return answer;
@@ -302,14 +305,14 @@ impl World {
         if !self.random.chance(self.scenario.faults.early_exchange) {
             return answer;
         }
-        // Mostly before the request. A later one must not count.
+        // This is usually before the send time. If it is later, the machine must ignore it.
         let ago = self.random.between(0, 15 * SECONDS);
         let now = self.clients[client].clock.read(self.now);
         Answer::Store { reply, as_of: Some(Instant::from_micros(now.saturating_sub(ago))) }
     }
 
-    /// A grant for one attempt is taken for the answer to another's request, as by a client library
-    /// that has lost count.
+    /// Sometimes returns another attempt's op for a grant, like a client library that mismatches
+    /// replies.
     fn cross(&mut self, client: usize, site: usize, op: OpId, answer: Answer) -> OpId {
         let Some(nonce) = answer.granted_nonce().filter(|_| !self.scenario.kind.is_session())
         else {
@@ -318,7 +321,7 @@ impl World {
         let Some(other) = self.clients[client].checker.op_of_other_attempt(site, nonce) else {
             return op;
         };
-        // A new process does not get the old one's grants under its own numbers.
+        // A grant for a crashed process never gets an op ID of its successor.
         if other.instance != op.instance || !self.fault_occurs(self.scenario.faults.garbled) {
             return op;
         }
@@ -326,7 +329,7 @@ impl World {
         other
     }
 
-    /// An answer that belongs to no request of this kind, as a proxy or a wrong key would give it.
+    /// Sometimes replaces a reply with one of the wrong kind, as a faulty proxy might.
     fn garble(&mut self, answer: Answer) -> Answer {
         if !self.fault_occurs(self.scenario.faults.garbled) {
             return answer;
@@ -347,8 +350,8 @@ impl World {
         }
     }
 
-    /// An operator brings a node that forgot back, once nothing of before can still be under way: it
-    /// reads the counters of a majority that votes, and writes one above them.
+    /// Starts the recovery of a node that lost its data. The operator reads the counters of a
+    /// voting majority, and later seeds the node with a higher one.
     pub(crate) fn operator_reads(&mut self, site: usize) {
         let voting = |other: &Site| {
             !other.is_down(self.now) && matches!(&other.store, Store::Node(node) if node.votes())
@@ -376,10 +379,11 @@ impl World {
         } else if let Store::Node(node) = &mut site.store {
             node.seed(Some(token));
             self.coverage.note(Covered::Seeded);
-            self.trace.note(self.now, TraceEvent::Fault("is seeded again: node", Some(number), 0));
+            self.trace.note(self.now, TraceEvent::Fault("seeds node", Some(number), 0));
         }
     }
 }
 
-/// As many as wait in a large world of this size.
+/// The number of simultaneous hints that counts as waking all waiters. A run has at most five
+/// clients.
 const THUNDERING_HERD: usize = 4;

@@ -2,13 +2,13 @@ use std::fmt;
 
 use crate::coverage::{Coverage, Covered};
 
-/// What many seeds came to.
+/// Statistics over many seeds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     coverage: Coverage,
-    /// Simulated microseconds of worlds that held contention and at least one fault.
+    /// Simulated microseconds of the runs that had contention and at least one fault.
     counted: u64,
-    /// How much of each happened in each seed, in no order.
+    /// This and the following fields have one count per seed, in no particular order.
     grants: Vec<u64>,
     losses: Vec<u64>,
     faults: Vec<u64>,
@@ -36,21 +36,21 @@ impl Summary {
         self.messages.extend(other.messages);
     }
 
-    /// How often each thing was come by.
+    /// Returns the combined coverage of all seeds.
     #[must_use]
     pub fn coverage(&self) -> &Coverage {
         &self.coverage
     }
 
-    /// Simulated years for each day of one processor, when all of it took so many processor-seconds.
-    /// Only time that held contention and a fault counts.
+    /// Returns the simulated years per day of CPU time, given the CPU `seconds` used. Only runs
+    /// with contention and a fault count.
     #[must_use]
     pub fn years_per_core_day(&self, seconds: f64) -> f64 {
         let years = self.counted as f64 / 1e6 / (365.25 * 86_400.0);
         years / (seconds / 86_400.0)
     }
 
-    /// The seeds that were run and passed.
+    /// Returns the number of seeds that passed.
     #[must_use]
     pub fn seeds(&self) -> usize {
         self.grants.len()

@@ -8,14 +8,14 @@ use crate::{
     resource::Verdict,
 };
 
-/// What happened last: enough to read a failure by.
+/// The last `keep` events of a run, for failure messages and timelines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Trace {
     entries: VecDeque<Entry>,
     keep: usize,
 }
 
-/// One thing that happened.
+/// An event and its true time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) at: Micros,
@@ -27,13 +27,13 @@ pub(crate) enum TraceEvent {
     /// A machine was given an input, at this reading of its clock.
     In(usize, Micros, AnyInput),
     Out(usize, AnyOutput),
-    /// At a store: a request, and an answer.
+    /// A store executed a request. The numbers are the client and the site, as in `Answered`.
     Executed(usize, usize, Request),
     Answered(usize, usize, Answer),
-    /// A store gave a client the lock, under a token; or a node, without one yet.
+    /// A store granted the lock to a client. `Taken` is the same for one node of a quorum.
     Granted(Option<usize>, Token),
     Taken(Option<usize>, usize),
-    /// The store's answer to what only elections ask.
+    /// The store's reply to a `Proclaim` or `Look`.
     ElectionReply(usize, AnyInput),
     Expired(usize),
     Freed(usize),
@@ -102,7 +102,7 @@ impl fmt::Display for Entry {
                 write!(f, "store    grants token {token} to {client:?}")
             }
             TraceEvent::Taken(client, site) => write!(f, "store {site}  is taken by {client:?}"),
-            TraceEvent::Expired(site) => write!(f, "store {site}  lets a term run out"),
+            TraceEvent::Expired(site) => write!(f, "store {site}  expires the lock"),
             TraceEvent::Freed(site) => write!(f, "store {site}  is freed"),
             TraceEvent::Write { client, token, verdict } => {
                 write!(f, "resource  {client} writes under {token}: {verdict:?}")

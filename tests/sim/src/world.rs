@@ -1,3 +1,5 @@
+//! The event loop of the main simulation, and the driver of each client's machine.
+
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet, BinaryHeap},
@@ -25,8 +27,8 @@ use crate::{
     violation::{Violation, require},
 };
 
-/// Clients, a store, a resource and what lies between them, in true time. Deterministic: everything
-/// follows from the scenario and the generator.
+/// The state of one run: clients, stores, network and resource. The scenario and the random
+/// generator determine everything.
 #[derive(Debug)]
 pub(crate) struct World {
     pub(crate) now: Micros,
@@ -38,39 +40,42 @@ pub(crate) struct World {
     pub(crate) coverage: Coverage,
     pub(crate) trace: Trace,
     pub(crate) recorder: Option<Recorder>,
-    /// A store has lost its memory, so nothing is promised about tokens, or about who holds.
+    /// Whether a store has lost data in a way that voids the guarantees of exclusion and token
+    /// order.
     pub(crate) lost_data: bool,
-    /// A store has broken its contract: nothing is promised about time, but the fence holds.
+    /// Whether a store has confirmed a renewal falsely. This voids the time guarantee, but not
+    /// fencing.
     pub(crate) false_renewal: bool,
-    /// There is no higher token left.
+    /// Whether a store has run out of tokens. The run then ends without the final checks.
     pub(crate) tokens_exhausted: bool,
     pub(crate) resource: Resource,
     pub(crate) election: ElectionState,
-    /// Which client's machine has used a nonce, and in which of its lives and generations (S12).
+    /// The client, instance and generation that used each nonce (S12).
     pub(crate) nonces: BTreeMap<Nonce, (usize, u32, u32)>,
     pub(crate) grants: BTreeMap<Nonce, Token>,
     pub(crate) last_granted: Option<Token>,
-    /// Which nodes have accepted a token last for which attempt.
+    /// For each token, the nodes that accepted it, and the nonce for which each last did.
     pub(crate) tokens: BTreeMap<Token, Vec<(usize, Nonce)>>,
-    /// Requests to take the lock that a store has executed.
+    /// The acquires that a store has executed, to detect duplicates.
     pub(crate) executed: BTreeSet<OpId>,
-    /// What has had a site, and releases that came there before what they undo.
+    /// The nonces that have owned each site's lock. `released_early` has those whose release
+    /// arrived first.
     pub(crate) taken: BTreeSet<(usize, Nonce)>,
     pub(crate) released_early: BTreeSet<(usize, Nonce)>,
     pub(crate) effects: Effects,
-    /// Three pauses in a row of some machine's, all there were.
+    /// Every sequence of three random pauses so far, from all machines.
     pauses: BTreeSet<[Micros; 3]>,
     highest_acquired: Option<Token>,
     next_instance: u32,
     queue: BinaryHeap<Reverse<Scheduled>>,
-    /// What is scheduled, by slot, and the slots that are free.
+    /// The events that `queue` refers to. `free` lists the reusable slots.
     slots: Vec<SimEvent>,
     free: Vec<usize>,
     scheduled: u64,
     finishing: bool,
 }
 
-/// What happens at an instant. The number of its scheduling decides between equals.
+/// An entry of the event queue. Events with the same time run in the order of scheduling.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Scheduled {
     at: Micros,
@@ -102,13 +107,13 @@ pub(crate) enum SimEvent {
     Finish,
 }
 
-/// More outputs than this in one drain, and it never ends.
+/// A machine that does not reach `Wait` within this many outputs breaks C6.
 const MAX_OUTPUTS_PER_DRAIN: u32 = 64;
 
-/// More steps than this, and something spins.
+/// A run with this many steps is considered a livelock (C6).
 const MAX_STEPS: u64 = 1_000_000;
 
-/// A world in which so much has happened has shown what it can: its faults end.
+/// Faults stop after this many steps at the latest, which bounds the cost of a seed.
 const MAX_FAULT_STEPS: u64 = 4000;
 
 impl World {
@@ -162,7 +167,7 @@ impl World {
         world
     }
 
-    /// From now on all that machines are told and say is written down.
+    /// Starts recording all machines' inputs and outputs.
     pub(crate) fn record(&mut self) {
         let mut recorder = Recorder::default();
         for client in &self.clients {
@@ -171,7 +176,8 @@ impl World {
         self.recorder = Some(recorder);
     }
 
-    /// Runs until everybody has had the lock after the faults and the store is empty.
+    /// Runs until every client has acquired and closed after the faults, or until the first
+    /// violation.
     pub(crate) fn run(&mut self) -> Result<(), Violation> {
         let mut checked = self.clients.iter().filter(|client| !client.plan.outcomes_only);
         checked.try_for_each(|client| client.plan.config_check.clone())?;
@@ -179,7 +185,9 @@ impl World {
         while let Some(Reverse(next)) = self.queue.pop() {
             self.now = next.at;
             self.coverage.steps += 1;
-            require(self.coverage.steps < MAX_STEPS, "C6", || "it spins".into())?;
+            require(self.coverage.steps < MAX_STEPS, "C6", || {
+                "the run exceeds the step limit".into()
+            })?;
             let event = self.slots[next.slot];
             self.free.push(next.slot);
             if matches!(event, SimEvent::Finish) {
@@ -214,7 +222,7 @@ impl World {
         !self.lost_data || self.scenario.has_clock_tokens()
     }
 
-    /// The clients that share its host, itself among them.
+    /// Returns the clients on the same host as `client`, including itself.
     pub(crate) fn on_host(&self, client: usize) -> Range<usize> {
         if self.scenario.same_host && client < 2 { 0..2 } else { client..client + 1 }
     }
@@ -306,14 +314,14 @@ impl World {
                 self.restart(client);
                 Ok(())
             }
-            // It may have been calm for long.
+            // `MAX_FAULT_STEPS` has already stopped the faults.
             SimEvent::FaultsStopped if self.now > self.scenario.faults_stop_at => Ok(()),
             SimEvent::FaultsStopped => self.stop_faults(),
             SimEvent::LivenessDeadline => {
                 let waiting: Vec<_> = self.clients.iter().map(|client| client.app).collect();
                 let number = if self.scenario.kind.is_quorum() { "L6" } else { "L1" };
                 require(self.finishing, number, || {
-                    format!("not everybody got the lock and closed after the faults: {waiting:?}")
+                    format!("not every client acquired and closed after the faults: {waiting:?}")
                 })
             }
             SimEvent::Finish => Ok(()),
@@ -388,7 +396,7 @@ impl World {
         }
     }
 
-    /// What the host draws for an acquisition; a clone, the same again.
+    /// Returns the entropy for an `Acquire`. Cloned hosts get identical sequences.
     fn entropy(&mut self, client: usize) -> [u8; 16] {
         let drawn = self.random.bytes();
         if !self.scenario.clones || client > 1 {
@@ -427,7 +435,8 @@ impl World {
         instance: u32,
         input: AnyInput,
     ) -> Result<(), Violation> {
-        // The new process has the old one's port: it may get the old one's answers.
+        // A restarted process can receive its predecessor's replies, except on a session's
+        // connection.
         if instance != self.clients[client].instance && self.scenario.kind.is_session() {
             return Ok(());
         }
@@ -441,7 +450,8 @@ impl World {
         self.input(client, input)
     }
 
-    /// What a driver does: hand it over, drain, set the alarm.
+    /// Acts as the driver: passes `input` to the machine, checks the result, and drains the machine
+    /// unless polling is suspended.
     pub(crate) fn input(&mut self, client: usize, input: AnyInput) -> Result<(), Violation> {
         let Client { clock, machine, checker, undrained_until, holds, paused_holding, .. } =
             &mut self.clients[client];
@@ -500,28 +510,29 @@ impl World {
                 }
             }
         }
-        require(false, "C6", || "`poll` does not come to an end".into())
+        require(false, "C6", || "`poll` never returns `Wait`".into())
     }
 
-    /// Contenders whose pauses are the same collide for ever.
+    /// Checks that no three consecutive pauses occur twice. Clients with identical pauses could
+    /// collide forever (L6).
     fn check_jitter(&mut self, client: usize) -> Result<(), Violation> {
         if self.clients[client].plan.elects {
-            // It may wake earlier, to look.
+            // An election also wakes for its `Look`, so its `Wait` does not show the pause.
             return Ok(());
         }
         let Some(pauses) = self.clients[client].checker.pauses() else { return Ok(()) };
         require(self.pauses.insert(pauses), "L6", || {
-            format!("client {client} pauses in step with another, or itself: {pauses:?}")
+            format!("client {client} repeats an earlier sequence of pauses: {pauses:?}")
         })
     }
 
     fn on_event(&mut self, client: usize, event: Event) -> Result<(), Violation> {
         require(!self.scenario.faultless || !indicates_fault(event), "L2", || {
-            format!("{event:?}, though nothing went wrong")
+            format!("{event:?} in a run without faults")
         })?;
         let went_back = matches!(event, Event::TokenWentBack { .. });
         require(!self.tokens_rise() || !went_back, "S13", || {
-            format!("{event:?}, though the store has forgotten nothing")
+            format!("{event:?}, though the store has lost no data")
         })?;
         self.note_event(client, event);
         let faults_stopped = self.faults_stopped();
@@ -553,7 +564,8 @@ impl World {
         Ok(())
     }
 
-    /// The token is the one that was granted, or that a majority of nodes accepted, and the highest.
+    /// Checks that the store granted this token (S14) or a majority accepted it (S25), and that it
+    /// exceeds all tokens acquired before (S13).
     fn check_token(&self, client: usize, token: Token) -> Result<(), Violation> {
         let Some(nonce) = self.clients[client].checker.nonce().filter(|_| !self.lost_data) else {
             return Ok(());
@@ -563,7 +575,7 @@ impl World {
             let accepted =
                 nodes.map_or(0, |nodes| nodes.iter().filter(|(_, n)| *n == nonce).count());
             require(accepted >= self.scenario.kind.majority(), "S25", || {
-                format!("client {client} has token {token}, but only {accepted} nodes took it")
+                format!("client {client} has token {token}, but only {accepted} nodes accepted it")
             })?;
         } else {
             let granted = self.grants.get(&nonce);
@@ -583,7 +595,7 @@ impl World {
     fn check_nonce(&mut self, client: usize, op: OpId, request: Request) -> Result<(), Violation> {
         let nonce = request.nonce();
         if self.scenario.clones {
-            // Whose it is nobody can tell.
+            // Clones share nonces on purpose, so skip the ownership checks.
             self.nonces.insert(nonce, (client, op.instance, op.generation));
             return Ok(());
         }
@@ -628,7 +640,7 @@ fn indicates_fault(event: Event) -> bool {
 }
 
 impl SimEvent {
-    /// The process that must be running for it to happen.
+    /// Returns the client that must be running to process this event.
     fn at_client(&self) -> Option<usize> {
         match *self {
             Self::Timer { client, .. }

@@ -1,11 +1,11 @@
-//! Configurations of others that a machine must refuse.
+//! Settings from other lock libraries that the builder must reject.
 
 use std::time::Duration;
 
 use tenure_core::{ConfigError, LeaseConfig};
 
-/// Kubernetes' client-go: lease duration, renew deadline and retry period, in seconds. One attempt may
-/// take all the time until the renew deadline; what is left to the lease's end is the grace.
+/// Translates the lease duration and renew deadline of Kubernetes' client-go, in seconds. One
+/// attempt may last until the renew deadline, and the rest is the grace period.
 fn client_go(duration: u64, deadline: u64) -> Result<LeaseConfig, ConfigError> {
     LeaseConfig::builder()
         .ttl(Duration::from_secs(duration))
@@ -18,9 +18,9 @@ fn client_go(duration: u64, deadline: u64) -> Result<LeaseConfig, ConfigError> {
 fn client_go_settings_leave_no_room_for_a_second_renewal() {
     let refused = client_go(15, 14).unwrap_err();
     assert!(matches!(refused, ConfigError::NoRoomToRenew { .. }), "{refused:?}");
-    // Nor do client-go's defaults, 15, 10 and 2.
+    // The defaults of client-go are rejected too.
     assert!(client_go(15, 10).is_err());
-    // Two seconds an attempt, its retry period, would do.
+    // Its retry period of two seconds works as the attempt timeout.
     let ttl = LeaseConfig::builder().ttl(Duration::from_secs(15));
     let fits = ttl.grace(Duration::from_secs(1)).attempt_timeout(Duration::from_secs(2));
     assert!(fits.build().is_ok());

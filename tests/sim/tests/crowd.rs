@@ -1,4 +1,4 @@
-//! Ten thousand who wait for one lock.
+//! Ten thousand waiters for one lock.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -9,7 +9,7 @@ use tenure_core::{
 
 const WAITERS: u32 = 10_000;
 
-/// What a machine asked in one drain, and when it wants to be woken.
+/// Polls until `Wait`. Returns the requests, whether the lease was acquired, and the wake-up time.
 fn drain(lease: &mut Lease) -> (Vec<(OpId, RequestKind)>, bool, Option<Instant>) {
     let (mut requests, mut acquired) = (Vec::new(), false);
     loop {
@@ -39,7 +39,7 @@ fn waking_all_waiters_causes_bounded_requests_and_jittered_retries() {
     for (number, lease) in (0_u128..).zip(&mut crowd) {
         let entropy = number.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835).to_le_bytes();
         lease.handle(now, Input::Acquire { entropy, wait: Wait::Forever });
-        // Busy; a watch; what was missed before it was there; busy again.
+        // The waiter tries, starts a watch, and tries again in case it missed a release.
         for reply in [busy, Reply::Watching, busy] {
             let (op, _) = one(&drain(lease).0);
             lease.handle(now, Input::Reply { op, reply, as_of: None });
@@ -47,7 +47,7 @@ fn waking_all_waiters_causes_bounded_requests_and_jittered_retries() {
         assert!(drain(lease).0.is_empty());
     }
 
-    // The holder lets go, and everybody is told three times over.
+    // The holder releases, and every waiter gets three hints.
     now = Instant::from_micros(1_000_000);
     let mut wakes: BTreeMap<u64, u32> = BTreeMap::new();
     let mut holders = 0;
@@ -57,7 +57,7 @@ fn waking_all_waiters_causes_bounded_requests_and_jittered_retries() {
         let RequestKind::Acquire { nonce, term: ttl, .. } = kind else { panic!("{kind:?}") };
         lease.handle(now, Input::Hint);
         lease.handle(now, Input::Hint);
-        assert!(drain(lease).0.is_empty(), "a hint asks nothing beside a question under way");
+        assert!(drain(lease).0.is_empty(), "a hint must not cause a concurrent request");
         if holders == 0 {
             let token = Token::new(2).unwrap();
             let reply = Reply::Granted { nonce, token, promise: Promise::Term(ttl) };
@@ -65,7 +65,7 @@ fn waking_all_waiters_causes_bounded_requests_and_jittered_retries() {
             holders += u32::from(drain(lease).1);
             continue;
         }
-        // What was hinted at meanwhile is worth one more question, and no third.
+        // The hints that arrived during the request cause exactly one more request.
         lease.handle(now, Input::Reply { op, reply: busy, as_of: None });
         let (op, _) = one(&drain(lease).0);
         lease.handle(now, Input::Reply { op, reply: busy, as_of: None });
@@ -75,7 +75,7 @@ fn waking_all_waiters_causes_bounded_requests_and_jittered_retries() {
         *wakes.entry(pause.as_millis() as u64).or_default() += 1;
     }
     assert_eq!(holders, 1);
-    // L6: nobody's next question meets everybody else's.
+    // L6: the next polls are spread over time.
     let most = wakes.values().max().copied().unwrap_or_default();
     assert!(most < WAITERS / 20, "{most} of {WAITERS} ask in the same millisecond");
 }

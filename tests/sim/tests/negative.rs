@@ -1,10 +1,10 @@
-//! Worlds in which an invariant must break. A simulation that cannot show it proves nothing.
+//! Shows that the checks fail when an assumption is broken, and pass at its limit.
 
 use std::collections::BTreeSet;
 
 use tenure_sim::{Failure, Profile, Settings, survey};
 
-/// The invariants that so many worlds of this weather break, each with how many of them.
+/// Returns how many seeds fail with this profile, and which invariants they break.
 fn broken(profile: Profile, seeds: u64) -> (usize, BTreeSet<&'static str>) {
     let mut settings = Settings::default();
     settings.profile = profile;
@@ -20,7 +20,7 @@ fn drift_at_the_bound_keeps_the_time_guarantee() {
 #[test]
 fn drift_one_ppm_beyond_the_bound_breaks_the_time_guarantee() {
     let (worlds, invariants) = broken(Profile::DriftBeyondBound, 300);
-    assert!(worlds > 150, "only {worlds} of 300 worlds noticed");
+    assert!(worlds > 150, "only {worlds} of 300 seeds failed");
     assert!(invariants.is_subset(&["S1", "S2"].into()), "{invariants:?}");
 }
 

@@ -1,8 +1,8 @@
-//! The simulation's share of the test run.
+//! Runs the main simulation, and checks that it is deterministic.
 
 use tenure_sim::{Settings, replay, replay_trace, run_all};
 
-/// How many seeds; `TENURE_SIM_SEEDS` asks for more.
+/// Returns the number of seeds, which `TENURE_SIM_SEEDS` overrides.
 fn seeds() -> u64 {
     let asked = std::env::var("TENURE_SIM_SEEDS").ok().and_then(|seeds| seeds.parse().ok());
     asked.unwrap_or(10_000)
@@ -15,7 +15,7 @@ fn every_invariant_holds_and_every_coverage_point_is_reached() {
         Err(failure) => panic!("{failure}"),
     };
     println!("{summary}");
-    assert_eq!(summary.coverage().missing(), [""; 0], "the seeds never came by these");
+    assert_eq!(summary.coverage().missing(), [""; 0], "coverage points not reached");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! A failure is told by a command that repeats it, also in a smaller world.
+//! A failure gives a command that reproduces it, also after shrinking.
 
 use tenure_sim::{Profile, Settings, run, shrink, survey};
 

@@ -102,7 +102,7 @@ fn summary(run: &Run, values: &mut Values) -> Result<()> {
     values.insert("sim.counted", grouped(number_before(text, " held contention and a fault")?));
     values.insert("sim.rate", grouped(number_before(text, " simulated years a core-day")?));
 
-    let met = scenarios(section(text, "scenarios:", "not to be met here:")?)?;
+    let met = scenarios(section(text, "scenarios:", "not covered by this run:")?)?;
     let rarest = met.iter().min_by_key(|scenario| scenario.times).context("no scenario")?;
     if rarest.times == 0 {
         bail!("never met: {}", rarest.what);

@@ -1,25 +1,25 @@
-//! How often a store is asked (L6): not before a pause is over, not long after, and not in step.
+//! Checks the lower and upper bounds of the pauses between requests (L6).
 
 use super::*;
 use crate::bounds::MAX_BACKOFF_TTL;
 
-/// When one kind of request may be sent again.
+/// The interval in which the next request of one kind is expected.
 #[derive(Clone, Copy, Debug)]
 struct Pause {
-    /// Of a place in a queue, only this attempt rests.
+    /// In a queue, the pause applies only to this attempt.
     nonce: Nonce,
-    /// When it began.
+    /// The start of the pause. No request may be sent before `until`.
     from: Micros,
     until: Micros,
-    /// The next request must have been planned by then.
+    /// The latest allowed wake-up time.
     at_most: Micros,
-    /// It ends when something hints that asking is worth while.
+    /// Whether a hint may end the pause early.
     ends_on_hint: bool,
-    /// How long it is was left to chance.
+    /// Whether its length must be random.
     jittered: bool,
 }
 
-/// The pauses of one machine.
+/// The expected pauses of one machine.
 #[derive(Debug)]
 pub(super) struct Backoff {
     ttl: Micros,
@@ -28,9 +28,9 @@ pub(super) struct Backoff {
     retry_refusals: bool,
     acquire_or_renew: Option<Pause>,
     claim: Option<Pause>,
-    /// A hint has come that no question has answered yet.
+    /// Whether a hint has arrived that has not yet ended a pause.
     hinted: bool,
-    /// The last pauses that were left to chance.
+    /// The lengths of the last three random pauses.
     pauses: [Micros; 3],
     known: usize,
 }
@@ -50,14 +50,14 @@ impl Backoff {
         }
     }
 
-    /// Nothing that was asked before matters any more.
+    /// Resets the state for a new generation.
     pub(super) fn begin(&mut self) {
         self.clear();
         self.hinted = false;
         self.known = 0;
     }
 
-    /// What was asked for last is gone, or is there.
+    /// Drops the current pauses.
     pub(super) fn clear(&mut self) {
         self.acquire_or_renew = None;
         self.claim = None;
@@ -67,8 +67,7 @@ impl Backoff {
         self.hinted = true;
     }
 
-    /// Another machine is busy with it: it is worth asking again within the bounds that were
-    /// configured, and when the other's term is over.
+    /// Expects a poll within the configured bounds, or sooner if the holder's TTL ends first.
     pub(super) fn busy(&mut self, request: Request, now: Micros, holder_ttl: Option<Duration>) {
         let (floor, ceiling) = self.poll;
         let left = holder_ttl.map_or(Micros::MAX, |left| left.as_micros() as Micros);
@@ -83,8 +82,8 @@ impl Backoff {
         *self.pause_for(request) = Some(pause);
     }
 
-    /// The store will hint when it is this attempt's turn, and says how long to wait at most before a
-    /// look whether that was lost.
+    /// Expects a queued waiter to claim after between half of `longest` and all of it, or at a
+    /// hint.
     pub(super) fn queued(&mut self, nonce: Nonce, now: Micros, longest: Duration) {
         let longest = (longest.as_micros() as Micros).max(MILLIS);
         self.claim = Some(Pause {
@@ -97,7 +96,7 @@ impl Backoff {
         });
     }
 
-    /// A request brought nothing. `holding` says that the machine holds the lease.
+    /// Expects a retry pause after a failure. `holding` is whether the machine holds the lease.
     pub(super) fn failed(
         &mut self,
         request: Request,
@@ -117,8 +116,8 @@ impl Backoff {
         *self.pause_for(request) = Some(pause);
     }
 
-    /// A request that was sent at `sent` has renewed for another `ttl`, of which so much may be spent
-    /// before the next.
+    /// Sets the earliest time of the next renewal: a third of `ttl` after `sent`, or
+    /// `max_renewal_delay` if that is less, but never immediately.
     pub(super) fn renewed(
         &mut self,
         request: Request,
@@ -127,7 +126,7 @@ impl Backoff {
         ttl: Duration,
         max_renewal_delay: Micros,
     ) {
-        // What a place was refused before it was renewed is worth asking for, where a hint says so.
+        // After a queue entry is renewed, a hint may also end the pause after a failed claim.
         if let Some(claim) = &mut self.claim {
             claim.ends_on_hint = true;
         }
@@ -143,7 +142,7 @@ impl Backoff {
         });
     }
 
-    /// `request` is sent.
+    /// Checks that `request` is not sent before its pause ends.
     pub(super) fn check_send(&mut self, request: Request, now: Micros) -> Result<(), Violation> {
         let (per_entry, hinted) = (self.per_entry, self.hinted);
         let Some(pause) = self.pause_for(request).take() else { return Ok(()) };
@@ -153,11 +152,11 @@ impl Backoff {
             self.hinted = false;
         }
         require(exempt || now >= pause.until, "L6", || {
-            format!("{request:?} at {now}, before a pause until {} is over", pause.until)
+            format!("{request:?} at {now}, before the pause ends at {}", pause.until)
         })
     }
 
-    /// Everything is said, and nothing in flight but for what undoes. `wake_at`: when it goes on.
+    /// Checks that a pause that starts now is not too long. Only cleanups may be in flight.
     pub(super) fn check_wake_time(
         &self,
         now: Micros,
@@ -168,14 +167,14 @@ impl Backoff {
                 continue;
             }
             require(wake_at.is_some_and(|at| at <= pause.at_most), "L6", || {
-                format!("sleeps until {wake_at:?}, though it should ask by {}", pause.at_most)
+                format!("sleeps until {wake_at:?}, but a request is due by {}", pause.at_most)
             })?;
         }
         Ok(())
     }
 
-    /// The last three pauses that were left to chance, if one has just begun. Machines do not pause
-    /// in step.
+    /// Returns the last three random pauses, if a new one has just started. The caller compares
+    /// them across machines.
     pub(super) fn jittered_pauses(
         &mut self,
         now: Micros,
@@ -185,7 +184,7 @@ impl Backoff {
             self.acquire_or_renew.as_mut().filter(|pause| pause.from == now && pause.jittered)?;
         pause.jittered = false;
         let length = wake_at?.checked_sub(now)?;
-        // The first pause of all is the shortest.
+        // Skip pauses of the minimum length: the first poll pause is not random.
         if pause.ends_on_hint && length <= self.poll.0 {
             return None;
         }
@@ -204,11 +203,11 @@ impl Backoff {
     }
 }
 
-/// The shortest and the longest pause after a request that brought nothing. With `retried`, even a
-/// permanent refusal must be followed by another request (L12).
+/// Returns the shortest and longest pause after a failure. With `retried`, even a permanent refusal
+/// must be followed by another request (L12).
 pub(super) fn pause_after(failure: Failure, ttl: Micros, retried: bool) -> (Micros, Micros) {
     let ttl = ttl.min(MAX_BACKOFF_TTL);
-    // Half of the first retry's, and the longest of all.
+    // Half of the initial backoff, and the maximum backoff.
     let (shortest, longest) = (ttl / 128, ttl / 12);
     match failure {
         Failure::Refused { permanent: true, .. } if !retried => (Micros::MAX, Micros::MAX),

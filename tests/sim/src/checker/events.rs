@@ -1,4 +1,4 @@
-//! What a machine tells its application, and for how long it may sleep.
+//! Checks a machine's events and wake-up times.
 
 use super::*;
 use tenure_core::{DenyReason, Event, LossReason};
@@ -10,12 +10,12 @@ impl Checker {
         self.first_of_drain = true;
     }
 
-    /// Judges whether the release that has just ended revealed a loss.
+    /// Checks the value of `release_found_gone` when `Released` is reported (S9).
     pub(crate) fn check_release(&self, found_gone: bool) -> Result<(), Violation> {
         self.releases.check_found_gone(found_gone, self.now)
     }
 
-    /// Judges one output. `held`: the claim at the instant of the last `handle`.
+    /// Checks one output. `held` is the machine's `held()` at the time of the last input.
     pub(crate) fn on_output(
         &mut self,
         output: &AnyOutput,
@@ -36,7 +36,7 @@ impl Checker {
             AnyOutput::Election(_) => Ok(()),
             AnyOutput::Wait(until) => {
                 require(until.is_none_or(|at| at.as_micros() > self.now), "C4", || {
-                    format!("told to wait until {until:?} at {}", self.now)
+                    format!("`Wait({until:?})` is not in the future at {}", self.now)
                 })?;
                 self.wake_at = until.map(Instant::as_micros);
                 self.drained = true;
@@ -46,7 +46,7 @@ impl Checker {
                     self.check_no_leftovers()?;
                 }
                 require(held.is_none() || self.regressed.is_none(), "S13", || {
-                    format!("that token {:?} went back was not told", self.regressed)
+                    format!("no `TokenWentBack` for token {:?}", self.regressed)
                 })?;
                 if self.stage == Stage::Waiting && self.grant.is_none() {
                     self.wait.check_still_waiting(self.now, until)?;
@@ -56,7 +56,8 @@ impl Checker {
         }
     }
 
-    /// It asks again in time for whatever it still wants, and is owed.
+    /// Checks that the machine wakes in time for its next retry or cleanup, and has no unreported
+    /// result.
     fn check_wake_time(&mut self, held: Option<Held>) -> Result<(), Violation> {
         let (now, wake_at) = (self.now, self.wake_at);
         let acquiring = self.stage == Stage::Waiting && self.grant.is_none();
@@ -66,7 +67,7 @@ impl Checker {
             self.backoff.check_wake_time(now, wake_at)?;
         }
         require(!renewing || self.stage != Stage::AtRisk || self.at_risk, "C1", || {
-            "that a renewal succeeded after `AtRisk` was not told".into()
+            "no `Recovered` after a successful renewal".into()
         })?;
         let result_pending =
             self.app_released && !matches!(self.stage, Stage::Over | Stage::Closed);
@@ -74,7 +75,7 @@ impl Checker {
         self.releases.check_wake_time(now, wake_at, result_pending, overflowed)
     }
 
-    /// Three pauses in a row that were left to chance, if one has just begun.
+    /// Returns the last three random pauses, if a new one has just started.
     pub(crate) fn pauses(&mut self) -> Option<[Micros; 3]> {
         if self.in_flight.is_empty() {
             self.backoff.jittered_pauses(self.now, self.wake_at)
@@ -83,7 +84,8 @@ impl Checker {
         }
     }
 
-    /// Whoever was told that it holds is told in time that it must stop, and that it has lost.
+    /// Checks that `Stopping` and `Lost` are not overdue, and that the machine wakes in time to
+    /// report them (S21).
     fn check_stop_events(
         &self,
         wake_at: Option<Instant>,
@@ -94,19 +96,21 @@ impl Checker {
         {
             return Ok(());
         }
-        require(held.is_some(), "S21", || "the loss was not told".into())?;
+        require(held.is_some(), "S21", || "the loss was not reported".into())?;
         let Some(Held { basis: Basis::Term { until }, .. }) = held else { return Ok(()) };
         let until = until.as_micros();
         let next =
             if self.stage == Stage::Stopping { until } else { until.saturating_sub(self.grace) };
         require(self.now < next, "S21", || {
-            format!("no `Stopping` at {}, {next} or later", self.now)
+            format!("no `Stopping` at {}, although it was due at {next}", self.now)
         })?;
         require(wake_at.is_some_and(|at| at.as_micros() <= next), "S21", || {
             format!("sleeps until {wake_at:?}, beyond {next}")
         })
     }
 
+    /// Checks that `event` is allowed in the current stage (C1) and has a cause, and advances the
+    /// stage.
     fn on_event(
         &mut self,
         event: Event,
@@ -127,11 +131,13 @@ impl Checker {
                 }
                 let claimed = held.map(|held| held.token);
                 require(self.app_released || claimed == Some(token), "S21", || {
-                    format!("told of token {token}, but what is held is {held:?}")
+                    format!("`Acquired` has token {token}, but `held()` is {held:?}")
                 })?;
             }
             (Event::AtRisk, Acquired | AtRisk) => {
-                require(stage == Acquired || !self.at_risk, "C1", || "alarmed twice".into())?;
+                require(stage == Acquired || !self.at_risk, "C1", || {
+                    "`AtRisk` was repeated".into()
+                })?;
                 self.at_risk = true;
                 self.stage = AtRisk;
                 coverage.note(Covered::AtRisk);
@@ -150,11 +156,16 @@ impl Checker {
                 require(
                     self.renewal_attempts.is_none_or(|renewal_attempts| renewal_attempts > 1),
                     "L2",
-                    || format!("told to stop after {:?} attempts to renew", self.renewal_attempts),
+                    || {
+                        format!(
+                            "`Stopping` after only {:?} renewal attempts",
+                            self.renewal_attempts
+                        )
+                    },
                 )?;
                 let claimed = held.map(|held| held.basis);
                 require(self.session || claimed == Some(Basis::Term { until }), "S21", || {
-                    format!("told to stop by {until:?}, but the holding is {claimed:?}")
+                    format!("`Stopping` has deadline {until:?}, but the basis is {claimed:?}")
                 })?;
             }
             (Event::Lost { reason }, Waiting | Acquired | AtRisk | Stopping) => {
@@ -172,7 +183,9 @@ impl Checker {
                 } else {
                     "L4"
                 };
-                require(known, invariant, || format!("{event:?}, not {:?}", self.loss_reasons))?;
+                require(known, invariant, || {
+                    format!("{event:?}, expected one of {:?}", self.loss_reasons)
+                })?;
                 coverage.note(match reason {
                     LossReason::Expired => Covered::LostExpired,
                     LossReason::Gone => Covered::LostGone,
@@ -184,7 +197,7 @@ impl Checker {
                 self.stage = Over;
             }
             (Event::Released { confirmed }, Waiting | Acquired | AtRisk | Stopping) => {
-                require(self.app_released, "C1", || format!("{event:?} that nobody asked for"))?;
+                require(self.app_released, "C1", || format!("{event:?} without a release"))?;
                 self.releases.check_released(confirmed, self.now)?;
                 coverage.note(if confirmed {
                     Covered::ReleasedConfirmed

@@ -1,3 +1,5 @@
+//! Checks that a machine sends a cleanup for everything that it may have left in a store (S7).
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use tenure_core::{Nonce, OpId};
@@ -7,22 +9,23 @@ use crate::{
     violation::{Violation, require},
 };
 
-/// What one machine's requests may have left in the store: each must be undone before the machine
-/// says that nothing is owed (S7, S10).
+/// The locks and queue entries that one machine's requests may have created at one site.
 #[derive(Debug, Default)]
 pub(crate) struct Leftovers {
-    /// So many debts are remembered in any case, of those that can be seen from outside.
+    /// How many pending cleanups the machine is required to remember.
     capacity: usize,
+    /// Requests that may have created a lock or an entry, with no cleanup sent since.
     open: BTreeMap<OpId, Nonce>,
-    /// Those of them whose answer has come.
+    /// The requests in `open` that are known to have taken the lock.
     answered: BTreeSet<OpId>,
-    /// When an attempt was first undone: a term later its lease has lapsed by itself.
+    /// When the first cleanup was sent for each nonce.
     cleanup_sent_at: BTreeMap<Nonce, Micros>,
-    /// Undone, as far as we know, but the store has not said so.
+    /// Nonces with an unacknowledged cleanup, which may use up the machine's capacity.
     unconfirmed: BTreeSet<Nonce>,
-    /// The machine undoes them once more: a grant came while the release was under way.
+    /// Nonces that may need a second cleanup, because a grant arrived during the first.
     again: BTreeSet<Nonce>,
-    /// More was open at once than a machine's memory must hold. That is safe, for a ghost lapses.
+    /// Disables the check, usually because `capacity` was exceeded. The machine may then drop a
+    /// cleanup, which is safe because the lock expires.
     overflowed: bool,
 }
 
@@ -31,13 +34,13 @@ impl Leftovers {
         Self { capacity, ..Self::default() }
     }
 
-    /// `op` may leave something under `nonce`.
+    /// Records that `op` may create a lock or a queue entry for `nonce`.
     pub(crate) fn open(&mut self, op: OpId, nonce: Nonce) {
         self.open.insert(op, nonce);
         self.note_overflow();
     }
 
-    /// The machine may undo `nonce` here, though nothing of it is known to be here.
+    /// Records that the machine may clean up `nonce` here, but is not required to.
     pub(crate) fn may_clean_up(&mut self, nonce: Nonce) {
         if !self.unconfirmed.insert(nonce) {
             self.again.insert(nonce);
@@ -52,21 +55,22 @@ impl Leftovers {
         }
     }
 
-    /// `op` has taken the lock.
+    /// Records that `op` took the lock.
     pub(crate) fn locked(&mut self, op: OpId) {
         if self.open.contains_key(&op) {
             self.answered.insert(op);
         }
     }
 
-    /// Somebody else has the lock, so what `nonce` was known to have taken has lapsed. What was not
-    /// answered may yet be executed.
+    /// Drops the confirmed locks of `nonce`, because another nonce owns the lock now. Unanswered
+    /// requests stay open, since they may still be executed.
     pub(crate) fn expired(&mut self, nonce: Nonce) {
         let Self { open, answered, .. } = self;
         open.retain(|op, open| *open != nonce || !answered.contains(op));
     }
 
-    /// `op` has left nothing. `late`: the machine had stopped to listen, and may undo it all the same.
+    /// Records that `op` created nothing. If the reply was `late`, the machine may still send a
+    /// cleanup.
     pub(crate) fn had_no_effect(&mut self, op: OpId, late: bool) {
         if let Some(nonce) = self.open.remove(&op)
             && late
@@ -75,27 +79,27 @@ impl Leftovers {
         }
     }
 
-    /// The store is told to forget `nonce`, at `now`.
+    /// Records that a cleanup for `nonce` was sent at `now`.
     pub(crate) fn cleanup_sent(&mut self, nonce: Nonce, now: Micros) {
         self.open.retain(|_, open| *open != nonce);
         self.cleanup_sent_at.entry(nonce).or_insert(now);
         self.unconfirmed.insert(nonce);
     }
 
-    /// The store has done as it was told. What came since then is still open.
+    /// Records that a cleanup was acknowledged. Requests opened since it was sent stay open.
     pub(crate) fn acknowledge(&mut self, nonce: Nonce) {
         if !self.again.remove(&nonce) {
             self.unconfirmed.remove(&nonce);
         }
     }
 
-    /// The store has nothing of `nonce`.
+    /// Records that the store has no lock or entry for `nonce`.
     pub(crate) fn confirm_absent(&mut self, nonce: Nonce) {
         self.open.retain(|_, open| *open != nonce);
         self.unconfirmed.remove(&nonce);
     }
 
-    /// More was open at once, with `in_progress` that are being undone, than a machine must remember.
+    /// Returns whether `capacity` has been exceeded, counting the cleanups `in_progress`.
     pub(crate) fn has_overflowed(&mut self, in_progress: usize) -> bool {
         let open = self.open.values().enumerate();
         let first = |(at, nonce)| !self.open.values().take(at).any(|known| known == nonce);
@@ -108,19 +112,20 @@ impl Leftovers {
         self.cleanup_sent_at.contains_key(&nonce)
     }
 
-    /// The clock went back: when a lease lapses cannot be told any more.
+    /// Skips the next check, because expiry times are unknown after the clock went back.
     pub(crate) fn disable_check(&mut self) {
         self.overflowed = true;
     }
 
-    /// Nothing is said to be owed any more. `max_lifetime`: how long a lease lasts after it was undone in vain.
+    /// Checks that a closed machine has no open request, and resets the state. A nonce is exempt if
+    /// its first cleanup was sent at least `max_lifetime` ago.
     pub(crate) fn close(&mut self, now: Micros, max_lifetime: Micros) -> Result<(), Violation> {
         let cleanup_sent_at = &self.cleanup_sent_at;
         let expired =
             |nonce| cleanup_sent_at.get(nonce).is_some_and(|at| now.abs_diff(*at) >= max_lifetime);
         let pending = self.open.iter().find(|(_, nonce)| !expired(nonce));
         require(self.overflowed || pending.is_none(), "S7", || {
-            format!("nothing is said to be owed, but {pending:?} was never undone")
+            format!("closed without a cleanup for {pending:?}")
         })?;
         self.open.clear();
         self.answered.clear();

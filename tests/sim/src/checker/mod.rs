@@ -1,4 +1,7 @@
-//! One machine's conduct, judged from outside: what it was told, what it said, what it claims.
+//! Checks one machine using only its inputs, outputs and public getters.
+//!
+//! The driver calls [`Checker::before`] and [`Checker::after`] around each input, and
+//! [`Checker::on_output`] for each output. All times are on the client's clock.
 
 mod backoff;
 mod events;
@@ -27,7 +30,7 @@ use crate::{
     violation::{Violation, require},
 };
 
-/// The books kept on one machine, from its creation to its crash.
+/// The expected state of one machine, from its creation until its process crashes.
 #[derive(Debug)]
 pub(crate) struct Checker {
     instance: u32,
@@ -39,60 +42,67 @@ pub(crate) struct Checker {
     generation: u32,
     sequence: u32,
     stage: Stage,
-    /// The application gave a lease back that was held.
+    /// Whether the application released a held lease in this generation.
     app_released: bool,
     wait: WaitState,
     backoff: Backoff,
     releases: Releases,
-    /// Why what was held is lost, where it is and was not told.
+    /// The reasons that `Lost` may give, set when `held()` becomes `None`. If empty, any is
+    /// allowed.
     loss_reasons: Vec<LossReason>,
-    /// Sessions of which nothing is known since a request on them brought no answer (S10).
+    /// Sessions whose state is unknown, because a request on them got no valid reply (S10).
     unknown_sessions: Vec<Nonce>,
-    /// The watch that was asked for and not ended.
+    /// The nonce of the `Watch` that has no `Unwatch` yet.
     watched: Option<Nonce>,
-    /// The highest counter that a node has told.
+    /// The highest token counter that any node has reported.
     counter: Option<Token>,
-    /// The last attempt at the nodes, the token that it offered, and to which of them.
+    /// The nonce and token of the last quorum `Lock`, and the nodes that it was sent to.
     offered: Option<(Nonce, Token, Vec<usize>)>,
     highest: Option<Token>,
-    /// What is claimed since the last input.
+    /// The machine's `held()` after the last input.
     held: Option<Held>,
-    /// The clock went back unseen, so nothing is proven about deadlines until the next generation.
+    /// The clock went back, possibly unnoticed by the machine. Deadlines are not checked until the
+    /// next generation.
     clock_distrusted: bool,
     grant: Option<Grant>,
     last_nonce: Option<Nonce>,
-    /// When it was first asked for.
+    /// When `last_nonce` was first sent.
     first_sent_at: Micros,
-    /// S3: per nonce, the latest deadline that an answered request can justify.
+    /// The current nonce, and the latest deadline that its replies justify (S3). For a session, the
+    /// latest `last_ok`.
     justified: Option<(Nonce, Micros)>,
     last_ttl: Option<Duration>,
-    /// Or the term that was asked for, of a place.
+    /// A queue entry's renewal requested less than `last_ttl`, so the machine may be using either
+    /// TTL.
     ttl_is_ambiguous: bool,
-    /// The last grant's token, if it did not exceed the highest seen before, until that is told.
+    /// A granted token for which `TokenWentBack` has yet to be reported.
     regressed: Option<Token>,
     in_flight: Vec<Sent>,
-    /// Where and when the last requests that may take the lock were sent.
+    /// The site and send time of recent acquires, in a ring indexed by sequence number.
     recent_acquires: [Option<(OpId, usize, Micros)>; 64],
     last_renewed: u32,
-    /// How often the last attempt was asked for.
+    /// How often an acquire with `last_nonce` was sent to site 0.
     send_count: u32,
-    /// What may be left at each site.
+    /// What may need a cleanup, for each site.
     leftovers: Vec<Leftovers>,
     votes: Votes,
-    /// Renewals sent since the last good one, where none of them had to be late (D7).
+    /// Renewals sent since the last success. `None` if D7 does not promise two attempts, as after a
+    /// late timer or a refusal.
     renewal_attempts: Option<u32>,
     wake_at: Option<Micros>,
-    /// What it plans for later it does at this instant at the earliest, as far as that is known.
+    /// The wake-up time that applied before this input. `None` if the machine was not drained.
     planned_wake: Option<Micros>,
     drained: bool,
     ttl: Duration,
     renewals_failed: u32,
     recoveries: u32,
-    /// No renewal has succeeded since the last alarm.
+    /// Whether no renewal has succeeded since the last `AtRisk`.
     at_risk: bool,
     first_of_drain: bool,
 }
 
+/// The state of a generation according to its events. `Over` is between `Lost`, `Released` or
+/// `Denied`, and `Closed`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Closed,
@@ -119,21 +129,23 @@ struct Sent {
     respond_by: Micros,
 }
 
-/// What a machine claimed right before an input, at the input's own instant.
+/// The machine's state just before an input, evaluated at the time of that input.
 #[derive(Debug)]
 pub(crate) struct Before {
     held: Option<Held>,
     highest: Option<Token>,
     /// The request that the input answers, if it was still outstanding.
     answers: Option<Sent>,
-    /// The input's instant alone is enough to end what is held.
+    /// Whether the time alone may end the lease: the clock went back, or a session's request timed
+    /// out.
     over: bool,
     went_back: bool,
 }
 
 impl Checker {
     pub(crate) fn new(instance: u32, plan: &ClientPlan, kind: Kind) -> Self {
-        // Of its three, a quorum may keep one for a node that was silent when the round was decided.
+        // A machine remembers three cleanups. A quorum may use one for a node that had not replied
+        // when the round ended.
         let capacity = if kind.is_quorum() { 2 } else { 3 };
         Self {
             instance,
@@ -198,22 +210,22 @@ impl Checker {
         self.stage == Stage::Closed
     }
 
-    /// The application was told that it has the lease, and not yet that it has not.
+    /// Returns whether `Acquired` was reported, and neither `Lost` nor `Released` since.
     pub(crate) fn app_holds(&self) -> bool {
         matches!(self.stage, Stage::Acquired | Stage::AtRisk | Stage::Stopping)
     }
 
-    /// The attempt that the present holding rests on.
+    /// Returns the nonce of this generation's grant.
     pub(crate) fn nonce(&self) -> Option<Nonce> {
         self.grant.map(|grant| grant.nonce)
     }
 
-    /// Nobody waits for `nonce` any more.
+    /// Returns whether the attempt with `nonce` was replaced or has ended.
     pub(crate) fn has_abandoned(&self, nonce: Nonce) -> bool {
         self.last_nonce != Some(nonce) || matches!(self.stage, Stage::Over | Stage::Closed)
     }
 
-    /// A request in flight that may be granted the lock, for another attempt than `nonce`.
+    /// Returns an acquire or claim in flight to `site` that has a different nonce.
     pub(crate) fn op_of_other_attempt(&self, site: usize, nonce: Nonce) -> Option<OpId> {
         let may = |sent: &&Sent| sent.request.acquires() || Class::of(sent.request) == Class::Claim;
         let other = |sent: &&Sent| sent.site == site && sent.request.nonce() != nonce;
@@ -224,6 +236,8 @@ impl Checker {
         self.in_flight.iter().any(|sent| what(&sent.request))
     }
 
+    /// Times out overdue requests, matches `input` to its request, and captures the machine's
+    /// state.
     pub(crate) fn before(
         &mut self,
         now: Micros,
@@ -269,7 +283,7 @@ impl Checker {
         Before { held, highest, answers, over, went_back }
     }
 
-    /// Judges what one `handle` did to what is claimed.
+    /// Checks how `input` changed the machine's state, and returns its new `held()`.
     pub(crate) fn after(
         &mut self,
         now: Micros,
@@ -288,7 +302,7 @@ impl Checker {
         if held.is_some() {
             let older = machine.held(Instant::from_micros(now.saturating_sub(1)));
             require(older.is_none(), "S23", || {
-                format!("a reading from before {now} is believed: {older:?}")
+                format!("held at a time before the last input at {now}: {older:?}")
             })?;
         }
         if before.went_back {
@@ -313,10 +327,10 @@ impl Checker {
                 if *input == AnyInput::Hint {
                     self.backoff.hint();
                 }
-                require_unchanged(before, held, "S27", "what grants nothing")?;
+                require_unchanged(before, held, "S27", "an input that is not a reply")?;
             }
             AnyInput::Release | AnyInput::Cancel => {
-                require(held.is_none(), "D4", || "still held after it was given back".into())?;
+                require(held.is_none(), "D4", || "still held after the release".into())?;
                 if before.held.is_some() && !before.went_back {
                     self.app_released = true;
                     if let Some(nonce) = self.nonce() {
@@ -378,13 +392,13 @@ impl Checker {
         Ok(held)
     }
 
-    /// What must be true of a claim at any moment.
+    /// Checks that a held lease has a grant, that grant's token, and a justified deadline.
     pub(crate) fn check_held(&self, now: Micros, held: Option<Held>) -> Result<(), Violation> {
         let Some(held) = held else { return Ok(()) };
         require(!matches!(self.stage, Stage::Over | Stage::Closed), "S5", || {
             format!("held again after the end of generation {}: {held:?}", self.generation)
         })?;
-        require(!self.app_released, "S5", || "held after it was given back".into())?;
+        require(!self.app_released, "S5", || "held after the release".into())?;
         let Some(grant) = self.grant else {
             return require(false, "S6", || format!("held without a grant: {held:?}"));
         };
@@ -397,7 +411,7 @@ impl Checker {
             return require(false, "S3", || format!("an unknown basis {:?}", held.basis));
         };
         if matches!(held.basis, Basis::Term { .. }) {
-            require(!self.session, "S10", || "a term without one that a store promised".into())?;
+            require(!self.session, "S10", || "a session lease has a TTL deadline".into())?;
             require(basis_time.as_micros() > now, "S21", || {
                 format!("held at {now}, after its deadline {}", basis_time.as_micros())
             })?;
@@ -406,14 +420,14 @@ impl Checker {
         let exempt = self.clock_distrusted || self.outcomes_only;
         require(exempt || Some(basis_time.as_micros()) <= justified, "S3", || {
             format!(
-                "the holding rests on {}, but the requests answered justify no more than {justified:?}",
+                "the lease's basis is {}, but the replies justify at most {justified:?}",
                 basis_time.as_micros()
             )
         })
     }
 
     fn begin(&mut self, wait: Wait) {
-        // What came too late for the last generation is undone in this one.
+        // Cleanups of the previous generation's late grants continue in this one.
         self.in_flight.retain(|sent| Class::of(sent.request).is_cleanup());
         self.generation += 1;
         self.stage = Stage::Waiting;
@@ -438,7 +452,7 @@ impl Checker {
         held: Option<Held>,
     ) -> Result<(), Violation> {
         let Some(sent) = before.answers else {
-            return require_unchanged(before, held, "S6", "a failure of a request that is over");
+            return require_unchanged(before, held, "S6", "a late failure");
         };
         let now = self.now;
         if let Failure::Refused { permanent: true, .. } = failure {
@@ -462,7 +476,9 @@ impl Checker {
         }
         let sets_ttl = sent.request.acquires() || sent.request.renews();
         if sets_ttl && self.session && failure == Failure::Unknown {
-            return require(held.is_none(), "S10", || "held on a session that fell silent".into());
+            return require(held.is_none(), "S10", || {
+                "held on a session in an unknown state".into()
+            });
         }
         let late = self.votes.fail(&sent) && matches!(sent.request, Request::Node(_));
         if sent.request.renews() {
@@ -477,7 +493,7 @@ impl Checker {
         require_unchanged(before, held, "S11", "a failure")
     }
 
-    /// The time for an answer to `sent` is over.
+    /// Records that `sent` has timed out.
     fn on_timeout(&mut self, sent: &Sent, now: Micros) {
         self.votes.fail(sent);
         if sent.request.renews() {
@@ -508,7 +524,7 @@ impl Checker {
         }
     }
 
-    /// Whether the machine still waits for the answer to `sent`, as far as can be seen from outside.
+    /// Returns whether the machine is known to still need the reply to `sent`.
     fn awaits(&self, sent: &Sent, before: &Before) -> bool {
         let nonce = sent.request.nonce();
         if before.held.is_some() {
@@ -522,19 +538,19 @@ impl Checker {
         if !matches!(Class::of(sent.request), Class::SetsTtl | Class::Claim) {
             return false;
         }
-        // A place that was kept too short may be gone.
+        // The machine may have abandoned a queue entry whose TTL has run out.
         let kept = self.justified.is_some_and(|(known, at)| known == nonce && self.now < at);
         sent.request.acquires() || kept && !self.ttl_is_ambiguous
     }
 
-    /// Nothing is known of a session any more on which a request brought no answer.
+    /// On a session store, records that the session of `nonce` must not be used again.
     fn mark_session_unknown(&mut self, nonce: Nonce) {
         if self.session {
             self.unknown_sessions.push(nonce);
         }
     }
 
-    /// What was held is not held any more: by what it can have been lost.
+    /// If this input ended the lease, records which loss reasons are correct.
     fn note_loss(&mut self, before: &Before, input: &AnyInput, held: Option<Held>) {
         let Some(last) = self.held.take().filter(|_| held.is_none()) else { return };
         let timed = matches!(last.basis, Basis::Term { .. });
@@ -549,18 +565,20 @@ impl Checker {
                     | Answer::Node(NodeReply::Gone | NodeReply::Locked { .. } | NodeReply::Busy { .. }),
                 ..
             } => vec![LossReason::Gone],
-            // A shorter term, of which nothing is left.
+            // A renewal granted a shorter TTL, which has already run out.
             _ if timed => vec![LossReason::Expired],
             _ => vec![LossReason::SessionUnknown],
         };
     }
 
-    /// Whether a renewal that succeeds right now must count.
+    /// Returns whether the grace period has not started, so that a renewal can still extend the
+    /// lease.
     fn could_extend(&self, before: &Before) -> bool {
         until(before.held).is_some_and(|until| until.saturating_sub(self.grace) > self.now)
     }
 
-    /// A grant or a place came that nothing waits for. The live attempt's own is not released.
+    /// Records a grant or queue entry for a request that has ended. It needs a cleanup unless its
+    /// attempt is still active.
     fn on_late_grant(
         &mut self,
         op: OpId,
@@ -573,7 +591,7 @@ impl Checker {
         }
         let known = self.recent_acquires[op.sequence as usize % self.recent_acquires.len()];
         let Some((_, site, sent)) = known.filter(|(known, ..)| *known == op) else {
-            // Too old to tell where it came from.
+            // The request is no longer in the ring, so its site is unknown.
             self.leftovers.iter_mut().for_each(|leftovers| leftovers.may_clean_up(nonce));
             return;
         };
@@ -602,6 +620,7 @@ impl Checker {
         self.renewals_failed = 0;
     }
 
+    /// Allows a deadline up to the send time plus the usable part of `ttl` (D1).
     fn justify(&mut self, nonce: Nonce, sent_at: Micros, ttl: Duration) {
         self.last_ttl = Some(ttl);
         if self.deductions.usable(ttl) <= self.grace {
@@ -617,13 +636,13 @@ impl Checker {
     fn raise(&mut self, nonce: Nonce, to: Micros) {
         self.justified = match self.justified {
             Some((known, at)) if known == nonce => Some((nonce, at.max(to))),
-            // An answer for an attempt that was given up justifies nothing.
+            // A reply for an abandoned attempt justifies no deadline.
             Some(known) if self.last_nonce != Some(nonce) => Some(known),
             Some(_) | None => Some((nonce, to)),
         };
     }
 
-    /// Whether the term granted was more or less than what was asked for, or of no use.
+    /// Counts a granted TTL that is unusable, or differs from the requested one.
     fn note_granted_ttl(&self, ttl: Duration, coverage: &mut Coverage) {
         if self.deductions.usable(ttl) == 0 {
             coverage.note(Covered::TtlUnusable);
@@ -634,13 +653,13 @@ impl Checker {
         }
     }
 
-    /// A machine remembers only so much of what it owes.
+    /// Returns whether any site has needed more cleanups than the machine must remember.
     fn has_overflowed(&mut self) -> bool {
         let releases = &self.releases;
         let over = |(site, leftovers): (_, &mut Leftovers)| {
             leftovers.has_overflowed(releases.pending_at(site))
         };
-        // Each of them, since each takes note of it.
+        // No short circuit: the call also updates each site's flag.
         self.leftovers.iter_mut().enumerate().map(over).fold(false, |any, one| any | one)
     }
 
@@ -658,7 +677,7 @@ fn until(held: Option<Held>) -> Option<Micros> {
     }
 }
 
-/// The input must not have changed what is claimed, unless time did.
+/// Checks that the input did not change `held()`, unless the time alone ended the lease.
 fn require_unchanged(
     before: &Before,
     held: Option<Held>,
@@ -666,6 +685,6 @@ fn require_unchanged(
     what: &str,
 ) -> Result<(), Violation> {
     require(before.held == held || before.over && held.is_none(), invariant, || {
-        format!("{what} turned {:?} into {held:?}", before.held)
+        format!("{what} changed `held()` from {:?} to {held:?}", before.held)
     })
 }

@@ -1,13 +1,13 @@
-//! What a machine gives back to the store: until when it goes on, and what it says of it (L5, S10).
+//! Checks how a machine retries releases and disconnects, and reports their result (L5, S9, S10).
 
 use super::{backoff::pause_after, *};
 use crate::client::MAX_SITES;
 
-/// What one machine has to undo, as far as it has begun to.
+/// The cleanups that one machine has started.
 #[derive(Debug)]
 pub(super) struct Releases {
     ttl: Micros,
-    /// L1: a term later than its release was sent, a lease is gone by itself.
+    /// How long after its release was sent a lease has certainly expired (L1).
     max_lifetime: Micros,
     attempt_timeout: Micros,
     session: bool,
@@ -16,10 +16,10 @@ pub(super) struct Releases {
     quorum: bool,
     majority: usize,
     sites: usize,
-    /// The undo under way at each site.
+    /// The cleanup in flight to each site.
     in_flight: [Option<(OpId, Nonce)>; MAX_SITES],
     pending: Vec<Cleanup>,
-    /// Until then something may lapse that was sent by the old clock.
+    /// Retries are not checked until this time, because the clock went back.
     unchecked_until: Micros,
     app_release: Option<AppRelease>,
 }
@@ -28,19 +28,20 @@ pub(super) struct Releases {
 struct Cleanup {
     site: usize,
     nonce: Nonce,
-    /// When it is gone by itself: at the earliest, and at the latest.
+    /// The earliest and latest time at which the machine may consider the lock expired.
     expires: (Micros, Micros),
-    /// It is not sent again before, and must be by.
+    /// A retry must be sent between `not_before` and `due`.
     not_before: Micros,
     due: Micros,
-    /// Nothing but the end of the session will do.
+    /// Whether the session must be closed, because a release on it was refused permanently or got
+    /// no reply.
     must_disconnect: bool,
     is_disconnect: bool,
-    /// The store has said that it is over; unless it is sent again.
+    /// Whether the store has acknowledged the last request.
     done: bool,
 }
 
-/// The release that the application asked for.
+/// The release that the application requested.
 #[derive(Debug)]
 struct AppRelease {
     nonce: Nonce,
@@ -54,7 +55,7 @@ struct AppRelease {
     copies: [u32; MAX_SITES],
     /// The sites that answered `Gone` to the only copy, before the deadline.
     gone: [bool; MAX_SITES],
-    /// It may have to be sent twice, or came to nothing with its session.
+    /// Whether a late grant, a lost session or a clock jump has made the expected result uncertain.
     ambiguous: bool,
 }
 
@@ -77,7 +78,7 @@ impl Releases {
         }
     }
 
-    /// The application gives back what it holds under `nonce`. That goes before any other.
+    /// Records the application's release. On a single store, it preempts a cleanup in flight.
     pub(super) fn app_releases(&mut self, nonce: Nonce, held: Option<Held>, now: Micros) {
         let deadline = match held.map(|held| held.basis) {
             Some(Basis::Term { until }) => Some(until.as_micros()),
@@ -99,6 +100,7 @@ impl Releases {
         }
     }
 
+    /// Records a cleanup request, and checks its kind (S10) and the pause before it (L6).
     pub(super) fn sends(
         &mut self,
         site: usize,
@@ -117,7 +119,7 @@ impl Releases {
         }
         let is_disconnect = !request.releases();
         let max_lifetime = if is_disconnect { Micros::MAX } else { now + self.max_lifetime };
-        // One that has lapsed is owed anew.
+        // If an earlier cleanup of this nonce has expired, this request starts a new one.
         self.remove_expired(now);
         let Some(pending) = self.find(site, nonce) else {
             let (not_before, due, must_disconnect) = (0, 0, false);
@@ -136,18 +138,18 @@ impl Releases {
         if is_disconnect {
             pending.expires = (max_lifetime, max_lifetime);
         } else if pending.done {
-            // It may be owed anew.
+            // This may be a new cleanup, with a later expiry.
             pending.expires.1 = max_lifetime;
         }
         pending.is_disconnect = is_disconnect;
         pending.done = false;
         let (not_before, closes) = (pending.not_before, pending.must_disconnect);
         require(is_disconnect || !closes, "S10", || {
-            format!("{request:?} on a session that refused it, or fell silent")
+            format!("{request:?} on a session that must be disconnected")
         })?;
-        // What a quorum's lease asks for again is sent at once.
+        // A quorum sends at once when its inner lease retries the release.
         require(is_disconnect || self.quorum || now >= not_before, "L6", || {
-            format!("{request:?} at {now}, before a pause until {not_before} is over")
+            format!("{request:?} at {now}, before the pause ends at {not_before}")
         })
     }
 
@@ -203,7 +205,8 @@ impl Releases {
         pending.must_disconnect |= session && (permanent || failure == Failure::Unknown);
     }
 
-    /// What `nonce` left may have come after its undo.
+    /// Allows an immediate new cleanup of `nonce`, whose acquire may have been executed after the
+    /// last one.
     pub(super) fn on_possible_late_effect(&mut self, nonce: Nonce) {
         for pending in self.pending.iter_mut().filter(|pending| pending.nonce == nonce) {
             pending.not_before = 0;
@@ -223,7 +226,7 @@ impl Releases {
         self.on_possible_late_effect(nonce);
     }
 
-    /// Nothing that was reckoned by the old clock counts.
+    /// Drops all times that were computed before the clock went back.
     pub(super) fn clock_went_back(&mut self, now: Micros) {
         self.unchecked_until = now + 2 * self.max_lifetime;
         self.in_flight = [None; MAX_SITES];
@@ -257,22 +260,27 @@ impl Releases {
         })
     }
 
-    /// The application is told how its release ended.
+    /// Checks `Released`: a confirmed release needs acknowledgements, and an unconfirmed one must
+    /// have expired (L5).
     pub(super) fn check_released(&mut self, confirmed: bool, now: Micros) -> Result<(), Violation> {
         let Some(app_release) = self.app_release.take() else { return Ok(()) };
         if confirmed {
             return require(self.is_acknowledged(&app_release), "L5", || {
-                format!("a release is told as confirmed, but {:?}", app_release.acknowledged)
+                format!(
+                    "a confirmed release has too few acknowledgements: {:?}",
+                    app_release.acknowledged
+                )
             });
         }
         let from = self.started_at(&app_release);
         let expired = from.is_some_and(|from| from + self.max_lifetime <= now);
         require(expired || self.session || app_release.ambiguous, "L5", || {
-            format!("a release of {from:?} is told as lapsed at {now}")
+            format!("a release started at {from:?} is abandoned too early, at {now}")
         })
     }
 
-    /// Everything is said. `result_pending`: the application was not told yet that its release is over.
+    /// Checks at `Wait` that `Released` is not overdue, and that each cleanup will be retried in
+    /// time. `result_pending` is whether the application awaits `Released`.
     pub(super) fn check_wake_time(
         &mut self,
         now: Micros,
@@ -284,18 +292,18 @@ impl Releases {
             let expired = app_release.first.is_some_and(|first| first + self.max_lifetime <= now);
             require(self.session || !expired, "L5", || {
                 format!(
-                    "a release of {:?} has lapsed by {now}, and that is not told",
+                    "no `Released` at {now} for an expired release sent at {:?}",
                     app_release.first
                 )
             })?;
-            // A quorum asks everybody anew after that.
+            // After the attempt timeout, a quorum starts a new round.
             let restarted = self
                 .started_at(app_release)
                 .is_some_and(|begun| begun + self.attempt_timeout <= now);
             let done = !(self.quorum && restarted)
                 && count_true(&app_release.acknowledged) >= self.majority;
             require(!done || app_release.ambiguous, "L5", || {
-                "a release is done, and not told".into()
+                "no `Released` after the acknowledgement".into()
             })?;
         }
         self.remove_expired(now);
@@ -306,25 +314,26 @@ impl Releases {
         let certain = !overflowed && now > self.unchecked_until;
         for pending in self.pending.iter().filter(|_| certain).filter(idle) {
             require(!pending.must_disconnect || pending.is_disconnect, "L5", || {
-                format!("a session is owed its end: {pending:?}")
+                format!("a session was not disconnected: {pending:?}")
             })?;
             let by = pending.due.min(pending.expires.1);
             require(wake_at.is_some_and(|at| at <= by), "L5", || {
-                format!("sleeps until {wake_at:?}, and owes the store {pending:?}")
+                format!("sleeps until {wake_at:?}, past the retry of {pending:?}")
             })?;
         }
         Ok(())
     }
 
-    /// A quorum counts from when it was asked, though all its nodes may be busy with an older release:
-    /// nothing has been renewed since.
+    /// Returns the time from which the release's expiry counts. A quorum counts from the
+    /// application's call, even if it sends later, because renewals stop then.
     fn started_at(&self, app_release: &AppRelease) -> Option<Micros> {
         if self.quorum { Some(app_release.at) } else { app_release.first }
     }
 
-    /// By so many sites that nobody else is kept out any more. Where it was not sent nothing was.
+    /// Returns whether a majority of sites is free of the lock. Sites that were sent no release
+    /// count as free.
     fn is_acknowledged(&self, app_release: &AppRelease) -> bool {
-        // Nodes may have said before that they do not have it.
+        // A quorum may need no acknowledgement, if its nodes have already reported the lock gone.
         let least = usize::from(!self.quorum);
         let enough =
             (self.majority + count_true(&app_release.sent)).saturating_sub(self.sites).max(least);
@@ -335,7 +344,7 @@ impl Releases {
         self.pending.iter().all(|pending| pending.done)
     }
 
-    /// How much is being undone at a site.
+    /// Returns the number of unacknowledged cleanups at `site`.
     pub(super) fn pending_at(&self, site: usize) -> usize {
         self.pending.iter().filter(|pending| pending.site == site && !pending.done).count()
     }

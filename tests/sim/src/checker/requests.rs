@@ -1,9 +1,9 @@
-//! What a machine asks, and how it takes a store's answers.
+//! Checks a machine's requests, and its handling of replies from a single store.
 
 use super::*;
 use tenure_core::{NodeRequest, Promise};
 
-/// Requests of which at most one is in flight.
+/// The classes of requests. C2 limits how many of a class are in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Class {
     SetsTtl,
@@ -38,7 +38,7 @@ impl Class {
 }
 
 impl Checker {
-    /// Returns whether the reply may have shortened the deadline.
+    /// Checks the effect of a store's reply. Returns whether it may have shortened the deadline.
     pub(super) fn on_store_reply(
         &mut self,
         before: &Before,
@@ -78,7 +78,8 @@ impl Checker {
                         .map(|()| false);
                 }
                 match promise {
-                    // Handed on for a moment, of which too little is left: it may be claimed for a term.
+                    // Too little of the hand-off TTL is left. The machine may claim again for a
+                    // full TTL.
                     Promise::Term(_)
                         if Class::of(sent.request) == Class::Claim && held.is_none() =>
                     {
@@ -110,8 +111,8 @@ impl Checker {
             (RequestKind::Enqueue { .. }, Reply::Enqueued { term: ttl, retry_after, .. }) => {
                 coverage.note(Covered::Enqueued);
                 self.wait.busy();
-                // A place that has ended when it is told of is given up at once; it may be as old as the
-                // attempt (D2).
+                // The machine abandons an entry that has already expired. Its TTL counts from the
+                // attempt's first send (D2).
                 let since = sent_at.min(self.first_sent_at);
                 let lasts = since + self.deductions.usable(ttl) > self.now;
                 if let (Some(longest), true, true) = (retry_after, awaited, lasts) {
@@ -129,7 +130,10 @@ impl Checker {
                     self.wait.definite_answer();
                     self.backoff.busy(sent.request, self.now, retry_after);
                     require(self.highest >= holder, "S13", || {
-                        format!("told of token {holder:?}, but the highest is {:?}", self.highest)
+                        format!(
+                            "`Busy` has token {holder:?}, but the highest is {:?}",
+                            self.highest
+                        )
                     })?;
                 }
                 self.leftovers[0].had_no_effect(sent.op, false);
@@ -147,7 +151,7 @@ impl Checker {
             (RequestKind::Watch { .. }, Reply::Watching) => self.backoff.hint(),
             (RequestKind::Renew { .. }, Reply::Gone) if before.held.is_some() => {
                 self.leftovers[0].confirm_absent(nonce);
-                require(held.is_none(), "S5", || "held after the store said `Gone`".into())?;
+                require(held.is_none(), "S5", || "held after the store replied `Gone`".into())?;
             }
             (RequestKind::Renew { .. } | RequestKind::Claim { .. }, Reply::Gone) => {
                 if self.stage == Stage::Waiting {
@@ -165,7 +169,7 @@ impl Checker {
                     self.mark_session_unknown(nonce);
                 }
             }
-            // Not an answer to what was asked: as good as none.
+            // A reply of the wrong kind counts as an unknown outcome.
             _ if self.session && (sent.request.acquires() || sent.request.renews()) => {
                 require(held.is_none(), "S10", || format!("held after {reply:?} to {kind:?}"))?;
                 if awaited {
@@ -173,14 +177,15 @@ impl Checker {
                 }
             }
             _ => {
-                require_unchanged(before, held, "S11", "an answer to something else")?;
+                require_unchanged(before, held, "S11", "a reply of the wrong kind")?;
                 self.treat_as_unknown(&sent, awaited);
             }
         }
         Ok(false)
     }
 
-    /// A grant that names another attempt answers nothing, and is released if nobody wants it (S7).
+    /// Checks that a grant with another attempt's nonce is not used. The machine may release it
+    /// (S7).
     pub(super) fn on_mismatched_grant(
         &mut self,
         before: &Before,
@@ -189,13 +194,13 @@ impl Checker {
         awaited: bool,
         held: Option<Held>,
     ) -> Result<(), Violation> {
-        require_unchanged(before, held, "S6", "a grant that names another attempt")?;
+        require_unchanged(before, held, "S6", "a grant for another attempt")?;
         self.leftovers[sent.site].may_clean_up(named);
         self.treat_as_unknown(sent, awaited);
         Ok(())
     }
 
-    /// The answer to `sent` is none.
+    /// Records `sent` as failed with an unknown outcome.
     pub(super) fn treat_as_unknown(&mut self, sent: &Sent, awaited: bool) {
         if Class::of(sent.request).is_cleanup() {
             self.releases.failed(sent.site, sent.op, sent.request, Failure::Unknown, self.now);
@@ -204,18 +209,21 @@ impl Checker {
         }
     }
 
-    /// The lease is entered with time to use it, before its end is warned of.
+    /// Checks that a new lease is not already in its grace period (S21).
     pub(super) fn check_usable_on_grant(&self, held: Option<Held>) -> Result<(), Violation> {
         let warned = until(held).is_some_and(|until| until.saturating_sub(self.grace) <= self.now);
-        require(!warned, "S21", || format!("entered at {}, to be left at once: {held:?}", self.now))
+        require(!warned, "S21", || {
+            format!("acquired at {}, within the grace period: {held:?}", self.now)
+        })
     }
 
-    /// Half of what there is of a term before its end is warned of.
+    /// Returns half of the time from a request's send to the grace period of its `ttl`.
     pub(super) fn max_renewal_delay(&self, ttl: Duration) -> Micros {
         self.deductions.usable(ttl).saturating_sub(self.grace) / 2
     }
 
-    #[expect(clippy::too_many_arguments, reason = "all of it is about this one answer")]
+    /// Checks the deadline after a renewal (L2, S4). Returns whether it may have become earlier.
+    #[expect(clippy::too_many_arguments, reason = "the arguments all describe one reply")]
     fn renewed(
         &mut self,
         before: &Before,
@@ -231,7 +239,7 @@ impl Checker {
         let awaited = self.awaits(sent, before);
         if awaited {
             let effective_ttl = if self.session { self.ttl } else { ttl };
-            // A place is warned of by nobody.
+            // A queue entry has no grace period.
             let held = before.held.is_some();
             let max_renewal_delay =
                 if held { self.max_renewal_delay(effective_ttl) } else { Micros::MAX };
@@ -247,7 +255,7 @@ impl Checker {
         self.note_granted_ttl(ttl, coverage);
         self.justify(nonce, sent_at, ttl);
         if shorter && awaited && before.held.is_none() {
-            // A place is kept no longer than the store says now.
+            // The shorter TTL replaces the queue entry's earlier deadline.
             self.justified = Some((nonce, sent_at + self.deductions.usable(ttl)));
         }
         coverage.note(Covered::Renewed);
@@ -258,11 +266,11 @@ impl Checker {
         let in_full = ttl >= self.ttl && !has_as_of;
         self.renewal_attempts = (in_full && self.could_extend(before)).then_some(0);
         if ambiguous {
-            // Whether this term is the shorter one cannot be seen from here.
+            // The machine's previous TTL is unknown, so accept either deadline.
             let least = until(before.held).map(|until| until.min(expected_deadline));
             let counts = self.could_extend(before) && expected_deadline > self.now;
             require(!counts || until(held) >= least, "L2", || {
-                format!("a renewal good for {expected_deadline} left {held:?}")
+                format!("renewed until {expected_deadline}, but `held()` is {held:?}")
             })?;
             return Ok(true);
         }
@@ -270,19 +278,19 @@ impl Checker {
             coverage.note(Covered::TtlShortened);
             let bound = until(held) <= Some(expected_deadline);
             require(!self.could_extend(before) || bound, "S4", || {
-                format!("a term shortened to {expected_deadline} left {held:?}")
+                format!("shortened to {expected_deadline}, but `held()` is {held:?}")
             })?;
             return Ok(true);
         }
-        // One that was as good as over when it came saves nothing.
+        // A renewal need not count if its TTL ran out before the reply arrived.
         let counts = self.could_extend(before) && expected_deadline > self.now;
         require(!counts || until(held) >= Some(expected_deadline), "L2", || {
-            format!("a renewal good for {expected_deadline} left {held:?}")
+            format!("renewed until {expected_deadline}, but `held()` is {held:?}")
         })?;
         Ok(false)
     }
 
-    /// An answer to a request that is over.
+    /// Checks that a reply to a request that has ended does not change the lease.
     fn on_late_reply(
         &mut self,
         before: &Before,
@@ -308,7 +316,7 @@ impl Checker {
             }
             _ => {}
         }
-        require_unchanged(before, held, "S6", "an answer to a request that is over")
+        require_unchanged(before, held, "S6", "a late reply")
     }
 
     pub(super) fn late_renewal(&self, op: OpId, coverage: &mut Coverage) {
@@ -320,6 +328,7 @@ impl Checker {
         }
     }
 
+    /// Checks that the machine may send `request` now, and records it as in flight.
     pub(super) fn on_request(
         &mut self,
         site: usize,
@@ -338,10 +347,10 @@ impl Checker {
         let nonce = request.nonce();
         let class = Class::of(request);
         let holds = held.is_some() && self.nonce() == Some(nonce);
-        // By a node that was away for longer than a term.
+        // A quorum's holder may lock a node again that no longer has its lock.
         let regains = holds && request.acquires();
         require(respond_by > self.now || class == Class::NoReply, "C3", || {
-            format!("{request:?} is to be answered by {respond_by}, at {}", self.now)
+            format!("{request:?} times out at {respond_by}, but is sent at {}", self.now)
         })?;
         match class {
             Class::Cleanup => {
@@ -351,17 +360,15 @@ impl Checker {
             Class::SetsTtl | Class::Claim | Class::Watch => {
                 let given_up =
                     class != Class::Watch && self.leftovers[site].was_cleanup_sent(nonce);
-                require(!given_up, "S12", || {
-                    format!("{request:?} of an attempt that was given up")
-                })?;
+                require(!given_up, "S12", || format!("{request:?} for an abandoned attempt"))?;
                 require(!matches!(self.stage, Stage::Over | Stage::Closed), "S5", || {
                     format!("{request:?} after the end of generation {}", self.generation)
                 })?;
                 require(!self.unknown_sessions.contains(&nonce), "S10", || {
-                    format!("{request:?} on a session that fell silent")
+                    format!("{request:?} on a session in an unknown state")
                 })?;
                 self.check_one_in_flight(site, request, class)?;
-                // Of a quorum, what its nodes cannot see: only the pace of what was renewed.
+                // A quorum's pauses are tracked only for renewals, and checked only at node 0.
                 if class != Class::Watch && (site == 0 || matches!(request, Request::Store(_))) {
                     self.backoff.check_send(request, self.now)?;
                 }
@@ -386,7 +393,7 @@ impl Checker {
             true,
         ) = (request, &mut self.grant, holds)
         {
-            // D4: the store may take it as the new term, though a longer one was granted before.
+            // D4: the store may replace a longer TTL with the requested one.
             let effect = self.now + self.deductions.usable(ttl);
             grant.until = grant.until.map(|until| until.min(effect));
             let effect = if let Request::Node(_) = request {
@@ -398,7 +405,7 @@ impl Checker {
         }
         if let (Request::Store(RequestKind::Renew { term: ttl, .. }), None) = (request, &self.grant)
         {
-            // So does a place's, where it was more: then its grant counts from the term asked for.
+            // The same applies to a queue entry, whose grant then has the requested TTL.
             self.ttl_is_ambiguous |= self.last_ttl.is_some_and(|last| last > ttl);
         }
         if let (Request::Node(NodeRequest::Lock { nonce, guess, .. }), false) = (request, regains) {
@@ -424,7 +431,7 @@ impl Checker {
                 Some((op, site, self.now));
         }
         if let Request::Store(RequestKind::Acquire { block: true, .. }) = request {
-            // No answer is one, too.
+            // A blocking request may time out because the lock is busy.
             self.wait.busy();
         }
         if let Request::Store(RequestKind::Watch { .. }) = request {
@@ -441,8 +448,8 @@ impl Checker {
         Ok(())
     }
 
-    /// A node accepts a token only above its counter, and every one of them may be needed. What one was
-    /// offered, the others are offered, too, but none of them twice.
+    /// Checks that a proposed token exceeds every reported counter (S13). A token that was already
+    /// proposed may still go to each remaining node once.
     fn check_token_above_counters(&self, site: usize, request: Request) -> Result<(), Violation> {
         let Request::Node(NodeRequest::Lock { nonce, guess: token, .. }) = request else {
             return Ok(());
@@ -455,7 +462,7 @@ impl Checker {
         })
     }
 
-    /// A node that gets the lock back learns the token that it missed.
+    /// Checks that a holder proposes its current token when it locks a node again (S13).
     fn check_offers_held_token(
         &self,
         request: Request,
@@ -463,7 +470,7 @@ impl Checker {
     ) -> Result<(), Violation> {
         let Request::Node(NodeRequest::Lock { guess, .. }) = request else { return Ok(()) };
         require(held.is_some_and(|held| held.token == guess), "S13", || {
-            format!("offers token {guess} for what is held as {held:?}")
+            format!("offers token {guess} while holding {held:?}")
         })
     }
 
@@ -481,7 +488,7 @@ impl Checker {
                 sent.request.acquires() || sent.request.renews() && !self.app_released
             });
             require(unread.is_none() && !self.unknown_sessions.contains(&nonce), "S10", || {
-                format!("{request:?} on a session on which {unread:?} brought no answer")
+                format!("{request:?} on a session on which {unread:?} got no reply")
             })?;
         }
         self.releases.sends(site, op, request, self.now)?;
@@ -489,7 +496,7 @@ impl Checker {
         Ok(())
     }
 
-    /// An attempt without an answer is asked for again while half of what could be left of it is (L7).
+    /// Checks that a nonce is retried only within half of the usable TTL from its first send (L7).
     fn check_retry_window(&self) -> Result<(), Violation> {
         let Some(planned_wake) = self.planned_wake.map(|planned_wake| planned_wake.min(self.now))
         else {
@@ -497,12 +504,12 @@ impl Checker {
         };
         let half = self.deductions.usable(self.ttl) / 2;
         require(planned_wake.saturating_sub(self.first_sent_at) < half.max(1), "L7", || {
-            format!("asks again at {planned_wake} for what it asked for at {}", self.first_sent_at)
+            format!("retries at {planned_wake} a nonce first sent at {}", self.first_sent_at)
         })
     }
 
-    /// An answer to a second one could not be told from an answer to the first. Those of an attempt
-    /// that was given up are withdrawn with it, and those of a quorum's last round with that.
+    /// Checks that no request with the same class, site and nonce is in flight (C2). A quorum's new
+    /// round replaces the requests of earlier rounds.
     fn check_one_in_flight(
         &mut self,
         site: usize,
@@ -518,6 +525,8 @@ impl Checker {
             .in_flight
             .iter()
             .find(|sent| alike(sent) && sent.request.nonce() == request.nonce());
-        require(second.is_none(), "C2", || format!("{request:?} is in flight beside {second:?}"))
+        require(second.is_none(), "C2", || {
+            format!("{request:?} is in flight together with {second:?}")
+        })
     }
 }

@@ -1,28 +1,28 @@
-//! How a quorum takes its nodes' answers.
+//! Checks how a quorum handles the replies of its nodes.
 
 use super::*;
 use tenure_core::NodeRequest;
 
-/// The most nodes that a world has.
+/// The size of the largest simulated quorum.
 const MAX_NODES: usize = 5;
 
-/// What each node has acknowledged of the present attempt.
+/// Each node's replies for the current attempt.
 #[derive(Debug)]
 pub(super) struct Votes {
     majority: usize,
     nodes: usize,
     nonce: Option<Nonce>,
-    /// Until when each node's acknowledgements justify relying on it.
+    /// The deadline that each node's replies justify.
     until: [Micros; MAX_NODES],
     /// The token that each node accepted last.
     accepted: [Option<Token>; MAX_NODES],
-    /// When the last renewal was put to the nodes, and what they said.
+    /// The send time of the last renewal round. `renewed` and `gone` hold its replies.
     renewal: Micros,
     renewed: [Option<Duration>; MAX_NODES],
     gone: [bool; MAX_NODES],
-    /// How many of them have failed, or stayed silent.
+    /// How many requests of that round have failed or timed out.
     failed: usize,
-    /// When the last lock was asked for, and which nodes did not give it. One may have been asked before the others.
+    /// The send time of the last `Lock`. One node may be asked before the others.
     locking: Micros,
     refused: [bool; MAX_NODES],
 }
@@ -57,7 +57,7 @@ impl Votes {
         self.refused = [false; MAX_NODES];
     }
 
-    /// Returns whether it is another renewal than the last, rather than the same to another node.
+    /// Records a renewal request, and returns whether it starts a new round.
     pub(super) fn begin_renewal(&mut self, nonce: Nonce, now: Micros) -> bool {
         let another = self.nonce != Some(nonce) || self.renewal != now || self.nodes == 1;
         if another {
@@ -69,8 +69,8 @@ impl Votes {
         another
     }
 
-    /// `sent` brought no answer, or no vote. Returns whether so many had not voted before that it
-    /// could change nothing any more.
+    /// Records that `sent` produced no vote. Returns whether it was a `Lock` whose round had
+    /// already failed or been replaced.
     pub(super) fn fail(&mut self, sent: &Sent) -> bool {
         self.failed += usize::from(sent.request.renews() && sent.at == self.renewal);
         if !sent.request.acquires() {
@@ -84,7 +84,7 @@ impl Votes {
         self.nodes + 1 - refused < self.majority
     }
 
-    /// The store at `site` may take it as the new term, though a longer one was granted before (D4).
+    /// Caps one node's deadline when a renewal is sent (D4), and returns the quorum's deadline.
     pub(super) fn shorten(&mut self, site: usize, to: Micros) -> Micros {
         self.until[site] = self.until[site].min(to);
         self.justify()
@@ -94,7 +94,7 @@ impl Votes {
         self.renewed.iter().flatten().count()
     }
 
-    /// D5: until when a majority's acknowledgements justify relying on them.
+    /// Returns the latest deadline that a majority supports (D5).
     fn justify(&self) -> Micros {
         let mut until = self.until;
         until.sort_unstable_by(|a, b| b.cmp(a));
@@ -103,7 +103,7 @@ impl Votes {
 }
 
 impl Checker {
-    /// Returns whether the reply may have shortened the deadline.
+    /// Checks the effect of a node's reply. Returns whether it may have shortened the deadline.
     pub(super) fn on_node_reply(
         &mut self,
         before: &Before,
@@ -194,19 +194,20 @@ impl Checker {
             _ => {
                 self.votes.fail(&sent);
                 self.treat_as_unknown(&sent, false);
-                require_unchanged(before, held, "S11", "an answer to something else")?;
+                require_unchanged(before, held, "S11", "a reply of the wrong kind")?;
             }
         }
         Ok(false)
     }
 
-    /// Whether a renewal asked for the lock, of a node that was away.
+    /// Returns whether the `Lock` in `sent` is part of a renewal round.
     fn regains(&self, before: &Before, sent: &Sent) -> bool {
         let held = before.held.is_some() && self.nonce() == Some(sent.request.nonce());
         held && sent.at == self.votes.renewal
     }
 
-    /// A node did not have the lock when it was to be renewed.
+    /// Handles a renewal that found a node without the lock. The lease must end if no majority
+    /// remains (S5), and otherwise stay unchanged (S25).
     fn on_node_without_lock(
         &mut self,
         sent: &Sent,
@@ -214,7 +215,7 @@ impl Checker {
         held: Option<Held>,
     ) -> Result<(), Violation> {
         let gone = self.votes.gone.iter().filter(|&&gone| gone).count();
-        // Unless so many have failed before that nothing could be decided any more.
+        // If the round has already failed, the machine may ignore this reply.
         let undecided = self.votes.nodes - gone - self.votes.failed >= self.votes.majority;
         let fatal = self.votes.nodes - gone <= self.votes.majority;
         self.votes.gone[sent.site] |= sent.at == self.votes.renewal;
@@ -222,7 +223,7 @@ impl Checker {
             let lost = held.is_none() || !undecided;
             return require(lost, "S5", || format!("held after {} nodes had lost it", gone + 1));
         }
-        require_unchanged(before, held, "S25", "one node that had lost it")
+        require_unchanged(before, held, "S25", "a loss on a minority of nodes")
     }
 
     fn acknowledged(&mut self, site: usize, nonce: Nonce, sent: Micros, ttl: Duration) {
@@ -241,7 +242,12 @@ impl Checker {
         coverage: &mut Coverage,
     ) -> Result<(), Violation> {
         let (None, Some(held)) = (before.held, held) else {
-            return require_unchanged(before, held, "S4", "a vote for what is held");
+            return require_unchanged(
+                before,
+                held,
+                "S4",
+                "a vote that does not complete an acquire",
+            );
         };
         let accepted =
             self.votes.accepted.iter().filter(|token| **token == Some(held.token)).count();
@@ -263,7 +269,8 @@ impl Checker {
     ) -> Result<bool, Violation> {
         self.last_renewed = self.last_renewed.max(sent.op.sequence);
         if sent.at != self.votes.renewal || self.votes.nonce != Some(sent.request.nonce()) {
-            return require_unchanged(before, held, "S6", "a renewal that is over").map(|()| false);
+            return require_unchanged(before, held, "S6", "a renewal of an earlier round")
+                .map(|()| false);
         }
         self.votes.renewed[sent.site] = Some(ttl);
         let renewed = self.votes.renewed_by();
@@ -294,12 +301,12 @@ impl Checker {
         self.renewal_attempts = (least >= self.ttl && self.could_extend(before)).then_some(0);
         let counts = self.could_extend(before) && expected_deadline > self.now;
         require(!counts || until(held) >= Some(expected_deadline), "L2", || {
-            format!("a renewal by a majority, good for {expected_deadline}, left {held:?}")
+            format!("a majority renewed until {expected_deadline}, but `held()` is {held:?}")
         })?;
         Ok(shorter)
     }
 
-    /// An answer to a request that is over.
+    /// Checks that a reply to a request that has ended does not change the lease.
     fn on_late_node_reply(
         &mut self,
         before: &Before,
@@ -322,7 +329,7 @@ impl Checker {
                 self.late_renewal(op, coverage);
                 require_unchanged(before, held, "S6", "a late renewal")
             }
-            _ => require_unchanged(before, held, "S6", "an answer to a request that is over"),
+            _ => require_unchanged(before, held, "S6", "a late reply"),
         }
     }
 }

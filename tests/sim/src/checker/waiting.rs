@@ -1,28 +1,28 @@
-//! How long a machine goes on asking for the lease, and what it says when it stops.
+//! Checks when a machine stops waiting for the lease, and the reason that it reports (C5).
 
 use super::*;
 use tenure_core::DenyReason;
 
-/// What was met in one generation that may end the waiting.
+/// The facts of one generation that allow or require a `Denied`.
 #[derive(Debug, Default)]
 pub(super) struct WaitState {
-    /// One answer is enough.
+    /// Whether the caller asked for a single try.
     once: bool,
-    /// When the waiting ends.
+    /// The caller's deadline for the wait.
     limit: Option<Micros>,
     cancelled: bool,
     clock_went_back: bool,
-    /// A request to take the lease has come to an end, well or badly.
+    /// Whether any request other than a cleanup has ended. A single try may then stop.
     request_ended: bool,
-    /// The one answer that is enough has come.
+    /// Whether an acquire or claim has definitely failed. A single try must then stop.
     answered: bool,
-    /// Somebody else had it.
+    /// Whether there was evidence of another holder, which `DenyReason::Busy` needs.
     busy: bool,
     refused_permanently: bool,
-    /// It is known for certain only to the machine, since many answers decided it, or which one did
-    /// cannot be told.
+    /// A denial is allowed but not required: there was a permanent refusal or an unusable TTL,
+    /// which may not have decided the attempt.
     may_give_up: bool,
-    /// The store grants no term that could be used.
+    /// Whether the store granted a TTL that is too short to use.
     ttl_unusable: bool,
 }
 
@@ -69,47 +69,47 @@ impl WaitState {
         self.cancelled || self.clock_went_back || self.limit.is_some_and(|limit| limit <= now)
     }
 
-    /// The application is told that it does not get the lease.
+    /// Checks that a `Denied` is not premature, and that its reason is true.
     pub(super) fn check_denial(&self, reason: DenyReason, now: Micros) -> Result<(), Violation> {
         let enough = self.once && self.request_ended
             || self.may_give_up
             || self.refused_permanently
             || self.ttl_unusable;
         require(enough || self.is_over(now), "C5", || {
-            format!("{reason:?} at {now} ends the waiting too soon: {self:?}")
+            format!("{reason:?} at {now} ends the wait too early: {self:?}")
         })?;
         match reason {
             DenyReason::Cancelled => {
-                require(self.cancelled, "C5", || format!("{reason:?}, but nobody did"))
+                require(self.cancelled, "C5", || format!("{reason:?} without a cancellation"))
             }
-            DenyReason::Busy => {
-                require(self.busy, "C5", || format!("{reason:?}, though nobody else had it"))
-            }
-            DenyReason::ClockWentBack => {
-                require(self.clock_went_back, "S23", || format!("{reason:?}, but it did not"))
-            }
+            DenyReason::Busy => require(self.busy, "C5", || {
+                format!("{reason:?} without evidence of another holder")
+            }),
+            DenyReason::ClockWentBack => require(self.clock_went_back, "S23", || {
+                format!("{reason:?}, but the clock did not go back")
+            }),
             _ => Ok(()),
         }
     }
 
-    /// The waiting goes on, asleep until `wake_at`.
+    /// Checks that the machine may keep waiting, and wakes by the caller's deadline.
     pub(super) fn check_still_waiting(
         &self,
         now: Micros,
         wake_at: Option<Instant>,
     ) -> Result<(), Violation> {
         let on = |ended: bool, invariant: &'static str, why: &str| {
-            require(!ended, invariant, || format!("waits on at {now}, though {why}"))
+            require(!ended, invariant, || format!("still waiting at {now}, though {why}"))
         };
         on(self.clock_went_back, "S23", "the clock went backwards")?;
-        on(self.cancelled, "C5", "it was told to stop")?;
-        on(self.limit.is_some_and(|limit| limit <= now), "C5", "its time is over")?;
-        on(self.once && self.answered, "C5", "one answer was enough")?;
-        on(self.refused_permanently, "L6", "it was refused for good")?;
-        on(self.ttl_unusable, "L6", "no term that is granted can be used")?;
+        on(self.cancelled, "C5", "the wait was cancelled")?;
+        on(self.limit.is_some_and(|limit| limit <= now), "C5", "the wait has timed out")?;
+        on(self.once && self.answered, "C5", "its single try has failed")?;
+        on(self.refused_permanently, "L6", "it was refused permanently")?;
+        on(self.ttl_unusable, "L6", "the granted TTL is too short to use")?;
         let oversleeps = wake_at.is_none_or(|at| Some(at.as_micros()) > self.limit);
         require(self.limit.is_none() || !oversleeps, "C5", || {
-            format!("sleeps until {wake_at:?}, though told to stop at {:?}", self.limit)
+            format!("sleeps until {wake_at:?}, but the wait times out at {:?}", self.limit)
         })
     }
 }

@@ -38,7 +38,7 @@ const EPOCH: Micros = 1_800_000_000 * SECONDS;
 
 const REQUEST_TIMEOUT: Micros = 5 * SECONDS;
 
-/// Runs these seeds of the simulation of periods. `outcomes_only` judges only which jobs run and
+/// Runs these seeds of the simulation of periods. `outcomes_only` checks only which jobs run and
 /// which skips are silent.
 ///
 /// # Errors
@@ -50,7 +50,7 @@ pub fn run_periods(seeds: impl Iterator<Item = u64>, outcomes_only: bool) -> Res
     })
 }
 
-/// What happens to a process, or to one of its requests.
+/// An event for a process, or for one of its requests.
 enum SimEvent {
     Lease(Input),
     /// Sends the request for the record, if this is still the current attempt.
@@ -278,7 +278,7 @@ impl<'t> World<'t> {
         self.proceed(id)
     }
 
-    /// Does what the check says.
+    /// Performs the next step of the period check.
     fn proceed(&mut self, id: usize) -> Result<(), Violation> {
         let (now, step) = (self.reading(id), self.processes[id].check.poll());
         let starts_job = step == PeriodStep::Run && self.holds(id);

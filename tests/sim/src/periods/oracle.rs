@@ -1,4 +1,4 @@
-//! What really happened to each run, and the judgements of S40, S42 and S43.
+//! Keeps the true history of each run, and checks S40, S42 and S43 against it.
 
 use std::collections::BTreeMap;
 
@@ -37,9 +37,9 @@ struct Run {
     at_grant: Micros,
     at_first: Option<Micros>,
     at_last: Micros,
-    /// Until when this run holds off others, once it is recorded.
+    /// Once this run is recorded, runs scheduled before this time must be skipped.
     until: Micros,
-    /// Why its success may be repeated.
+    /// The documented reason, if any, for which its job may run again after a success.
     repeat_reason: Option<&'static str>,
 }
 
@@ -48,7 +48,7 @@ pub(super) struct Oracle<'t> {
     record: Micros,
     /// The runs whose requests raised the record to each value, or confirmed it.
     writers: BTreeMap<Micros, Vec<usize>>,
-    /// Whether to judge only which jobs run and which skips are silent, not each request and reply.
+    /// Whether to check only which jobs run and which skips are silent, not each request and reply.
     outcomes_only: bool,
     pub(super) tally: &'t mut Tally,
 }
@@ -115,12 +115,12 @@ impl<'t> Oracle<'t> {
         run.at_last = record;
     }
 
-    /// The run crashed, or another got the lock, before it had finished with the record.
+    /// Allows the job to be repeated, because this run could not record it.
     pub(super) fn allow_repeat(&mut self, run: usize, why: &'static str) {
         self.runs[run].repeat_reason.get_or_insert(why);
     }
 
-    /// Giving up excuses a repeat only after the documented time, or after a permanent refusal.
+    /// Giving up allows a repeat only after the documented time, or after a permanent refusal.
     pub(super) fn gave_up(&mut self, run: usize, why: RecordFailure, after: Micros, ttl: Micros) {
         let old = self.runs[run].old;
         if why == RecordFailure::Permanent || old && why == RecordFailure::Denied {

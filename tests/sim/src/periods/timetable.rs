@@ -7,15 +7,15 @@ use crate::{
     random::Random,
 };
 
-/// A job's schedule as its operator means it. Its arithmetic shares nothing with the core's.
+/// A reference model of a job's schedule. It shares no arithmetic with the core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Timetable {
     pub(super) kind: Kind,
-    /// Of a period in whole seconds, or of the minimum interval.
+    /// The length of a period (whole seconds), or the minimum interval.
     pub(super) length: Micros,
     pub(super) offset: Micros,
     pub(super) no_retry: bool,
-    /// Whether the scheduler passes the time for which it meant the run.
+    /// Whether the scheduler passes the run's intended time.
     pub(super) passes_due: bool,
 }
 
@@ -63,7 +63,7 @@ impl Timetable {
         (start, start + count * self.length)
     }
 
-    /// Returns the scheduled time of a run that was meant for `intended` and starts at `now`.
+    /// Returns the scheduled time of a run that was planned for `intended` and starts at `now`.
     pub(super) fn scheduled(self, intended: Micros, now: Micros) -> Micros {
         match self.kind {
             _ if self.passes_due => intended,

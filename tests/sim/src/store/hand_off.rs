@@ -5,11 +5,11 @@ use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
 use super::{Arrival, Effects, Grant, StorePlan, is_exhausted, next_token, truncate_to_tick};
 use crate::clock::{MILLIS, Micros, SECONDS};
 
-/// Who is handed the lock has it for so long, and for a term once it claims or renews it.
+/// The maximum TTL of a lock that was handed to a waiter, until the waiter claims or renews it.
 pub(crate) const HAND_OFF_TTL: Micros = 5 * SECONDS;
 
-/// A lock that is handed on in the order of waiting, as the Redis script does: in the step that frees it,
-/// and with one call, which may be lost.
+/// A FIFO lock modelled on the Redis script. A release atomically grants the lock to the next
+/// waiter, and sends it one notification, which may be lost.
 #[derive(Debug)]
 pub(crate) struct HandOffStore {
     plan: StorePlan,
@@ -22,7 +22,7 @@ pub(crate) struct HandOffStore {
 struct Owner {
     grant: Grant,
     expires: Micros,
-    /// Until when it is kept once it is claimed, at least.
+    /// The expiry of the owner's queue entry. A claim extends the lock at least this far.
     entry: Micros,
     claimed: bool,
 }
@@ -54,7 +54,7 @@ impl HandOffStore {
             }
             RequestKind::Claim { nonce, term: ttl } => self.claim(now, nonce, ttl, effects),
             RequestKind::Renew { nonce, term: ttl } => self.renew(now, nonce, ttl, effects),
-            other => unreachable!("{other:?} is not asked of a store that hands on"),
+            other => unreachable!("{other:?} is not supported by a hand-off store"),
         };
         match reply {
             Some(reply) => effects.answer(arrival, reply),
@@ -96,7 +96,7 @@ impl HandOffStore {
         self.counter = 0;
     }
 
-    /// `None`, here and below: there is no token left.
+    /// Like the methods below, returns `None` if the tokens are exhausted.
     fn enqueue(
         &mut self,
         now: Micros,
@@ -115,7 +115,7 @@ impl HandOffStore {
             return Some(Reply::Granted { nonce, token, promise });
         }
         match self.entries.iter_mut().find(|entry| entry.nonce == nonce) {
-            // A copy that comes late takes nothing back.
+            // A late duplicate must not shorten the entry's TTL.
             Some(entry) => entry.expires = entry.expires.max(now + ttl),
             None => self.entries.push_back(Entry { nonce, client, expires: now + ttl }),
         }
@@ -177,7 +177,7 @@ impl HandOffStore {
         if self.entries.len() < before { Reply::Released } else { Reply::Gone }
     }
 
-    /// Gives a free lock to the first whose place has not ended.
+    /// Grants a free lock to the first waiter whose entry has not expired.
     fn hand_off_if_free(&mut self, now: Micros, effects: &mut Effects) -> Option<()> {
         while self.owner.is_none()
             && let Some(entry) = self.entries.pop_front()
@@ -235,12 +235,12 @@ mod tests {
 
     const WAITERS: usize = 10_000;
 
-    /// Ten thousand machines at one store, without a network between.
+    /// Many machines connected directly to one store.
     struct Crowd {
         store: Store,
         leases: Vec<Lease>,
         notifications: Vec<Notifications>,
-        /// Who has something to say.
+        /// The clients that need to be polled.
         due: VecDeque<usize>,
         holder: Option<usize>,
         requested: usize,
@@ -276,7 +276,7 @@ mod tests {
                         }
                     }
                 }
-                assert!(self.effects.hints.is_empty(), "one is called, and nobody else woken");
+                assert!(self.effects.hints.is_empty(), "a hand-off wakes no other waiter");
                 for (client, op, answer) in std::mem::take(&mut self.effects.answers) {
                     let Answer::Store { reply, as_of } = answer else { unreachable!() };
                     self.handle(client, now, Input::Reply { op, reply, as_of });
@@ -307,13 +307,13 @@ mod tests {
             crowd.handle(client, 1, Input::Acquire { entropy, wait: Wait::Forever });
             crowd.settle(1);
         }
-        assert_eq!(crowd.requested, WAITERS, "to take a place is one request");
+        assert_eq!(crowd.requested, WAITERS, "one request per enqueue");
         for now in 2.. {
             let Some(holder) = crowd.holder.take() else { break };
             let requested = crowd.requested;
             crowd.handle(holder, now, Input::Release);
             crowd.settle(now);
-            assert_eq!(crowd.requested, requested + 1, "a release, whoever waits");
+            assert_eq!(crowd.requested, requested + 1, "one request per hand-off");
         }
         assert_eq!(crowd.served, (0..WAITERS).collect::<Vec<_>>(), "first come, first served");
     }

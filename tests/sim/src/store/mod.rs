@@ -1,4 +1,4 @@
-//! Modelled stores: what a lock service keeps, on its own clock, and nothing of how it is reached.
+//! Models of lock stores, without the network. All times are on the store's clock.
 
 mod hand_off;
 mod node;
@@ -21,26 +21,26 @@ use queue::QueueStore;
 use session::SessionStore;
 use ttl::TtlStore;
 
-/// How a store reckons; drawn from the seed.
+/// A store's behaviour, derived from the seed.
 #[derive(Clone, Debug)]
 pub(crate) struct StorePlan {
-    /// Its clock's tick: a term may end this much early.
+    /// The resolution of its clock. A lease may expire this much early.
     pub(crate) tick: Micros,
-    /// No term is granted below or above these.
+    /// The minimum and maximum TTL that it grants.
     pub(crate) ttl_range: (Micros, Micros),
-    /// A repeated `Acquire` is answered with what is left of the term, not with the term.
+    /// Whether a repeated acquire returns the remaining TTL instead of the original one.
     pub(crate) reports_remaining: bool,
-    /// `Busy` tells the holder's remaining term and token.
+    /// Whether `Busy` includes the holder's remaining TTL and token.
     pub(crate) reports_holder: bool,
-    /// A queue hands the lock on by itself.
+    /// Whether a queue grants the lock to the next waiter without a `Claim`.
     pub(crate) hands_off: bool,
-    /// An empty queue grants at once.
+    /// Whether an `Enqueue` on an empty queue is granted immediately.
     pub(crate) queue_grants: bool,
-    /// A renewal sets the expiry to just what it asks for, even if more was left.
+    /// Whether a renewal sets exactly the requested TTL, even if that shortens the lease.
     pub(crate) renews_exactly: bool,
-    /// The token before its first one.
+    /// The initial value of the token counter.
     pub(crate) initial_counter: u64,
-    /// It breaks its contract: a renewal of what it has freed succeeds.
+    /// Whether it breaks the store contract by confirming renewals of leases that it has freed.
     pub(crate) renews_falsely: bool,
     /// Tokens are at least the store's time in microseconds.
     pub(crate) clock_tokens: Option<ClockTokens>,
@@ -61,19 +61,19 @@ impl StorePlan {
         self.ttl_range = (min.min(max), max);
     }
 
-    /// The term that is granted where `requested` is asked for.
+    /// Returns the requested TTL, clamped to the store's range.
     fn granted_ttl(&self, requested: Duration) -> Micros {
         let (min, max) = self.ttl_range;
         (requested.as_micros() as Micros).clamp(min, max)
     }
 
-    /// The term and the expiry that a renewal at `now` leaves, where `expires` was set.
+    /// Returns the granted TTL and the new expiry for a renewal of a lease that ends at `expires`.
     fn renews(&self, now: Micros, requested: Duration, expires: Micros) -> (Micros, Micros) {
         if self.renews_exactly {
             let ttl = requested.as_micros() as Micros;
             return (ttl, now + ttl);
         }
-        // What was promised before is kept.
+        // Never shorten an earlier promise.
         let ttl = self.granted_ttl(requested);
         (ttl, expires.max(now + ttl))
     }
@@ -86,36 +86,36 @@ pub(crate) struct Arrival {
     pub(crate) site: usize,
     pub(crate) op: OpId,
     pub(crate) request: Request,
-    /// How long the answer may be held back.
+    /// How long a blocking request may wait.
     pub(crate) timeout: Micros,
 }
 
-/// What one step of a store gave rise to.
+/// The results of one step of a store.
 #[derive(Debug, Default)]
 pub(crate) struct Effects {
     pub(crate) answers: Vec<(usize, OpId, Answer)>,
-    /// It will not, now or (`true`) ever.
+    /// Set if the request was refused, to `true` if permanently.
     pub(crate) refused: Option<bool>,
     pub(crate) hints: Vec<usize>,
-    /// Who is told that it has the lock now.
+    /// The client to notify of a hand-off, and its grant.
     pub(crate) notified: Option<(usize, Grant)>,
     pub(crate) granted: Vec<Grant>,
-    /// A node has a new owner.
+    /// The new owner of a node's lock.
     pub(crate) taken: Option<Nonce>,
-    /// A node has raised its counter to the token, for this attempt.
+    /// The attempt and token for which a node raised its counter.
     pub(crate) accepted: Option<(Nonce, Token)>,
-    /// Freed by a `Release` that named it.
+    /// The nonce whose lock a `Release` freed.
     pub(crate) released: Option<Nonce>,
-    /// A grant's term ran out with the grant still there.
+    /// The number of locks that expired.
     pub(crate) expired: u32,
-    /// Whoever it was handed to has not claimed it in time.
+    /// Whether a lock expired unclaimed after a hand-off.
     pub(crate) unclaimed: bool,
-    /// A renewal succeeded that should not have.
+    /// Whether the store confirmed a renewal for a nonce that is not the owner.
     pub(crate) false_renewal: bool,
 }
 
 impl Effects {
-    /// Nothing, in the same memory.
+    /// Resets all fields, and keeps the vectors' allocations.
     pub(crate) fn clear(&mut self) {
         let Self { mut answers, mut hints, mut granted, .. } = std::mem::take(self);
         answers.clear();
@@ -136,7 +136,7 @@ impl Effects {
     }
 }
 
-/// Who has the lock.
+/// A lock's owner and token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Grant {
     pub(crate) nonce: Nonce,
@@ -190,11 +190,11 @@ impl Store {
                 let vote = store.answer(now, request, effects);
                 effects.vote(arrival, vote);
             }
-            (store, request) => unreachable!("{request:?} is not asked of {store:?}"),
+            (store, request) => unreachable!("{request:?} is not supported by {store:?}"),
         }
     }
 
-    /// Only time has passed: expiries, and the end of somebody's patience.
+    /// Expires locks and queue entries, and times out blocked requests.
     pub(crate) fn advance(&mut self, now: Micros, effects: &mut Effects) {
         match self {
             Self::Ttl(store) => store.advance(now, effects),
@@ -205,7 +205,7 @@ impl Store {
         }
     }
 
-    /// When `advance` next has something to do.
+    /// Returns the time of the next expiry or timeout.
     pub(crate) fn next(&self) -> Option<Micros> {
         match self {
             Self::Ttl(store) => store.next(),
@@ -216,7 +216,7 @@ impl Store {
         }
     }
 
-    /// Who has the lock at `now`. The ground truth of S1 and S2.
+    /// Returns the lock's owner at `now`. This is the ground truth for S2.
     pub(crate) fn owner(&self, now: Micros) -> Option<Nonce> {
         match self {
             Self::Ttl(store) => store.owner(now),
@@ -237,14 +237,14 @@ impl Store {
         }
     }
 
-    /// The session of `nonce` is over.
+    /// Ends the session of `nonce`.
     pub(crate) fn end_session(&mut self, nonce: Nonce, effects: &mut Effects) {
         if let Self::Session(store) = self {
             store.end(nonce, effects);
         }
     }
 
-    /// From now on no term is granted above `max`.
+    /// Sets the maximum TTL of future grants.
     pub(crate) fn cap_ttl(&mut self, max: Micros) {
         match self {
             Self::Ttl(store) => store.cap_ttl(max),
@@ -255,7 +255,7 @@ impl Store {
         }
     }
 
-    /// Everything is forgotten, the token counter too.
+    /// Deletes all data, including the token counter. Session stores are unaffected.
     pub(crate) fn flush(&mut self) {
         match self {
             Self::Ttl(store) => store.flush(),
@@ -267,12 +267,12 @@ impl Store {
     }
 }
 
-/// The last multiple of `tick` at or before `now`: what a coarse clock shows.
+/// Rounds `now` down to the clock's resolution.
 fn truncate_to_tick(now: Micros, tick: Micros) -> Micros {
     now - now % tick
 }
 
-/// There is no higher token, and none is used twice.
+/// Returns whether the highest possible token has been issued.
 fn is_exhausted(counter: u64) -> bool {
     counter >= Token::MAX.get()
 }

@@ -5,18 +5,18 @@ use tenure_core::{NodeReply, NodeRequest, Nonce, Token};
 use super::{Effects, StorePlan, truncate_to_tick};
 use crate::clock::Micros;
 
-/// One node of a quorum: an owner with a term, and a counter that outlives every owner.
+/// One node of a quorum: a lock with a TTL, and a token counter that never expires.
 #[derive(Debug)]
 pub(crate) struct NodeStore {
     plan: StorePlan,
     data: NodeData,
     /// It has lost its data and was not seeded again, so it refuses to vote.
     needs_seeding: bool,
-    /// Who had it when it lost its data. Only the checker knows.
+    /// The owner at the time of the data loss. Only the check of S2 uses it.
     lost_owner: Option<Owner>,
 }
 
-/// What a node keeps, and may lose.
+/// A node's stored data.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct NodeData {
     owner: Option<Owner>,
@@ -35,7 +35,7 @@ impl NodeStore {
         Self { plan, data: NodeData::default(), needs_seeding: false, lost_owner: None }
     }
 
-    /// `None`: a node without its sentinel does not vote.
+    /// Executes a request. Returns `None` if the node refuses to vote until it is seeded.
     pub(crate) fn answer(
         &mut self,
         now: Micros,
@@ -53,7 +53,7 @@ impl NodeStore {
             NodeRequest::Raise { nonce, token } => self.raise(nonce, token, effects),
             NodeRequest::Renew { nonce, term: ttl } => self.renew(now, nonce, ttl),
             NodeRequest::Release { nonce } => self.release(nonce, effects),
-            other => unreachable!("{other:?} is unknown here"),
+            other => unreachable!("{other:?} is not simulated"),
         })
     }
 
@@ -73,7 +73,7 @@ impl NodeStore {
         self.data.owner.filter(|owner| now < owner.expires).map(|owner| owner.nonce)
     }
 
-    /// Whom it would still keep the lock for if it had not lost its data.
+    /// Returns the nonce that would still own the lock without the data loss.
     pub(crate) fn lost_owner(&self, now: Micros) -> Option<Nonce> {
         let now = truncate_to_tick(now, self.plan.tick);
         self.lost_owner.filter(|owner| now < owner.expires).map(|owner| owner.nonce)
@@ -83,24 +83,24 @@ impl NodeStore {
         self.plan.cap_ttl(max);
     }
 
-    /// What it keeps at this moment, as its replica has it.
+    /// Returns a copy of the data, as a replica would have it now.
     pub(crate) fn snapshot(&self) -> NodeData {
         self.data
     }
 
-    /// A replica takes over that has only this.
+    /// Fails over to a replica with this older data.
     pub(crate) fn fall_back_to(&mut self, data: NodeData) {
         self.data = data;
     }
 
-    /// Everything is gone. `has_sentinel`: a sentinel tells it so, and it refuses to vote.
+    /// Deletes all data. With `has_sentinel`, the node detects the loss and stops voting.
     pub(crate) fn forget(&mut self, has_sentinel: bool) {
         self.lost_owner = self.data.owner.or(self.lost_owner);
         self.data = NodeData::default();
         self.needs_seeding = has_sentinel;
     }
 
-    /// Whether it votes.
+    /// Returns whether the node accepts requests.
     pub(crate) fn votes(&self) -> bool {
         !self.needs_seeding
     }
@@ -109,7 +109,7 @@ impl NodeStore {
         self.data.counter
     }
 
-    /// An operator lets it vote again, above every token that a majority knows.
+    /// Sets the counter and lets the node vote again.
     pub(crate) fn seed(&mut self, counter: Option<Token>) {
         self.data.counter = counter;
         self.needs_seeding = false;
@@ -155,7 +155,7 @@ impl NodeStore {
         NodeReply::Higher { counter: self.data.counter.unwrap_or(token) }
     }
 
-    /// Set if greater: a node accepts a token once.
+    /// Raises the counter to `token` if that is higher, so that no token is accepted twice.
     fn accept(&mut self, nonce: Nonce, token: Token, effects: &mut Effects) -> bool {
         let accepted = self.data.counter < Some(token);
         if accepted {

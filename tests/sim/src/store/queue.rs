@@ -8,7 +8,7 @@ use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
 use super::{Arrival, Effects, Grant, StorePlan, is_exhausted, next_token, truncate_to_tick};
 use crate::clock::Micros;
 
-/// A first-in, first-out queue of places that expire, as sequential nodes or keys under a lease are.
+/// A FIFO queue of entries that expire, like ZooKeeper's sequential nodes or etcd's leased keys.
 #[derive(Debug)]
 pub(crate) struct QueueStore {
     plan: StorePlan,
@@ -22,7 +22,7 @@ struct Entry {
     nonce: Nonce,
     ttl: Micros,
     expires: Micros,
-    /// Once claimed.
+    /// Set when the entry is granted the lock.
     token: Option<Token>,
 }
 
@@ -64,7 +64,7 @@ impl QueueStore {
                 self.watchers.remove(&nonce);
                 return;
             }
-            other => unreachable!("{other:?} is not asked of a queueing store"),
+            other => unreachable!("{other:?} is not supported by a queueing store"),
         };
         effects.answer(arrival, reply);
     }
@@ -192,7 +192,7 @@ impl QueueStore {
         self.entries.front().and_then(|entry| entry.token)
     }
 
-    /// Tells whoever is first now.
+    /// Notifies the waiter at the head of the queue, if it is watching.
     fn hint(&self, effects: &mut Effects) {
         if let Some(client) = self.first().and_then(|nonce| self.watchers.get(&nonce)) {
             effects.hints.push(*client);

@@ -5,8 +5,8 @@ use tenure_core::{Nonce, Promise, Reply, RequestKind};
 use super::{Arrival, Effects, Grant, StorePlan, next_token};
 use crate::clock::Micros;
 
-/// A lock that lives as long as the connection that took it, as an advisory lock does. It promises
-/// no term: the moment the session ends, the next one has it.
+/// A lock that lasts as long as its connection, like an advisory lock. It has no TTL: the next
+/// waiter acquires it as soon as the session ends.
 #[derive(Debug)]
 pub(crate) struct SessionStore {
     plan: StorePlan,
@@ -55,7 +55,7 @@ impl SessionStore {
                 effects.answer(arrival, if mine { Reply::Released } else { Reply::Gone });
                 self.end(nonce, effects);
             }
-            other => unreachable!("{other:?} is not asked of a session's store"),
+            other => unreachable!("{other:?} is not supported by a session store"),
         }
     }
 
@@ -82,7 +82,7 @@ impl SessionStore {
         self.owner.is_none() && self.waiting.is_empty()
     }
 
-    /// The session of `nonce` is over, and whatever it had or waited for with it.
+    /// Ends the session of `nonce`, which frees its lock and drops its blocked requests.
     pub(super) fn end(&mut self, nonce: Nonce, effects: &mut Effects) {
         self.waiting.retain(|blocked| blocked.arrival.request.nonce() != nonce);
         if self.is_owner(nonce) {
@@ -93,7 +93,7 @@ impl SessionStore {
         }
     }
 
-    /// A statement of this session that still waits is answered before the next one is.
+    /// Answers the session's blocked requests with `Busy`, so that its replies stay in order.
     fn cancel(&self, nonce: Nonce, effects: &mut Effects) {
         let busy = self.busy();
         for blocked in self.waiting.iter().filter(|b| b.arrival.request.nonce() == nonce) {

@@ -54,7 +54,7 @@ impl TtlStore {
                 self.watchers.remove(&arrival.client);
                 return;
             }
-            other => unreachable!("{other:?} is not asked of a polled store"),
+            other => unreachable!("{other:?} is not supported by a polled store"),
         };
         effects.answer(arrival, reply);
     }

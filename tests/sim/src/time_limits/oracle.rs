@@ -1,4 +1,4 @@
-//! What the holder must be told, worked out from the times alone (S44).
+//! Computes independently which events the holder must receive, and compares them (S44).
 
 use tenure_core::{Basis, Event, Instant, LossReason};
 
@@ -31,7 +31,7 @@ impl<'t> Oracle<'t> {
         Self { limit, grace, hold: None, tally }
     }
 
-    /// The holder got its last lease, or else waits for another.
+    /// Restarts the limit if `starts` is set, or else pauses it.
     pub(super) fn adjusts(&mut self, now: Micros, starts: bool) {
         let Some(hold) = &mut self.hold else { return };
         if hold.warned.is_some() || now >= hold.end - self.grace {
@@ -46,7 +46,7 @@ impl<'t> Oracle<'t> {
         self.tally.count_if(warned, seen::RELEASED);
     }
 
-    /// The lease reported `event`, and the holder is told `reported`.
+    /// Checks `reported`, which `TimeLimit::filter` returned for `event`.
     pub(super) fn passes(
         &mut self,
         now: Micros,
@@ -88,7 +88,7 @@ impl<'t> Oracle<'t> {
         })
     }
 
-    /// The limit was polled, and returned `reported`.
+    /// Checks `reported`, which `TimeLimit::poll` returned.
     pub(super) fn polls(&mut self, now: Micros, reported: Option<Event>) -> Result<(), Violation> {
         let before = self.hold;
         let expected = match &mut self.hold {
@@ -113,8 +113,8 @@ impl<'t> Oracle<'t> {
         })
     }
 
-    /// The driver goes to sleep until `due`. `validity` is that of the lease, and what the limit
-    /// makes of it.
+    /// Checks the limit's wake-up time `due`, and `validity`: the lease's basis before and after
+    /// `TimeLimit::cap`.
     pub(super) fn waits(
         &mut self,
         now: Micros,
