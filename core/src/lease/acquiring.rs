@@ -36,7 +36,7 @@ pub(super) struct Acquiring {
     /// Whether a caller that tries only once has already lost a queue entry.
     pub(super) lost_entry: bool,
     /// The number of consecutive failed requests.
-    pub(super) failures: u16,
+    pub(super) failures: u8,
     /// The last pause between two polls.
     last_pause: Micros,
     /// Whether a hint is still to be acted on. See [`Lease::check_now`].
