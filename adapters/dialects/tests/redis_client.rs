@@ -542,3 +542,37 @@ fn debug_output_has_the_options_without_the_login() {
     let shown = format!("{:?}", host.lock);
     assert!(shown.contains("database: 3") && !shown.contains("secret"), "{shown}");
 }
+
+#[test]
+fn a_single_try_that_is_cancelled_before_it_is_sent_is_not_a_failure() {
+    let mut host = Host::new("job", Options::new());
+    for entropy in [2, 3] {
+        host.lock.release(host.now);
+        host.drain();
+        host.expect(&["Cancelled", "Closed"]);
+        host.lock.acquire(host.now, [entropy; 16], Wait::Once).unwrap();
+        host.drain();
+    }
+    host.lock.closed(host.now, host.socket);
+    host.drain();
+    assert!(host.log.contains("Failed(NotSent)"), "{}", host.log);
+}
+
+#[test]
+fn a_request_without_a_timeout_does_not_end_the_timeouts_of_later_connects() {
+    let mut connection = Connection::<&str>::new(Options::new());
+    let op = OpId { instance: 1, generation: 1, sequence: 1 };
+    let release = RequestKind::Release { nonce: Nonce::from_bytes([1; 16]) };
+    let timer = |connection: &mut Connection<&str>, now| loop {
+        if let Action::Wait(until) = connection.poll(now) {
+            break until;
+        }
+    };
+    connection.request(ms(0), b"job", op, release, Instant::NEVER).unwrap();
+    timer(&mut connection, ms(0));
+    connection.closed(ms(0), 1);
+    timer(&mut connection, ms(0));
+    connection.request(ms(0), b"job", op, release, ms(800)).unwrap();
+    timer(&mut connection, ms(0));
+    assert_eq!(timer(&mut connection, ms(800)), Some(ms(30_000)));
+}

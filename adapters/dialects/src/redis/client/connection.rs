@@ -140,13 +140,14 @@ impl<T: AsRef<[u8]>> Connection<T> {
         self.session.advance(now);
     }
 
-    /// Fails an acquire or a renewal that has not been sent.
-    pub(super) fn withdraw(&mut self) {
-        if !self.session.has_sent()
-            && !matches!(self.request, Some((_, RequestKind::Release { .. })))
-        {
+    /// Fails an acquire or a renewal that has not been sent. Returns whether there was one.
+    pub(super) fn withdraw(&mut self) -> bool {
+        let is_unsent = !self.session.has_sent()
+            && !matches!(self.request, None | Some((_, RequestKind::Release { .. })));
+        if is_unsent {
             self.session.withdraw();
         }
+        is_unsent
     }
 
     pub(super) fn take_outcome(&mut self) -> Option<Outcome> {

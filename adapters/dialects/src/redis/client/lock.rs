@@ -1,8 +1,8 @@
 use core::fmt;
 
 use tenure_core::{
-    Assurance, Basis, Drift, Event, Failure, Held, Input, Instant, Lease, LeaseConfigBuilder,
-    LossReason, Output, Reply, RequestKind, Wait, Waiting,
+    Assurance, Basis, DenyReason, Drift, Event, Failure, Held, Input, Instant, Lease,
+    LeaseConfigBuilder, LossReason, Output, Reply, RequestKind, Wait, Waiting,
 };
 
 use super::{
@@ -29,6 +29,8 @@ pub struct Lock<T> {
     is_renewing: bool,
     /// Whether a renewal found the lease gone. The lease ignores that reply after a release.
     is_gone: bool,
+    /// Whether `release` failed an unsent request. A single try is then denied for that failure.
+    has_withdrawn: bool,
 }
 
 impl<T: AsRef<[u8]>> Lock<T> {
@@ -47,7 +49,15 @@ impl<T: AsRef<[u8]>> Lock<T> {
         let config = config.waiting(Waiting::Poll).assurance(Assurance::Term).retry_refusals(true);
         let lease = Lease::new(config.build().map_err(UsageError::Config)?, 1);
         let connection = Connection::new(options);
-        Ok(Self { name, lease, connection, is_active: false, is_renewing: false, is_gone: false })
+        Ok(Self {
+            name,
+            lease,
+            connection,
+            is_active: false,
+            is_renewing: false,
+            is_gone: false,
+            has_withdrawn: false,
+        })
     }
 
     /// Changes the drift bound between two acquires. For the C library; not a stable API.
@@ -80,6 +90,7 @@ impl<T: AsRef<[u8]>> Lock<T> {
             return Err(UsageError::Busy);
         }
         (self.is_active, self.is_renewing, self.is_gone) = (true, false, false);
+        self.has_withdrawn = false;
         self.lease.handle(now, Input::Acquire { entropy, wait });
         Ok(())
     }
@@ -87,7 +98,8 @@ impl<T: AsRef<[u8]>> Lock<T> {
     /// Releases the lock, or stops waiting for it. Poll until [`Event::Closed`] to complete that. It
     /// does nothing if the lease has already ended.
     pub fn release(&mut self, now: Instant) {
-        self.connection.withdraw();
+        // The lease must learn first that nothing was sent, or it would connect only to release.
+        self.has_withdrawn |= self.connection.withdraw();
         self.advance(now);
         self.lease.handle(now, Input::Release);
     }
@@ -135,6 +147,9 @@ impl<T: AsRef<[u8]>> Lock<T> {
                     if self.is_gone || self.lease.release_found_gone() =>
                 {
                     return Action::Event(Event::Lost { reason: LossReason::Gone });
+                }
+                Output::Event { event: Event::Denied { .. }, .. } if self.has_withdrawn => {
+                    return Action::Event(Event::Denied { reason: DenyReason::Cancelled });
                 }
                 Output::Event { event, .. } => {
                     self.is_active &= event != Event::Closed;

@@ -31,7 +31,7 @@ pub struct Session<S> {
     step_deadline: Instant,
     step_start: Instant,
     /// The longest timeout of any request so far, in microseconds. That of one request can be cut
-    /// short by a deadline.
+    /// short by a deadline. Earlier requests count up to [`LONGEST_STEP`].
     step_timeout: u64,
     connect_timeout: ConnectTimeout,
     request: Option<Request>,
@@ -151,7 +151,7 @@ impl<S: Setup> Session<S> {
     /// Starts a request. It ends with a reply in [`received`](Self::received), or with a failure.
     pub fn request(&mut self, respond_by: Instant) {
         let timeout = respond_by.as_micros().saturating_sub(self.now.as_micros());
-        self.step_timeout = self.step_timeout.max(timeout);
+        self.step_timeout = self.step_timeout.min(LONGEST_STEP).max(timeout);
         self.request = Some(Request::new(self.now, respond_by));
     }
 
