@@ -56,11 +56,6 @@ impl Cleanups {
         self.entries.iter().flatten().any(|cleanup| cleanup.requested && cleanup.nonce == nonce)
     }
 
-    /// Returns whether any cleanup has failed.
-    pub(crate) fn any_failed(&self) -> bool {
-        self.entries.iter().flatten().any(|cleanup| cleanup.failures > 0)
-    }
-
     /// Returns whether only retries remain.
     pub(crate) fn all_failed(&self) -> bool {
         self.entries.iter().flatten().all(|cleanup| cleanup.failures > 0)

@@ -45,7 +45,7 @@ use crate::{
 ///
 /// [`Event::Closed`] comes once a majority of the nodes has nothing left to release, and the release
 /// was tried on each other node. That takes one attempt timeout when a node falls silent, and none
-/// while its releases keep failing. They are retried for a TTL if you continue to drive the machine.
+/// after that. Failed releases are retried for a TTL if you continue to drive the machine.
 ///
 /// # Contention
 ///
@@ -235,12 +235,28 @@ impl<const N: usize> Quorum<N> {
                 let probing = self.current != Some(nonce) && self.should_probe();
                 self.set_nonce(nonce);
                 let goal = Goal::Lock { guess: self.next_token() };
-                self.start_round(Round { parent, nonce, ttl, until, goal, probing });
+                self.start_round(Round {
+                    parent,
+                    nonce,
+                    ttl,
+                    until,
+                    goal,
+                    probing,
+                    shortened: false,
+                });
             }
             RequestKind::Renew { nonce, term: ttl } => {
                 let token = self.lease.grant().map_or(Token::MIN, |(_, token)| token);
                 let goal = Goal::Renew { token };
-                self.start_round(Round { parent, nonce, ttl, until, goal, probing: false });
+                self.start_round(Round {
+                    parent,
+                    nonce,
+                    ttl,
+                    until,
+                    goal,
+                    probing: false,
+                    shortened: false,
+                });
             }
             RequestKind::Release { nonce } => self.start_release(parent, nonce),
             RequestKind::Enqueue { .. }
@@ -318,8 +334,7 @@ impl<const N: usize> Quorum<N> {
         }
         let index = Self::node_of(op);
         let Some(node) = self.nodes.get_mut(index) else { return };
-        node.unresponsive = false;
-        node.stalled = false;
+        node.mark_alive();
         if self.round.is_none() && node.request.complete(op).is_some() {
             // A skipped node's reply is treated like any that comes after its round.
             node.abandoned = op.sequence;

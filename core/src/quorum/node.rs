@@ -37,6 +37,9 @@ pub(super) struct Node {
     pub(super) abandoned: u32,
     /// Separate from `request`, so that a release never waits for a round.
     pub(super) release: RequestState,
+    /// Whether a release has failed, and the node has not replied since. `Closed` does not wait for
+    /// such a node's reply.
+    pub(super) release_failed: bool,
     pub(super) cleanups: Cleanups,
 }
 
@@ -74,6 +77,7 @@ impl Node {
         skipped: false,
         abandoned: 0,
         release: RequestState::Idle,
+        release_failed: false,
         cleanups: Cleanups::NONE,
     };
 
@@ -106,6 +110,11 @@ impl Node {
         }
         self.skipped |= matches!(self.request, RequestState::Due);
         self.request = RequestState::Idle;
+    }
+
+    /// Records that the node has replied to any request.
+    pub(super) const fn mark_alive(&mut self) {
+        (self.unresponsive, self.stalled, self.release_failed) = (false, false, false);
     }
 
     /// Sets `stalled`, and returns its previous value.
@@ -164,4 +173,6 @@ pub(super) struct Round {
     pub(super) goal: Goal,
     /// Whether only the probe node has been asked so far.
     pub(super) probing: bool,
+    /// Whether the remaining nodes get a short timeout.
+    pub(super) shortened: bool,
 }

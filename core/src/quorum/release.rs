@@ -19,10 +19,19 @@ pub(super) struct Releasing<const N: usize> {
 impl<const N: usize> Quorum<N> {
     /// Turns the inner lease's release into releases on the nodes.
     pub(super) fn start_release(&mut self, parent: OpId, nonce: Nonce) {
-        let targets = self.release_nonce(nonce);
         if let Some(releasing) = self.releasing.as_mut().filter(|it| it.nonce == nonce) {
-            // This is a retry, and the earlier acknowledgements still count.
+            // This is a retry, and the earlier acknowledgements still count (L5).
             releasing.parent = parent;
+            for (node, acknowledged) in self.nodes.iter_mut().zip(releasing.acknowledged) {
+                if !acknowledged && !node.release.is_in_flight() {
+                    node.schedule_cleanup(nonce);
+                }
+            }
+            return;
+        }
+        let targets = self.release_nonce(nonce);
+        if self.releasing.is_some_and(|it| self.lease.is_releasing(it.nonce)) {
+            // Keep counting for the application's release. The inner lease retries this one later.
             return;
         }
         let acknowledged = targets.map(|is_target| !is_target);
@@ -98,8 +107,8 @@ impl<const N: usize> Quorum<N> {
         }
         for index in 0..N {
             // A node that keeps failing is sent each release, but its reply is not awaited.
-            let Node { release, cleanups, .. } = self.nodes.get_mut(index)?;
-            if release.is_in_flight() && cleanups.any_failed() && !cleanups.all_failed() {
+            let Node { release, release_failed, cleanups, .. } = self.nodes.get_mut(index)?;
+            if release.is_in_flight() && *release_failed && !cleanups.all_failed() {
                 *release = RequestState::Idle;
                 self.release_failed(index, Failure::Unknown);
             }
@@ -128,6 +137,7 @@ impl<const N: usize> Quorum<N> {
     fn release_failed(&mut self, index: usize, failure: Failure) {
         let (now, config) = (self.now, *self.lease.config());
         if let Some(node) = self.nodes.get_mut(index) {
+            node.release_failed = true;
             node.cleanups.failed(config.effective_failure(failure), false, now, |failures| {
                 config.retry_pause(failures)
             });

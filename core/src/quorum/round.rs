@@ -102,7 +102,9 @@ impl<const N: usize> Quorum<N> {
             return self.end_probe(round, matches!(vote, Vote::Failed(_)));
         }
         let tally = self.tally();
-        if self.majority_answered_lock() {
+        if matches!(round.goal, Goal::Lock { .. })
+            && tally.locked.saturating_add(tally.busy) >= Self::MAJORITY
+        {
             self.shorten_timeouts(round);
         }
         match round.goal {
@@ -110,13 +112,6 @@ impl<const N: usize> Quorum<N> {
             Goal::Raise { token, min_ttl } => self.decide_raise(round, token, min_ttl, tally),
             Goal::Renew { .. } => self.decide_renewal(round, tally),
         }
-    }
-
-    /// Returns whether a majority has answered the first phase of an acquire.
-    pub(super) fn majority_answered_lock(&self) -> bool {
-        let Tally { locked, busy, .. } = self.tally();
-        matches!(self.round, Some(Round { goal: Goal::Lock { .. }, .. }))
-            && locked.saturating_add(busy) >= Self::MAJORITY
     }
 
     /// Sends the round to the other nodes. If the probe `failed`, later rounds probe the next node.
@@ -137,6 +132,7 @@ impl<const N: usize> Quorum<N> {
     /// Cuts the remaining requests' timeouts to an eighth of the round. While a client waits for a
     /// slow node, the nodes that it has locked block all other clients.
     fn shorten_timeouts(&mut self, round: Round) {
+        self.round = Some(Round { shortened: true, ..round });
         for node in &mut self.nodes {
             node.request.shorten_timeout(|sent| {
                 sent.timer_after(round.until.since(sent).divided_by(SHORT_TIMEOUT_DIVISOR))
@@ -169,7 +165,12 @@ impl<const N: usize> Quorum<N> {
         tally
     }
 
-    fn decide_lock(&mut self, round: Round, guess: Token, tally: Tally) {
+    fn decide_lock(&mut self, round: Round, guess: Token, mut tally: Tally) {
+        if tally.busy > 0 && self.should_probe() {
+            // Contenders that each held some nodes while they waited for a stalled one would keep
+            // blocking each other. A full round still asks it.
+            tally.pending = self.nodes.iter().filter(|it| it.is_awaited() && !it.stalled).count();
+        }
         let min_ttl = self.min_granted_ttl();
         if tally.accepted >= Self::MAJORITY {
             return self.granted(round, guess, min_ttl);
@@ -192,7 +193,8 @@ impl<const N: usize> Quorum<N> {
     /// Starts phase two on the nodes that granted the lock.
     fn raise(&mut self, round: Round, min_ttl: Duration) {
         let token = self.next_token();
-        self.round = Some(Round { goal: Goal::Raise { token, min_ttl }, ..round });
+        self.round =
+            Some(Round { goal: Goal::Raise { token, min_ttl }, shortened: false, ..round });
         for node in &mut self.nodes {
             node.abandon_request();
             if let Vote::Locked { .. } | Vote::Raised | Vote::Higher = node.vote {

@@ -71,7 +71,7 @@ impl<const N: usize> Quorum<N> {
         let round = self.round?;
         // A node gets only part of the round's remaining time. If it does not reply, there is still
         // time for the other nodes or the second phase.
-        let is_short = round.probing || node.stalled && self.majority_answered_lock();
+        let is_short = round.probing || round.shortened;
         let divisor = if is_short { SHORT_TIMEOUT_DIVISOR } else { 2 };
         Some((round.request(node.rejoining), round.until.since(self.now).divided_by(divisor)))
     }
