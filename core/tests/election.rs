@@ -387,3 +387,26 @@ fn an_observer_of_a_quorum_reports_the_leader_that_it_saw() {
     drive(&mut election, QuorumElectionInput::Seen { op, leader, remaining });
     assert_eq!(election.leader(ms(1)), leader);
 }
+
+#[test]
+fn an_observer_looks_again_halfway_through_the_leaders_ttl_but_not_at_once() {
+    for (remaining, next) in [(600, 300), (TERM, 4 + PAUSE), (16, 14)] {
+        let mut machine = Machine::new();
+        let (op, remaining) = (machine.observe(0), Some(span(remaining)));
+        let seen = ElectionInput::Seen { op, leader: Some(leader(1, 1, 1)), remaining };
+        assert_eq!(wait(&machine.at(4, seen)), Some(next));
+        assert!(looks(&machine.at(next, Input::Tick)).is_some());
+    }
+}
+
+#[test]
+fn a_leader_publishes_its_value_again_after_an_outage() {
+    let mut machine = Machine::new();
+    let (op, leader) = machine.elect(0, 33);
+    machine.at(10, ElectionInput::Proclaimed { op });
+    let (op, _) = requested(&machine.at(4_000, Input::Tick));
+    machine.at(4_000, Input::Failed { op, failure: Failure::NotSent });
+    let (op, _) = requested(&machine.at(4_500, Input::Tick));
+    let renewed = Input::Reply { op, reply: Reply::Renewed { term: span(TERM) }, as_of: None };
+    assert_eq!(proclaims(&machine.at(4_510, renewed)).map(|(_, again)| again), Some(leader));
+}

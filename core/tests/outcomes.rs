@@ -588,7 +588,7 @@ fn closed_is_told_before_a_new_generation_starts() {
     ));
     machine.push(2, Input::Acquire { entropy: [2; 16], wait: Wait::Forever });
     let said = machine.drain();
-    said.events(&[Event::Closed, Event::Denied { reason: DenyReason::InUse }]);
+    said.events(&[Event::Denied { reason: DenyReason::InUse }, Event::Closed]);
 }
 
 #[test]
@@ -659,4 +659,22 @@ fn the_canonical_state_keeps_a_released_leases_deadline_until_it_passes() {
     let ([early, late], [passed, due]) = (canonical(TERM - 2), canonical(TERM));
     assert_ne!(early, late);
     assert_eq!(passed, due);
+}
+
+#[test]
+fn no_session_is_forgotten_while_disconnects_fail() {
+    let mut machine = Machine::new(config().assurance(tenure_core::Assurance::Session));
+    let mut sessions = vec![machine.acquire(0, Wait::Forever).request().nonce()];
+    for now in (0..60_000).step_by(100) {
+        for request in machine.tick(now).requests {
+            if let RequestKind::Acquire { nonce, .. } = request.kind {
+                sessions.push(nonce);
+            } else if now > 30_000 {
+                sessions.retain(|nonce| *nonce != request.nonce());
+                let reply = Reply::Released;
+                machine.push(now, Input::Reply { op: request.op, reply, as_of: None });
+            }
+        }
+    }
+    assert!(sessions.len() <= 1, "{sessions:?}");
 }

@@ -73,3 +73,17 @@ fn a_repeat_counts_only_if_it_was_granted_the_same() {
 fn the_nonce_of_a_slot_is_the_complement_of_the_leases() {
     assert_eq!(PermitLease::slot_nonce(nonce(0x0f)), nonce(0xf0));
 }
+
+#[test]
+fn the_release_looks_at_every_slot_if_the_acquire_was_repeated() {
+    let mut retried = PermitLease::new(3, 0, false);
+    retried.request(acquire(1));
+    retried.reply(granted(1, 5, 1, 1));
+    let mut duplicated = retried;
+    retried.request(acquire(1));
+    duplicated.reply(granted(1, 6, 2, 1));
+    for mut permit in [retried, duplicated] {
+        assert_eq!(slots(&mut permit, RequestKind::Renew { nonce: nonce(1), term: TTL }), [1]);
+        assert_eq!(slots(&mut permit, RequestKind::Release { nonce: nonce(1) }), [0, 1, 2]);
+    }
+}

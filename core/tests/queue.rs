@@ -514,3 +514,39 @@ fn a_single_try_repeats_an_unanswered_claim_for_half_of_the_ttl() {
     said.events(&[Event::Denied { reason: DenyReason::Failed(Failure::Unknown) }]);
     assert!((TERM / 3..TERM).contains(&at), "{at}");
 }
+
+/// Tries once in a queue that answers each claim with `answer`. Returns when and why that ends.
+fn try_once(answer: fn(Nonce) -> Reply) -> (u64, DenyReason) {
+    let mut machine = Machine::new(queued());
+    let (mut now, mut outputs) = (0, machine.acquire(0, Wait::Once));
+    while now < 10 * TERM {
+        if let [Event::Denied { reason }] = outputs.events[..] {
+            return (now, reason);
+        }
+        for request in &outputs.requests {
+            let reply = match request.kind {
+                RequestKind::Enqueue { nonce, term } => {
+                    Reply::Enqueued { nonce, term, retry_after: None }
+                }
+                RequestKind::Claim { nonce, .. } => answer(nonce),
+                RequestKind::Renew { term, .. } => Reply::Renewed { term },
+                _ => Reply::Released,
+            };
+            machine.push(now, Input::Reply { op: request.op, reply, as_of: None });
+        }
+        now += 10;
+        outputs = machine.tick(now);
+    }
+    panic!("the try has not ended");
+}
+
+#[test]
+fn a_single_try_ends_if_the_queue_keeps_losing_its_entry() {
+    assert_eq!(try_once(|_| Reply::Gone), (50, DenyReason::Failed(Failure::Unknown)));
+}
+
+#[test]
+fn a_single_try_ends_if_every_grant_is_too_short() {
+    let (at, reason) = try_once(|nonce| granted(nonce, 1, 1));
+    assert_eq!((at < TERM * 2 / 3, reason), (true, DenyReason::TooLate));
+}

@@ -218,14 +218,14 @@ fn a_lock_of_another_attempt_is_no_vote() {
 }
 
 #[test]
-fn what_a_silent_node_did_is_unknown_though_others_did_nothing() {
-    let mut machine = Machine::<5>::new();
-    let first = machine.acquire(0, Wait::Forever);
-    for asked in &first[..3] {
-        machine.fail(10, asked.op, Failure::NotSent);
-    }
-    let (_, said) = machine.run();
-    assert_eq!(nonce_of(&said.requests[0]), nonce_of(&first[0]), "the same attempt is resolved");
+fn a_majority_that_refuses_ends_the_attempt_and_the_other_nodes_are_released() {
+    let mut machine = Machine::<3>::new();
+    let locks = machine.acquire(0, Wait::Once);
+    machine.fail(10, locks[0].op, Failure::NotSent).nothing();
+    let outputs = machine.fail(10, locks[1].op, Failure::NotSent);
+    assert_eq!(outputs.events, [Event::Denied { reason: DenyReason::Failed(Failure::NotSent) }]);
+    assert_eq!(outputs.nodes(), [2]);
+    assert_eq!(outputs.requests[0].kind, NodeRequest::Release { nonce: nonce_of(&locks[2]) });
 
     // Three were sent, and failed before the other two were.
     let mut machine = Machine::<5>::new();
@@ -351,27 +351,6 @@ fn a_node_that_never_had_it_need_not_say_that_it_let_go() {
     assert_eq!(said.nodes(), [0, 1]);
     let said = machine.reply(110, said.requests[0].op, NodeReply::Released);
     assert_eq!(said.events, [Event::Released { confirmed: true }]);
-}
-
-#[test]
-fn a_dead_node_s_release_lapses() {
-    let mut machine = Machine::<3>::new();
-    machine.hold(0);
-    let asked = machine.at(100, QuorumInput::Release).requests;
-    machine.reply(110, asked[0].op, NodeReply::Released);
-    machine.reply(110, asked[1].op, NodeReply::Released);
-    machine.fail(110, asked[2].op, Failure::NotSent);
-    loop {
-        let (at, said) = machine.run();
-        for retried in &said.requests {
-            assert_eq!(retried.node, 2);
-            machine.fail(at, retried.op, Failure::NotSent);
-        }
-        if said.events == [Event::Closed] {
-            assert_eq!(at, 100 + TERM);
-            break;
-        }
-    }
 }
 
 #[test]

@@ -142,3 +142,14 @@ fn extreme_limits_do_not_wrap() {
         }
     }
 }
+
+#[test]
+fn another_grant_gives_more_time_only_before_the_warning_is_due() {
+    for (now, end) in [(8_999, 18_999), (9_000, 11_000), (12_000, 11_000)] {
+        let (mut polled, unpolled) = (counting(), counting());
+        polled.poll(ms(now));
+        for mut limit in [polled, unpolled] {
+            assert_eq!(limit.filter(ms(now), acquired(30_000)), Some(acquired(end)));
+        }
+    }
+}

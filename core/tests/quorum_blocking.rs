@@ -1,0 +1,118 @@
+//! A quorum whose driver waits for each result before it polls again: C7, L18.
+
+use tenure_core::{
+    Event, Failure, Instant, NodeReply, NodeRequest, Quorum, QuorumInput, QuorumOutput, Wait,
+};
+
+use crate::common::{TERM, ms, quorum::*, span};
+
+const ACQUIRE: QuorumInput = QuorumInput::Acquire { entropy: [1; 16], wait: Wait::Forever };
+
+#[derive(Clone, Copy)]
+enum Node {
+    Free,
+    Taken,
+    Refusing,
+    Silent,
+}
+
+use Node::{Free, Refusing, Silent, Taken};
+
+struct Driver {
+    quorum: Quorum<3>,
+    now: Instant,
+    timer: Option<Instant>,
+    events: Vec<(Instant, Event)>,
+}
+
+impl Driver {
+    fn new() -> Self {
+        Self { quorum: Machine::new().quorum, now: ms(0), timer: None, events: Vec::new() }
+    }
+
+    /// Runs the loop until `Wait`, and returns the nodes that were asked.
+    fn run(&mut self, input: QuorumInput, nodes: [Node; 3]) -> Vec<usize> {
+        self.quorum.handle(self.now, input);
+        let mut asked = Vec::new();
+        while asked.len() < 20 {
+            match self.quorum.poll() {
+                QuorumOutput::Event { event, .. } => self.events.push((self.now, event)),
+                QuorumOutput::Request { node, op, kind, respond_by } => {
+                    let request = Request { node: node.into(), op, kind, respond_by };
+                    asked.push(request.node);
+                    let result = self.send(request, nodes[request.node]);
+                    self.quorum.handle(self.now, result);
+                }
+                QuorumOutput::Wait(timer) => {
+                    self.timer = timer;
+                    return asked;
+                }
+            }
+        }
+        panic!("no Wait after requests to {asked:?}");
+    }
+
+    fn wake(&mut self, nodes: [Node; 3]) -> Vec<usize> {
+        self.now = self.timer.unwrap();
+        self.run(QuorumInput::Tick, nodes)
+    }
+
+    fn send(&mut self, request: Request, node: Node) -> QuorumInput {
+        let op = request.op;
+        let reply = match (node, request.kind) {
+            (Refusing, _) => return QuorumInput::Failed { op, failure: Failure::NotSent },
+            (Silent, _) => {
+                self.now = request.respond_by;
+                return QuorumInput::Failed { op, failure: Failure::Unknown };
+            }
+            (Taken, _) => busy(1),
+            (Free, NodeRequest::Lock { .. }) => accepted(&request),
+            (Free, NodeRequest::Renew { .. }) => NodeReply::Renewed { term: span(TERM) },
+            (Free, _) => NodeReply::Released,
+        };
+        QuorumInput::Reply { op, reply }
+    }
+}
+
+#[test]
+fn a_node_that_has_recovered_is_asked_again() {
+    let mut driver = Driver::new();
+    driver.run(ACQUIRE, [Refusing, Silent, Free]);
+    driver.wake([Refusing, Free, Free]);
+    assert!(driver.quorum.held(driver.now).is_some());
+}
+
+#[test]
+fn the_remaining_node_is_locked_and_renewed_after_the_majority() {
+    let mut driver = Driver::new();
+    assert_eq!(driver.run(ACQUIRE, [Free, Free, Silent]), [0, 1, 2]);
+    assert_eq!((driver.events[0].0, driver.now), (ms(0), ms(250)));
+    assert_eq!(driver.wake([Free; 3]), [0, 1, 2]);
+}
+
+#[test]
+fn a_release_is_confirmed_right_after_a_silent_nodes_timeout() {
+    let mut driver = Driver::new();
+    driver.run(ACQUIRE, [Free; 3]);
+    driver.run(QuorumInput::Release, [Silent, Free, Free]);
+    let released = Event::Released { confirmed: true };
+    assert_eq!(driver.events[1..], [(ms(2_000), released), (ms(2_000), Event::Closed)]);
+}
+
+#[test]
+fn a_stalled_node_gets_its_release_last_briefly_and_once() {
+    let mut driver = Driver::new();
+    driver.run(ACQUIRE, [Silent, Free, Free]);
+    assert_eq!(driver.now, ms(1_000));
+    assert_eq!(driver.run(QuorumInput::Release, [Silent, Free, Free]), [1, 2, 0]);
+    assert_eq!((driver.now, driver.timer), (ms(1_250), None));
+}
+
+#[test]
+fn under_contention_only_a_full_round_waits_for_a_stalled_node() {
+    let (mut driver, nodes) = (Driver::new(), [Free, Taken, Silent]);
+    // The first poll is due as soon as the silent node's release has timed out.
+    assert_eq!(driver.run(ACQUIRE, nodes), [0, 1, 2, 0, 2, 0, 1, 0]);
+    assert_eq!(driver.now, ms(500));
+    assert_eq!([(); 3].map(|()| driver.wake(nodes).contains(&2)), [false, false, true]);
+}

@@ -1,0 +1,89 @@
+//! A quorum's release and `Closed` while a node is down: L5, L18.
+
+use tenure_core::{DenyReason, Event, Failure, NodeReply, NodeRequest, QuorumInput, Wait};
+
+use crate::common::{TERM, ms, quorum::*};
+
+const CONFIRMED: Event = Event::Released { confirmed: true };
+const ACQUIRE: QuorumInput = QuorumInput::Acquire { entropy: [2; 16], wait: Wait::Once };
+
+/// Returns a machine whose release at 100 ms only node 2 has not answered, and that request.
+fn released_on_a_majority() -> (Machine<3>, Request) {
+    let mut machine = Machine::new();
+    machine.hold(0);
+    let releases = machine.at(100, QuorumInput::Release).requests;
+    machine.reply(110, releases[0].op, NodeReply::Released).nothing();
+    assert_eq!(machine.reply(110, releases[1].op, NodeReply::Released).events, [CONFIRMED]);
+    (machine, releases[2])
+}
+
+#[test]
+fn a_failed_release_is_retried_for_a_ttl_after_closed() {
+    let (mut machine, release) = released_on_a_majority();
+    assert_eq!(machine.fail(110, release.op, Failure::NotSent).events, [Event::Closed]);
+    let mut retries = 0;
+    while let Some(timer) = machine.drain().wait {
+        let now = timer.as_micros().div_ceil(1_000);
+        for retry in machine.at(now, QuorumInput::Tick).requests {
+            assert_eq!((retry.node, retry.kind), (2, release.kind));
+            machine.fail(now, retry.op, Failure::NotSent).nothing();
+            retries += 1;
+        }
+    }
+    assert_eq!((machine.last, retries > 10), (ms(100 + TERM), true));
+}
+
+#[test]
+fn a_silent_node_delays_only_the_first_closed_but_is_sent_every_release() {
+    let (mut machine, _) = released_on_a_majority();
+    let (now, outputs) = machine.run();
+    assert_eq!((now, outputs.events), (2_100, vec![Event::Closed]));
+    for turn in 2..9 {
+        let acquire = QuorumInput::Acquire { entropy: [turn; 16], wait: Wait::Once };
+        let locks = machine.at(now, acquire).requests;
+        for lock in &locks[..2] {
+            machine.reply(now, lock.op, accepted(lock));
+        }
+        let releases = machine.at(now, QuorumInput::Release).requests;
+        assert_eq!(releases[2].kind, NodeRequest::Release { nonce: nonce_of(&locks[2]) });
+        machine.reply(now, releases[0].op, NodeReply::Released);
+        let outputs = machine.reply(now, releases[1].op, NodeReply::Released);
+        assert_eq!(outputs.events, [CONFIRMED, Event::Closed]);
+    }
+}
+
+#[test]
+fn in_use_comes_before_closed() {
+    let (mut machine, release) = released_on_a_majority();
+    let reply = QuorumInput::Reply { op: release.op, reply: NodeReply::Released };
+    machine.quorum.handle(ms(120), reply);
+    let in_use = Event::Denied { reason: DenyReason::InUse };
+    assert_eq!(machine.at(120, ACQUIRE).events, [in_use, Event::Closed]);
+}
+
+#[test]
+fn acknowledgements_add_up_over_retries() {
+    let mut machine = Machine::<3>::new();
+    machine.hold(0);
+    let releases = machine.at(100, QuorumInput::Release).requests;
+    machine.reply(110, releases[0].op, NodeReply::Released);
+    let (now, retries) = machine.run();
+    assert_eq!(retries.nodes(), [1, 2]);
+    let outputs = machine.reply(now, retries.requests[0].op, NodeReply::Released);
+    assert_eq!(outputs.events, [CONFIRMED, Event::Closed]);
+}
+
+#[test]
+fn the_applications_release_does_not_wait_for_an_older_cleanup() {
+    let mut machine = Machine::<3>::new();
+    let locks = machine.acquire(0, Wait::Forever);
+    for lock in &locks[..2] {
+        machine.reply(0, lock.op, accepted(lock));
+    }
+    let old_lock = Machine::<3>::new().at(0, ACQUIRE).requests[0];
+    assert_eq!(machine.reply(10, locks[0].op, accepted(&old_lock)).nodes(), [0]);
+    let releases = machine.at(20, QuorumInput::Release);
+    assert_eq!(releases.nodes(), [0, 1, 2]);
+    let resumed = machine.reply(30, releases.requests[0].op, NodeReply::Released);
+    assert_eq!(resumed.requests[0].kind, NodeRequest::Release { nonce: nonce_of(&old_lock) });
+}
