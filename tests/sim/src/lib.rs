@@ -15,7 +15,7 @@
 //! - `network`, `faults`, `site` and `store` model the environment.
 //! - `checker` checks each machine alone, and `oracles` compares all clients with the stores.
 //! - `resource` checks fencing, and `election` checks leaders and observers.
-//! - `records`, `periods`, `time_limits` and `hand_over` are separate, smaller simulations.
+//! - `drivers`, `records`, `periods`, `time_limits` and `hand_over` are smaller simulations.
 //!
 //! # Vocabulary
 //!
@@ -37,6 +37,7 @@ mod client;
 mod clock;
 mod connections;
 mod coverage;
+mod drivers;
 mod election;
 mod event_queue;
 mod faults;
@@ -67,6 +68,7 @@ mod violation;
 mod world;
 
 pub use coverage::Coverage;
+pub use drivers::run_drivers;
 pub use hand_over::run_hand_over;
 pub use periods::run_periods;
 pub use recording::replay_trace;

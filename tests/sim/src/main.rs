@@ -9,8 +9,8 @@ use std::{
 };
 
 use tenure_sim::{
-    Failure, Profile, Settings, Summary, Tally, Without, replay, run, run_all, run_hand_over,
-    run_periods, run_records, run_time_limits, shrink, survey,
+    Failure, Profile, Settings, Summary, Tally, Without, replay, run, run_all, run_drivers,
+    run_hand_over, run_periods, run_records, run_time_limits, shrink, survey,
 };
 
 const USAGE: &str = "\
@@ -28,6 +28,7 @@ usage: sim [--seeds N] [--first N] [--survey | --expect-failure] [SETTINGS]
   --records          run the record dialect, on a store whose versions are hashes of the content
   --periods          run a scheduled job on several machines, old clients among them
   --time-limits      run a time limit around a lease
+  --drivers          run machines that are used again, with every legal order of calls
   --hand-over        run leases that are detached, and their tickets
 
 settings:
@@ -70,6 +71,7 @@ struct Options {
     periods: bool,
     time_limits: bool,
     hand_over: bool,
+    drivers: bool,
     shrink: bool,
     trace: Option<PathBuf>,
     html: Option<PathBuf>,
@@ -89,6 +91,7 @@ impl Options {
             periods: false,
             time_limits: false,
             hand_over: false,
+            drivers: false,
             shrink: false,
             trace: None,
             html: None,
@@ -110,6 +113,7 @@ impl Options {
                 "--records" => options.records = true,
                 "--periods" => options.periods = true,
                 "--time-limits" => options.time_limits = true,
+                "--drivers" => options.drivers = true,
                 "--hand-over" => options.hand_over = true,
                 "--survey" => options.survey = true,
                 "--expect-failure" => options.expect_failure = true,
@@ -139,6 +143,7 @@ impl Options {
                 self.tallied(run_periods(self.range(), self.settings.outcomes_only))
             }
             _ if self.time_limits => self.tallied(run_time_limits(self.range())),
+            _ if self.drivers => self.tallied(run_drivers(self.range())),
             _ if self.hand_over => self.tallied(run_hand_over(self.range())),
             Some(seed) if self.shrink => shrunk(seed, self.settings),
             Some(seed) => self.one(seed),

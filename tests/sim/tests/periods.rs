@@ -1,6 +1,6 @@
-//! Scheduled jobs on several machines, time limits around a lease, and hand-overs.
+//! The smaller simulations: scheduled jobs, time limits, hand-overs and drivers.
 
-use tenure_sim::{Tally, run_hand_over, run_periods, run_time_limits};
+use tenure_sim::{Tally, run_drivers, run_hand_over, run_periods, run_time_limits};
 
 fn assert_complete(outcome: Result<Tally, String>) {
     let tally = outcome.unwrap_or_else(|failure| panic!("{failure}"));
@@ -20,4 +20,9 @@ fn a_time_limit_only_shortens_a_lease() {
 #[test]
 fn a_detached_lease_lasts_as_long_as_its_ticket_relies_on_it() {
     assert_complete(run_hand_over(0..2_000));
+}
+
+#[test]
+fn a_healthy_majority_makes_progress_with_every_driver() {
+    assert_complete(run_drivers(0..2_000));
 }

@@ -116,6 +116,13 @@ impl Backoff {
         *self.pause_for(request) = Some(pause);
     }
 
+    /// Lets the next renewal come at once, because a short TTL may leave no time for a pause (D7).
+    pub(super) fn allow_early_retry(&mut self) {
+        if let Some(pause) = self.acquire_or_renew.as_mut().filter(|pause| pause.jittered) {
+            (pause.until, pause.jittered) = (pause.from, false);
+        }
+    }
+
     /// Sets the earliest time of the next renewal: a third of `ttl` after `sent`, or
     /// `max_renewal_delay` if that is less, but never immediately.
     pub(super) fn renewed(

@@ -227,7 +227,11 @@ impl Checker {
                 self.stage = Closed;
                 require(self.watched.is_none(), "S7", || "a watch was left behind".into())?;
                 self.unknown_sessions.clear();
-                self.check_no_leftovers()?;
+                if self.releases.continue_after_closed() {
+                    self.leftovers.iter().try_for_each(Leftovers::check_all_tried)?;
+                } else {
+                    self.check_no_leftovers()?;
+                }
             }
             _ => return out_of_order(),
         }

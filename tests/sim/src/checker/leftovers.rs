@@ -117,6 +117,14 @@ impl Leftovers {
         self.overflowed = true;
     }
 
+    /// Checks that a cleanup was sent at least once for each open request.
+    pub(crate) fn check_all_tried(&self) -> Result<(), Violation> {
+        let untried = self.open.values().find(|nonce| !self.was_cleanup_sent(**nonce));
+        require(self.overflowed || untried.is_none(), "S7", || {
+            format!("closed without trying to release {untried:?}")
+        })
+    }
+
     /// Checks that a closed machine has no open request, and resets the state. A nonce is exempt if
     /// its first cleanup was sent at least `max_lifetime` ago.
     pub(crate) fn close(&mut self, now: Micros, max_lifetime: Micros) -> Result<(), Violation> {

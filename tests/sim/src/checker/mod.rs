@@ -387,6 +387,9 @@ impl Checker {
         {
             require(last_ok >= last, "S4", || format!("{last:?} went back to {last_ok:?}"))?;
         }
+        if self.stage == Stage::Acquired && self.last_ttl.is_some_and(|ttl| ttl < self.ttl) {
+            self.backoff.allow_early_retry();
+        }
         self.check_held(now, held)?;
         self.held = held;
         Ok(held)

@@ -109,7 +109,12 @@ impl Releases {
         now: Micros,
     ) -> Result<(), Violation> {
         let nonce = request.nonce();
-        self.in_flight[site] = Some((op, nonce));
+        if let Some((_, abandoned)) = self.in_flight[site].replace((op, nonce)) {
+            let (_, longest) = pause_after(Failure::Unknown, self.ttl, false);
+            if let Some(pending) = self.find(site, abandoned) {
+                pending.due = now + longest;
+            }
+        }
         if let Some(app_release) =
             self.app_release.as_mut().filter(|app_release| app_release.nonce == nonce)
         {
@@ -237,6 +242,11 @@ impl Releases {
         }
     }
 
+    /// Returns whether cleanups may outlast `Closed`, as they do on a minority of a quorum's nodes.
+    pub(super) fn continue_after_closed(&self) -> bool {
+        self.quorum
+    }
+
     pub(super) fn closed(&mut self) {
         self.pending.clear();
         self.in_flight = [None; MAX_SITES];
@@ -296,12 +306,7 @@ impl Releases {
                     app_release.first
                 )
             })?;
-            // After the attempt timeout, a quorum starts a new round.
-            let restarted = self
-                .started_at(app_release)
-                .is_some_and(|begun| begun + self.attempt_timeout <= now);
-            let done = !(self.quorum && restarted)
-                && count_true(&app_release.acknowledged) >= self.majority;
+            let done = count_true(&app_release.acknowledged) >= self.majority;
             require(!done || app_release.ambiguous, "L5", || {
                 "no `Released` after the acknowledgement".into()
             })?;

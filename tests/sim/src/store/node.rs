@@ -31,7 +31,7 @@ struct Owner {
 }
 
 impl NodeStore {
-    pub(super) fn new(plan: StorePlan) -> Self {
+    pub(crate) fn new(plan: StorePlan) -> Self {
         Self { plan, data: NodeData::default(), needs_seeding: false, lost_owner: None }
     }
 
@@ -57,7 +57,7 @@ impl NodeStore {
         })
     }
 
-    pub(super) fn advance(&mut self, now: Micros, effects: &mut Effects) {
+    pub(crate) fn advance(&mut self, now: Micros, effects: &mut Effects) {
         if self.data.owner.is_some() && self.owner(now).is_none() {
             self.data.owner = None;
             effects.expired += 1;

@@ -1,0 +1,184 @@
+//! Checks the order of one client's events (C1), and how long each takes (D7, L18, L19).
+
+use tenure_core::{DenyReason, Event, Failure};
+
+use super::{
+    plan::{ATTEMPT_TIMEOUT, Driver, Health, PHASE, Plan, SETTLED, StoreKind, TTL},
+    seen,
+};
+use crate::{
+    clock::{Micros, SECONDS},
+    tally::Tally,
+    violation::{Violation, require},
+};
+
+/// Enough for the round trips of any step, even if nine nodes are asked one after another.
+const ROUND_TRIPS: Micros = SECONDS;
+
+/// What the application knows of its machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stage {
+    Closed,
+    Trying,
+    Waiting,
+    Holding,
+    Releasing,
+    Closing,
+}
+
+pub(super) struct Oracle<'p> {
+    plan: &'p Plan,
+    driver: Driver,
+    pub(super) stage: Stage,
+    /// When the stage began.
+    pub(super) since: Micros,
+    /// When the generation began.
+    started: Micros,
+    /// Whether `Acquire` was called during this generation.
+    acquired_again: bool,
+    /// When the last generation began that ended with a release.
+    last_turn: Micros,
+    has_released: bool,
+}
+
+impl<'p> Oracle<'p> {
+    pub(super) const fn new(plan: &'p Plan, driver: Driver) -> Self {
+        Self {
+            plan,
+            driver,
+            stage: Stage::Closed,
+            since: 0,
+            started: 0,
+            acquired_again: false,
+            last_turn: 0,
+            has_released: false,
+        }
+    }
+
+    pub(super) fn on_acquire(&mut self, now: Micros, once: bool) {
+        self.acquired_again = self.stage != Stage::Closed;
+        if !self.acquired_again {
+            (self.started, self.has_released) = (now, false);
+            (self.stage, self.since) = (if once { Stage::Trying } else { Stage::Waiting }, now);
+        }
+    }
+
+    pub(super) const fn on_release(&mut self, now: Micros) {
+        (self.stage, self.since, self.has_released) = (Stage::Releasing, now, true);
+    }
+
+    pub(super) fn on_event(
+        &mut self,
+        now: Micros,
+        event: Event,
+        tally: &mut Tally,
+    ) -> Result<(), Violation> {
+        self.check_event(now, event, tally)?;
+        self.stage = match (event, self.stage) {
+            (Event::Denied { reason: DenyReason::InUse }, stage) => {
+                tally.count(seen::IN_USE);
+                let is_own = self.acquired_again && stage != Stage::Closed;
+                return require(is_own, "C1", || "`InUse` after `Closed`".into());
+            }
+            (Event::AtRisk | Event::Recovered { .. } | Event::Stopping { .. }, Stage::Holding) => {
+                return Ok(());
+            }
+            (Event::Acquired { .. }, Stage::Trying | Stage::Waiting) => Stage::Holding,
+            (Event::Denied { .. }, Stage::Trying)
+            | (Event::Lost { .. }, Stage::Holding | Stage::Releasing)
+            | (Event::Released { .. }, Stage::Releasing) => Stage::Closing,
+            (Event::Closed, Stage::Closing) => {
+                if self.has_released {
+                    self.last_turn = self.started;
+                }
+                Stage::Closed
+            }
+            (_, stage) => return require(false, "C1", || format!("{event:?} while {stage:?}")),
+        };
+        self.since = now;
+        Ok(())
+    }
+
+    /// Checks that nothing fails while a majority is healthy, and that a refusal is reported as one.
+    fn check_event(&self, now: Micros, event: Event, tally: &mut Tally) -> Result<(), Violation> {
+        let store = self.plan.store;
+        match event {
+            Event::Stopping { .. } | Event::Lost { .. } | Event::Released { confirmed: false } => {
+                let rule = if store.nodes() == 1 { "D7" } else { "L18" };
+                require(self.started < SETTLED, rule, || format!("{event:?} at {now}"))?;
+            }
+            Event::Denied { reason: DenyReason::InUse } => {}
+            Event::Denied { reason } if self.is_refused(now) => {
+                tally.count(seen::REFUSED);
+                let is_right =
+                    matches!(reason, DenyReason::Failed(Failure::NotSent) | DenyReason::Busy);
+                require(is_right, "L19", || format!("a majority refused, but {event:?}"))?;
+            }
+            Event::Denied { .. } if matches!(store, StoreKind::BrokenQueue { .. }) => {
+                tally.count(seen::BROKEN_QUEUE);
+            }
+            Event::Acquired { .. } if self.plan.count(Health::Silent, now, now) > 0 => {
+                tally.count(match self.driver {
+                    Driver::Draining => seen::DRAINING,
+                    Driver::Blocking => seen::BLOCKING,
+                    Driver::Interleaving => seen::INTERLEAVING,
+                });
+            }
+            Event::Recovered { .. } => {
+                let is_capped = matches!(store, StoreKind::Single { max_ttl, .. } if max_ttl < TTL);
+                tally.count_if(is_capped, seen::RECOVERED);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Checks that the current stage has not lasted too long. No client has held the lock since
+    /// `free_since`.
+    pub(super) fn check_progress(&self, now: Micros, free_since: Micros) -> Result<(), Violation> {
+        let since = self.since.max(SETTLED);
+        let (rule, due) = match self.stage {
+            Stage::Closed | Stage::Holding => return Ok(()),
+            Stage::Trying if self.is_refused(now) => ("L19", self.since + ROUND_TRIPS),
+            Stage::Trying => ("L19", since + TTL),
+            Stage::Waiting if self.plan.drivers.len() == 1 => ("L18", since + self.step_time(now)),
+            // Contenders can split the nodes between them several times.
+            Stage::Waiting => ("L18", since.max(free_since) + TTL),
+            Stage::Releasing => ("L18", since + self.step_time(now)),
+            Stage::Closing if self.knows_silent_nodes(now) => ("L18", since + ROUND_TRIPS),
+            Stage::Closing => ("L18", since + self.step_time(now) + ATTEMPT_TIMEOUT),
+        };
+        require(now <= due, rule, || {
+            format!(
+                "{:?} driver: still {:?} at {now}, since {}",
+                self.driver, self.stage, self.since
+            )
+        })
+    }
+
+    /// Returns how long an acquire or a release may take. A blocking driver may wait for one timeout
+    /// of each silent node. Another may wait for one node's vote on the token.
+    fn step_time(&self, now: Micros) -> Micros {
+        let silent = self.plan.count(Health::Silent, self.since, now);
+        ROUND_TRIPS
+            + match self.driver {
+                Driver::Blocking => silent * (ATTEMPT_TIMEOUT + ATTEMPT_TIMEOUT / 2),
+                Driver::Draining | Driver::Interleaving => silent.min(1) * ATTEMPT_TIMEOUT / 8,
+            }
+    }
+
+    /// Returns whether the last release has already failed on the nodes that are silent now.
+    fn knows_silent_nodes(&self, now: Micros) -> bool {
+        let phase_start = now - now % PHASE;
+        self.driver == Driver::Draining && self.last_turn > phase_start
+    }
+
+    /// Returns whether refusals have ruled out a majority during the whole stage, and no silent node
+    /// can have delayed them.
+    fn is_refused(&self, now: Micros) -> bool {
+        let count = |health| self.plan.count(health, now, now);
+        2 * count(Health::Refusing) >= self.plan.store.nodes() as u64
+            && (count(Health::Silent) == 0
+                || self.driver != Driver::Blocking && self.plan.drivers.len() == 1)
+    }
+}
