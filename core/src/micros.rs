@@ -16,6 +16,12 @@ impl Micros {
         Self(micros.saturating_add(span.subsec_micros() as u64))
     }
 
+    /// Like [`of`](Self::of), but returns `None` instead of saturating.
+    pub(crate) fn checked(span: Duration) -> Option<Self> {
+        let micros = span.as_secs().checked_mul(1_000_000)?;
+        micros.checked_add(span.subsec_micros().into()).map(Self)
+    }
+
     /// Converts a duration, rounding up. Use it for values that are subtracted from a TTL.
     pub(crate) const fn rounded_up(span: Duration) -> Self {
         let whole = Self::of(span);

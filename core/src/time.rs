@@ -46,7 +46,7 @@ impl Instant {
     /// Returns `self + span`, or `None` if the result overflows a `u64` of microseconds.
     #[must_use]
     pub fn checked_add(self, span: Duration) -> Option<Self> {
-        Some(Self { micros: self.micros.checked_add(Micros::of(span).0)? })
+        Some(Self { micros: self.micros.checked_add(Micros::checked(span)?.0)? })
     }
 
     /// Returns the deadline `self + span`. On overflow it returns `self`, so the lease ends at

@@ -29,6 +29,15 @@ fn an_instant_beyond_all_clocks_is_none() {
 }
 
 #[test]
+fn checked_add_is_none_if_the_span_itself_overflows() {
+    let longest = Duration::from_micros(u64::MAX);
+    let add = |nanos| Instant::ZERO.checked_add(longest + Duration::from_nanos(nanos));
+    assert_eq!(add(999), Some(Instant::NEVER));
+    assert_eq!(add(1_000), None);
+    assert_eq!(Instant::ZERO.checked_add(Duration::MAX), None);
+}
+
+#[test]
 fn names_and_errors_say_what_they_are() {
     let op = OpId { instance: 1, generation: 2, sequence: 3 };
     assert_eq!(op.to_string(), "1.2.3");
