@@ -75,10 +75,12 @@ fn mypy(python: PathBuf) -> Result<()> {
 }
 
 fn on_python_sources(python: &Path, tool: &[&str], config_flag: &str) -> Result<()> {
-    [&[][..], &[config_flag, "pyproject.toml", PYTHON_EXAMPLE]].into_iter().try_for_each(|files| {
-        let mut python = command(python);
-        run(python.current_dir(root().join("bindings-python")).arg("-m").args(tool).args(files))
-    })
+    let lint = |folder: &str, args: &[&str]| {
+        run(command(python).current_dir(root().join(folder)).arg("-m").args(tool).args(args))
+    };
+    lint("bindings-python", &[])?;
+    lint("bindings-python", &[config_flag, "pyproject.toml", PYTHON_EXAMPLE])?;
+    lint("tests/proof", &[])
 }
 
 /// Parses the statements for SQL Server, which no test runs on a real one.

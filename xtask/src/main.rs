@@ -38,6 +38,7 @@ mod ordinary_user;
 mod package;
 mod portability;
 mod portable_command;
+mod proof;
 mod python;
 mod readme;
 mod record_release;
@@ -65,9 +66,9 @@ Test tiers
   test PART               one store (file, memory, redis, postgres, mysql, sqlserver, etcd,
                           zookeeper, azure-blob, cosmos, kubernetes, s3, sqlite),
                           or protocol, portable, c, dotnet, go, python, wasm or embedded
-  ci [--strict] [FILTER]  every crate's tests on real servers, the bindings, lints and simulation;
-                          or only a binding, a package, or the Rust tests whose names contain
-                          FILTER. --strict does not repeat a test that timed out
+  ci [--strict] [FILTER]  every crate's tests on real servers, the bindings, lints, simulation and
+                          proofs; or only a binding, a package, or the Rust tests whose names
+                          contain FILTER. --strict does not repeat a test that timed out
   ci --repeat N [--copies K] [FILTER]
                           run those tests N times, K jobs at once, to find races
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
@@ -78,8 +79,9 @@ Test tiers
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`. `dist` is for
                           that part of `long`, `dist-build` for `cargo xtask dist`,
-                          `dist-tools` for `cargo xtask dist TARGET`, `docs` for the manual, and
-                          `linters` for `check --quick`
+                          `dist-tools` for `cargo xtask dist TARGET`, `docs` for the manual,
+                          `proof` for the proofs and `long protocol`, and `linters` for
+                          `check --quick`
   prepare                 the start of `.ci/run`: `check --quick` with every linter, and `setup ci`
 
 Single steps
@@ -97,6 +99,7 @@ Single steps
   sim [ARGS]              the simulator (`sim --help`)
   sim-sharing [ARGS]      the simulator of waiters, reader-writer locks, semaphores and multi-locks
   model [ARGS]            the model checker (`model --help`)
+  proof                   prove the protocol and the deadline arithmetic with z3
   sabotage [NAME…]        check that the simulator detects each listed mutant, or the named ones
   store-mutants [STORE [TEXT]]
                           check that a test on a real server detects each listed mutant of the
@@ -188,6 +191,7 @@ fn main() -> ExitCode {
         ["sabotage", names @ ..] => sabotage::run(names),
         ["store-mutants", args @ ..] => store_mutants::run_with(args),
         ["model", args @ ..] => model::run_with(args),
+        ["proof"] => setup::require("proof").and_then(|()| report::of(proof::steps)),
         ["fuzz", args @ ..] => fuzz::run_with(args),
         ["mutants", args @ ..] => mutants::run_with(args),
         ["verification", args @ ..] => verification::run_with(args),

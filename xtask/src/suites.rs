@@ -9,7 +9,7 @@ use crate::{
     cross::{self, Compiler},
     crowd, determinism, dist, drivers, elections, examples, failover, firmware, fuzz, interop,
     languages::go,
-    model, network, ordinary_user, package, portability, python, readme,
+    model, network, ordinary_user, package, portability, proof, python, readme,
     report::{self, Report},
     sabotage,
     setup::{self, CURRENT_SERVERS},
@@ -56,6 +56,7 @@ Not run, because they need more than Rust or take longer:
   cargo xtask test python      the Python package
   cargo xtask test wasm        the npm package
   cargo xtask test embedded    microcontroller builds and the firmware in QEMU
+  cargo xtask proof            the proofs of the protocol and of the deadline arithmetic
   cargo xtask ci               every crate's tests, the bindings and the lints
   cargo xtask long             everything, including chaos, interop, packaging and upgrades
 
@@ -159,7 +160,10 @@ const LONG: [(&str, Steps); 26] = [
         ci::steps(report, options, false, length.seeds);
     }),
     ("features", |report, _| check::features(report)),
-    ("protocol", protocol),
+    ("protocol", |report, length| {
+        proof::steps(report);
+        protocol(report, length);
+    }),
     ("servers", |report, _| {
         let others = CURRENT_SERVERS.iter().filter(|server| server.name != setup::MYSQL.name);
         others.for_each(|server| behaviour::on_current_server(report, server));
@@ -203,18 +207,25 @@ pub(crate) fn long(names: &[&str]) -> Result<()> {
     };
     let names = if names.is_empty() { &all } else { names };
     let parts = names.iter().map(steps).collect::<Result<Vec<_>>>()?;
-    let has_own_setup = |name| {
-        ["ci", "failover", "network", "dist", "portability", "dotnet", "go", "drivers"]
-            .contains(name)
-    };
-    let needing_setup = names.iter().filter(|name| **name != "quick");
-    if needing_setup.clone().all(has_own_setup) {
-        needing_setup.clone().try_for_each(|name| setup::require(name))?;
-    } else {
+    let setups: Vec<_> = names.iter().copied().filter_map(setup_for).collect();
+    if setups.contains(&"long") {
         setup::require("long")?;
+    } else {
+        setups.into_iter().try_for_each(setup::require)?;
     }
     shell::share_one_build();
     report::of(|report| parts.iter().for_each(|steps| steps(report, NORMAL)))
+}
+
+/// Returns the part of `cargo xtask setup` that a part of the long suite needs.
+fn setup_for(part: &str) -> Option<&str> {
+    match part {
+        "quick" => None,
+        "protocol" => Some("proof"),
+        "ci" | "embedded" | "failover" | "network" | "dist" | "portability" | "dotnet" | "go"
+        | "drivers" => Some(part),
+        _ => Some("long"),
+    }
 }
 
 /// Runs the long suite at full length, then the dependency audit, fuzzing and the benchmarks.

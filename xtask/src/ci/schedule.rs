@@ -1,7 +1,7 @@
 //! The order in which CI runs its jobs. Nothing compiles at a test's priority.
 //!
 //! The background runs at the lowest priority, beside all tests but those that run alone. It builds the
-//! bindings, and then runs the lints and the simulators.
+//! bindings, and then runs the lints, the proofs and the simulators.
 
 use std::{
     iter,

@@ -4,6 +4,7 @@ mod actionlint;
 mod conda;
 mod debian;
 mod local;
+mod proof_rust;
 mod sdk;
 mod system;
 mod venv;
@@ -20,8 +21,9 @@ pub(crate) use self::{
         CARGO_DENY, CARGO_FUZZ, CARGO_HACK, CARGO_MUTANTS, node_packages, npm, python,
         python_program,
     },
+    proof_rust::proof_rustc,
     sdk::{DOTNET, GO, MDBOOK},
-    venv::DIST_TOOLS,
+    venv::{DIST_TOOLS, Z3},
 };
 use self::{
     local::{CargoTool, NpmTree},
@@ -36,6 +38,8 @@ enum Need {
     System(&'static [Package]),
     CrossTargets,
     PortableRust,
+    ProofRust,
+    Z3,
     Sdk(Sdk),
     Python,
     Moto,
@@ -47,7 +51,7 @@ enum Need {
 }
 
 /// The parts that `.ci/run` needs.
-const CI: [&str; 18] = [
+const CI: [&str; 19] = [
     "linters",
     "portable",
     "redis",
@@ -66,6 +70,7 @@ const CI: [&str; 18] = [
     "python",
     "wasm",
     "docs",
+    "proof",
 ];
 
 fn needs(part: &str) -> Result<Vec<Need>> {
@@ -83,6 +88,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
     }
     Ok(match part {
         "file" | "memory" | "sqlite" | "protocol" => Vec::new(),
+        "proof" => vec![System(PYTHON), Need::Z3, Need::ProofRust],
         "redis" => vec![System(REDIS)],
         "portable" => vec![System(REDIS), System(system::PROCESS_TOOLS)],
         "postgres" => vec![System(POSTGRES)],
@@ -197,6 +203,8 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
             Need::CrossTargets => packages.extend(cross::add_targets()),
             Need::Sdk(_)
             | Need::PortableRust
+            | Need::ProofRust
+            | Need::Z3
             | Need::Moto
             | Need::DistTools
             | Need::Actionlint
@@ -226,6 +234,8 @@ fn install_locally(needs: &[Need]) -> Result<()> {
             Need::System(_) | Need::CrossTargets => {}
             Need::Sdk(sdk) => sdk.install()?,
             Need::PortableRust => oldest_rust::install()?,
+            Need::ProofRust => proof_rust::install()?,
+            Need::Z3 => Z3.install()?,
             Need::Python => local::install_python()?,
             Need::Moto => venv::MOTO.install()?,
             Need::DistTools => DIST_TOOLS.install()?,
@@ -257,6 +267,8 @@ impl Need {
             Self::PortableRust => {
                 (oldest_rust::is_installed(), "Rust for Windows and macOS".into())
             }
+            Self::ProofRust => (proof_rustc().is_ok(), format!("Rust {}", proof_rust::VERSION)),
+            Self::Z3 => (Z3.is_installed(), "z3".into()),
             Self::Sdk(sdk) => (sdk.program().is_ok(), sdk.name.into()),
             Self::Python => (python().is_ok(), "the Python packages of the tests".into()),
             Self::Moto => {

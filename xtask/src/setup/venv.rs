@@ -19,6 +19,9 @@ pub(super) const MOTO: Venv = Venv { name: "moto", requirements: "tests/servers/
 pub(crate) const DIST_TOOLS: Venv =
     Venv { name: "dist", requirements: "xtask/src/dist/requirements.txt" };
 
+/// The solver of the proofs.
+pub(crate) const Z3: Venv = Venv { name: "z3", requirements: "tests/proof/requirements.txt" };
+
 impl Venv {
     /// Returns the folder of its programs.
     pub(crate) fn folder(self) -> PathBuf {
