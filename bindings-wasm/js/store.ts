@@ -32,6 +32,10 @@ export interface Store {
   /**
    * Executes a request. Throw a `StoreError` to report whether a failed request may have been executed. After any other
    * error, Tenure assumes that it may have been.
+   *
+   * A renewal must either keep every earlier promise (never move the expiry earlier), or always set exactly the
+   * requested TTL. Its reply can be lost or it can arrive late, so any other shortening could free the lock while the
+   * holder still relies on it.
    */
   ask(call: Call): Promise<Reply>;
   /** Set if the store can hold elections. @internal */

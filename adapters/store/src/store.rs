@@ -14,6 +14,10 @@ use crate::{
 /// A driver may drop a request's future at any await point, and the state machine then treats the
 /// outcome as unknown. An implementation must therefore keep state between requests under the
 /// request's nonce, never in the future. It must leave retries to the state machine.
+///
+/// A renewal must either keep every earlier promise (never move the expiry earlier), or always set
+/// exactly the requested TTL. Its reply can be lost or it can arrive late, so any other shortening
+/// could free the lock while the holder still relies on it.
 #[doc(alias = "backend")]
 pub trait Store: fmt::Debug + Send + Sync + 'static {
     /// Returns the store's waiting mode, clock resolution and TTL range.
