@@ -14,7 +14,7 @@ class Undecided(Exception):
 
 def find_model(name: str, *formulas: z3.BoolRef) -> z3.ModelRef | None:
     """Returns values that satisfy all `formulas`, or `None` if z3 proves that there are none."""
-    solver = z3.Solver()
+    solver = z3.Solver(ctx=formulas[0].ctx)
     solver.set(random_seed=SEED, rlimit=RESOURCE_LIMIT)
     solver.add(*formulas)
     result = solver.check()

@@ -1,0 +1,1 @@
+"""Inductive proofs about a model of the protocol. See docs/verification/proof.md."""
