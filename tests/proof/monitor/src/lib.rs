@@ -1,0 +1,190 @@
+//! Checks that a shipped state machine takes only steps that the proved model allows.
+//!
+//! The monitor sees what a host sees: one machine's inputs, its outputs and the result of `held`. It
+//! needs no store and no second client, so the inputs may be arbitrary. This file decides which of
+//! the model's steps a machine has taken, and `attempt.rs` checks their guards.
+//! `docs/verification/proof.md` says what follows from that.
+
+mod attempt;
+mod guard;
+mod messages;
+mod settings;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    task::Poll,
+    time::Duration,
+};
+
+use tenure_core::{Basis, DetachError, Detached, Held, Instant, LeaseConfig, Nonce};
+
+use crate::{
+    attempt::{Attempt, Phase},
+    guard::check,
+    messages::{Kind, Request},
+    settings::Settings,
+};
+pub use crate::{
+    guard::{GUARDS, Violation},
+    messages::{Received, Sent},
+};
+
+/// Follows one machine from its creation. Report each call of `handle`, `poll` and `detach`, with
+/// the result of `held` at the machine's current time after that call.
+#[derive(Clone, Debug)]
+pub struct Monitor {
+    settings: Settings,
+    /// Whether the machine chooses its tokens. Otherwise the store does.
+    is_quorum: bool,
+    now: Instant,
+    attempts: BTreeMap<Nonce, Attempt>,
+    /// The nonce of the last lock request, to which `held` refers.
+    current: Option<Nonce>,
+    passed: BTreeSet<&'static str>,
+}
+
+impl Monitor {
+    /// Creates the monitor of a `Lease` or an `Election`. `margin` is the sum of the `quantum` and
+    /// the `margin` that `config` was built with.
+    pub fn lease(config: &LeaseConfig, margin: Duration) -> Self {
+        Self { is_quorum: false, ..Self::quorum(config, margin, 1) }
+    }
+
+    /// Creates the monitor of a `Quorum` or a `QuorumElection`. See [`lease`](Self::lease).
+    pub fn quorum(config: &LeaseConfig, margin: Duration, nodes: usize) -> Self {
+        Self {
+            settings: Settings { nodes, ttl: config.ttl(), drift: config.drift(), margin },
+            is_quorum: true,
+            now: Instant::ZERO,
+            attempts: BTreeMap::new(),
+            current: None,
+            passed: BTreeSet::new(),
+        }
+    }
+
+    /// Checks a call of `handle`.
+    pub fn handled(
+        &mut self,
+        now: Instant,
+        input: impl Into<Received>,
+        held: Option<Held>,
+    ) -> Result<(), Violation> {
+        self.advance(now);
+        if let Received(Some(reply)) = input.into()
+            && let Some(attempt) = self.current.and_then(|nonce| self.attempts.get_mut(&nonce))
+        {
+            attempt.record_reply(reply);
+            if let Some(deadline) = attempt.entry_extension(now) {
+                attempt.extend(now, deadline)?;
+            }
+        }
+        self.observe(held)
+    }
+
+    /// Checks a call of `poll`.
+    pub fn polled(&mut self, output: impl Into<Sent>, held: Option<Held>) -> Result<(), Violation> {
+        self.observe(held)?;
+        let Sent(Some(request)) = output.into() else { return Ok(()) };
+        self.send(request)?;
+        // The request may have ended the attempt, and then it must not be held.
+        self.observe(held)
+    }
+
+    /// Checks a call of `detach`.
+    pub fn detached(
+        &mut self,
+        now: Instant,
+        result: Poll<Result<Detached, DetachError>>,
+        held: Option<Held>,
+    ) -> Result<(), Violation> {
+        self.advance(now);
+        if let Poll::Ready(Ok(ticket)) = result {
+            let attempt =
+                self.attempts.entry(ticket.nonce).or_insert_with(|| Attempt::new(self.settings));
+            self.passed.insert(attempt.detach(&ticket)?);
+        }
+        self.observe(held)
+    }
+
+    /// Returns the guards that the machine has passed at least once.
+    pub const fn passed(&self) -> &BTreeSet<&'static str> {
+        &self.passed
+    }
+
+    fn advance(&mut self, now: Instant) {
+        // The model's clocks never go back, so no attempt may outlive that (S23).
+        if now < self.now {
+            self.end_current();
+        }
+        self.now = now;
+    }
+
+    fn end_current(&mut self) {
+        if let Some(attempt) = self.current.and_then(|nonce| self.attempts.get_mut(&nonce)) {
+            attempt.end();
+        }
+    }
+
+    fn send(&mut self, request: Request) -> Result<(), Violation> {
+        if matches!(request.kind, Kind::Lock { .. }) && self.current != Some(request.nonce) {
+            self.end_current();
+            self.current = Some(request.nonce);
+        }
+        let attempt =
+            self.attempts.entry(request.nonce).or_insert_with(|| Attempt::new(self.settings));
+        attempt.record_request(self.now, request);
+        // Only such a request shows that the machine has accepted a queue entry.
+        if attempt.phase == Phase::Trying
+            && matches!(request.kind, Kind::Claim | Kind::Renew { .. })
+        {
+            self.passed.insert(attempt.join_queue()?);
+        }
+        self.passed.insert(match request.kind {
+            Kind::Lock { .. } => attempt.send_lock(self.now)?,
+            Kind::Claim => attempt.send_claim()?,
+            Kind::Raise { .. } => return Ok(()),
+            Kind::Renew { .. } if attempt.phase == Phase::Session => return Ok(()),
+            Kind::Renew { ttl } => {
+                // If the machine did not shorten its entry too, `acquire_from_queue` shows it.
+                if attempt.phase == Phase::Queued {
+                    attempt.shorten(self.settings.deadline(self.now, ttl))?;
+                }
+                attempt.send_renew(self.now, ttl)?
+            }
+            Kind::Release => {
+                attempt.end();
+                attempt.send_release()?
+            }
+        });
+        Ok(())
+    }
+
+    /// Takes the steps that explain the result of `held`.
+    fn observe(&mut self, held: Option<Held>) -> Result<(), Violation> {
+        let Some(attempt) = self.current.and_then(|nonce| self.attempts.get_mut(&nonce)) else {
+            return check("acquire", &[(held.is_none(), "a request was sent")]).map(drop);
+        };
+        let Some(Held { token, basis, .. }) = held else {
+            if attempt.phase == Phase::Held {
+                attempt.shorten(self.now)?;
+            }
+            return Ok(());
+        };
+        let Basis::Term { until } = basis else { return attempt.hold_session().map(drop) };
+        self.passed
+            .insert(check("is_valid", &[(self.now < until, "the deadline has not passed")])?);
+        if attempt.phase == Phase::Queued {
+            self.passed.insert(attempt.acquire_from_queue(until)?);
+        } else if attempt.phase != Phase::Held {
+            self.passed.insert(attempt.acquire(until)?);
+        } else if until > attempt.deadline {
+            self.passed.insert(attempt.extend(self.now, until)?);
+        } else if until < attempt.deadline {
+            self.passed.insert(attempt.shorten(until)?);
+        }
+        if self.is_quorum {
+            self.passed.insert(attempt.take_token(token)?);
+        }
+        Ok(())
+    }
+}
