@@ -106,7 +106,8 @@ pub(crate) fn part(name: &str) -> Result<()> {
     let name = behaviour::store_of(name).unwrap_or(name);
     let steps: Box<dyn FnOnce(&mut Report)> = match name {
         "protocol" => Box::new(|report| {
-            let crates = ["core", "sim", "sim-sharing", "model", "vectors", "fuzz-replay"];
+            let crates =
+                ["core", "sim", "sim-sharing", "model", "monitor", "vectors", "fuzz-replay"];
             let mut tests = cargo_test(&crates.map(|name| format!("--package=tenure-{name}")));
             report.tests("tests: the protocol, with all features", tests.arg("--all-features"));
             sim::step(report, NORMAL.seeds);

@@ -5,6 +5,7 @@ use std::task::Poll;
 use tenure_core::{
     Basis, Detached, Event, Input, Instant, Lease, Nonce, OpId, Output, Promise, Reply, RequestKind,
 };
+use tenure_monitor::Monitor;
 
 use crate::source::Source;
 
@@ -13,6 +14,7 @@ pub(crate) fn target(bytes: &[u8]) {
     let (config, deductions) = source.config();
     let mut host = Host {
         lease: Lease::new(config, 1),
+        monitor: Monitor::lease(&config, deductions.total_margin()),
         now: source.origin(),
         timer: None,
         sent: Vec::new(),
@@ -43,6 +45,7 @@ pub(crate) fn target(bytes: &[u8]) {
 
 struct Host {
     lease: Lease,
+    monitor: Monitor,
     now: Instant,
     timer: Option<Instant>,
     sent: Vec<(OpId, Nonce)>,
@@ -71,6 +74,7 @@ impl Host {
             }
         };
         self.lease.handle(self.now, input);
+        self.monitor.handled(self.now, input, self.lease.held(self.now)).expect("monitor");
         if let Input::Reply { op, reply: Reply::Renewed { .. }, .. } = input {
             self.renewal.take_if(|it| it.0 == op && self.now < it.1);
         }
@@ -93,7 +97,9 @@ impl Host {
 
     fn detach(&mut self) -> Option<Detached> {
         let before = self.lease.held(self.now);
-        let Poll::Ready(Ok(grant)) = self.lease.detach(self.now) else {
+        let result = self.lease.detach(self.now);
+        self.monitor.detached(self.now, result, self.lease.held(self.now)).expect("monitor");
+        let Poll::Ready(Ok(grant)) = result else {
             assert_eq!(self.lease.held(self.now), before, "S45: a failed detach changed the lease");
             return None;
         };
@@ -114,7 +120,9 @@ impl Host {
 
     fn poll(&mut self) {
         self.timer = loop {
-            match self.lease.poll() {
+            let output = self.lease.poll();
+            self.monitor.polled(output, self.lease.held(self.now)).expect("monitor");
+            match output {
                 Output::Request { kind: RequestKind::Unwatch { .. }, .. } => {}
                 Output::Request { op, kind, respond_by } => {
                     assert!(self.detached.iter().all(|it| it.1 != kind.nonce()), "S45: {kind:?}");

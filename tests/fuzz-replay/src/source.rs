@@ -167,6 +167,10 @@ impl Deductions {
     const DEFAULT: Self =
         Self { ppm: 1_000, quantum: Duration::from_millis(1), margin: Duration::from_millis(1) };
 
+    pub(crate) fn total_margin(&self) -> Duration {
+        self.quantum + self.margin
+    }
+
     /// Returns the usable part of `ttl` (D1) in nanoseconds. The core rounds to microseconds, so
     /// this is an upper bound on its result.
     pub(crate) fn usable(&self, ttl: Duration) -> u128 {

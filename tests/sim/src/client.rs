@@ -6,6 +6,7 @@ use crate::{
     clock::{Clock, Micros},
     election::Participant,
     machine::{Machine, machine},
+    monitor::DeferredMonitor,
     notifications::Notifications,
     scenario::{ClientPlan, Kind},
 };
@@ -20,6 +21,7 @@ pub(crate) struct Client {
     pub(crate) clock: Clock,
     pub(crate) machine: Box<dyn Machine>,
     pub(crate) checker: Checker,
+    pub(crate) monitor: DeferredMonitor,
     pub(crate) app: App,
     pub(crate) participant: Participant,
     /// The machine's instance number, which changes at each restart.
@@ -56,6 +58,7 @@ impl Client {
             clock: Clock::new(plan.clock.reading, plan.clock.rates[0]),
             machine: machine(kind, &plan, instance),
             checker: Checker::new(instance, &plan, kind),
+            monitor: DeferredMonitor::for_client(kind, &plan),
             app: App::default(),
             participant: Participant::default(),
             instance,
@@ -80,6 +83,7 @@ impl Client {
     pub(crate) fn restart(&mut self, instance: u32, kind: Kind) {
         self.machine = machine(kind, &self.plan, instance);
         self.checker = Checker::new(instance, &self.plan, kind);
+        self.monitor.restart(kind, &self.plan);
         self.app = self.app.restarted();
         self.participant = Participant::default();
         self.instance = instance;

@@ -44,6 +44,7 @@ mod faults;
 mod hand_over;
 mod html;
 mod machine;
+mod monitor;
 mod network;
 mod notifications;
 mod oracles;

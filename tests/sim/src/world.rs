@@ -192,7 +192,10 @@ impl World {
             self.free.push(next.slot);
             if matches!(event, SimEvent::Finish) {
                 self.coverage.simulated += self.now;
-                return if self.tokens_exhausted { Ok(()) } else { self.finish() };
+                if !self.tokens_exhausted {
+                    self.finish()?;
+                }
+                break;
             }
             self.dispatch(event)?;
             if self.coverage.steps == MAX_FAULT_STEPS && !self.faults_stopped() {
@@ -210,7 +213,8 @@ impl World {
                 self.after(self.settling_time(), SimEvent::Finish);
             }
         }
-        Ok(())
+        let mut checked = self.clients.iter().filter(|client| !client.plan.outcomes_only);
+        checked.try_for_each(|client| client.monitor.result())
     }
 
     pub(crate) fn faults_stopped(&self) -> bool {
@@ -453,8 +457,9 @@ impl World {
     /// Acts as the driver: passes `input` to the machine, checks the result, and drains the machine
     /// unless polling is suspended.
     pub(crate) fn input(&mut self, client: usize, input: AnyInput) -> Result<(), Violation> {
-        let Client { clock, machine, checker, undrained_until, holds, paused_holding, .. } =
-            &mut self.clients[client];
+        let Client {
+            clock, machine, checker, monitor, undrained_until, holds, paused_holding, ..
+        } = &mut self.clients[client];
         let now = clock.read(self.now);
         let instant = Instant::from_micros(now);
         self.trace.note(self.now, TraceEvent::In(client, now, input));
@@ -464,6 +469,7 @@ impl World {
             recorder.record_input(checker.instance(), instant, input);
         }
         let held = checker.after(now, &input, &before, &**machine, &mut self.coverage)?;
+        monitor.handled(instant, input, machine.held(instant));
         *holds = held.is_some();
         if std::mem::take(paused_holding) && held.is_none() {
             self.coverage.note(Covered::WokeUpLost);
@@ -481,8 +487,9 @@ impl World {
     fn drain(&mut self, client: usize, instant: Instant) -> Result<(), Violation> {
         self.clients[client].checker.drain_begins();
         for _ in 0..MAX_OUTPUTS_PER_DRAIN {
-            let Client { machine, checker, .. } = &mut self.clients[client];
+            let Client { machine, checker, monitor, .. } = &mut self.clients[client];
             let output = machine.poll();
+            monitor.polled(output, machine.held(instant));
             self.trace.note(self.now, TraceEvent::Out(client, output));
             if let Some(recorder) = &mut self.recorder {
                 recorder.record_output(checker.instance(), output);

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The packages whose tests need no server.
-pub(crate) const QUICK_PACKAGES: [&str; 10] = [
+pub(crate) const QUICK_PACKAGES: [&str; 11] = [
     "tenure-core",
     "tenure-dialects",
     "tenure-store",
@@ -31,6 +31,7 @@ pub(crate) const QUICK_PACKAGES: [&str; 10] = [
     "tenure-behaviour",
     "tenure-vectors",
     "tenure-fuzz-replay",
+    "tenure-monitor",
 ];
 
 /// Returns the cargo arguments that select the quick tests. The command does not build on Windows.

@@ -14,7 +14,7 @@ use super::{
 use crate::shell::{cargo, root, run, target};
 
 /// What is copied: the machines and what judges them.
-const MEMBERS: [&str; 3] = ["core", "adapters/dialects", "tests/sim"];
+const MEMBERS: [&str; 4] = ["core", "adapters/dialects", "tests/proof/monitor", "tests/sim"];
 
 /// What is copied for the simulator of shared locks.
 const SHARING_MEMBERS: [&str; 6] = [

@@ -1,10 +1,13 @@
 //! One interface to both kinds of election.
 
+use std::time::Duration;
+
 use tenure_core::{
     Election, ElectionInput, ElectionOutput, Event, Held, Input, Instant, Leader, LeaseConfig,
     NodeRequest, OpId, Output, QuorumElection, QuorumElectionInput, QuorumElectionOutput,
     QuorumInput, QuorumOutput,
 };
+use tenure_monitor::{Monitor, Received};
 
 use crate::{lease::InputGenerator, quorum, source::Source};
 
@@ -22,37 +25,46 @@ pub(super) enum Step {
 }
 
 pub(super) trait Machine {
-    fn new(config: LeaseConfig) -> Self;
+    fn new(config: LeaseConfig, margin: Duration) -> Self;
     fn handle(&mut self, now: Instant, input: ElectionInput);
     /// Handles an arbitrary input for the lock. Returns the request that it failed, if any.
     fn handle_lock_input(&mut self, now: Instant, source: &mut Source<'_>) -> Option<OpId>;
-    fn poll(&mut self) -> Step;
+    fn poll(&mut self, now: Instant) -> Step;
     fn held(&self, now: Instant) -> Option<Held>;
     fn leader(&self, now: Instant) -> Option<Leader>;
 }
 
 pub(super) struct OnLease {
     election: Election,
+    monitor: Monitor,
     generator: InputGenerator,
 }
 
 impl Machine for OnLease {
-    fn new(config: LeaseConfig) -> Self {
-        Self { election: Election::new(config, INSTANCE), generator: InputGenerator::new() }
+    fn new(config: LeaseConfig, margin: Duration) -> Self {
+        Self {
+            election: Election::new(config, INSTANCE),
+            monitor: Monitor::lease(&config, margin),
+            generator: InputGenerator::new(),
+        }
     }
 
     fn handle(&mut self, now: Instant, input: ElectionInput) {
         self.election.handle(now, input);
+        self.monitor.handled(now, Received::default(), self.held(now)).expect("monitor");
     }
 
     fn handle_lock_input(&mut self, now: Instant, source: &mut Source<'_>) -> Option<OpId> {
         let input = self.generator.input(source, now);
         self.election.handle(now, input.into());
+        self.monitor.handled(now, input, self.held(now)).expect("monitor");
         if let Input::Failed { op, .. } = input { Some(op) } else { None }
     }
 
-    fn poll(&mut self) -> Step {
-        match self.election.poll() {
+    fn poll(&mut self, now: Instant) -> Step {
+        let output = self.election.poll();
+        self.monitor.polled(output, self.held(now)).expect("monitor");
+        match output {
             ElectionOutput::Lease(Output::Event { event, .. }) => Step::Event(event),
             ElectionOutput::Lease(Output::Request { op, kind, .. }) => {
                 self.generator.record(op, kind);
@@ -78,13 +90,19 @@ impl Machine for OnLease {
 
 pub(super) struct OnQuorum {
     election: QuorumElection<3>,
+    monitor: Monitor,
     requests: Vec<(OpId, NodeRequest)>,
     inputs: u64,
 }
 
 impl Machine for OnQuorum {
-    fn new(config: LeaseConfig) -> Self {
-        Self { election: QuorumElection::new(config, INSTANCE), requests: Vec::new(), inputs: 0 }
+    fn new(config: LeaseConfig, margin: Duration) -> Self {
+        Self {
+            election: QuorumElection::new(config, INSTANCE),
+            monitor: Monitor::quorum(&config, margin, 3),
+            requests: Vec::new(),
+            inputs: 0,
+        }
     }
 
     fn handle(&mut self, now: Instant, input: ElectionInput) {
@@ -101,17 +119,21 @@ impl Machine for OnQuorum {
             }
         };
         self.election.handle(now, input);
+        self.monitor.handled(now, Received::default(), self.held(now)).expect("monitor");
     }
 
     fn handle_lock_input(&mut self, now: Instant, source: &mut Source<'_>) -> Option<OpId> {
         self.inputs += 1;
         let input = quorum::input::<3>(&self.requests, self.inputs, source, now);
         self.election.handle(now, input.into());
+        self.monitor.handled(now, input, self.held(now)).expect("monitor");
         if let QuorumInput::Failed { op, .. } = input { Some(op) } else { None }
     }
 
-    fn poll(&mut self) -> Step {
-        match self.election.poll() {
+    fn poll(&mut self, now: Instant) -> Step {
+        let output = self.election.poll();
+        self.monitor.polled(output, self.held(now)).expect("monitor");
+        match output {
             QuorumElectionOutput::Quorum(QuorumOutput::Event { event, .. }) => Step::Event(event),
             QuorumElectionOutput::Quorum(QuorumOutput::Request { op, kind, .. }) => {
                 self.requests.push((op, kind));

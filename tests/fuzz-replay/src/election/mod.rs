@@ -28,7 +28,7 @@ fn walk<M: Machine>(bytes: &[u8]) {
     let mut source = Source::new(bytes);
     let (config, deductions) = source.config();
     let mut now = source.origin();
-    let mut machine = M::new(config);
+    let mut machine = M::new(config, deductions.total_margin());
     let mut oracle = Oracle::new(config, deductions);
     while !source.is_empty() {
         now = source.instant(now, oracle.timer());
@@ -43,7 +43,7 @@ fn walk<M: Machine>(bytes: &[u8]) {
         // A driver that stops polling early gets the rest later.
         let polls = if source.one_in(10) { usize::from(source.below(3)) } else { MAX_POLLS };
         for polled in 1..=polls {
-            let step = machine.poll();
+            let step = machine.poll(now);
             oracle.output(&machine, step);
             if matches!(step, Step::Wait(_)) {
                 break;

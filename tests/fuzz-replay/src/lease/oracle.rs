@@ -2,6 +2,7 @@ use tenure_core::{
     Basis, Failure, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Promise, Reply,
     RequestKind,
 };
+use tenure_monitor::Monitor;
 
 use crate::{
     order::EventOrder,
@@ -12,6 +13,7 @@ use crate::{
 pub(super) struct Oracle {
     config: LeaseConfig,
     deductions: Deductions,
+    monitor: Monitor,
     now: Instant,
     timer: Option<Instant>,
     order: EventOrder,
@@ -49,6 +51,7 @@ impl Oracle {
         Self {
             config,
             deductions,
+            monitor: Monitor::lease(&config, deductions.total_margin()),
             now: Instant::ZERO,
             timer: None,
             order: EventOrder::default(),
@@ -83,6 +86,7 @@ impl Oracle {
         self.record_input(&input, answered);
 
         lease.handle(now, input);
+        self.monitor.handled(now, input, lease.held(now)).expect("monitor");
         self.now = now;
 
         let after = lease.held(now);
@@ -110,6 +114,7 @@ impl Oracle {
     /// Checks an output. Call it directly after the `poll` that returned it.
     pub(super) fn check_output(&mut self, lease: &Lease, output: &Output) {
         let held = lease.held(self.now);
+        self.monitor.polled(*output, held).expect("monitor");
         match *output {
             Output::Event { generation, event } => {
                 self.order.check_event(generation, event, self.now, held);

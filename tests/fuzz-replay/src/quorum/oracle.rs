@@ -1,7 +1,8 @@
 use tenure_core::{
-    Basis, Event, Held, Instant, NodeReply, NodeRequest, Nonce, OpId, Quorum, QuorumInput,
-    QuorumOutput, Token,
+    Basis, Event, Held, Instant, LeaseConfig, NodeReply, NodeRequest, Nonce, OpId, Quorum,
+    QuorumInput, QuorumOutput, Token,
 };
+use tenure_monitor::Monitor;
 
 use crate::{
     order::EventOrder,
@@ -11,6 +12,7 @@ use crate::{
 /// Records the inputs and outputs of a `Quorum`, and checks its requests and validity against them.
 pub(super) struct Oracle<const N: usize> {
     deductions: Deductions,
+    monitor: Monitor,
     now: Instant,
     timer: Option<Instant>,
     order: EventOrder,
@@ -40,9 +42,10 @@ struct Sent {
 }
 
 impl<const N: usize> Oracle<N> {
-    pub(super) fn new(deductions: Deductions) -> Self {
+    pub(super) fn new(config: &LeaseConfig, deductions: Deductions) -> Self {
         Self {
             deductions,
+            monitor: Monitor::quorum(config, deductions.total_margin(), N),
             now: Instant::ZERO,
             timer: None,
             order: EventOrder::default(),
@@ -78,6 +81,7 @@ impl<const N: usize> Oracle<N> {
         quorum.handle(now, input);
         self.now = now;
         let after = quorum.held(now);
+        self.monitor.handled(now, input, after).expect("monitor");
         assert!(quorum.highest_token() >= highest, "S13: the highest token went back");
         assert!(!went_back || after.is_none(), "S23: held after the clock went back");
         match input {
@@ -99,6 +103,7 @@ impl<const N: usize> Oracle<N> {
     /// Checks an output. Call it directly after the `poll` that returned it.
     pub(super) fn check_output(&mut self, quorum: &Quorum<N>, output: &QuorumOutput) {
         let held = quorum.held(self.now);
+        self.monitor.polled(*output, held).expect("monitor");
         match *output {
             QuorumOutput::Event { generation, event } => {
                 self.order.check_event(generation, event, self.now, held);

@@ -26,7 +26,7 @@ pub fn walk<const N: usize>(bytes: &[u8], mut on_step: impl FnMut(Step)) -> (Lea
     let (config, deductions) = source.config();
     let mut now = source.origin();
     let mut quorum = Quorum::<N>::new(config, INSTANCE);
-    let mut oracle = Oracle::<N>::new(deductions);
+    let mut oracle = Oracle::<N>::new(&config, deductions);
     let mut requests: Vec<(OpId, NodeRequest)> = Vec::new();
     let mut inputs = 0;
     while !source.is_empty() {

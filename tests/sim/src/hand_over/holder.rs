@@ -1,20 +1,23 @@
 //! One machine, and the checks of what it does around a detach (S45).
 
-use std::task::Poll;
+use std::{task::Poll, time::Duration};
 
 use tenure_core::{
     Basis, DetachError, Detached, Event, Input, Instant, Lease, Nonce, OpId, Output, Promise,
     Reply, RequestKind, Token,
 };
+use tenure_monitor::Monitor;
 
 use super::seen;
 use crate::{
+    monitor::DeferredMonitor,
     tally::Tally,
     violation::{Violation, require},
 };
 
 pub(super) struct Holder {
     lease: Lease,
+    pub(super) monitor: DeferredMonitor,
     /// Whether the application has asked for a detach, and has no result yet.
     pub(super) detaching: bool,
     /// The last renewal and its timeout, unless it succeeded.
@@ -25,8 +28,9 @@ pub(super) struct Holder {
 }
 
 impl Holder {
-    pub(super) const fn new(lease: Lease) -> Self {
+    pub(super) fn new(lease: Lease, margin: Duration) -> Self {
         Self {
+            monitor: DeferredMonitor::new(Monitor::lease(lease.config(), margin)),
             lease,
             detaching: false,
             renewal: None,
@@ -56,6 +60,7 @@ impl Holder {
             _ => {}
         }
         self.lease.handle(now, input);
+        self.monitor.handled(now, input.into(), self.lease.held(now));
     }
 
     /// Returns the grant and its deadline, if the lease was detached.
@@ -66,6 +71,7 @@ impl Holder {
     ) -> Result<Option<(Detached, Instant)>, Violation> {
         let before = self.held(now);
         let result = self.lease.detach(now);
+        self.monitor.check(|monitor| monitor.detached(now, result, self.lease.held(now)));
         self.detaching = result.is_pending();
         let Poll::Ready(Ok(grant)) = result else {
             tally.count(match result {
@@ -90,6 +96,7 @@ impl Holder {
 
     pub(super) fn poll(&mut self, now: Instant, tally: &mut Tally) -> Result<Output, Violation> {
         let output = self.lease.poll();
+        self.monitor.polled(output.into(), self.lease.held(now));
         match output {
             Output::Request { op, kind, respond_by } => {
                 check(!self.detached.contains(&kind.nonce()), "a request for a detached lease")?;

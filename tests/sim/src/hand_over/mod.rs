@@ -27,6 +27,7 @@ const TTL: Micros = 9 * SECONDS;
 const DRIFT_PPM: i32 = 50_000;
 /// The resolution of the store's clock: a lease can end this much before its TTL.
 const QUANTUM: Micros = 100 * MILLIS;
+const MARGIN: Micros = MILLIS;
 const LENGTH: Micros = 200 * SECONDS;
 
 /// Runs these seeds of the simulation of hand-overs.
@@ -71,6 +72,7 @@ impl<'t> World<'t> {
             .ttl(Duration::from_micros(TTL))
             .drift(Drift::from_ppm(DRIFT_PPM.unsigned_abs()))
             .quantum(Duration::from_micros(QUANTUM))
+            .margin(Duration::from_micros(MARGIN))
             .build()
             .unwrap_or_else(|error| unreachable!("{error}"));
         Self {
@@ -81,7 +83,9 @@ impl<'t> World<'t> {
             now: 0,
             events: EventQueue::new(),
             lock: SingleLock::default(),
-            holders: [0, 1].map(|instance| Holder::new(Lease::new(config, instance))),
+            holders: [0, 1].map(|instance| {
+                Holder::new(Lease::new(config, instance), Duration::from_micros(QUANTUM + MARGIN))
+            }),
             timers: [None; 2],
             tickets: Vec::new(),
             tally,
@@ -95,7 +99,7 @@ impl<'t> World<'t> {
             self.take(step)?;
             self.check_deadlines()?;
         }
-        Ok(())
+        self.holders.iter().try_for_each(|holder| holder.monitor.result())
     }
 
     fn take(&mut self, step: Step) -> Result<(), Violation> {
