@@ -44,7 +44,8 @@ impl EventOrder {
         held: Option<Held>,
     ) {
         if event == (Event::Denied { reason: DenyReason::InUse }) {
-            assert!(generation >= self.generation, "`InUse` for an earlier generation");
+            let is_open = generation == self.generation && !self.reported.closed;
+            assert!(is_open || generation > self.generation, "C1: `InUse` after `Closed`");
             return;
         }
         if generation != self.generation {

@@ -26,7 +26,7 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
     let mut limit = TimeLimit::create(arguments)?;
     assert!(limit.grace() < length, "{limit:?}");
     let (mut now, mut calls) = (source.origin(), Vec::new());
-    let (mut warned, mut ended) = (false, false);
+    let (mut warned, mut ended, mut lease_ended) = (false, false, false);
     while !source.is_empty() {
         let (due_before, end_before) = (limit.due(), limit.end());
         now = source.instant(now, due_before);
@@ -36,11 +36,13 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
         let from_now = now.checked_add(length).unwrap_or(Instant::NEVER);
         let too_late = warned || ended || due_before.is_some_and(|due| due <= now);
         let expected_end = match call {
-            LimitCall::Filter(_, Event::Acquired { .. }) => {
-                (warned, ended) = (false, false);
+            LimitCall::Filter(_, Event::Acquired { .. }) if lease_ended => {
+                (warned, ended, lease_ended) = (false, false, false);
                 from_now
             }
-            LimitCall::Start(_) if !too_late => from_now,
+            LimitCall::Start(_) | LimitCall::Filter(_, Event::Acquired { .. }) if !too_late => {
+                from_now
+            }
             LimitCall::Pause(_) if !too_late => Instant::NEVER,
             _ => end_before,
         };
@@ -67,8 +69,11 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
             _ => true,
         };
         warned |= matches!(reported, Some(Event::Stopping { .. }));
-        ended |= matches!(reported, Some(Event::Lost { .. } | Event::Released { .. }));
-        ended |= matches!(call, LimitCall::Cancel);
+        lease_ended |= matches!(
+            call,
+            LimitCall::Cancel | LimitCall::Filter(_, Event::Lost { .. } | Event::Released { .. })
+        );
+        ended |= lease_ended || matches!(reported, Some(Event::Lost { .. }));
         assert!(is_expected, "{}", context());
         assert_eq!(due.is_none(), ended || end == Instant::NEVER, "{}", context());
         calls.push(call);
