@@ -87,3 +87,19 @@ fn the_applications_release_does_not_wait_for_an_older_cleanup() {
     let resumed = machine.reply(30, releases.requests[0].op, NodeReply::Released);
     assert_eq!(resumed.requests[0].kind, NodeRequest::Release { nonce: nonce_of(&old_lock) });
 }
+
+#[test]
+fn closed_waits_until_a_majority_is_clean() {
+    let mut machine = Machine::<3>::new();
+    let locks = machine.acquire(0, Wait::Once);
+    machine.reply(10, locks[0].op, busy(1));
+    machine.fail(10, locks[1].op, Failure::Unknown);
+    let releases = machine.fail(10, locks[2].op, Failure::Unknown);
+    assert_eq!(releases.nodes(), [1, 2]);
+    for release in releases.requests {
+        machine.fail(20, release.op, Failure::NotSent).nothing();
+    }
+    let (now, retries) = machine.run();
+    let outputs = machine.reply(now, retries.requests[0].op, NodeReply::Released);
+    assert_eq!(outputs.events, [Event::Closed]);
+}

@@ -21,9 +21,9 @@ pub(crate) fn step(report: &mut Report, seeds: u32) {
         .step(&format!("simulation: {seeds} seeds"), || run_with(&["--seeds", &seeds.to_string()]));
 }
 
-/// Runs that many seeds of the simulations of periods, time limits and hand-overs.
+/// Runs that many seeds of the simulations of periods, time limits, hand-overs and drivers.
 pub(crate) fn rule_steps(report: &mut Report, seeds: u32) {
-    for flag in ["--periods", "--time-limits", "--hand-over"] {
+    for flag in ["--periods", "--time-limits", "--hand-over", "--drivers"] {
         let name = format!("simulation: {flag}, {seeds} seeds");
         report.step(&name, || run_with(&[flag, "--seeds", &seeds.to_string()]));
     }

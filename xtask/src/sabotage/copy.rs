@@ -26,6 +26,10 @@ const SHARING_MEMBERS: [&str; 6] = [
     "tests/sim-sharing",
 ];
 
+/// The packages whose tests can kill a mutant.
+pub(super) const CORE: &str = "tenure-core";
+pub(super) const DIALECTS: &str = "tenure-dialects";
+
 /// The file that both simulators compile.
 const RANDOM: &str = "tests/sim/src/random.rs";
 
@@ -55,7 +59,7 @@ impl Copy {
         let copy = Self::prepare(simulator, mutants)?;
         run(&mut copy.cargo(["build", "--quiet", "--package", copy.package()]))?;
         if simulator == Simulator::Machines {
-            run(copy.tests().args(["--quiet", "--no-run"]))?;
+            run(copy.tests(CORE).args(["--quiet", "--no-run"]))?;
         }
         Ok(copy)
     }
@@ -65,9 +69,9 @@ impl Copy {
         Command::new(self.folder.join("target/debug").join(self.package()))
     }
 
-    /// The core's own tests, for more arguments.
-    pub(super) fn tests(&self) -> Command {
-        self.cargo(["test", "--package", "tenure-core", "--all-features", "--tests"])
+    /// Returns the command for a package's integration tests.
+    pub(super) fn tests(&self, package: &str) -> Command {
+        self.cargo(["test", "--package", package, "--all-features", "--test=integration"])
     }
 
     fn cargo<'a>(&self, args: impl IntoIterator<Item = &'a str>) -> Command {

@@ -6,7 +6,7 @@ use std::{
 use anyhow::{Result, bail};
 
 use super::{
-    copy::Copy,
+    copy::{CORE, Copy, DIALECTS},
     mutant::{Mutant, Simulator},
 };
 use crate::shell::run;
@@ -50,7 +50,9 @@ pub(super) fn control(copy: &Copy) -> Result<()> {
     for (_, flag) in OWN_SIMULATIONS {
         run(copy.sim().args([flag, "--seeds", &CONTROL.to_string()]))?;
     }
-    run(copy.tests().arg("--quiet"))
+    run(copy.sim().args(["--drivers", "--seeds", &CONTROL.to_string()]))?;
+    run(copy.tests(DIALECTS).args(["--quiet", "redis_client::"]))?;
+    run(copy.tests(CORE).arg("--quiet"))
 }
 
 /// The mutant breaks an invariant that its entry names; or else why it is not killed.
@@ -101,6 +103,7 @@ fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(Vec<
     let own = OWN_SIMULATIONS.iter().filter(|(path, _)| mutant.file.starts_with(path));
     sim.args(own.map(|(_, flag)| flag));
     sim.args(mutant.waiting.then_some("--waiting"));
+    sim.args(mutant.drivers.then_some("--drivers"));
     if mutant.by_harm_alone {
         sim.arg("--by-harm-alone");
     }
@@ -116,8 +119,8 @@ fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(Vec<
 }
 
 fn by_test(copy: &Copy, mutant: &Mutant, test: &str) -> Result<Kill> {
-    let mut tests = copy.tests();
-    tests.args(["--quiet", "--test=integration", "--", "--exact", test]);
+    let mut tests = copy.tests(if mutant.file.starts_with("core") { CORE } else { DIALECTS });
+    tests.args(["--quiet", "--", "--exact", test]);
     let (_, told) = told(&mut tests, mutant)?;
     if told.contains("test result: FAILED. 0 passed; 1 failed") {
         let invariant = mutant.killed_by.join(", ");

@@ -36,7 +36,10 @@ pub(crate) struct Mutant {
     /// Whether the simulator of shared locks needs `--waiting` to detect it.
     #[serde(default)]
     pub(super) waiting: bool,
-    /// The test of the core that kills it, as `file::name`; otherwise the simulator does.
+    /// Whether the simulator needs `--drivers` to detect it.
+    #[serde(default)]
+    pub(super) drivers: bool,
+    /// The test of its crate that kills it, as `file::name`; otherwise the simulator does.
     pub(crate) test: Option<String>,
 }
 
