@@ -52,7 +52,7 @@ fn fault(table: &str, number: &str) -> Option<String> {
 
 /// The number of every rule.
 pub(crate) fn numbers() -> impl Iterator<Item = String> {
-    let series = [('S', 46), ('L', 17), ('D', 8), ('C', 6)];
+    let series = [('S', 46), ('L', 19), ('D', 8), ('C', 7)];
     series.into_iter().flat_map(|(letter, last)| (1..=last).map(move |n| format!("{letter}{n}")))
 }
 
@@ -73,6 +73,6 @@ mod tests {
 
     #[test]
     fn all_numbers_are_asked_for() {
-        assert_eq!(numbers().count(), 77);
+        assert_eq!(numbers().count(), 80);
     }
 }

@@ -20,8 +20,8 @@ use crate::{
 ///
 /// A `Lock` is cheap to clone, and many tasks can use it at once. It is not re-entrant: two
 /// acquires in one process exclude each other just as two processes do. With a store from
-/// [`connect`](crate::connect) that has no queue, the waiters of a process queue locally in FIFO order,
-/// and share one attempt at a time.
+/// [`connect`](crate::connect) that has no queue, the waiters of a process queue locally, in FIFO order
+/// among those with equal settings, and share one attempt at a time.
 ///
 /// [`with`](Self::with) runs work under the lock and then releases it. [`acquire`](Self::acquire)
 /// returns a guard instead, for a lease that outlives a scope.

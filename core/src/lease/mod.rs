@@ -222,7 +222,8 @@ impl Lease {
         self.advance();
     }
 
-    /// Returns the next output. After every `handle`, call this until it returns [`Output::Wait`].
+    /// Returns the next output. Call this until it returns [`Output::Wait`]. See the
+    /// [legal orders of calls](crate#legal-orders-of-calls).
     pub fn poll(&mut self) -> Output {
         self.close_if_clean();
         if self.events.any()

@@ -38,6 +38,7 @@ const PARTS: &[Part] = &[
             "cargo xtask sim --periods --seeds 50000",
             "cargo xtask sim --time-limits --seeds 50000",
             "cargo xtask sim --hand-over --seeds 50000",
+            "cargo xtask sim --drivers --seeds 50000",
         ],
         keep: |_| true,
     },

@@ -65,12 +65,13 @@ fn sharing(values: &mut Values) -> Result<()> {
 
 fn periods(values: &mut Values) -> Result<()> {
     let transcript = transcript("periods")?;
-    let [periods, limits, hand_over] = &transcript.runs[..] else {
-        bail!("three runs were expected")
+    let [periods, limits, hand_over, drivers] = &transcript.runs[..] else {
+        bail!("four runs were expected")
     };
     tally(periods, ["periods.command", "periods.seeds", "periods.table"], values)?;
     tally(limits, ["limits.command", "limits.seeds", "limits.table"], values)?;
     tally(hand_over, ["detach.command", "detach.seeds", "detach.table"], values)?;
+    tally(drivers, ["drivers.command", "drivers.seeds", "drivers.table"], values)?;
     values.insert("periods.origin", transcript.origin);
     Ok(())
 }
