@@ -1,7 +1,8 @@
 """The time guarantee for a `Lease` that waits in the queue of a single store.
 
 This adds steps to `Leases`, so clients that poll may use the same lock. The order of the queue does
-not matter for safety: the store may hand a free lock to any attempt, and may drop any entry.
+not matter for safety: the store may hand a free lock to any attempt. Nor does it matter whether an
+entry still exists, so the state has only `promised`: how long the store said that it would last.
 """
 
 from collections.abc import Callable

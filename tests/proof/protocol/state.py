@@ -11,7 +11,9 @@ client's clock is slower than it.
 TTLs. A reply carries the usable part of its TTL (D1). The arithmetic proof shows that
     usable + margin <= (1 - drift bound) * (TTL - the store's clock resolution)
 unless `usable` is zero, in which case the client never relies on it. A node that keeps a lock for
-its TTL therefore keeps it for at least `usable + margin` of reference time.
+its TTL therefore keeps it for at least `usable + margin` of reference time: the node's clock
+must advance by (TTL - resolution), and meanwhile the reference clock advances by at least
+(1 - drift bound) times as much.
 """
 
 from typing import NamedTuple

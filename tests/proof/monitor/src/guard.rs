@@ -5,7 +5,8 @@ use std::{error::Error, fmt};
 /// The guards that the monitor checks. Each has the name of a function in `tests/proof/protocol`.
 ///
 /// The steps `end` and `send_offer` are missing because they restrict nothing that a host can see.
-pub const GUARDS: [&str; 12] = [
+pub const GUARDS: [&str; 13] = [
+    "sends",
     "send_lock",
     "acquire",
     "send_renew",

@@ -40,6 +40,8 @@ pub struct Monitor {
     attempts: BTreeMap<Nonce, Attempt>,
     /// The nonce of the last lock request, to which `held` refers.
     current: Option<Nonce>,
+    /// The sequence number of the last request.
+    sequence: Option<u32>,
     passed: BTreeSet<&'static str>,
 }
 
@@ -58,6 +60,7 @@ impl Monitor {
             now: Instant::ZERO,
             attempts: BTreeMap::new(),
             current: None,
+            sequence: None,
             passed: BTreeSet::new(),
         }
     }
@@ -79,6 +82,13 @@ impl Monitor {
             }
         }
         self.observe(held)
+    }
+
+    /// Checks `held` at a time after the machine's last call, as after a pause of the process.
+    pub fn queried(&self, now: Instant, held: Option<Held>) -> Result<(), Violation> {
+        let attempt = self.current.and_then(|nonce| self.attempts.get(&nonce));
+        let is_valid = attempt.is_some_and(|it| it.phase == Phase::Session || now < it.deadline);
+        check("is_valid", &[(held.is_none() || is_valid, "the deadline has not passed")]).map(drop)
     }
 
     /// Checks a call of `poll`.
@@ -126,6 +136,8 @@ impl Monitor {
     }
 
     fn send(&mut self, request: Request) -> Result<(), Violation> {
+        let is_new = self.sequence.replace(request.op.sequence) < self.sequence;
+        self.passed.insert(check("sends", &[(is_new, "the request has a new ID")])?);
         if matches!(request.kind, Kind::Lock { .. }) && self.current != Some(request.nonce) {
             self.end_current();
             self.current = Some(request.nonce);

@@ -69,6 +69,7 @@ fn walk_lease(seed: u64) -> Result<Monitor, Violation> {
                 Input::Reply { op, reply: store_reply(&mut host, request), as_of: host.as_of() }
             }
         };
+        monitor.queried(now, lease.held(now))?;
         lease.handle(now, input);
         monitor.handled(now, input, lease.held(now))?;
         // One detach changes how a machine treats late grants, so some walks have none.
@@ -104,6 +105,7 @@ fn walk_quorum<const N: usize>(seed: u64) -> Result<Monitor, Violation> {
                 QuorumInput::Reply { op, reply: node_reply(&mut host, request) }
             }
         };
+        monitor.queried(now, quorum.held(now))?;
         quorum.handle(now, input);
         monitor.handled(now, input, quorum.held(now))?;
         while host.polls_again() {
