@@ -11,12 +11,14 @@ const ACQUIRE: QuorumInput = QuorumInput::Acquire { entropy: [1; 16], wait: Wait
 #[derive(Clone, Copy)]
 enum Node {
     Free,
+    /// Free, but replies after 300 ms.
+    Slow,
     Taken,
     Refusing,
     Silent,
 }
 
-use Node::{Free, Refusing, Silent, Taken};
+use Node::{Free, Refusing, Silent, Slow, Taken};
 
 struct Driver {
     quorum: Quorum<3>,
@@ -64,6 +66,11 @@ impl Driver {
             (Silent, _) => {
                 self.now = request.respond_by;
                 return QuorumInput::Failed { op, failure: Failure::Unknown };
+            }
+            (Slow, _) => {
+                self.now = self.now.checked_add(span(300)).unwrap();
+                return self
+                    .send(request, if self.now < request.respond_by { Free } else { Silent });
             }
             (Taken, _) => busy(1),
             (Free, NodeRequest::Lock { .. }) => accepted(&request),
@@ -115,4 +122,19 @@ fn under_contention_only_a_full_round_waits_for_a_stalled_node() {
     assert_eq!(driver.run(ACQUIRE, nodes), [0, 1, 2, 0, 2, 0, 1, 0]);
     assert_eq!(driver.now, ms(500));
     assert_eq!([(); 3].map(|()| driver.wake(nodes).contains(&2)), [false, false, true]);
+}
+
+#[test]
+fn of_two_stalled_nodes_the_one_that_had_less_time_is_asked_first() {
+    let mut driver = Driver::new();
+    driver.run(ACQUIRE, [Silent, Free, Silent]);
+    assert_eq!(driver.wake([Silent, Free, Free]), [1, 2, 0]);
+}
+
+#[test]
+fn a_stalled_node_has_the_full_timeout_for_a_release_that_depends_on_it() {
+    let mut driver = Driver::new();
+    driver.run(ACQUIRE, [Silent, Free, Free]);
+    driver.run(QuorumInput::Release, [Slow, Refusing, Free]);
+    assert_eq!(driver.events[1], (ms(1_300), Event::Released { confirmed: true }));
 }

@@ -46,6 +46,8 @@ use crate::{
 /// [`Event::Closed`] comes once a majority of the nodes has nothing left to release, and the release
 /// was tried on each other node. That takes one attempt timeout when a node falls silent, and none
 /// after that. Failed releases are retried for a TTL if you continue to drive the machine.
+/// A [blocking driver](crate#legal-orders-of-calls) instead waits an eighth of the timeout for each
+/// release to a silent node, and does not retry it.
 ///
 /// # Contention
 ///

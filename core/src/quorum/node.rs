@@ -29,8 +29,9 @@ pub(super) struct Node {
     /// Whether a request timed out, and the node has not replied since. An acquire does not wait
     /// for such a node, provided that a majority is responsive.
     pub(super) unresponsive: bool,
-    /// Whether a blocking driver waited in vain for this node, and the node has not replied since.
-    pub(super) stalled: bool,
+    /// How long a blocking driver last waited in vain for this node, in 32nds of the attempt
+    /// timeout. It is 0 again after any reply.
+    pub(super) stall: u8,
     /// Whether the round ended before the driver had polled this node's request.
     pub(super) skipped: bool,
     /// The sequence number of the request that the last round did not wait for, or 0.
@@ -73,7 +74,7 @@ impl Node {
         unresolved: false,
         rejoining: false,
         unresponsive: false,
-        stalled: false,
+        stall: 0,
         skipped: false,
         abandoned: 0,
         release: RequestState::Idle,
@@ -114,12 +115,11 @@ impl Node {
 
     /// Records that the node has replied to any request.
     pub(super) const fn mark_alive(&mut self) {
-        (self.unresponsive, self.stalled, self.release_failed) = (false, false, false);
+        (self.unresponsive, self.stall, self.release_failed) = (false, 0, false);
     }
 
-    /// Sets `stalled`, and returns its previous value.
-    pub(super) const fn mark_stalled(&mut self) -> bool {
-        core::mem::replace(&mut self.stalled, true)
+    pub(super) const fn has_stalled(&self) -> bool {
+        self.stall > 0
     }
 
     /// Schedules a release of `nonce` on this node.

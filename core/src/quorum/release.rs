@@ -10,7 +10,7 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Releasing<const N: usize> {
     pub(super) parent: OpId,
-    nonce: Nonce,
+    pub(super) nonce: Nonce,
     acknowledged: [bool; N],
     /// How many of those did not have the lock.
     gone: u8,

@@ -169,7 +169,8 @@ impl<const N: usize> Quorum<N> {
         if tally.busy > 0 && self.should_probe() {
             // Contenders that each held some nodes while they waited for a stalled one would keep
             // blocking each other. A full round still asks it.
-            tally.pending = self.nodes.iter().filter(|it| it.is_awaited() && !it.stalled).count();
+            tally.pending =
+                self.nodes.iter().filter(|it| it.is_awaited() && !it.has_stalled()).count();
         }
         let min_ttl = self.min_granted_ttl();
         if tally.accepted >= Self::MAJORITY {

@@ -3,15 +3,12 @@
 //! Most drivers poll all requests at once, and then the order makes no difference. A *blocking*
 //! driver waits for each result before it polls again (C7). Two rules exist for it:
 //!
-//! - A silent node holds up every other request. After it has [stalled](Node::stalled) the driver
-//!   once, it is asked last, and its releases get a short timeout.
-//! - A round is decided before every node has been asked. The [skipped](Node::skipped) nodes are
+//! - A silent node holds up every other request. After it has [stalled](super::Node::stall) the driver
+//!   once, it is asked last, and its releases get a short timeout unless the majority needs them.
+//! - A round is decided before every node has been asked. The [skipped](super::Node::skipped) nodes are
 //!   asked afterwards, so that the lease does not depend on a bare majority.
 
-use super::{
-    NodeRequest, Quorum, QuorumOutput,
-    node::{Goal, Node},
-};
+use super::{NodeRequest, Quorum, QuorumOutput, node::Goal};
 use crate::{
     lease::request::{RequestState, SentRequest},
     micros::Micros,
@@ -23,30 +20,51 @@ pub(super) const SHORT_TIMEOUT_DIVISOR: u64 = 8;
 impl<const N: usize> Quorum<N> {
     pub(super) fn next_request(&mut self) -> Option<QuorumOutput> {
         for index in 0..N {
-            if !self.nodes.get(index)?.stalled
+            if !self.nodes.get(index)?.has_stalled()
                 && let Some(request) = self.send_release(index).or_else(|| self.send_vote(index))
             {
                 return Some(request);
             }
         }
-        let vote = (0..N).find_map(|index| self.send_vote(index));
-        vote.or_else(|| (0..N).find_map(|index| self.send_release(index)))
+        self.send_to_stalled(Self::send_vote).or_else(|| self.send_to_stalled(Self::send_release))
+    }
+
+    /// Tries the stalled nodes, starting with the shortest stall. That node may be healthy, and have
+    /// timed out only because silent ones had used up the round.
+    fn send_to_stalled(
+        &mut self,
+        send: fn(&mut Self, usize) -> Option<QuorumOutput>,
+    ) -> Option<QuorumOutput> {
+        let mut last = (0, N);
+        loop {
+            let keys = self.nodes.iter().map(|node| node.stall).zip(0..N);
+            last = keys.filter(|key| *key > last).min()?;
+            if let Some(request) = send(self, last.1) {
+                return Some(request);
+            }
+        }
     }
 
     /// Marks the node as stalled if its request has failed slowly, and the driver has not polled
     /// since that request. Returns whether it had stalled the driver before as well.
     pub(super) fn note_stall(&mut self, index: usize, request: SentRequest) -> bool {
-        let slow = self.config().timing().attempt_timeout.divided_by(32);
+        let timeout = self.config().timing().attempt_timeout;
+        let stall =
+            self.now.since(request.sent).min(timeout).times(32).divided_by(timeout.0).0 as u8;
         self.last_polled == Some(request.sequence)
-            && self.now.since(request.sent) >= slow
-            && self.nodes.get_mut(index).is_some_and(Node::mark_stalled)
+            && stall > 0
+            && self
+                .nodes
+                .get_mut(index)
+                .is_some_and(|node| core::mem::replace(&mut node.stall, stall) > 0)
     }
 
     fn send_release(&mut self, index: usize) -> Option<QuorumOutput> {
         let config = self.lease.config();
         let node = self.nodes.get_mut(index).filter(|node| !node.release.is_in_flight())?;
         let cleanup = node.cleanups.start_next(self.now, || config.max_lifetime())?;
-        let divisor = if node.stalled { SHORT_TIMEOUT_DIVISOR } else { 1 };
+        let is_needed = self.releasing.is_some_and(|it| it.nonce == cleanup.nonce);
+        let divisor = if node.has_stalled() && !is_needed { SHORT_TIMEOUT_DIVISOR } else { 1 };
         let timeout = config.timing().attempt_timeout.divided_by(divisor);
         let (request, pending) =
             self.send(index, NodeRequest::Release { nonce: cleanup.nonce }, timeout);

@@ -19,6 +19,7 @@ use crate::{
     clock::{MILLIS, Micros, SECONDS},
     event_queue::EventQueue,
     machine::{AnyInput, AnyOutput, Machine},
+    monitor::DeferredMonitor,
     random::Random,
     tally::Tally,
     violation::{Violation, require},
@@ -61,6 +62,9 @@ enum Step {
 
 struct Client<'p> {
     machine: Box<dyn Machine>,
+    monitor: DeferredMonitor,
+    /// The time of the last input.
+    handled_at: Instant,
     driver: Driver,
     oracle: Oracle<'p>,
     /// The request that a blocking driver waits for.
@@ -88,6 +92,8 @@ impl<'p> World<'p> {
     fn new(plan: &'p Plan, random: Random, tally: &'p mut Tally) -> Self {
         let client = |(&driver, instance)| Client {
             machine: plan.machine(instance),
+            monitor: DeferredMonitor::new(plan.monitor()),
+            handled_at: Instant::ZERO,
             driver,
             oracle: Oracle::new(plan, driver),
             blocked_on: None,
@@ -110,7 +116,8 @@ impl<'p> World<'p> {
             self.step(client, step)?;
         }
         self.now = LENGTH - 1;
-        self.check()
+        self.check()?;
+        self.clients.iter().try_for_each(|client| client.monitor.result())
     }
 
     fn step(&mut self, client: usize, step: Step) -> Result<(), Violation> {
@@ -164,7 +171,10 @@ impl<'p> World<'p> {
 
     fn input(&mut self, client: usize, input: AnyInput) -> Result<(), Violation> {
         let state = &mut self.clients[client];
-        state.machine.handle(Instant::from_micros(self.now), input);
+        let now = Instant::from_micros(self.now);
+        state.handled_at = now;
+        state.machine.handle(now, input);
+        state.monitor.handled(now, input, state.machine.held(now));
         if state.driver == Driver::Interleaving && state.polling_since.is_some() {
             return Ok(());
         }
@@ -180,7 +190,9 @@ impl<'p> World<'p> {
                 self.events.add(self.now + self.random.between(0, MILLIS), (client, Step::Poll));
                 break;
             }
-            match state.machine.poll() {
+            let output = state.machine.poll();
+            state.monitor.polled(output, state.machine.held(state.handled_at));
+            match output {
                 AnyOutput::Wait(until) => {
                     let until = until.map_or(Micros::MAX, Instant::as_micros);
                     state.polling_since = None;

@@ -7,13 +7,10 @@ use super::{
     seen,
 };
 use crate::{
-    clock::{Micros, SECONDS},
+    clock::Micros,
     tally::Tally,
     violation::{Violation, require},
 };
-
-/// Enough for the round trips of any step, even if nine nodes are asked one after another.
-const ROUND_TRIPS: Micros = SECONDS;
 
 /// What the application knows of its machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,13 +136,15 @@ impl<'p> Oracle<'p> {
         let since = self.since.max(SETTLED);
         let (rule, due) = match self.stage {
             Stage::Closed | Stage::Holding => return Ok(()),
-            Stage::Trying if self.is_refused(now) => ("L19", self.since + ROUND_TRIPS),
+            Stage::Trying if self.is_refused(now) => ("L19", self.since + self.plan.round_trips()),
             Stage::Trying => ("L19", since + TTL),
             Stage::Waiting if self.plan.drivers.len() == 1 => ("L18", since + self.step_time(now)),
             // Contenders can split the nodes between them several times.
             Stage::Waiting => ("L18", since.max(free_since) + TTL),
             Stage::Releasing => ("L18", since + self.step_time(now)),
-            Stage::Closing if self.knows_silent_nodes(now) => ("L18", since + ROUND_TRIPS),
+            Stage::Closing if self.knows_silent_nodes(now) => {
+                ("L18", since + self.plan.round_trips())
+            }
             Stage::Closing => ("L18", since + self.step_time(now) + ATTEMPT_TIMEOUT),
         };
         require(now <= due, rule, || {
@@ -160,7 +159,7 @@ impl<'p> Oracle<'p> {
     /// of each silent node. Another may wait for one node's vote on the token.
     fn step_time(&self, now: Micros) -> Micros {
         let silent = self.plan.count(Health::Silent, self.since, now);
-        ROUND_TRIPS
+        self.plan.round_trips()
             + match self.driver {
                 Driver::Blocking => silent * (ATTEMPT_TIMEOUT + ATTEMPT_TIMEOUT / 2),
                 Driver::Draining | Driver::Interleaving => silent.min(1) * ATTEMPT_TIMEOUT / 8,

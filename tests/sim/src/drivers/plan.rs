@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use tenure_core::{Election, Lease, LeaseConfig, Quorum, QuorumElection, Waiting};
+use tenure_monitor::Monitor;
 
 use crate::{
     clock::{MILLIS, Micros, SECONDS},
@@ -86,11 +87,15 @@ impl Plan {
         };
         let nodes = store.nodes();
         let drivers = [Driver::Draining, Driver::Blocking, Driver::Interleaving];
+        let clients = random.between(1, 2);
+        // The slowest link that the core's README allows. Contention on it has no useful time limit.
+        let slowest = ATTEMPT_TIMEOUT / (2 * nodes as u64 + 2) / 2;
+        let is_slow = nodes > 1 && clients == 1 && random.coin();
         Self {
             store,
-            drivers: (0..random.between(1, 2)).map(|_| random.pick(&drivers)).collect(),
+            drivers: (0..clients).map(|_| random.pick(&drivers)).collect(),
             elects: nodes <= 3 && random.coin(),
-            latency: random.pick(&[MILLIS, 10 * MILLIS]),
+            latency: if is_slow { slowest - MILLIS } else { random.pick(&[MILLIS, 10 * MILLIS]) },
             longest_hold: random.pick(&[2 * SECONDS, TTL, LENGTH]),
             health: std::array::from_fn(|phase| match phase {
                 0 if nodes > 1 => outage(random, nodes, nodes),
@@ -120,6 +125,19 @@ impl Plan {
             4 => Box::new(Quorum::<4>::new(config, instance)),
             5 => Box::new(Quorum::<5>::new(config, instance)),
             _ => Box::new(Quorum::<9>::new(config, instance)),
+        }
+    }
+
+    /// Returns enough time for the round trips of any step, even if the nodes are asked in turn.
+    pub(super) fn round_trips(&self) -> Micros {
+        SECONDS.max(8 * self.store.nodes() as u64 * self.latency)
+    }
+
+    pub(super) fn monitor(&self) -> Monitor {
+        let default_margins = Duration::from_millis(2);
+        match self.store.nodes() {
+            1 => Monitor::lease(&self.config(), default_margins),
+            nodes => Monitor::quorum(&self.config(), default_margins, nodes),
         }
     }
 
