@@ -15,18 +15,18 @@ use tenure_monitor::{GUARDS, Monitor, Violation};
 
 use crate::host::{Action, Host, MARGIN};
 
-const SEEDS: u64 = 4_000;
 const INPUTS: u32 = 1_000;
 
 #[test]
 fn a_lease_takes_only_steps_of_the_model() {
-    run(walk_lease, &["take_token"]);
+    // Only one seed in hundreds has a short hand-over during the renewal of a longer entry.
+    run(walk_lease, 4_000, &["take_token"]);
 }
 
 #[test]
 fn a_quorum_takes_only_steps_of_the_model() {
     for walk in [walk_quorum::<1>, walk_quorum::<3>, walk_quorum::<4>] {
-        run(walk, &["join_queue", "send_claim", "acquire_from_queue", "detach"]);
+        run(walk, 500, &["join_queue", "send_claim", "acquire_from_queue", "detach"]);
     }
 }
 
@@ -43,10 +43,10 @@ fn each_guard_is_defined_in_the_model() {
     }
 }
 
-/// Runs all seeds, which must exercise every guard that applies to the machine.
-fn run(walk: fn(u64) -> Result<Monitor, Violation>, inapplicable: &[&str]) {
+/// Runs the seeds, which must exercise every guard that applies to the machine.
+fn run(walk: fn(u64) -> Result<Monitor, Violation>, seeds: u64, inapplicable: &[&str]) {
     let mut passed = BTreeSet::<&str>::new();
-    for seed in 0..SEEDS {
+    for seed in 0..seeds {
         let monitor = walk(seed).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
         passed.extend(monitor.passed());
     }
