@@ -28,6 +28,8 @@ pub(super) struct Backoff {
     retry_refusals: bool,
     acquire_or_renew: Option<Pause>,
     claim: Option<Pause>,
+    /// When the last request failed, and when the store allows its retry.
+    last_failure: (Micros, Micros),
     /// Whether a hint has arrived that has not yet ended a pause.
     hinted: bool,
     /// The lengths of the last three random pauses.
@@ -44,6 +46,7 @@ impl Backoff {
             retry_refusals: plan.config.retry_refusals(),
             acquire_or_renew: None,
             claim: None,
+            last_failure: (0, 0),
             hinted: false,
             pauses: [0; 3],
             known: 0,
@@ -105,6 +108,8 @@ impl Backoff {
         holding: bool,
     ) {
         let (until, at_most) = pause_after(failure, self.ttl, holding && self.retry_refusals);
+        let (required, _) = pause_after(failure, 0, holding && self.retry_refusals);
+        self.last_failure = (now, now.saturating_add(required));
         let pause = Pause {
             nonce: request.nonce(),
             from: now,
@@ -116,10 +121,11 @@ impl Backoff {
         *self.pause_for(request) = Some(pause);
     }
 
-    /// Lets the next renewal come at once, because a short TTL may leave no time for a pause (D7).
+    /// Waives the backoff after a failed renewal, because a short TTL may leave no time for it (D7).
     pub(super) fn allow_early_retry(&mut self) {
-        if let Some(pause) = self.acquire_or_renew.as_mut().filter(|pause| pause.jittered) {
-            (pause.until, pause.jittered) = (pause.from, false);
+        let (failed_at, allowed_at) = self.last_failure;
+        if let Some(pause) = self.acquire_or_renew.as_mut().filter(|it| it.from == failed_at) {
+            (pause.until, pause.jittered) = (allowed_at, false);
         }
     }
 

@@ -100,6 +100,7 @@ impl<'p> Oracle<'p> {
     fn check_event(&self, now: Micros, event: Event, tally: &mut Tally) -> Result<(), Violation> {
         let store = self.plan.store;
         match event {
+            Event::Stopping { .. } | Event::Lost { .. } if self.may_lack_nodes(now) => {}
             Event::Stopping { .. } | Event::Lost { .. } | Event::Released { confirmed: false } => {
                 let rule = if store.nodes() == 1 { "D7" } else { "L18" };
                 require(self.started < SETTLED, rule, || format!("{event:?} at {now}"))?;
@@ -164,6 +165,13 @@ impl<'p> Oracle<'p> {
                 Driver::Blocking => silent * (ATTEMPT_TIMEOUT + ATTEMPT_TIMEOUT / 2),
                 Driver::Draining | Driver::Interleaving => silent.min(1) * ATTEMPT_TIMEOUT / 8,
             }
+    }
+
+    /// Returns whether the outage began so soon after the grant that no renewal may have locked the
+    /// nodes that a contender had.
+    fn may_lack_nodes(&self, now: Micros) -> bool {
+        let is_contended = self.plan.drivers.len() > 1 && self.plan.store.nodes() > 1;
+        is_contended && (self.since..self.since + TTL).contains(&(now - now % PHASE))
     }
 
     /// Returns whether the last release has already failed on the nodes that are silent now.
