@@ -1,15 +1,16 @@
-use core::fmt;
+use core::{fmt, mem, time::Duration};
 
 use tenure_core::{Input, Instant, OpId, Reply, RequestKind};
 
 use super::{
     action::{Action, Outcome},
-    error::UsageError,
+    error::{Error, UsageError},
     handshake::Handshake,
     options::Options,
     request::{BUFFER, LONGEST_NAME, check_name},
     session::{Need, Session},
     setup::Setup as _,
+    wake_ups::WakeUps,
 };
 use crate::redis::{Answer, Ask as _, Layout, conversation::command};
 
@@ -30,7 +31,7 @@ const REPLY_SPACE: usize = BUFFER - LONGEST_NAME;
 /// A connect that timed out gets twice as long the next time, up to 30 s. A host that blocks while it
 /// connects gets only the request's time.
 pub struct Connection<T> {
-    session: Session<Handshake<T>>,
+    session: Session<WakeUps<T>>,
     buffer: [u8; BUFFER],
     /// Where the request's name starts in the buffer.
     name_start: usize,
@@ -44,7 +45,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
     /// Creates a connection, which has no socket yet.
     pub fn new(options: Options<T>) -> Self {
         Self {
-            session: Session::new(Handshake::new(options), None),
+            session: Session::new(WakeUps::new(Handshake::new(options)), None),
             buffer: [0; BUFFER],
             name_start: BUFFER,
             number: 0,
@@ -72,20 +73,24 @@ impl<T: AsRef<[u8]>> Connection<T> {
         kind: RequestKind,
         respond_by: Instant,
     ) -> Result<(), UsageError> {
-        check_name(name, self.session.setup.options.namespace())?;
-        if !matches!(command(Layout::Standalone, name, kind), Ok(Some(it)) if !it.keys().is_empty())
-        {
-            return Err(UsageError::Unsupported);
-        }
+        self.check_name(name)?;
+        check_request(name, kind)?;
         if self.is_busy() {
             return Err(UsageError::Busy);
         }
-        self.advance(now);
-        self.session.request(respond_by);
-        (self.request, self.name_start) = (Some((op, kind)), BUFFER.saturating_sub(name.len()));
-        let places = self.buffer.iter_mut().skip(self.name_start);
-        places.zip(name).for_each(|(place, byte)| *place = *byte);
-        Ok(())
+        self.set_name(name);
+        self.start(now, op, kind, respond_by)
+    }
+
+    /// Replaces the password for later sockets. One that is ready stays in use. A handshake in progress
+    /// starts again on a new socket, so poll afterwards.
+    pub fn set_password(&mut self, password: T) {
+        self.session.mask_report(&mut self.buffer);
+        let handshake = &mut self.session.setup.handshake;
+        handshake.options.password = Some(password);
+        if !handshake.is_done() {
+            self.session.restart();
+        }
     }
 
     /// Reports that the socket numbered `connection` is ready for writing.
@@ -98,18 +103,26 @@ impl<T: AsRef<[u8]>> Connection<T> {
 
     /// Takes bytes from the socket numbered `connection`, in pieces of any size. Those of an earlier
     /// socket are ignored.
-    pub fn received(&mut self, now: Instant, connection: u32, bytes: &[u8]) {
+    pub fn received(&mut self, now: Instant, connection: u32, mut bytes: &[u8]) {
         self.advance(now);
-        if connection == self.number {
-            self.session.received(
-                bytes,
-                self.buffer.split_at_mut(REPLY_SPACE).0,
-                |text, is_whole| {
-                    let request = self.request.filter(|_| is_whole);
-                    self.reply = request.and_then(|(_, kind)| kind.read(Answer::Text(text)));
-                    self.reply.is_some()
-                },
-            );
+        if connection != self.number {
+            return;
+        }
+        loop {
+            let space = self.buffer.split_at_mut(REPLY_SPACE).0;
+            let push = self.session.received(bytes, space, |text, is_whole| {
+                let request = self.request.filter(|_| is_whole);
+                self.reply = request.and_then(|(_, kind)| kind.read(Answer::Text(text)));
+                self.reply.is_some()
+            });
+            let [byte, rest @ ..] = push else { return };
+            let name = self.buffer.get(self.name_start..).unwrap_or_default();
+            match self.session.setup.read_push(*byte, name) {
+                Ok(true) => self.session.end_step(),
+                Ok(false) => {}
+                Err(_) => self.session.fail(Error::Garbled, 0),
+            }
+            bytes = rest;
         }
     }
 
@@ -134,8 +147,66 @@ impl<T: AsRef<[u8]>> Connection<T> {
     }
 }
 
-/// The parts of `poll`, which [`Lock`](super::Lock) combines with its lease.
+/// The parts of `request` and `poll`, which [`Lock`](super::Lock) combines with its lease.
 impl<T: AsRef<[u8]>> Connection<T> {
+    pub(super) fn check_name(&self, name: &[u8]) -> Result<(), UsageError> {
+        check_name(name, self.session.setup.handshake.options.namespace())
+    }
+
+    pub(super) fn name(&self) -> &[u8] {
+        self.buffer.get(self.name_start..).unwrap_or_default()
+    }
+
+    /// Copies a checked name for the following requests. A request for another name fails.
+    pub(super) fn set_name(&mut self, name: &[u8]) {
+        if name != self.name() {
+            self.session.withdraw();
+        }
+        self.name_start = BUFFER.saturating_sub(name.len());
+        let places = self.buffer.iter_mut().skip(self.name_start);
+        places.zip(name).for_each(|(place, byte)| *place = *byte);
+    }
+
+    /// Starts a request for the current name. The connection must not be busy.
+    pub(super) fn start(
+        &mut self,
+        now: Instant,
+        op: OpId,
+        kind: RequestKind,
+        respond_by: Instant,
+    ) -> Result<(), UsageError> {
+        check_request(self.name(), kind)?;
+        self.advance(now);
+        self.session.request(respond_by);
+        self.request = Some((op, kind));
+        Ok(())
+    }
+
+    pub(super) fn set_step_timeout(&mut self, timeout: Duration) {
+        self.session.set_step_timeout(timeout);
+    }
+
+    /// Requests RESP3 from now on. There is no way back, because a socket may still be subscribed.
+    pub(super) fn use_resp3(&mut self) {
+        if !mem::replace(&mut self.session.setup.handshake.wants_resp3, true) {
+            self.session.restart();
+        }
+    }
+
+    pub(super) const fn wake_ups(&mut self) -> &mut WakeUps<T> {
+        &mut self.session.setup
+    }
+
+    /// Returns whether a `SUBSCRIBE` or an `UNSUBSCRIBE` is in flight.
+    pub(super) fn is_changing_subscription(&self) -> bool {
+        self.session.is_open() && self.session.setup.is_changing()
+    }
+
+    /// Returns whether a `SUBSCRIBE` or an `UNSUBSCRIBE` is still to be sent.
+    pub(super) fn must_change_subscription(&self) -> bool {
+        self.session.is_ready() && self.session.setup.is_change_due()
+    }
+
     pub(super) fn advance(&mut self, now: Instant) {
         self.session.advance(now);
     }
@@ -153,7 +224,10 @@ impl<T: AsRef<[u8]>> Connection<T> {
     pub(super) fn take_outcome(&mut self) -> Option<Outcome> {
         let (op, _) = self.request?;
         let input = match self.reply.take() {
-            Some(reply) => Input::Reply { op, reply, as_of: None },
+            Some(reply) => {
+                self.session.setup.request_answered();
+                Input::Reply { op, reply, as_of: None }
+            }
             None => Input::Failed { op, failure: self.session.take_failure()? },
         };
         self.request = None;
@@ -164,7 +238,9 @@ impl<T: AsRef<[u8]>> Connection<T> {
     /// they explain, because the host may stop polling at an event.
     pub(super) fn has_notice(&self) -> bool {
         let session = &self.session;
-        session.has_report() || session.need() == Need::Close || session.setup.warning().is_some()
+        session.has_report()
+            || session.need() == Need::Close
+            || session.setup.handshake.warning().is_some()
     }
 
     /// Returns the next action that is not an event. A wait ends at `alarm` at the latest.
@@ -174,6 +250,9 @@ impl<T: AsRef<[u8]>> Connection<T> {
         }
         if let Some(concern) = self.session.setup.take_warning() {
             return Action::Warning(concern);
+        }
+        if !self.is_busy() && self.must_change_subscription() {
+            self.session.setup.start_change();
         }
         match self.session.need() {
             Need::Close => {
@@ -197,6 +276,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
         Action::Wait((alarm != Instant::NEVER).then_some(alarm))
     }
 
+    #[inline(never)] // A command takes much stack.
     fn write(&mut self) -> Option<usize> {
         let (space, name) = self.buffer.split_at_mut_checked(self.name_start)?;
         let mut command =
@@ -205,11 +285,19 @@ impl<T: AsRef<[u8]>> Connection<T> {
     }
 }
 
+#[inline(never)] // A command takes much stack.
+fn check_request(name: &[u8], kind: RequestKind) -> Result<(), UsageError> {
+    match &command(Layout::Standalone, name, kind) {
+        Ok(Some(command)) if !command.keys().is_empty() => Ok(()),
+        _ => Err(UsageError::Unsupported),
+    }
+}
+
 /// Omits the buffer, which may contain the password.
 impl<T: AsRef<[u8]>> fmt::Debug for Connection<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Connection")
-            .field("options", &self.session.setup.options)
+            .field("options", &self.session.setup.handshake.options)
             .field("number", &self.number)
             .field("is_busy", &self.is_busy())
             .finish_non_exhaustive()

@@ -28,6 +28,12 @@ pub enum Error<'a> {
     Timeout,
     /// The received bytes are not a possible reply.
     Garbled,
+    /// Only a part of the reply came.
+    #[non_exhaustive]
+    Incomplete {
+        /// Whether the connection ended. Otherwise the rest did not come in time.
+        is_closed: bool,
+    },
 }
 
 impl Error<'static> {
@@ -49,6 +55,13 @@ impl fmt::Display for Error<'_> {
             Self::Unreachable => "cannot connect to Redis",
             Self::Closed => "the connection to Redis ended before the reply",
             Self::Timeout => "Redis did not reply in time",
+            Self::Incomplete { is_closed: true } => {
+                "the connection to Redis ended part-way through the reply"
+            }
+            Self::Incomplete { is_closed: false } => {
+                "the reply from Redis stopped part-way: check the link, and drain a TLS library \
+                 before waiting for its socket"
+            }
             Self::Garbled => {
                 "received bytes that are not a reply to the command: check that the address leads \
                  to Redis, and that nothing else uses the socket"

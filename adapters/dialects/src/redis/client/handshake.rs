@@ -1,4 +1,7 @@
 //! The commands before a connection's first request: the login, the database and the self-check.
+//!
+//! They are one pipeline. Over TLS its replies share a record, which must fit a device's buffer of
+//! 4 KiB. So the long sections of `INFO` are requested only for what is still unknown after it.
 
 use super::{
     error::Error,
@@ -9,55 +12,133 @@ use super::{
 };
 use crate::redis::{
     ErrorReply, Layout, Namespace, Word,
-    settings::{Concern, QUERIES, Query, Settings},
+    conversation::keyword,
+    settings::{Concern, Query, Settings},
 };
+
+/// A set of commands, which are sent from the lowest bit up. Long replies come last, because a serial
+/// line has to buffer what arrives while the host is still writing.
+type Commands = u16;
+
+const LOGIN: Commands = 1;
+/// Also for database 0, because a socket from the host's pool may have another selected.
+const SELECT: Commands = 1 << 1;
+const POLICY: Commands = 1 << 2;
+const APPEND_ONLY: Commands = 1 << 3;
+const APPEND_FSYNC: Commands = 1 << 4;
+const SENTINELS: Commands = 1 << 5;
+const HELLO: Commands = 1 << 6;
+/// No other command in the manual's ACL shows whether the server has replicas.
+const INFO_REPLICATION: Commands = 1 << 7;
+const INFO_MEMORY: Commands = 1 << 8;
+const INFO_PERSISTENCE: Commands = 1 << 9;
+const INFO_SERVER: Commands = 1 << 10;
+const INFO_CLUSTER: Commands = 1 << 11;
+/// For a server that has `INFO`, but no sections.
+const INFO_ALL: Commands = 1 << 12;
+
+const ALWAYS: Commands =
+    SELECT | POLICY | APPEND_ONLY | APPEND_FSYNC | SENTINELS | HELLO | INFO_REPLICATION;
 
 /// The [`Setup`] that applies [`Options`].
 pub struct Handshake<T> {
     pub(super) options: Options<T>,
-    step: Step,
+    pub(super) wants_resp3: bool,
+    pub(super) is_resp3: bool,
+    /// The unanswered commands of the current pipeline.
+    pending: Commands,
+    /// The commands of all pipelines on this socket.
+    requested: Commands,
+    is_info_refused: bool,
+    /// The field of `HELLO` whose value comes next.
+    field: Field,
     settings: Settings,
     /// The settings of the last server that was accepted, and how many of its warnings were reported.
     accepted: Option<(Settings, usize)>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Step {
-    Login,
-    Select,
-    Check(Query),
-    /// Shows a cluster or a replica that refuses `INFO`. `field` names the value that comes next.
-    Hello {
-        field: &'static [u8],
-    },
-    Done,
+#[derive(Clone, Copy)]
+enum Field {
+    Mode,
+    Role,
+    Version,
+    Protocol,
+    Other,
 }
 
 impl<T: AsRef<[u8]>> Handshake<T> {
     /// Creates a handshake that has not seen a server.
     pub fn new(options: Options<T>) -> Self {
-        Self { options, step: Step::Login, settings: Settings::default(), accepted: None }
+        Self {
+            options,
+            wants_resp3: false,
+            is_resp3: false,
+            pending: ALWAYS,
+            requested: 0,
+            is_info_refused: false,
+            field: Field::Other,
+            settings: Settings::default(),
+            accepted: None,
+        }
     }
 
     pub(super) fn warning(&self) -> Option<Concern> {
         self.accepted.and_then(|(settings, reported)| settings.concerns().nth(reported))
     }
 
-    fn next_step(&self) -> Step {
-        let query = match self.step {
-            // Also for database 0, because a socket from the host's pool may have another selected.
-            Step::Login => return Step::Select,
-            Step::Select => QUERIES.first(),
-            Step::Check(last) => QUERIES.iter().skip_while(|query| **query != last).nth(1),
-            Step::Hello { .. } | Step::Done => return Step::Done,
+    /// Redis 6 takes only one argument for `CONFIG GET` and for `INFO`.
+    fn encode_one(&self, command: Commands, from: usize, buffer: &mut [u8]) -> (usize, usize) {
+        let (user, password) = self.options.credentials().unwrap_or_default();
+        let database = Word::number(self.options.database.into());
+        let args: &[&[u8]] = match command {
+            LOGIN => &[b"AUTH", user, password],
+            SELECT => &[b"SELECT", database.as_bytes()],
+            POLICY => &[b"CONFIG", b"GET", b"maxmemory-policy"],
+            APPEND_ONLY => &[b"CONFIG", b"GET", b"appendonly"],
+            APPEND_FSYNC => &[b"CONFIG", b"GET", b"appendfsync"],
+            SENTINELS => &[b"PUBSUB", b"NUMSUB", b"__sentinel__:hello"],
+            HELLO if self.wants_resp3 => &[b"HELLO", b"3"],
+            HELLO => &[b"HELLO", b"2"],
+            INFO_REPLICATION => &[b"INFO", b"replication"],
+            INFO_MEMORY => &[b"INFO", b"memory"],
+            INFO_PERSISTENCE => &[b"INFO", b"persistence"],
+            INFO_SERVER => &[b"INFO", b"server"],
+            INFO_CLUSTER => &[b"INFO", b"cluster"],
+            _ => &[b"INFO"],
         };
-        match query {
-            Some(query) => Step::Check(*query),
-            None if self.settings.concerns().any(|it| it == Concern::InfoHidden) => {
-                Step::Hello { field: b"" }
-            }
-            None => Step::Done,
+        encode(args, from, buffer)
+    }
+
+    fn read_hello(&mut self, text: &[u8]) {
+        match self.field {
+            Field::Mode => self.settings.read_hello(b"mode", text),
+            Field::Role => self.settings.read_hello(b"role", text),
+            Field::Version => self.settings.read_version(text),
+            Field::Protocol => self.is_resp3 = text == b"3",
+            Field::Other => {}
         }
+        self.field = match keyword(Some(text)) {
+            "mode" => Field::Mode,
+            "role" => Field::Role,
+            "version" => Field::Version,
+            "proto" => Field::Protocol,
+            _ => Field::Other,
+        };
+    }
+
+    /// Returns the commands that may show what is still unknown.
+    fn next_pipeline(&self) -> Commands {
+        let settings = &self.settings;
+        let unless = |is_known, commands| if is_known { 0 } else { commands & !self.requested };
+        let mode = unless(settings.is_single_server(), INFO_SERVER | INFO_CLUSTER);
+        let storage = unless(settings.knows_policy(), INFO_MEMORY)
+            | unless(settings.append_only.is_some(), INFO_PERSISTENCE);
+        // All four sections together could exceed 4 KiB.
+        let sections = if mode == 0 { storage } else { mode };
+        if sections == 0 || self.is_info_refused || self.requested & INFO_ALL != 0 {
+            return 0;
+        }
+        if settings.has_info { sections } else { INFO_ALL }
     }
 }
 
@@ -66,67 +147,84 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
     const ROUND_TRIPS: u64 = 2;
 
     fn restart(&mut self) {
-        (self.step, self.settings) = (Step::Login, Settings::default());
-        if self.options.credentials().is_none() {
-            self.step = self.next_step();
-        }
+        // A server that hides `CONFIG GET` costs a second round trip only once. Its eviction policy
+        // is then requested at once, and its persistence, which refuses no server, is remembered.
+        let login = if self.password().is_some() { LOGIN } else { 0 };
+        self.pending = login | ALWAYS | (self.requested & INFO_MEMORY);
+        (self.requested, self.settings) = (self.pending, Settings::default());
+        self.settings.append_only = self.accepted.and_then(|(old, _)| old.append_only);
+        (self.is_resp3, self.is_info_refused, self.field) = (false, false, Field::Other);
     }
 
     fn is_done(&self) -> bool {
-        self.step == Step::Done
+        self.pending == 0
     }
 
     /// Any error in reply to a login ends the handshake.
     fn expect_refusal(&mut self) -> bool {
         if !self.is_done() {
-            self.step = Step::Login;
+            self.pending = LOGIN;
         }
         !self.is_done()
     }
 
     fn encode(&self, from: usize, buffer: &mut [u8]) -> (usize, usize) {
-        let (user, password) = self.options.credentials().unwrap_or_default();
-        let database = Word::number(self.options.database.into());
-        let mut words = [&b""[..]; 3];
-        let args: &[&[u8]] = match self.step {
-            Step::Login => &[b"AUTH", user, password],
-            Step::Select => &[b"SELECT", database.as_bytes()],
-            Step::Check(query) => {
-                words.iter_mut().zip(query.args()).for_each(|(word, arg)| *word = arg.as_bytes());
-                words.get(..query.args().len()).unwrap_or_default()
-            }
-            Step::Hello { .. } | Step::Done => &[b"HELLO", b"2"],
-        };
-        encode(args, from, buffer)
+        let (mut rest, mut length, mut total) = (self.pending, 0_usize, 0_usize);
+        while rest != 0 {
+            let space = buffer.get_mut(length..).unwrap_or_default();
+            let (part, whole) = self.encode_one(first(rest), from.saturating_sub(total), space);
+            (length, total) = (length.saturating_add(part), total.saturating_add(whole));
+            rest ^= first(rest);
+        }
+        // Only a login makes the pipeline longer than the buffer. Its last byte goes with the other
+        // commands, so that no reply needs the buffer before everything is sent.
+        if from.saturating_add(length) < total {
+            let (_, login) = self.encode_login(0, &mut []);
+            length = length.min(login.saturating_sub(from).saturating_sub(1));
+        }
+        (length, total)
+    }
+
+    fn encode_login(&self, from: usize, buffer: &mut [u8]) -> (usize, usize) {
+        self.encode_one(LOGIN, from, buffer)
     }
 
     fn reader(&self) -> Reader {
-        Reader::new(self.step == Step::Check(Query::Info))
+        Reader::new(first(self.pending) >= INFO_REPLICATION)
     }
 
     fn read(&mut self, piece: Piece, text: &[u8]) -> Result<bool, Error<'static>> {
-        match (self.step, piece.kind, piece.index) {
-            (Step::Login | Step::Select, Kind::Text, 0) if text == b"OK" => {}
-            (Step::Select, Kind::Error, 0)
-                if self.options.database == 0 && is_unavailable(text) =>
-            {
-                self.settings.read_error(text).map_err(|_| Error::server(text))?
-            }
-            (Step::Login | Step::Select, Kind::Error, 0) => return Err(Error::server(text)),
-            (Step::Login | Step::Select, ..) => return Err(Error::Garbled),
+        let command = first(self.pending);
+        match (command, piece.kind, piece.index) {
             (_, Kind::Error, 0) => {
-                self.settings.read_error(text).map_err(|_| Error::server(text))?
+                let is_unavailable = is_unavailable(text);
+                let is_required = command == LOGIN
+                    || (command == SELECT && (self.options.database != 0 || !is_unavailable));
+                if is_required || self.settings.read_error(text).is_err() {
+                    return Err(Error::server(text));
+                }
+                self.is_info_refused |= command == INFO_REPLICATION && is_unavailable;
             }
-            (Step::Check(query @ Query::Info), Kind::Text, 0)
-            | (Step::Check(query), Kind::Text, 2) => self.settings.read_text(query, text),
-            (Step::Hello { field }, ..) => {
-                self.settings.read_hello(field, text);
-                let field = [&b"mode"[..], b"role"].into_iter().find(|name| *name == text);
-                self.step = Step::Hello { field: field.unwrap_or_default() };
+            (LOGIN | SELECT, Kind::Text, 0) if text == b"OK" => {}
+            (LOGIN | SELECT, ..) => return Err(Error::Garbled),
+            (POLICY, Kind::Text, 2) => self.settings.read_text(Query::EvictionPolicy, text),
+            (APPEND_ONLY, Kind::Text, 2) if !text.is_empty() => {
+                self.settings.append_only = Some(text == b"yes");
+            }
+            (APPEND_FSYNC, Kind::Text, 2) => self.settings.read_text(Query::AppendFsync, text),
+            (SENTINELS, Kind::Text, 2) => self.settings.read_text(Query::Sentinels, text),
+            (HELLO, ..) => self.read_hello(text),
+            // RESP3 puts the format before the first line.
+            (INFO_REPLICATION.., Kind::Text, 0) => {
+                self.settings.read_text(Query::Info, text.strip_prefix(b"txt:").unwrap_or(text));
             }
             _ => {}
         }
         if !piece.is_last {
+            return Ok(false);
+        }
+        if self.pending != command {
+            self.pending ^= command;
             return Ok(false);
         }
         if self.settings.layout() != Layout::Standalone {
@@ -135,7 +233,8 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         if let Some(concern) = self.settings.concerns().find(|concern| concern.is_unsafe()) {
             return Err(Error::Unsafe(concern));
         }
-        self.step = self.next_step();
+        self.pending = self.next_pipeline();
+        self.requested |= self.pending;
         if self.is_done() && self.accepted.is_none_or(|(old, _)| old != self.settings) {
             self.accepted = Some((self.settings, 0));
         }
@@ -150,7 +249,8 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         Some(self.options.namespace())
     }
 
-    fn has_accepted(&self) -> bool {
+    /// The address has led to a primary before.
+    fn expects_failover(&self) -> bool {
         self.accepted.is_some()
     }
 
@@ -159,6 +259,10 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         *reported = reported.saturating_add(1);
         Some(concern)
     }
+}
+
+const fn first(commands: Commands) -> Commands {
+    commands & commands.wrapping_neg()
 }
 
 /// Returns whether an error says that the command is forbidden, unknown or unsupported. Proxies and

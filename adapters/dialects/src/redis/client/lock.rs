@@ -19,13 +19,20 @@ use super::{
 /// each call: an event loop's cached time stands still while the work runs, and hides an expiry.
 ///
 /// Its events are those of a [`Lease`], except that a release which finds the lease gone gives
-/// [`Event::Lost`]. After [`Event::Closed`] it can be acquired again, on the same socket.
+/// [`Event::Lost`]. After [`Event::Closed`] it can be acquired again, on the same socket, and
+/// [under another name](Self::acquire_named).
 pub struct Lock<T> {
     name: T,
     lease: Lease,
     connection: Connection<T>,
     /// Whether an acquire has begun whose `Closed` has not been polled.
     is_active: bool,
+    /// Whether the lease has closed. That is reported once the subscription has ended too, because
+    /// the host then stops reading.
+    is_closing: bool,
+    /// Whether the acquire has been neither granted nor denied.
+    is_waiting: bool,
+    has_wake_ups: bool,
     is_renewing: bool,
     /// Whether a renewal found the lease gone. The lease ignores that reply after a release.
     is_gone: bool,
@@ -54,6 +61,9 @@ impl<T: AsRef<[u8]>> Lock<T> {
             lease,
             connection,
             is_active: false,
+            is_closing: false,
+            is_waiting: false,
+            has_wake_ups: false,
             is_renewing: false,
             is_gone: false,
             has_withdrawn: false,
@@ -63,17 +73,50 @@ impl<T: AsRef<[u8]>> Lock<T> {
     /// Changes the drift bound between two acquires. For the C library; not a stable API.
     #[doc(hidden)]
     pub fn set_drift(&mut self, drift: Drift) -> Result<(), UsageError> {
-        if self.is_active {
-            return Err(UsageError::Busy);
-        }
-        let config = LeaseConfigBuilder::from(*self.lease.config()).drift(drift).build();
+        self.reconfigure(|config| config.drift(drift))
+    }
+
+    /// Changes the lease's timings between two acquires. For the C library; not a stable API.
+    #[doc(hidden)]
+    pub fn reconfigure(
+        &mut self,
+        change: impl FnOnce(LeaseConfigBuilder) -> LeaseConfigBuilder,
+    ) -> Result<(), UsageError> {
+        self.check_idle()?;
+        let config = change((*self.lease.config()).into()).build().map_err(UsageError::Config)?;
+        self.connection.set_step_timeout(config.attempt_timeout());
         let highest = self.lease.highest_token();
-        self.lease = Lease::new(config.map_err(UsageError::Config)?, 1);
+        self.lease = Lease::new(config, 1);
         highest.into_iter().for_each(|token| self.lease.remember(token));
         Ok(())
     }
 
-    /// Starts to acquire the lock. `entropy` must be random bytes that no other call on any host gets.
+    /// Sets whether a release wakes this lock while it waits. The default is `false`, with which two
+    /// other clients that take turns can starve it.
+    ///
+    /// The lock subscribes on its own socket, and only while it waits. It then receives a message for
+    /// every release under its prefix, which can flood a small device. It still polls, and only polls
+    /// if the server refuses RESP3 or `SUBSCRIBE`. A socket from before the first `true` is replaced.
+    ///
+    /// # Errors
+    ///
+    /// [`UsageError::Busy`] from an acquire until its [`Event::Closed`].
+    pub fn set_wake_ups(&mut self, enabled: bool) -> Result<(), UsageError> {
+        self.check_idle()?;
+        self.has_wake_ups = enabled;
+        if enabled {
+            self.connection.use_resp3();
+        }
+        Ok(())
+    }
+
+    /// See [`Connection::set_password`].
+    pub fn set_password(&mut self, password: T) {
+        self.connection.set_password(password);
+    }
+
+    /// Starts to acquire the lock that was named in [`new`](Self::new).
+    /// `entropy` must be random bytes that no other call on any host gets.
     ///
     /// # Errors
     ///
@@ -85,12 +128,43 @@ impl<T: AsRef<[u8]>> Lock<T> {
         entropy: [u8; 16],
         wait: Wait,
     ) -> Result<(), UsageError> {
+        self.start(now, None, entropy, wait)
+    }
+
+    /// Like [`acquire`](Self::acquire), but for the lock `name`, which is copied. The socket stays, so
+    /// a free lock costs one request to acquire and one to release.
+    ///
+    /// # Errors
+    ///
+    /// Those of `acquire`, and [`UsageError`] if the name is invalid.
+    pub fn acquire_named(
+        &mut self,
+        now: Instant,
+        name: impl AsRef<[u8]>,
+        entropy: [u8; 16],
+        wait: Wait,
+    ) -> Result<(), UsageError> {
+        self.start(now, Some(name.as_ref()), entropy, wait)
+    }
+
+    const fn check_idle(&self) -> Result<(), UsageError> {
+        if self.is_active { Err(UsageError::Busy) } else { Ok(()) }
+    }
+
+    fn start(
+        &mut self,
+        now: Instant,
+        name: Option<&[u8]>,
+        entropy: [u8; 16],
+        wait: Wait,
+    ) -> Result<(), UsageError> {
+        let name = name.unwrap_or_else(|| self.name.as_ref());
+        self.connection.check_name(name)?;
         check_entropy(entropy)?;
-        if self.is_active {
-            return Err(UsageError::Busy);
-        }
+        self.check_idle()?;
+        self.connection.set_name(name);
         (self.is_active, self.is_renewing, self.is_gone) = (true, false, false);
-        self.has_withdrawn = false;
+        (self.is_waiting, self.has_withdrawn) = (true, false);
         self.lease.handle(now, Input::Acquire { entropy, wait });
         Ok(())
     }
@@ -142,7 +216,20 @@ impl<T: AsRef<[u8]>> Lock<T> {
             if self.connection.has_notice() {
                 break None;
             }
-            match self.poll_lease() {
+            if self.is_closing
+                && !self.connection.must_change_subscription()
+                && !self.connection.is_changing_subscription()
+            {
+                (self.is_active, self.is_closing) = (false, false);
+                return Action::Event(Event::Closed);
+            }
+            let output = self.postponed().unwrap_or_else(|| self.lease.poll());
+            if let Output::Event { event, .. } = output
+                && matches!(event, Event::Acquired { .. } | Event::Denied { .. } | Event::Closed)
+            {
+                (self.is_waiting, self.connection.wake_ups().is_wanted) = (false, false);
+            }
+            match output {
                 Output::Event { event: Event::Released { .. }, .. }
                     if self.is_gone || self.lease.release_found_gone() =>
                 {
@@ -151,14 +238,11 @@ impl<T: AsRef<[u8]>> Lock<T> {
                 Output::Event { event: Event::Denied { .. }, .. } if self.has_withdrawn => {
                     return Action::Event(Event::Denied { reason: DenyReason::Cancelled });
                 }
-                Output::Event { event, .. } => {
-                    self.is_active &= event != Event::Closed;
-                    return Action::Event(event);
-                }
+                Output::Event { event: Event::Closed, .. } => self.is_closing = true,
+                Output::Event { event, .. } => return Action::Event(event),
                 Output::Request { op, kind, respond_by } => {
                     self.is_renewing = matches!(kind, RequestKind::Renew { .. });
-                    let name = self.name.as_ref();
-                    if self.connection.request(now, name, op, kind, respond_by).is_err() {
+                    if self.connection.start(now, op, kind, respond_by).is_err() {
                         self.lease.handle(now, Input::Failed { op, failure: Failure::NotSent });
                     }
                 }
@@ -174,29 +258,36 @@ impl<T: AsRef<[u8]>> Lock<T> {
         self.is_gone |=
             self.is_renewing && matches!(input, Input::Reply { reply: Reply::Gone, .. });
         self.lease.handle(now, input);
+        let wake_ups = self.connection.wake_ups();
+        let is_busy = matches!(input, Input::Reply { reply: Reply::Busy { .. }, .. });
+        wake_ups.is_wanted |= is_busy && self.is_waiting && self.has_wake_ups;
+        if wake_ups.take_hint() {
+            self.lease.handle(now, Input::Hint);
+        }
     }
 
-    /// Polls the lease, but leaves its requests with it while the connection is busy, because a request
-    /// counts as sent once it is polled.
-    fn poll_lease(&mut self) -> Output {
-        if self.connection.is_busy() {
-            let mut copy = self.lease.clone();
-            if matches!(copy.poll(), Output::Request { .. }) {
-                loop {
-                    if let wait @ Output::Wait(_) = copy.poll() {
-                        return wait;
-                    }
-                }
+    /// Returns the lease's wait if its next output is a request that the connection cannot take yet.
+    /// It polls a copy, because a request counts as sent once it is polled.
+    #[inline(never)] // Keeps the copy off the stack while a command is encoded.
+    fn postponed(&self) -> Option<Output> {
+        if !self.connection.is_busy() && !self.connection.is_changing_subscription() {
+            return None;
+        }
+        let mut copy = self.lease.clone();
+        let Output::Request { .. } = copy.poll() else { return None };
+        loop {
+            if let wait @ Output::Wait(_) = copy.poll() {
+                return Some(wait);
             }
         }
-        self.lease.poll()
     }
 }
 
 impl<T: AsRef<[u8]>> fmt::Debug for Lock<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = if self.is_active { self.connection.name() } else { self.name.as_ref() };
         f.debug_struct("Lock")
-            .field("name", &format_args!("\"{}\"", self.name.as_ref().escape_ascii()))
+            .field("name", &format_args!("\"{}\"", name.escape_ascii()))
             .field("connection", &self.connection)
             .finish_non_exhaustive()
     }

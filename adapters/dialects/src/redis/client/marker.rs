@@ -51,7 +51,11 @@ impl<S: Setup> Marked<S> {
     fn is_refusal(&self, line: &[u8]) -> bool {
         let error = ErrorReply::read(line);
         match error.code() {
-            "NOAUTH" | "NOPERM" | "DENIED" | "LOADING" | "BUSY" | "MASTERDOWN" => true,
+            // An interrupted self-check leaves refusals that name its own commands.
+            "NOPERM" => {
+                position(b"' command", line).is_none() || position(b"'eval'", line).is_some()
+            }
+            "NOAUTH" | "DENIED" | "LOADING" | "BUSY" | "MASTERDOWN" => true,
             // If the host's own login fails, the default user may still be allowed to lock.
             "WRONGPASS" => self.inner.password().is_some(),
             "ERR" => matches!(error.failure(), Failure::Refused { permanent: false, .. }),
@@ -76,11 +80,14 @@ impl<S: Setup> Setup for Marked<S> {
     }
 
     fn encode(&self, from: usize, buffer: &mut [u8]) -> (usize, usize) {
-        if self.step != Step::Marker {
-            return self.inner.encode(from, buffer);
+        match self.step {
+            Step::Login => self.inner.encode_login(from, buffer),
+            // Any user who may lock may run this, whereas `ECHO` needs its own permission.
+            Step::Marker => {
+                encode(&[b"EVAL", b"return ARGV[1]", b"0", self.marker().as_bytes()], from, buffer)
+            }
+            Step::Inner => self.inner.encode(from, buffer),
         }
-        // Any user who may lock may run this, whereas `ECHO` needs its own permission.
-        encode(&[b"EVAL", b"return ARGV[1]", b"0", self.marker().as_bytes()], from, buffer)
     }
 
     fn reader(&self) -> Reader {
@@ -94,7 +101,7 @@ impl<S: Setup> Setup for Marked<S> {
                 return Err(Error::server(text));
             }
             Step::Login => {
-                // After a failure, its current command is still the login.
+                // After a failure, its pipeline still starts with the login.
                 let _ = self.inner.read(Piece { is_last: true, ..piece }, text);
                 Step::Marker
             }
@@ -113,8 +120,8 @@ impl<S: Setup> Setup for Marked<S> {
         self.inner.namespace()
     }
 
-    fn has_accepted(&self) -> bool {
-        self.inner.has_accepted()
+    fn expects_failover(&self) -> bool {
+        self.inner.expects_failover()
     }
 
     fn take_warning(&mut self) -> Option<Concern> {

@@ -5,9 +5,9 @@
 //! prefix, load scripts and decide when to reconnect. The host supplies a socket, a clock and random
 //! bytes, and does what each [`Action`] says.
 //!
-//! Waiters poll. There is no support for a cluster, Sentinel, the fair queue or the turnstile, so
-//! overlapping readers can starve a waiter. `docs/guide/embedding.md` in Tenure's repository has
-//! complete drivers.
+//! Waiters poll, and a [`Lock`] can also be [woken by a release](Lock::set_wake_ups). There is no
+//! support for a cluster, Sentinel, the fair queue or the turnstile, so overlapping readers can starve
+//! a waiter. `docs/guide/embedding.md` in Tenure's repository has complete drivers.
 //!
 //! ```
 //! use tenure_core::{Instant, LeaseConfig, Wait};
@@ -41,6 +41,7 @@ mod reader;
 mod request;
 mod session;
 mod setup;
+mod wake_ups;
 
 pub use self::{
     action::{Action, Outcome},

@@ -9,7 +9,8 @@ use crate::redis::{InvalidPrefix, Namespace};
 #[derive(Clone, Copy)]
 #[must_use]
 pub struct Options<T> {
-    login: Option<(T, T)>,
+    user: Option<T>,
+    pub(super) password: Option<T>,
     pub(super) database: u32,
     prefix: Option<T>,
     clock_tokens: bool,
@@ -18,12 +19,12 @@ pub struct Options<T> {
 impl<T: AsRef<[u8]>> Options<T> {
     /// Returns the options of the address `redis://HOST`: no login, database 0 and no prefix.
     pub const fn new() -> Self {
-        Self { login: None, database: 0, prefix: None, clock_tokens: false }
+        Self { user: None, password: None, database: 0, prefix: None, clock_tokens: false }
     }
 
     /// Sets the login. An empty `user` is `default`. If both are empty, there is no login.
     pub fn login(self, user: T, password: T) -> Self {
-        Self { login: Some((user, password)), ..self }
+        Self { user: Some(user), password: Some(password), ..self }
     }
 
     /// Sets the number of the database.
@@ -48,8 +49,8 @@ impl<T: AsRef<[u8]>> Options<T> {
 
     /// Returns the user and the password.
     pub(super) fn credentials(&self) -> Option<(&[u8], &[u8])> {
-        let (user, password) = self.login.as_ref()?;
-        match (user.as_ref(), password.as_ref()) {
+        let user = self.user.as_ref().map(T::as_ref).unwrap_or_default();
+        match (user, self.password.as_ref()?.as_ref()) {
             ([], []) => None,
             ([], password) => Some((b"default", password)),
             both => Some(both),

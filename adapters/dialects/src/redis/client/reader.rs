@@ -1,4 +1,4 @@
-//! Reads one RESP2 reply of any length through a short buffer.
+//! Reads one RESP2 or RESP3 reply of any length through a short buffer.
 
 use core::mem;
 
@@ -49,7 +49,7 @@ pub(super) enum Kind {
     Error,
     /// The start of a text that does not fit.
     Truncated,
-    /// A null, or the header of an array.
+    /// A null, or the header of an array or a map.
     Other,
 }
 
@@ -61,6 +61,15 @@ impl Reader {
     /// Returns a reader that accepts any bytes. Each line is a piece, without a leading `+` or `-`.
     pub(super) const fn raw_lines() -> Self {
         Self { state: State::Raw(None), ..Self::new(false) }
+    }
+
+    /// Returns a reader for the rest of a push, after its `>`. No other reader accepts a push.
+    pub(super) const fn in_push() -> Self {
+        Self { state: State::Line(b'*'), ..Self::new(false) }
+    }
+
+    pub(super) const fn has_begun(&self) -> bool {
+        !matches!(self.state, State::Start) || self.complete > 0
     }
 
     pub(super) const fn is_raw(&self) -> bool {
@@ -80,7 +89,10 @@ impl Reader {
                 self.state = State::Raw(kind.or(Some(Kind::Text)));
                 self.keep(byte, buffer);
             }
-            (State::Start, b'+' | b'-' | b':' | b'$' | b'*') => self.state = State::Line(byte),
+            (
+                State::Start,
+                b'+' | b'-' | b':' | b'$' | b'*' | b'=' | b'%' | b'~' | b'_' | b'#' | b',',
+            ) => self.state = State::Line(byte),
             (State::Line(kind), b'\r') => self.state = State::LineEnd(kind),
             (State::LineEnd(kind), b'\n') => return self.end_line(kind, buffer),
             (State::Bulk(0), b'\r') => self.state = State::LineEnd(b'+'),
@@ -108,12 +120,15 @@ impl Reader {
         let line = buffer.get(..self.length).unwrap_or_default();
         let kind = match kind {
             b'$' | b'*' if line == b"-1" => Kind::Other,
-            b'$' => {
+            b'_' | b'#' | b',' => Kind::Other,
+            b'$' | b'=' => {
                 (self.state, self.length) = (State::Bulk(number(line).ok_or(Malformed)?), 0);
                 return Ok(None);
             }
-            b'*' => {
-                self.missing = self.missing.saturating_add(number(line).ok_or(Malformed)?);
+            b'*' | b'~' | b'%' => {
+                let count = number(line).ok_or(Malformed)?;
+                let keys = if kind == b'%' { count } else { 0 };
+                self.missing = self.missing.saturating_add(count).saturating_add(keys);
                 Kind::Other
             }
             b'-' => Kind::Error,

@@ -12,6 +12,9 @@ pub const BUFFER: usize = 512;
 /// then take at most 448 bytes, and the command is sent through the rest.
 pub const LONGEST_NAME: usize = 192;
 
+/// The length of what a lock's key has between the prefix and the name.
+pub(super) const LOCK_INFIX: usize = "__tenure:1:lock:{tttt}:".len();
+
 #[derive(Clone, Copy)]
 pub(super) struct Request {
     send_by: Instant,
@@ -86,7 +89,7 @@ pub(super) fn encode_in(
     buffer: &mut [u8],
 ) -> Option<(usize, usize)> {
     /// What the namespace adds to a command's keys and channel, apart from two prefixes.
-    const INFIXES: usize = "__tenure:1:lock:{tttt}:".len() + crate::redis::CHANNEL.len();
+    const INFIXES: usize = LOCK_INFIX + crate::redis::CHANNEL.len();
     let keys = command.keys().iter().map(|key| key.as_bytes().len());
     let key_length = match namespace.prefix().len() {
         0 => 0,

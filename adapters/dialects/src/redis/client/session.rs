@@ -37,6 +37,8 @@ pub struct Session<S> {
     request: Option<Request>,
     /// Whether a request was sent and abandoned since the last reply.
     has_timed_out: bool,
+    /// Whether a part of the awaited replies has come.
+    has_part: bool,
     next_relogin: Instant,
     failure: Option<Failure>,
     report: Option<Report>,
@@ -85,11 +87,14 @@ pub struct Report {
     text_length: usize,
 }
 
+fn micros(duration: Duration) -> u64 {
+    duration.as_micros().try_into().unwrap_or(u64::MAX)
+}
+
 impl<S: Setup> Session<S> {
     /// Without a `connect_timeout`, the timeout adapts to how long connects take.
     pub fn new(setup: S, connect_timeout: Option<Duration>) -> Self {
-        let fixed =
-            |it: Duration| ConnectTimeout::Fixed(it.as_micros().try_into().unwrap_or(u64::MAX));
+        let fixed = |it| ConnectTimeout::Fixed(micros(it));
         Self {
             setup,
             now: Instant::ZERO,
@@ -100,6 +105,7 @@ impl<S: Setup> Session<S> {
             connect_timeout: connect_timeout.map_or(ConnectTimeout::Adaptive(0), fixed),
             request: None,
             has_timed_out: false,
+            has_part: false,
             next_relogin: Instant::ZERO,
             failure: None,
             report: None,
@@ -111,7 +117,11 @@ impl<S: Setup> Session<S> {
         let went_back = now < mem::replace(&mut self.now, now);
         let has_passed = |deadline| deadline != Instant::NEVER && (went_back || now >= deadline);
         let is_connecting = matches!(self.socket, Socket::Connecting);
-        let error = if is_connecting { Error::Unreachable } else { Error::Timeout };
+        let error = match (is_connecting, self.has_part) {
+            (true, _) => Error::Unreachable,
+            (false, true) => Error::Incomplete { is_closed: false },
+            (false, false) => Error::Timeout,
+        };
         if self.request.is_some_and(|it| has_passed(it.deadline())) {
             self.report(error, 0);
             self.withdraw();
@@ -122,6 +132,12 @@ impl<S: Setup> Session<S> {
                 // In the other cases, a request that still has time waits for the next socket.
                 (ConnectTimeout::Fixed(_), false) => self.report(error, 0),
                 (ConnectTimeout::Adaptive(timeout), true) => *timeout = timeout.saturating_mul(2),
+                // A request reports a silent handshake, but none waits for a subscription.
+                (ConnectTimeout::Adaptive(_), false)
+                    if self.has_part || self.setup.is_resumed() =>
+                {
+                    self.report(error, 0)
+                }
                 (ConnectTimeout::Adaptive(_), false) => {}
             }
             self.abandon();
@@ -146,6 +162,30 @@ impl<S: Setup> Session<S> {
             Socket::Reading(_) => Need::Read,
             Socket::Abandoned => Need::Close,
         }
+    }
+
+    /// Returns whether the socket has passed the setup, and is still open.
+    pub fn is_ready(&self) -> bool {
+        self.is_open() && self.setup.is_done()
+    }
+
+    pub(super) const fn is_open(&self) -> bool {
+        matches!(self.socket, Socket::Writing(_) | Socket::Reading(_))
+    }
+
+    /// Sets the timeout of the setup's steps, until a request has a longer one.
+    pub fn set_step_timeout(&mut self, timeout: Duration) {
+        self.step_timeout = micros(timeout);
+    }
+
+    /// Starts the setup again, on a new socket if one is open. An unsent request waits for it.
+    pub(super) fn restart(&mut self) {
+        if self.has_sent() {
+            self.withdraw();
+        } else if self.is_open() {
+            self.abandon();
+        }
+        self.setup.restart();
     }
 
     /// Starts a request. It ends with a reply in [`received`](Self::received), or with a failure.
@@ -188,6 +228,13 @@ impl<S: Setup> Session<S> {
         error
     }
 
+    /// Removes the current password from the text of an error that has not been taken yet.
+    pub(super) fn mask_report(&self, buffer: &mut [u8]) {
+        if let Some(report) = self.report {
+            self.explain(report, buffer);
+        }
+    }
+
     /// Meets [`Need::Connect`].
     pub fn connect(&mut self) {
         self.socket = Socket::Connecting;
@@ -223,6 +270,9 @@ impl<S: Setup> Session<S> {
             Socket::Connecting => self.fail(Error::Unreachable, 0),
             // Servers close idle connections.
             Socket::Writing(_) if self.setup.is_done() && !self.has_sent() => self.abandon(),
+            Socket::Reading(_) if self.has_part => {
+                self.fail(Error::Incomplete { is_closed: true }, 0)
+            }
             Socket::Writing(_) | Socket::Reading(_) => self.fail(Error::Closed, 0),
         }
     }
@@ -253,49 +303,65 @@ impl<S: Setup> Session<S> {
 
     /// Takes bytes from the socket. If they complete the request's reply, `accept` gets its text and
     /// whether that is whole, and returns whether it is a possible reply.
-    pub fn received(
+    ///
+    /// It stops at a byte of a pushed message, and returns the bytes from there on.
+    pub fn received<'b>(
         &mut self,
-        mut bytes: &[u8],
+        mut bytes: &'b [u8],
         buffer: &mut [u8],
         mut accept: impl FnMut(&[u8], bool) -> bool,
-    ) {
+    ) -> &'b [u8] {
         while let [byte, rest @ ..] = bytes {
+            let is_push = self.setup.is_push(*byte);
             let reader = match &mut self.socket {
+                Socket::Reading(reader) if is_push && !reader.has_begun() => return bytes,
+                Socket::Writing(_) if is_push => return bytes,
                 Socket::Reading(reader) => reader,
-                Socket::Closed | Socket::Abandoned => return,
-                Socket::Writing(_) if self.setup.reader().is_raw() => return,
+                Socket::Closed | Socket::Abandoned => break,
+                Socket::Writing(_) if self.setup.reader().is_raw() => break,
                 // A server in protected mode, or with too many clients, refuses a new socket unasked.
                 Socket::Writing(_) if *byte == b'-' && self.setup.expect_refusal() => {
                     self.socket = Socket::Reading(self.setup.reader());
                     self.start_step(self.step_timeout);
                     continue;
                 }
-                Socket::Connecting | Socket::Writing(_) => return self.fail(Error::Garbled, 0),
+                Socket::Connecting | Socket::Writing(_) => {
+                    self.fail(Error::Garbled, 0);
+                    break;
+                }
             };
-            bytes = rest;
-            let piece = match reader.push(*byte, buffer) {
-                Ok(None) => continue,
-                // If more follows the reply, it may belong to another command.
-                Ok(Some(piece)) if !piece.is_last || rest.is_empty() => piece,
-                Ok(Some(_)) | Err(_) => return self.fail(Error::Garbled, 0),
+            (bytes, self.has_part) = (rest, !reader.is_raw());
+            let Ok(piece) = reader.push(*byte, buffer) else {
+                self.fail(Error::Garbled, 0);
+                break;
             };
+            let Some(piece) = piece else { continue };
             let text = buffer.get(..piece.length).unwrap_or_default();
-            let result = if self.setup.is_done() {
-                self.read_reply(piece, text, &mut accept)
-            } else {
+            let result = if !self.setup.is_done() {
                 self.read_setup(piece, text)
+            } else if rest.first().is_some_and(|next| !self.setup.is_push(*next)) {
+                // If more follows the reply, it may belong to another command.
+                Err(Error::Garbled)
+            } else {
+                self.read_reply(piece, text, &mut accept)
             };
             result.unwrap_or_else(|error| self.fail(error, piece.length));
         }
+        &[]
     }
 
     fn read_setup(&mut self, piece: Piece, text: &[u8]) -> Result<(), Error<'static>> {
         let duration = self.step_duration();
         if self.setup.read(piece, text)? {
             self.end_step();
-        } else if !self.setup.reader().is_raw() && duration < LONGEST_STEP {
-            // The reply to `INFO` takes seconds on a slow link.
-            self.step_deadline = self.after(self.step_timeout);
+        } else {
+            if piece.is_last {
+                self.socket = Socket::Reading(self.setup.reader());
+            }
+            // The replies take seconds on a slow link.
+            if self.has_part && duration < LONGEST_STEP {
+                self.step_deadline = self.after(self.step_timeout);
+            }
         }
         if let Some(request) = self.request.as_mut().filter(|_| self.setup.is_done()) {
             request.reserve(duration.saturating_mul(S::ROUND_TRIPS.max(self.has_timed_out.into())));
@@ -328,7 +394,7 @@ impl<S: Setup> Session<S> {
     }
 
     /// Fails the request, and ends the socket unless the error is one that a new socket cannot cure.
-    fn fail(&mut self, error: Error<'static>, text_length: usize) {
+    pub(super) fn fail(&mut self, error: Error<'static>, text_length: usize) {
         let refused = |permanent| Some(Failure::Refused { permanent, retry_after: None });
         let (refusal, keeps_socket) = match error {
             Error::Server { reply, .. } => {
@@ -339,10 +405,13 @@ impl<S: Setup> Session<S> {
                     || (S::MAY_LOSE_LOGIN && reply.is_permission_denied() && self.take_relogin());
                 (refusal, self.setup.is_done() && !is_curable)
             }
-            // If the address has led to a primary before, a failover is in progress.
-            Error::Unsafe(Concern::Replica) => (refused(!self.setup.has_accepted()), false),
+            Error::Unsafe(Concern::Replica) => (refused(!self.setup.expects_failover()), false),
             Error::Unsafe(_) | Error::Cluster => (refused(true), false),
-            Error::Unreachable | Error::Closed | Error::Timeout | Error::Garbled => (None, false),
+            Error::Unreachable
+            | Error::Closed
+            | Error::Timeout
+            | Error::Garbled
+            | Error::Incomplete { .. } => (None, false),
         };
         // Of two errors between two polls, a server's text is the more useful, or else the later.
         self.report.take_if(|it| !matches!(it.error, Error::Server { .. }));
@@ -373,6 +442,7 @@ impl<S: Setup> Session<S> {
 
     const fn abandon(&mut self) {
         (self.socket, self.step_deadline) = (Socket::Abandoned, Instant::NEVER);
+        self.has_part = false;
     }
 
     pub(super) fn has_sent(&self) -> bool {
@@ -383,8 +453,9 @@ impl<S: Setup> Session<S> {
         (self.step_start, self.step_deadline) = (self.now, self.after(timeout));
     }
 
-    const fn end_step(&mut self) {
+    pub(super) const fn end_step(&mut self) {
         (self.socket, self.step_deadline) = (Socket::Writing(0), Instant::NEVER);
+        self.has_part = false;
     }
 
     const fn step_duration(&self) -> u64 {

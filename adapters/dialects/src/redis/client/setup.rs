@@ -24,18 +24,33 @@ pub trait Setup {
         true
     }
 
-    /// Writes the current command from the offset `from`. Returns the length of that part, and of
-    /// the whole command.
+    /// Returns whether the current command was started after the socket had been ready.
+    fn is_resumed(&self) -> bool {
+        false
+    }
+
+    /// Writes the current pipeline from the offset `from`. Returns the length of that part, and of
+    /// the whole pipeline.
     fn encode(&self, _from: usize, _buffer: &mut [u8]) -> (usize, usize) {
         (0, 0)
     }
 
-    /// Returns a reader for the reply to the current command, or to a request.
+    /// Like [`encode`](Self::encode), for the login alone.
+    fn encode_login(&self, _from: usize, _buffer: &mut [u8]) -> (usize, usize) {
+        (0, 0)
+    }
+
+    /// Returns whether `byte`, which is not inside a reply, belongs to a pushed message.
+    fn is_push(&self, _byte: u8) -> bool {
+        false
+    }
+
+    /// Returns a reader for the next reply.
     fn reader(&self) -> Reader {
         Reader::new(false)
     }
 
-    /// Takes a piece of the reply, and returns whether it has gone on to the next command.
+    /// Takes a piece of a reply, and returns whether the whole pipeline has been answered.
     fn read(&mut self, _piece: Piece, _text: &[u8]) -> Result<bool, Error<'static>> {
         Err(Error::Garbled)
     }
@@ -55,8 +70,8 @@ pub trait Setup {
         None
     }
 
-    /// Returns whether any server has passed the self-check.
-    fn has_accepted(&self) -> bool {
+    /// Returns whether a replica is taken for a failover in progress, and not for a wrong address.
+    fn expects_failover(&self) -> bool {
         false
     }
 

@@ -42,7 +42,7 @@ use crate::json::Json;
 /// What a server has revealed about its configuration. The default value knows nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
-    has_info: bool,
+    pub(super) has_info: bool,
     sentinel: bool,
     cluster: bool,
     /// Whether every mode that the server has reported is `standalone`.
@@ -53,7 +53,7 @@ pub struct Settings {
     eviction: Option<Option<Concern>>,
     has_replicas: Option<bool>,
     watched: Option<bool>,
-    append_only: Option<bool>,
+    pub(super) append_only: Option<bool>,
     syncs_always: Option<bool>,
 }
 
@@ -193,6 +193,14 @@ impl Settings {
         concerns.into_iter().flatten()
     }
 
+    pub(super) const fn knows_policy(&self) -> bool {
+        self.eviction.is_some()
+    }
+
+    pub(super) const fn read_version(&mut self, version: &[u8]) {
+        self.old_version = is_older_than_6_2(version);
+    }
+
     const fn persistence(&self) -> Option<Concern> {
         match (self.append_only, self.syncs_always) {
             (Some(true), Some(true)) => None,
@@ -222,7 +230,7 @@ impl Settings {
             _ if value.is_empty() => {}
             // Valkey writes `server_mode` unless extended-redis-compatibility is on.
             "redis_mode" | "server_mode" => self.read_mode(value),
-            "redis_version" => self.old_version = is_older_than_6_2(value),
+            "redis_version" => self.read_version(value),
             "cluster_enabled" => self.cluster = value == b"1",
             "role" => self.replica = value == b"slave" || value == b"replica",
             "connected_slaves" => self.has_replicas = Some(value != b"0"),

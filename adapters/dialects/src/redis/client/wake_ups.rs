@@ -1,0 +1,186 @@
+//! A subscription to releases, on the socket that also carries the requests.
+
+use core::mem;
+
+use tenure_core::Failure;
+
+use super::{
+    error::Error,
+    handshake::Handshake,
+    reader::{Kind, Piece, Reader},
+    request::{LOCK_INFIX, LONGEST_NAME, encode},
+    setup::Setup,
+};
+use crate::redis::{
+    CHANNEL, ErrorReply, Namespace, namespace::write, resp::Malformed, settings::Concern,
+};
+
+/// A [`Handshake`] that is resumed for each `SUBSCRIBE` and `UNSUBSCRIBE`, so that the session times
+/// them and sends no request meanwhile.
+pub(super) struct WakeUps<T> {
+    pub(super) handshake: Handshake<T>,
+    /// Whether the lock is waiting, and should be subscribed.
+    pub(super) is_wanted: bool,
+    subscription: Subscription,
+    /// Pushes have their own buffer, because a command may be sent in the middle of one.
+    buffer: [u8; LONGEST_NAME + LOCK_INFIX],
+}
+
+/// The state of one socket.
+#[derive(Default)]
+struct Subscription {
+    is_active: bool,
+    change: Change,
+    /// The push that has begun, and what it can still be.
+    push: Option<(Reader, Push)>,
+    has_hint: bool,
+}
+
+/// The state of the command that starts or ends the subscription.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Change {
+    #[default]
+    Allowed,
+    InFlight,
+    /// Refused until the server answers a request.
+    Postponed,
+    Refused,
+}
+
+#[derive(Clone, Copy)]
+enum Push {
+    Release,
+    Confirmation,
+    Other,
+}
+
+impl<T: AsRef<[u8]>> WakeUps<T> {
+    pub(super) fn new(handshake: Handshake<T>) -> Self {
+        let subscription = Subscription::default();
+        Self { handshake, is_wanted: false, subscription, buffer: [0; LONGEST_NAME + LOCK_INFIX] }
+    }
+
+    pub(super) fn is_change_due(&self) -> bool {
+        let Subscription { is_active, change, .. } = self.subscription;
+        self.handshake.is_resp3 && change == Change::Allowed && is_active != self.is_wanted
+    }
+
+    pub(super) fn is_changing(&self) -> bool {
+        self.subscription.change == Change::InFlight
+    }
+
+    pub(super) const fn start_change(&mut self) {
+        self.subscription.change = Change::InFlight;
+    }
+
+    pub(super) fn request_answered(&mut self) {
+        if self.subscription.change == Change::Postponed {
+            self.subscription.change = Change::Allowed;
+        }
+    }
+
+    /// Returns whether the lock may have become free since the last call.
+    pub(super) fn take_hint(&mut self) -> bool {
+        mem::take(&mut self.subscription.has_hint) && self.is_wanted
+    }
+
+    /// Takes the next byte of a push. Returns whether it ends the command in flight.
+    pub(super) fn read_push(&mut self, byte: u8, name: &[u8]) -> Result<bool, Malformed> {
+        let (verb, is_changing) = (self.verb(), self.is_changing());
+        let (state, namespace) = (&mut self.subscription, self.handshake.options.namespace());
+        let Some((reader, push)) = &mut state.push else {
+            state.push = Some((Reader::in_push(), Push::Other));
+            return Ok(false);
+        };
+        let Some(piece) = reader.push(byte, &mut self.buffer)? else { return Ok(false) };
+        let text = self.buffer.get(..piece.length).filter(|_| piece.kind == Kind::Text);
+        let text = text.unwrap_or_default();
+        match (piece.index, *push) {
+            (1, _) if text == b"message" => *push = Push::Release,
+            (1, _) if is_changing && text.eq_ignore_ascii_case(verb) => *push = Push::Confirmation,
+            (2, _) if text.strip_prefix(namespace.prefix()) == Some(CHANNEL.as_bytes()) => {}
+            (3, Push::Release) => state.has_hint |= namespace.lock_name(text) == Some(name),
+            (3, Push::Confirmation) if piece.is_last => {
+                // A release just before the subscription was not heard, so its start is a hint.
+                let is_active = !state.is_active;
+                *state = Subscription { is_active, has_hint: is_active, ..Subscription::default() };
+                return Ok(true);
+            }
+            _ => *push = Push::Other,
+        }
+        state.push.take_if(|_| piece.is_last);
+        Ok(false)
+    }
+
+    const fn verb(&self) -> &'static [u8] {
+        if self.subscription.is_active { b"UNSUBSCRIBE" } else { b"SUBSCRIBE" }
+    }
+}
+
+impl<T: AsRef<[u8]>> Setup for WakeUps<T> {
+    const ROUND_TRIPS: u64 = Handshake::<T>::ROUND_TRIPS;
+
+    fn restart(&mut self) {
+        self.handshake.restart();
+        self.subscription = Subscription::default();
+    }
+
+    fn is_done(&self) -> bool {
+        self.handshake.is_done() && !self.is_changing()
+    }
+
+    fn is_resumed(&self) -> bool {
+        self.is_changing()
+    }
+
+    #[inline(never)] // Keeps the channel off the stack while a script is encoded.
+    fn encode(&self, from: usize, buffer: &mut [u8]) -> (usize, usize) {
+        if !self.is_changing() {
+            return self.handshake.encode(from, buffer);
+        }
+        let parts = [self.handshake.options.namespace().prefix(), CHANNEL.as_bytes(), b""];
+        let mut space = [0; LONGEST_NAME + CHANNEL.len()];
+        let channel = write(&mut space.as_mut_slice(), parts).unwrap_or_default();
+        encode(&[self.verb(), channel], from, buffer)
+    }
+
+    fn reader(&self) -> Reader {
+        self.handshake.reader()
+    }
+
+    fn read(&mut self, piece: Piece, text: &[u8]) -> Result<bool, Error<'static>> {
+        if !self.is_changing() {
+            return self.handshake.read(piece, text);
+        }
+        self.subscription.change = match (piece.kind, ErrorReply::read(text).failure()) {
+            (Kind::Error, Failure::Refused { permanent: false, .. }) => Change::Postponed,
+            (Kind::Error, _) => Change::Refused,
+            _ => return Err(Error::Garbled),
+        };
+        Ok(true)
+    }
+
+    fn is_push(&self, byte: u8) -> bool {
+        self.subscription.push.is_some() || (byte == b'>' && self.handshake.wants_resp3)
+    }
+
+    fn expect_refusal(&mut self) -> bool {
+        self.handshake.expect_refusal()
+    }
+
+    fn password(&self) -> Option<&[u8]> {
+        self.handshake.password()
+    }
+
+    fn namespace(&self) -> Option<Namespace<'_>> {
+        self.handshake.namespace()
+    }
+
+    fn expects_failover(&self) -> bool {
+        self.handshake.expects_failover()
+    }
+
+    fn take_warning(&mut self) -> Option<Concern> {
+        self.handshake.take_warning()
+    }
+}
