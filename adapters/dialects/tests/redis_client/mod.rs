@@ -7,14 +7,21 @@
     reason = "a test may panic"
 )]
 
+mod contention;
+mod handshake;
+mod reuse;
+mod server;
+mod wake_ups;
+
 use core::{mem, time::Duration};
 
 use tenure_core::{Failure, Input, Instant, LeaseConfig, Nonce, OpId, RequestKind, Wait};
 use tenure_dialects::redis::{
     Script,
     client::{Action, Connection, Lock, Options, UsageError},
-    resp::{self, Value},
 };
+
+use self::server::{Server, bulk, take_command};
 
 const SAFE: &str =
     "role:master\r\nconnected_slaves:0\r\naof_enabled:1\r\nmaxmemory_policy:noeviction\r\n";
@@ -37,6 +44,16 @@ impl<'a> Host<'a> {
         let mut host =
             Self { lock, now: ms(0), socket: 0, sent: vec![], log: String::new(), alarm: None };
         host.drain();
+        host
+    }
+
+    fn with_wake_ups(name: &'a str, prefix: &'a str) -> Self {
+        let mut host = Self::new(name, Options::new().prefix(prefix).unwrap());
+        host.lock.release(host.now);
+        host.drain();
+        host.lock.set_wake_ups(true).unwrap();
+        host.lock.acquire(host.now, [2; 16], Wait::Forever).unwrap();
+        host.expect(&["Cancelled", "Closed"]);
         host
     }
 
@@ -79,21 +96,37 @@ impl<'a> Host<'a> {
         self.drain();
     }
 
+    /// Opens the socket and answers the whole handshake. Returns its round trips.
+    fn handshake(&mut self, server: Server) -> usize {
+        self.open();
+        let mut round_trips = 0;
+        loop {
+            let replies = server.serve(&mut self.sent);
+            if replies.is_empty() {
+                return round_trips;
+            }
+            self.receive(&replies);
+            round_trips += 1;
+        }
+    }
+
+    fn receive(&mut self, bytes: &str) {
+        self.lock.received(self.now, self.socket, bytes.as_bytes());
+        self.drain();
+    }
+
     fn wake(&mut self) {
         self.now = self.alarm.unwrap();
         self.drain();
     }
 
-    /// Replies, byte by byte, to the command that was sent, and returns that command.
+    /// Replies, byte by byte, to the first unanswered command, and returns that command.
     #[track_caller]
     fn answer(&mut self, start: &str, reply: &str) -> String {
-        let sent = mem::take(&mut self.sent);
-        let Ok(Some((Value::Array(words), length))) = resp::decode(&sent) else {
-            panic!("{sent:?}")
-        };
-        let words: Vec<_> = words.iter().map(|word| word.as_text().unwrap()).collect();
-        let command = String::from_utf8(words.join(&b' ')).unwrap();
-        assert!(command.starts_with(start) && length == sent.len(), "{command}");
+        let command = take_command(&mut self.sent).unwrap();
+        assert!(command.starts_with(start), "{command}");
+        let is_alone = command.starts_with("EVAL") || command.contains("SUBSCRIBE");
+        assert!(!is_alone || self.sent.is_empty(), "something was sent behind {command}");
         let socket = self.socket;
         for byte in reply.bytes() {
             self.lock.received(self.now, socket, &[byte]);
@@ -103,10 +136,11 @@ impl<'a> Host<'a> {
     }
 
     fn check(&mut self, info: &str) {
-        self.answer("INFO", &bulk(info));
-        self.answer("CONFIG GET appendfsync", "*2\r\n+appendfsync\r\n$6\r\nalways\r\n");
-        self.answer("PUBSUB", "*2\r\n+__sentinel__:hello\r\n:0\r\n");
-        self.answer("CONFIG GET maxmemory-policy", "*0\r\n");
+        for start in ["CONFIG", "CONFIG", "CONFIG", "PUBSUB", "HELLO 2"] {
+            let command = self.answer(start, "");
+            self.receive(&Server::SAFE.reply(&command).unwrap());
+        }
+        self.answer("INFO replication", &bulk(info));
     }
 
     /// Checks that the log has gained one line with each of `parts`.
@@ -120,10 +154,6 @@ impl<'a> Host<'a> {
 
 const fn ms(millis: u64) -> Instant {
     Instant::from_micros(millis * 1_000)
-}
-
-fn bulk(text: &str) -> String {
-    format!("${}\r\n{text}\r\n", text.len())
 }
 
 #[test]
@@ -227,30 +257,8 @@ fn unsafe_servers_and_clusters_are_refused() {
     ] {
         let mut host = Host::new("job", Options::new());
         host.connect();
-        host.answer("INFO", &bulk(&format!("{SAFE}{line}")));
+        host.check(&format!("{SAFE}{line}"));
         host.expect(&[cause, "close", "permanent: true", "Closed"]);
-    }
-}
-
-#[test]
-fn a_server_that_hides_info_is_checked_in_other_ways() {
-    for (policy, mode, shown) in [
-        ("allkeys-lfu", "", "allkeys-lfu"),
-        ("noeviction", "cluster", "in a Redis cluster"),
-        ("noeviction", "standalone", "InfoHidden"),
-    ] {
-        let mut host = Host::new("job", Options::new());
-        host.connect();
-        for command in ["INFO", "CONFIG", "PUBSUB"] {
-            host.answer(command, "-NOPERM no\r\n");
-        }
-        host.answer("CONFIG", &format!("*2\r\n+maxmemory-policy\r\n{}", bulk(policy)));
-        if !mode.is_empty() {
-            let modules = "+modules\r\n*1\r\n*2\r\n+name\r\n$-1\r\n";
-            host.answer("HELLO 2", &format!("*4\r\n+mode\r\n{}{modules}", bulk(mode)));
-        }
-        assert!(host.log.contains(shown), "{}", host.log);
-        assert_eq!(host.sent.is_empty(), mode != "standalone");
     }
 }
 
@@ -319,7 +327,7 @@ fn a_waiter_outlasts_a_failover_and_is_warned_once() {
     host.answer("EVALSHA", "-READONLY no\r\n");
     host.wake();
     host.connect();
-    host.answer("INFO", &bulk("role:slave"));
+    host.check("role:slave");
     host.wake();
     host.connect();
     host.check(&info);
@@ -389,8 +397,10 @@ fn every_round_trip_that_fits_a_request_gets_the_lock() {
             host.now = arrival;
             host.drain();
             assert!(!host.log.contains("close"), "{round_trip} ms: {}", host.log);
-            let setup = if host.sent.starts_with(b"*2\r\n$6\r\nSELECT") { "OK" } else { SAFE };
-            host.answer("", &bulk(if host.sent.len() > 100 { "granted 7" } else { setup }));
+            match &*Server::SAFE.serve(&mut host.sent) {
+                "" => drop(host.answer("EVALSHA", &bulk("granted 7"))),
+                replies => host.receive(replies),
+            }
         }
     }
 }
@@ -454,11 +464,9 @@ fn a_request_that_failed_as_not_sent_is_never_sent() {
     assert_eq!(outcome.input, Input::Failed { op, failure: Failure::NotSent });
 
     connection.connected(ms(750), 1);
-    for reply in ["+OK\r\n", &bulk(SAFE), "*2\r\n+a\r\n+always\r\n", "*2\r\n+a\r\n:0\r\n", "*0\r\n"]
-    {
-        assert!(matches!(connection.poll(ms(750)), Action::Send(_)));
-        connection.received(ms(750), 1, reply.as_bytes());
-    }
+    let Action::Send(pipeline) = connection.poll(ms(750)) else { panic!() };
+    let replies = Server::SAFE.serve(&mut pipeline.to_vec());
+    connection.received(ms(750), 1, replies.as_bytes());
     assert_eq!(connection.poll(ms(750)), Action::Wait(None));
 }
 
@@ -490,7 +498,7 @@ fn only_ok_confirms_a_login_or_a_database() {
 fn a_server_that_is_too_busy_for_the_check_does_not_pass_it() {
     let mut host = Host::new("job", Options::new());
     host.connect();
-    host.answer("INFO", "-BUSY running a script\r\n");
+    host.answer("CONFIG", "-BUSY running a script\r\n");
     host.expect(&["BUSY", "close"]);
 }
 
@@ -525,10 +533,10 @@ fn a_refusal_replaces_a_timeout_that_has_not_been_polled() {
 fn a_reply_to_the_check_gets_no_more_time_after_30_seconds() {
     let mut host = Host::new("job", Options::new());
     host.connect();
-    host.answer("INFO", "$9999\r\n");
+    host.answer("CONFIG", "*9999\r\n");
     for second in 1..=31 {
         host.now = ms(second * 1_000);
-        host.lock.received(host.now, host.socket, b"a:b\r\n");
+        host.lock.received(host.now, host.socket, b"+a\r\n");
         host.drain();
         assert_eq!(host.log.contains("close"), second == 31, "at {second} s");
     }
@@ -538,7 +546,7 @@ fn a_reply_to_the_check_gets_no_more_time_after_30_seconds() {
 fn debug_output_has_the_options_without_the_login() {
     let mut host = Host::new("job", Options::new().login("app", "secret").database(3));
     host.lock.connected(host.now, host.socket);
-    assert_eq!(format!("{:?}", host.lock.poll(host.now)), "Send(35 bytes)");
+    assert_eq!(format!("{:?}", host.lock.poll(host.now)), "Send(298 bytes)");
     let shown = format!("{:?}", host.lock);
     assert!(shown.contains("database: 3") && !shown.contains("secret"), "{shown}");
 }

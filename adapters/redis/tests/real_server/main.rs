@@ -18,6 +18,7 @@ mod prefix;
 mod queue;
 mod queue_simulation;
 mod renewals;
+mod sans_io;
 mod scripts;
 mod sentinel;
 mod sharding_proxy;

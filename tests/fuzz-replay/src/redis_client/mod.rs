@@ -18,10 +18,13 @@ pub(crate) fn target(bytes: &[u8]) {
     let prefix = "p".repeat(source.below(96).into());
     let name = "n".repeat(usize::from(source.below(97)) + 1);
     let options = Options::new().login("", PASSWORD).database(1).prefix(&prefix).expect("a prefix");
-    if source.any() {
+    let flags = source.any::<u8>();
+    if flags & 1 != 0 {
         connection(Connection::new(options), &name, source);
     } else {
-        lock(Lock::new(&*name, LeaseConfig::builder().term(TTL), options).expect("a lock"), source);
+        let mut new = Lock::new(&*name, LeaseConfig::builder().term(TTL), options).expect("a lock");
+        new.set_wake_ups(flags & 2 != 0).expect("an idle lock");
+        lock(new, source);
     }
 }
 
@@ -98,7 +101,13 @@ fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
             let action = lock.poll(now);
             network.perform(&action, now, &mut source);
             match action {
-                Action::Event(Event::Closed) => is_closed = true,
+                Action::Event(Event::Closed) => {
+                    assert!(
+                        network.is_garbled || !network.awaits_unsubscribe(),
+                        "still subscribed"
+                    );
+                    is_closed = true;
+                }
                 Action::Event(Event::Stopping { .. } | Event::Lost { .. }) => {
                     assert!(lock.should_stop(now));
                 }

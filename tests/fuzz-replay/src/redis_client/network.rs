@@ -1,11 +1,11 @@
-//! A host's sockets, and a server whose replies arrive split, late or garbled.
+//! A host's sockets, and a server whose replies and pushes arrive split, late or garbled.
 
 use std::time::Duration;
 
 use tenure_core::{Instant, Nonce};
 use tenure_dialects::redis::{
     Script,
-    client::Action,
+    client::{Action, Error},
     resp::{self, Value},
 };
 
@@ -32,8 +32,42 @@ struct Socket {
     is_connected: bool,
     command: Vec<u8>,
     reply: Vec<u8>,
-    /// How many of the handshake's commands (`AUTH`, `SELECT` and `INFO`) have succeeded.
+    /// How many bytes of `reply` reach to the end of the last reply. The rest are pushes.
+    awaited: usize,
+    /// How many of `AUTH`, `SELECT` and `INFO replication` have succeeded.
     passed: u8,
+    is_resp3: bool,
+    /// The channel that it is subscribed to.
+    channel: Option<String>,
+    has_refused_unsubscribe: bool,
+    /// The lock's key in the last script.
+    key: String,
+}
+
+impl Socket {
+    fn take(&mut self, length: usize) -> Delivery {
+        self.awaited = self.awaited.saturating_sub(length);
+        Delivery::Bytes(self.reply.drain(..self.reply.len().min(length)).collect())
+    }
+
+    /// May publish a message. Some look like replies.
+    fn publish(&mut self, source: &mut Source<'_>) {
+        if let Some(channel) = &self.channel
+            && source.one_in(2)
+        {
+            let long = "\r\n+granted 999".repeat(40);
+            let payload = source.pick(&[&*self.key, "granted 999", "-NOSCRIPT", ">", "", &long]);
+            self.reply.extend(push("message", channel, &bulk(payload)).bytes());
+        }
+    }
+}
+
+fn bulk(text: &str) -> String {
+    format!("${}\r\n{text}\r\n", text.len())
+}
+
+fn push(kind: &str, channel: &str, payload: &str) -> String {
+    format!(">3\r\n{}{}{payload}", bulk(kind), bulk(channel))
 }
 
 pub(super) enum Delivery {
@@ -59,6 +93,7 @@ impl Network {
             Action::Close => assert!(std::mem::take(&mut self.is_open), "a second close"),
             Action::Send(bytes) => self.send(bytes, now, source),
             Action::Error(error) => {
+                assert!(self.is_garbled || error != Error::Garbled, "valid bytes were refused");
                 let text = error.to_string();
                 assert!(!text.contains(PASSWORD) && !text.contains(char::is_control), "{text}");
             }
@@ -67,11 +102,17 @@ impl Network {
         }
     }
 
+    pub(super) fn awaits_unsubscribe(&self) -> bool {
+        let socket = self.sockets.last().filter(|_| self.is_open);
+        socket.is_some_and(|it| it.channel.is_some() && !it.has_refused_unsubscribe)
+    }
+
     /// Returns what happens next, and on which socket. An empty source gives no faults.
     pub(super) fn deliver(&mut self, source: &mut Source<'_>) -> Option<(u32, Delivery)> {
         let is_old = source.one_in(8);
         let index = self.sockets.len().checked_sub(1 + usize::from(is_old))?;
         let socket = &mut self.sockets[index];
+        socket.publish(source);
         let delivery = match source.below(32) {
             31 => Delivery::Closed,
             30 => {
@@ -80,10 +121,8 @@ impl Network {
             }
             _ if !std::mem::replace(&mut socket.is_connected, true) => Delivery::Connected,
             _ if socket.reply.is_empty() => return None,
-            part @ 1..12 => {
-                Delivery::Bytes(socket.reply.drain(..socket.reply.len().min(part.into())).collect())
-            }
-            _ => Delivery::Bytes(std::mem::take(&mut socket.reply)),
+            part @ 1..12 => socket.take(part.into()),
+            _ => socket.take(usize::MAX),
         };
         Some((u32::try_from(index).ok()? + 1, delivery))
     }
@@ -91,28 +130,56 @@ impl Network {
     fn send(&mut self, bytes: &[u8], now: Instant, source: &mut Source<'_>) {
         let socket = self.sockets.last_mut().expect("a connect before a send");
         assert!(self.is_open && socket.is_connected && (1..=512).contains(&bytes.len()));
-        assert!(self.is_garbled || socket.reply.is_empty(), "two commands are in flight");
+        assert!(self.is_garbled || socket.awaited == 0, "a send before the last reply");
         socket.command.extend(bytes);
-        let Some((Value::Array(words), _)) = resp::decode(&socket.command).expect("valid RESP")
-        else {
-            return;
-        };
-        let words: Vec<_> = words.iter().filter_map(|word| word.as_text()).collect();
+        let input = std::mem::take(&mut socket.command);
+        let mut rest = &input[..];
+        while let Some((Value::Array(words), length)) = resp::decode(rest).expect("valid RESP") {
+            let words: Vec<_> = words.iter().filter_map(|word| word.as_text()).collect();
+            let is_alone = words[0].starts_with(b"EVAL") || words[0].ends_with(b"SUBSCRIBE");
+            assert!(!is_alone || length == input.len(), "two commands are in flight");
+            self.execute(&words, now, source);
+            rest = &rest[length..];
+        }
+        self.sockets.last_mut().expect("a socket").command = rest.to_vec();
+    }
+
+    fn execute(&mut self, words: &[&[u8]], now: Instant, source: &mut Source<'_>) {
+        let socket = self.sockets.last_mut().expect("a socket");
+        let word = |index| String::from_utf8_lossy(words.get(index).copied().unwrap_or_default());
         let nonce = words.iter().find_map(|word| Nonce::from_hex(word));
         assert!(nonce.is_none() || socket.passed == 3 || self.is_garbled, "incomplete handshake");
         self.seen.extend(nonce);
         let runs =
             |script: Script| [script.sha1, script.source].map(str::as_bytes).contains(&words[1]);
-        let bulk = |text: &str| format!("${}\r\n{text}\r\n", text.len());
+        if nonce.is_some() {
+            socket.key = word(3).into();
+        }
+        socket.publish(source);
         let expiry = now.checked_add(TTL).unwrap_or(Instant::NEVER);
         let grant = self.grants.iter().position(|(it, end)| Some(*it) == nonce && *end > now);
         let reply = match (source.below(16), words[0], nonce, grant) {
             (15, ..) => format!("-{} {PASSWORD}\r\n", source.pick(&["BUSY", "NOAUTH", "READONLY"])),
             (14, b"INFO", ..) => bulk(source.pick(&["cluster_enabled:1", "role:slave"])),
             (14, _, Some(_), _) => "-NOSCRIPT\r\n".to_owned(),
-            (_, b"AUTH" | b"SELECT" | b"INFO", ..) => {
+            (14, b"HELLO" | b"SUBSCRIBE" | b"UNSUBSCRIBE", ..) => "-NOPERM\r\n".to_owned(),
+            (_, b"AUTH" | b"SELECT", ..) => {
                 socket.passed += 1;
-                bulk(if words[0] == b"INFO" { "# Replication\r\nrole:master\r\n" } else { "OK" })
+                bulk("OK")
+            }
+            (_, b"INFO", ..) => {
+                socket.passed += u8::from(word(1) == "replication");
+                bulk("role:master\r\naof_enabled:1\r\nmaxmemory_policy:noeviction\r\n")
+            }
+            (_, b"HELLO", ..) => {
+                socket.is_resp3 = word(1) == "3";
+                let header = if socket.is_resp3 { "%2" } else { "*4" };
+                format!("{header}\r\n+proto\r\n:{}\r\n+mode\r\n+standalone\r\n", word(1))
+            }
+            (_, b"SUBSCRIBE" | b"UNSUBSCRIBE", ..) => {
+                assert!(self.is_garbled || socket.is_resp3, "a subscription in RESP2");
+                socket.channel = (word(0) == "SUBSCRIBE").then(|| word(1).into());
+                push(&word(0).to_lowercase(), &word(1), ":1\r\n")
             }
             (_, _, None, _) => "*0\r\n".to_owned(),
             (.., Some(index)) if runs(Script::ACQUIRE) => bulk(&format!("granted {}", index + 1)),
@@ -128,6 +195,7 @@ impl Network {
             }
         };
         socket.reply.extend(reply.bytes());
-        socket.command.clear();
+        socket.awaited = socket.reply.len();
+        socket.has_refused_unsubscribe |= word(0) == "UNSUBSCRIBE" && reply.starts_with('-');
     }
 }

@@ -1,0 +1,141 @@
+//! A seeded simulation: one lock beside two clients that take turns, with random delays and resets.
+
+use core::mem;
+
+use proptest::{
+    prelude::Rng as _,
+    test_runner::{RngAlgorithm, TestRng},
+};
+use tenure_core::Wait;
+use tenure_dialects::redis::{Script, client::Options};
+
+use super::{
+    Host, bulk, ms,
+    server::{Server, push, take_command},
+};
+
+/// Times are in milliseconds.
+struct World {
+    random: TestRng,
+    now: u64,
+    holder: Holder,
+    token: u64,
+    is_subscribed: bool,
+    replies: String,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Holder {
+    Host,
+    Rival {
+        until: u64,
+    },
+    /// The request of the rival that was woken is on its way.
+    Nobody {
+        until: u64,
+    },
+}
+
+impl World {
+    fn below(&mut self, bound: u64) -> u64 {
+        self.random.next_u64() % bound
+    }
+
+    fn release(&mut self) {
+        self.holder = Holder::Nobody { until: self.now + 1 + self.below(8) };
+        self.publish("job");
+    }
+
+    fn publish(&mut self, key: &str) {
+        if self.is_subscribed {
+            self.replies += &push("message", "", &bulk(key));
+        }
+    }
+
+    fn execute(&mut self, command: &str) -> String {
+        if let Some((verb @ ("SUBSCRIBE" | "UNSUBSCRIBE"), _)) = command.split_once(' ') {
+            self.is_subscribed = verb == "SUBSCRIBE";
+            return push(&verb.to_lowercase(), "", ":1\r\n");
+        }
+        match (command.contains(Script::ACQUIRE.sha1), self.holder) {
+            (true, Holder::Rival { .. }) => bulk("busy 9000 -"),
+            (true, _) => {
+                (self.holder, self.token) = (Holder::Host, self.token + 1);
+                bulk(&format!("granted {}", self.token))
+            }
+            (false, Holder::Host) => {
+                self.release();
+                bulk("released")
+            }
+            (false, _) => bulk("gone"),
+        }
+    }
+
+    /// Runs one millisecond.
+    fn step(&mut self, host: &mut Host<'_>) {
+        self.now += 1;
+        host.now = ms(self.now);
+        if self.holder == (Holder::Rival { until: self.now }) {
+            self.release();
+        } else if self.holder == (Holder::Nobody { until: self.now }) {
+            self.holder = Holder::Rival { until: self.now + 1_000 };
+        }
+        match self.below(10_000) {
+            0 if self.holder != Holder::Host => {
+                host.lock.closed(host.now, host.socket);
+                (self.is_subscribed, self.replies) = (false, String::new());
+            }
+            1..100 => self.publish("other"),
+            100..5_000 => {
+                self.replies += &Server::SAFE.serve(&mut host.sent);
+                if let Some(command) = take_command(&mut host.sent) {
+                    assert!(host.sent.is_empty(), "two commands are in flight");
+                    let reply = self.execute(&command);
+                    self.replies += &reply;
+                }
+            }
+            _ => {}
+        }
+        let length = self.replies.len().min(self.below(100) as usize);
+        host.receive(self.replies.drain(..length).as_str());
+        host.lock.connected(host.now, host.socket);
+    }
+}
+
+/// Returns how often the host gets the lock in a minute, while the rivals get it about 60 times.
+fn turns(mut host: Host<'_>, seed: u8) -> u8 {
+    let mut world = World {
+        random: TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]),
+        now: 0,
+        holder: Holder::Rival { until: 1_000 },
+        token: 0,
+        is_subscribed: false,
+        replies: String::new(),
+    };
+    let mut turns = 0;
+    while world.now < 60_000 {
+        world.step(&mut host);
+        let log = mem::take(&mut host.log);
+        assert!(!log.contains("not a reply") && !log.contains("in time"), "seed {seed}: {log}");
+        if log.contains("Acquired") {
+            turns += 1;
+            (0..50).for_each(|_| world.step(&mut host));
+            assert!(world.holder == Holder::Host && !world.is_subscribed, "seed {seed}");
+            host.lock.release(host.now);
+        } else if log.contains("Closed") {
+            (0..50).for_each(|_| world.step(&mut host));
+            assert!(!world.is_subscribed, "seed {seed}");
+            host.lock.acquire(host.now, [turns + 2; 16], Wait::Forever).unwrap();
+        }
+    }
+    turns
+}
+
+#[test]
+fn with_wake_ups_a_waiter_gets_its_turn_and_is_subscribed_only_while_it_waits() {
+    for seed in 0..8 {
+        let woken = turns(Host::with_wake_ups("job", ""), seed);
+        let polling = turns(Host::new("job", Options::new()), seed);
+        assert!(woken >= 20 && polling <= 5, "seed {seed}: {woken} and {polling} turns");
+    }
+}

@@ -1,0 +1,111 @@
+//! What the handshake sends to servers that hide some of their settings, and what it concludes.
+
+use tenure_dialects::redis::client::{Action, Options};
+
+use super::{Host, bulk, server::Server};
+
+/// Every way to hide settings that still leaves one source for each.
+const PARTLY_HIDDEN: [&[&str]; 5] = [&[], &["CONFIG"], &["HELLO"], &["CONFIG", "HELLO"], &["INFO"]];
+
+#[test]
+fn a_connection_takes_one_round_trip_unless_settings_are_hidden() {
+    for (hidden, expected) in
+        PARTLY_HIDDEN.into_iter().zip([[1, 1], [2, 1], [2, 2], [3, 2], [1, 1]])
+    {
+        let mut host = Host::new("job", Options::new().login("app", "secret").database(2));
+        let round_trips = [(); 2].map(|()| {
+            let count = host.handshake(Server { hidden, ..Server::SAFE });
+            host.answer("EVALSHA", "-READONLY no\r\n");
+            host.wake();
+            count
+        });
+        assert_eq!(round_trips, expected, "without {hidden:?}");
+        assert!(host.log.matches("Hidden").count() <= 1, "{}", host.log);
+    }
+}
+
+#[test]
+fn every_connection_refuses_an_unsafe_server_through_any_source() {
+    let refusals = ["-NOPERM no\r\n", "-ERR unknown command\r\n", "-ERR no\r\n", "*0\r\n"];
+    for (server, cause) in [
+        (Server { policy: "allkeys-lru", ..Server::SAFE }, "allkeys-lru"),
+        (Server { policy: "newest", ..Server::SAFE }, "not a policy"),
+        (Server { role: "replica", ..Server::SAFE }, "a replica"),
+        (Server { mode: "sentinel", ..Server::SAFE }, "a Sentinel"),
+        (Server { mode: "cluster", ..Server::SAFE }, "cluster"),
+    ] {
+        let cases = PARTLY_HIDDEN.into_iter().flat_map(|hidden| refusals.map(|it| (hidden, it)));
+        let no_sections = (&["CONFIG", "HELLO", "INFO "][..], "-ERR syntax error\r\n");
+        for (hidden, refusal) in cases.chain([no_sections]) {
+            let mut later = Host::ready();
+            later.answer("EVALSHA", "-READONLY no\r\n");
+            later.wake();
+            for mut host in
+                [Host::new("job", Options::new()), later, Host::with_wake_ups("job", "")]
+            {
+                host.handshake(Server { hidden, refusal, ..server });
+                assert!(host.log.contains(cause) && host.sent.is_empty(), "{cause}: {hidden:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn warnings_come_through_any_source() {
+    let weak = Server { policy: "volatile-lru", version: "6.0.9", has_aof: false, ..Server::SAFE };
+    for hidden in PARTLY_HIDDEN {
+        let mut host = Host::new("job", Options::new());
+        host.handshake(Server { hidden, ..weak });
+        host.expect(match hidden {
+            ["INFO"] => &["EvictsLocks", "InfoHidden"],
+            _ => &["EvictsLocks", "NoAppendOnlyFile", "OldVersion"],
+        });
+    }
+}
+
+#[test]
+fn a_refused_login_is_reported_instead_of_the_errors_that_follow_it() {
+    let mut host = Host::new("job", Options::new().login("", "wrong"));
+    host.open();
+    host.receive(&format!("-WRONGPASS no\r\n{}", "-NOAUTH no\r\n".repeat(7)));
+    host.expect(&["WRONGPASS", "close", "permanent: true", "Closed"]);
+}
+
+#[test]
+fn a_host_may_read_between_the_parts_of_a_long_login() {
+    let (name, token) = ("n".repeat(192), "t".repeat(700));
+    for length in 1..token.len() {
+        let mut host =
+            Host::new(&name, Options::new().login("", &token[..length]).database(u32::MAX));
+        // The second pipeline to this server is the longest.
+        let server = Server { hidden: &["CONFIG"], ..Server::SAFE };
+        host.handshake(server);
+        host.answer("EVALSHA", "-READONLY no\r\n");
+        host.wake();
+        host.lock.connected(host.now, host.socket);
+        while let Action::Send(bytes) = host.lock.poll(host.now) {
+            assert!(!bytes.is_empty());
+            host.sent.extend(bytes);
+            let replies = server.serve(&mut host.sent);
+            host.lock.received(host.now, host.socket, replies.as_bytes());
+        }
+        host.answer("EVALSHA", &bulk("granted 7"));
+    }
+}
+
+#[test]
+fn a_reply_that_stops_part_way_is_reported_as_such() {
+    for is_closed in [false, true] {
+        let mut checking = Host::new("job", Options::new());
+        checking.connect();
+        for mut host in [checking, Host::ready()] {
+            host.receive("$9\r\ngra");
+            if is_closed {
+                host.lock.closed(host.now, host.socket);
+            }
+            host.wake();
+            let text = if is_closed { "ended part-way" } else { "stopped part-way" };
+            assert!(host.log.contains(text), "{}", host.log);
+        }
+    }
+}

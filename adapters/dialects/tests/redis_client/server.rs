@@ -1,0 +1,92 @@
+//! A server's side of the handshake. Like Redis 6, it takes one section or setting at a time.
+
+use tenure_dialects::redis::resp::{self, Value};
+
+#[derive(Clone, Copy)]
+pub(super) struct Server {
+    pub(super) mode: &'static str,
+    pub(super) role: &'static str,
+    pub(super) policy: &'static str,
+    pub(super) version: &'static str,
+    pub(super) has_aof: bool,
+    /// Commands that start with one of these get `refusal`.
+    pub(super) hidden: &'static [&'static str],
+    pub(super) refusal: &'static str,
+}
+
+impl Server {
+    pub(super) const SAFE: Self = Self {
+        mode: "standalone",
+        role: "master",
+        policy: "noeviction",
+        version: "6.2.14",
+        has_aof: true,
+        hidden: &[],
+        refusal: "-NOPERM no\r\n",
+    };
+
+    /// Removes the handshake's commands from `sent`, and returns their replies.
+    pub(super) fn serve(&self, sent: &mut Vec<u8>) -> String {
+        let mut replies = String::new();
+        while let Some(reply) = take_command(&mut sent.clone()).and_then(|it| self.reply(&it)) {
+            take_command(sent);
+            replies += &reply;
+        }
+        assert!(replies.is_empty() || sent.is_empty(), "something was sent behind the check");
+        replies
+    }
+
+    pub(super) fn reply(&self, command: &str) -> Option<String> {
+        let Self { mode, role, policy, version, has_aof, .. } = *self;
+        let pair = |name, value| format!("{}{}", bulk(name), bulk(value));
+        let section = |name| match name {
+            "server" => format!("redis_version:{version}\r\nredis_mode:{mode}\r\n"),
+            "cluster" => format!("cluster_enabled:{}\r\n", u8::from(mode == "cluster")),
+            "memory" => format!("maxmemory_policy:{policy}\r\n"),
+            "persistence" => format!("aof_enabled:{}\r\n", u8::from(has_aof)),
+            "replication" => format!("role:{role}\r\nconnected_slaves:0\r\n"),
+            _ => String::new(),
+        };
+        Some(match command.split(' ').collect::<Vec<_>>()[..] {
+            _ if self.hidden.iter().any(|it| command.starts_with(it)) => self.refusal.into(),
+            ["AUTH", _, _] | ["SELECT", _] => "+OK\r\n".into(),
+            ["CONFIG", "GET", name] => {
+                let value = match name {
+                    "maxmemory-policy" => policy,
+                    "appendfsync" => "always",
+                    "appendonly" if has_aof => "yes",
+                    _ => "no",
+                };
+                format!("*2\r\n{}", pair(name, value))
+            }
+            ["PUBSUB", "NUMSUB", channel] => format!("*2\r\n{}:0\r\n", bulk(channel)),
+            ["HELLO", protocol] => {
+                let header = if protocol == "3" { "%5" } else { "*10" };
+                let fields = [pair("version", version), pair("mode", mode), pair("role", role)];
+                let modules = "+modules\r\n*1\r\n*2\r\n+name\r\n$-1\r\n";
+                format!("{header}\r\n+proto\r\n:{protocol}\r\n{}{modules}", fields.concat())
+            }
+            ["INFO", name] => bulk(&section(name)),
+            ["INFO"] => bulk(&["server", "memory", "replication", "cluster"].map(section).concat()),
+            _ => return None,
+        })
+    }
+}
+
+/// Removes the first command from `sent`, and returns it with spaces between its words.
+pub(super) fn take_command(sent: &mut Vec<u8>) -> Option<String> {
+    let Ok(Some((Value::Array(words), length))) = resp::decode(sent) else { return None };
+    let words: Vec<_> = words.iter().filter_map(|word| word.as_text()).collect();
+    let command = String::from_utf8(words.join(&b' ')).ok();
+    sent.drain(..length);
+    command
+}
+
+pub(super) fn bulk(text: &str) -> String {
+    format!("${}\r\n{text}\r\n", text.len())
+}
+
+/// Returns a push on the channel of releases under `prefix`. `payload` is encoded.
+pub(super) fn push(kind: &str, prefix: &str, payload: &str) -> String {
+    format!(">3\r\n{}{}{payload}", bulk(kind), bulk(&format!("{prefix}__tenure:1:free")))
+}

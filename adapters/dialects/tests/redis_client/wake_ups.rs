@@ -1,0 +1,144 @@
+//! The subscription to releases, and pushes among the replies.
+
+use tenure_core::Wait;
+use tenure_dialects::redis::Namespace;
+
+use super::{
+    Host, bulk, ms,
+    server::{Server, push},
+};
+
+const BUSY: &str = "+busy 9000 1\r\n";
+
+fn subscribing() -> Host<'static> {
+    let mut host = Host::with_wake_ups("job", "");
+    host.handshake(Server::SAFE);
+    host.answer("EVALSHA", BUSY);
+    host
+}
+
+/// Returns a host whose attempt after the subscription is in flight.
+fn subscribed() -> Host<'static> {
+    let mut host = subscribing();
+    host.answer("SUBSCRIBE __tenure:1:free", &push("subscribe", "", ":1\r\n"));
+    host
+}
+
+fn released(key: &str) -> String {
+    push("message", "", &bulk(key))
+}
+
+#[test]
+fn only_the_release_of_its_own_lock_wakes_a_waiter() {
+    for length in [0, 1, 191] {
+        let (prefix, name) = ("p".repeat(length), "n".repeat(192 - length));
+        let parts = Namespace::new(prefix.as_bytes()).unwrap().key_of(name.as_bytes());
+        let key = String::from_utf8(parts.each_ref().map(|it| it.as_bytes()).concat()).unwrap();
+        let mut host = Host::with_wake_ups(&name, &prefix);
+        host.handshake(Server::SAFE);
+        host.answer("EVALSHA", BUSY);
+        host.answer(&format!("SUBSCRIBE {prefix}__"), &push("subscribe", &prefix, ":1\r\n"));
+        host.answer("EVALSHA", BUSY);
+        host.receive(&push("message", &prefix, &bulk(&format!("{key}x"))));
+        host.receive(&push("message", "other:", &bulk(&key)));
+        host.receive(&push("unsubscribe", &prefix, &bulk(&key)));
+        assert!(host.sent.is_empty());
+        host.receive(&push("message", &prefix, &bulk(&key)));
+        host.answer("EVALSHA", &bulk("granted 7"));
+        host.answer("UNSUBSCRIBE", &push("unsubscribe", &prefix, ":0\r\n"));
+        host.expect(&["Acquired"]);
+    }
+}
+
+#[test]
+fn no_push_is_taken_for_a_reply_wherever_it_is_split() {
+    let before = [&released("\r\n+granted 9\r\n"), ">1\r\n+granted 9\r\n>1\r\n-OOM\r\n>0\r\n"];
+    let bytes = [&before.concat(), BUSY, &released("job")].concat();
+    for split in 0..bytes.len() {
+        let mut host = subscribed();
+        host.answer("EVALSHA", "");
+        host.receive(&bytes[..split]);
+        host.receive(&bytes[split..]);
+        host.expect(&[]);
+        host.answer("EVALSHA", BUSY);
+    }
+}
+
+#[test]
+fn a_request_may_be_sent_in_the_middle_of_a_push() {
+    let message = released("job");
+    for split in 0..message.len() {
+        let mut host = subscribed();
+        host.answer("EVALSHA", &[BUSY, &message[..split]].concat());
+        host.wake();
+        host.answer("EVALSHA", &[&message[split..], BUSY].concat());
+        host.answer("EVALSHA", &bulk("granted 7"));
+        host.expect(&["Acquired"]);
+    }
+}
+
+#[test]
+fn a_waiter_polls_by_default_and_without_resp3_or_the_permission() {
+    let (mut old, mut refused) = (Host::with_wake_ups("job", ""), subscribing());
+    old.handshake(Server { hidden: &["HELLO"], refusal: "-NOPROTO no\r\n", ..Server::SAFE });
+    refused.answer("SUBSCRIBE", "-NOPERM no\r\n");
+    refused.wake();
+    for mut host in [Host::ready(), old, refused] {
+        host.answer("EVALSHA", BUSY);
+        host.wake();
+        host.answer("EVALSHA", &bulk("granted 7"));
+        host.expect(&["Acquired"]);
+        assert!(host.sent.is_empty());
+    }
+}
+
+#[test]
+fn a_temporary_refusal_is_retried_after_the_next_poll() {
+    let mut host = subscribing();
+    host.answer("SUBSCRIBE", "-BUSY no\r\n");
+    host.wake();
+    host.answer("EVALSHA", BUSY);
+    host.answer("SUBSCRIBE", "");
+}
+
+#[test]
+fn messages_are_ignored_after_a_refused_unsubscribe() {
+    let mut host = subscribed();
+    host.answer("EVALSHA", &bulk("granted 7"));
+    host.answer("UNSUBSCRIBE", &["-NOPERM no\r\n", &released("job")].concat());
+    host.lock.release(host.now);
+    host.drain();
+    host.answer("EVALSHA", &[released("job"), bulk("released")].concat());
+    host.expect(&["Acquired", "confirmed: true", "Closed"]);
+    assert!(host.sent.is_empty());
+}
+
+#[test]
+fn a_cancelled_wait_closes_once_it_is_unsubscribed_and_a_single_try_never_subscribes() {
+    let mut host = subscribing();
+    host.lock.release(host.now);
+    host.answer("SUBSCRIBE", &push("subscribe", "", ":1\r\n"));
+    host.answer("UNSUBSCRIBE", &released("job"));
+    host.expect(&["Cancelled"]);
+    host.receive(&push("unsubscribe", "", ":0\r\n"));
+    host.lock.acquire(host.now, [3; 16], Wait::Once).unwrap();
+    host.drain();
+    host.answer("EVALSHA", BUSY);
+    host.expect(&["Closed", "Busy", "Closed"]);
+    assert!(host.sent.is_empty());
+}
+
+#[test]
+fn an_unconfirmed_subscription_holds_back_requests_until_it_times_out() {
+    let mut host = subscribing();
+    host.answer("SUBSCRIBE", &released("job"));
+    while host.log.is_empty() {
+        assert!(host.sent.is_empty());
+        host.wake();
+    }
+    assert_eq!(host.now, ms(2_000));
+    host.expect(&["in time", "close"]);
+    host.handshake(Server::SAFE);
+    host.answer("EVALSHA", BUSY);
+    host.answer("SUBSCRIBE", "");
+}
