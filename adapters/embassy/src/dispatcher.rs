@@ -1,20 +1,25 @@
 use core::{
+    cell::RefCell,
     future::poll_fn,
     pin::Pin,
     task::{Context, Poll},
     time::Duration,
 };
 
+use tenure_core::{Failure, RequestKind};
 use tenure_dialects::redis::client::{
     self, UsageError,
     internal::{Marked, Need, Session, Setup, check_name},
 };
 
 use crate::{
-    Error, clock,
+    Error,
+    backoff::Backoff,
+    clock,
     diagnostics::emit,
     error::{Cause, REFUSED},
-    machine::Request,
+    link::LinkState,
+    machine::{Kind, Request},
     slot::Slot,
 };
 
@@ -27,12 +32,31 @@ pub(crate) struct Dispatcher<'a, S> {
     current: Option<(&'a Slot<'a>, Request)>,
     /// Why the last connection never became ready. After a slow connect, no request is left to hear it.
     setup_error: Option<Error>,
+    /// The cause of the session's next report, if the socket has failed.
+    socket_error: Option<embedded_io_async::ErrorKind>,
+    link: &'a RefCell<LinkState>,
+    backoff: Backoff,
 }
 
 impl<'a, S: Setup> Dispatcher<'a, S> {
-    pub(crate) fn new(slots: &'a [&'a Slot<'a>], setup: S, connect_timeout: Duration) -> Self {
-        let session = Session::new(Marked::new(setup), Some(connect_timeout));
-        Self { slots, first: 0, session, current: None, setup_error: None }
+    pub(crate) fn new(
+        slots: &'a [&'a Slot<'a>],
+        link: &'a RefCell<LinkState>,
+        setup: S,
+        connect_timeout: Duration,
+    ) -> Self {
+        let mut session = Session::new(Marked::new(setup), Some(connect_timeout));
+        session.set_step_timeout(link.borrow().attempt_timeout);
+        Self {
+            slots,
+            first: 0,
+            session,
+            current: None,
+            setup_error: None,
+            socket_error: None,
+            link,
+            backoff: Backoff::NONE,
+        }
     }
 
     /// Returns the session, at the current time.
@@ -68,10 +92,22 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
     }
 
     pub(crate) fn connect(&mut self) {
-        if let Some((_, request)) = &self.current {
-            self.session.setup.seed(request.nonce(), request.op.sequence);
+        let seed = match &self.current {
+            Some((_, request)) => Some((request.nonce(), request.op.sequence)),
+            // One call of `Link::connect` may outlast several runners, so the time counts too.
+            None => self.link.borrow().wanted.map(|nonce| (nonce, clock::now().as_micros() as u32)),
+        };
+        if let Some((nonce, sequence)) = seed {
+            self.session.setup.seed(nonce, sequence);
+            self.backoff.seed(nonce);
         }
+        self.socket_error = None;
         self.session.connect();
+    }
+
+    pub(crate) fn socket_failed(&mut self, error: &impl embedded_io_async::Error) {
+        emit!(warn, "the socket failed: {}", error);
+        self.socket_error = Some(error.kind());
     }
 
     /// Returns the next bytes to send, and whether they complete a command.
@@ -97,8 +133,8 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         self.session.received(bytes, buffer, |text, is_whole| {
             self.current.take_if(|(slot, request)| slot.read(request, text, is_whole)).is_some()
         });
-        if !was_ready && self.session.setup.is_done() {
-            self.setup_error = None;
+        if !was_ready && self.session.is_ready() {
+            (self.setup_error, self.backoff) = (None, Backoff::NONE);
             emit!(info, "connected to Redis");
             while let Some(concern) = self.session.setup.take_warning() {
                 emit!(warn, "Redis: {}", concern.text());
@@ -116,6 +152,8 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
                 if let Err(error) = self.check(slot, &request) {
                     emit!(warn, "lock {}: {}", slot.name, error);
                     slot.fail(&request, REFUSED, Error(Cause::Usage(error)));
+                } else if let Some(error) = self.back_off(&request) {
+                    slot.fail(&request, Failure::NotSent, error);
                 } else {
                     self.session.request(request.respond_by);
                     (self.current, self.first) = (Some((slot, request)), index + 1);
@@ -123,7 +161,31 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
             }
         }
         clock::wake_at(cx, self.session.alarm());
-        self.session.need()
+        if self.poll_link(cx) { Need::Connect } else { self.session.need() }
+    }
+
+    /// Returns the last connect's error if it is too early to connect for `request`.
+    fn back_off(&mut self, request: &Request) -> Option<Error> {
+        // Any other request belongs to a lease or to its release.
+        if !matches!(request.kind, Kind::Lease(RequestKind::Acquire { .. }) | Kind::ReadLeader)
+            || self.slots.iter().any(|slot| slot.state().machine.held().is_some())
+        {
+            self.backoff = Backoff::NONE;
+        }
+        self.setup_error.filter(|_| self.backoff.is_pausing())
+    }
+
+    /// Serves [`Link::connect`](crate::Link::connect). Returns whether to connect for it now.
+    fn poll_link(&self, cx: &mut Context<'_>) -> bool {
+        let mut link = self.link.borrow_mut();
+        link.runner.register(cx.waker());
+        match link.wanted {
+            Some(_) if self.session.is_ready() => link.finish(Ok(())),
+            Some(_) if self.backoff.is_pausing() => clock::wake_at(cx, self.backoff.until),
+            Some(_) => return self.session.is_closed(),
+            None => {}
+        }
+        false
     }
 
     fn check(&self, slot: &Slot<'_>, request: &Request) -> Result<(), UsageError> {
@@ -140,13 +202,25 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         let report = self.session.take_report();
         let mut error = Error(Cause::Redis(report.map_or(client::Error::Timeout, |it| it.error)));
         if let Some(report) = report {
+            // A socket's error has been logged already.
+            let is_logged = self.socket_error.is_some();
+            error = self.socket_error.map_or(error, |kind| Error(Cause::Socket(kind)));
             match (&self.current, self.session.setup.is_done(), self.session.need()) {
+                (Some(_), true, _) if is_logged => {}
                 (Some((slot, _)), true, _) => {
                     emit!(warn, "lock {}: {}", slot.name, self.session.explain(report, buffer));
                 }
                 (_, _, Need::Close) => {
-                    emit!(warn, "connect failed: {}", self.session.explain(report, buffer));
+                    if !is_logged {
+                        emit!(warn, "connect failed: {}", self.session.explain(report, buffer));
+                    }
                     self.setup_error = Some(error);
+                    self.backoff.connect_failed();
+                    if self.backoff.is_pausing() {
+                        // A request that has time left would open the next socket at once.
+                        self.session.withdraw();
+                    }
+                    self.link.borrow_mut().finish(Err(error));
                 }
                 // Only the request has timed out, and the connect continues.
                 _ => error = self.setup_error.unwrap_or(error),

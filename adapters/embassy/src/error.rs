@@ -1,7 +1,10 @@
 use core::{error, fmt};
 
 use tenure_core::Failure;
-use tenure_dialects::redis::client::{self, UsageError};
+use tenure_dialects::redis::{
+    client::{self, UsageError},
+    settings::Concern,
+};
 
 /// The failure of a request that the driver itself refuses.
 pub(crate) const REFUSED: Failure = Failure::Refused { permanent: true, retry_after: None };
@@ -13,6 +16,7 @@ pub struct Error(pub(crate) Cause);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cause {
     Redis(client::Error<'static>),
+    Socket(embedded_io_async::ErrorKind),
     Usage(UsageError),
     ValueTooLong,
 }
@@ -22,9 +26,9 @@ pub(crate) enum Cause {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// The connect failed or has not finished, or the connection ended.
+    /// The connect failed or has not finished, or the connection failed or ended.
     Connection,
-    /// No reply came in time.
+    /// No complete reply came in time.
     Timeout,
     /// The received bytes are not a possible reply.
     Protocol,
@@ -48,7 +52,7 @@ impl Error {
     /// Returns the class of the error.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
-        use client::Error::{Closed, Cluster, Server, Timeout, Unreachable, Unsafe};
+        use client::Error::{Closed, Cluster, Incomplete, Server, Timeout, Unreachable, Unsafe};
         match self.0 {
             Cause::Redis(Server { reply, .. }) => match reply.code() {
                 "NOAUTH" | "WRONGPASS" => ErrorKind::Login,
@@ -56,12 +60,24 @@ impl Error {
                 _ => ErrorKind::Server,
             },
             Cause::Redis(Unsafe(_) | Cluster) => ErrorKind::UnsafeServer,
-            Cause::Redis(Unreachable | Closed) => ErrorKind::Connection,
-            Cause::Redis(Timeout) => ErrorKind::Timeout,
+            Cause::Redis(Unreachable | Closed | Incomplete { is_closed: true, .. })
+            | Cause::Socket(_) => ErrorKind::Connection,
+            Cause::Redis(Timeout | Incomplete { .. }) => ErrorKind::Timeout,
             Cause::Redis(_) => ErrorKind::Protocol,
             Cause::Usage(UsageError::ZeroEntropy) => ErrorKind::ZeroEntropy,
             Cause::Usage(_) => ErrorKind::InvalidName,
             Cause::ValueTooLong => ErrorKind::ValueTooLong,
+        }
+    }
+
+    /// Returns whether another connect would fail in the same way.
+    pub(crate) fn is_permanent(&self) -> bool {
+        match self.0 {
+            Cause::Redis(client::Error::Server { reply, .. }) => reply.failure() == REFUSED,
+            Cause::Redis(client::Error::Unsafe(concern)) => concern != Concern::Replica,
+            Cause::Redis(error) => error == client::Error::Cluster,
+            Cause::Socket(_) => false,
+            Cause::Usage(_) | Cause::ValueTooLong => true,
         }
     }
 }
@@ -83,6 +99,7 @@ impl fmt::Display for Error {
                 ),
             Cause::Redis(client::Error::Server { reply, .. }) => reply.fmt(f),
             Cause::Redis(error) => error.fmt(f),
+            Cause::Socket(kind) => write!(f, "the socket failed: {kind:?}"),
             Cause::Usage(error) => error.fmt(f),
             Cause::ValueTooLong => {
                 f.write_str("the leader's value is too long: raise the capacity of `Elections`")

@@ -2,6 +2,7 @@
 #![no_std]
 #![forbid(unsafe_code)]
 
+mod backoff;
 mod clock;
 mod connect;
 mod diagnostics;
@@ -10,6 +11,7 @@ mod election;
 mod error;
 mod guard;
 mod leases;
+mod link;
 mod lock;
 mod machine;
 mod options;
@@ -25,6 +27,7 @@ pub use election::{Candidate, Elections, Leader, Observer};
 pub use error::{Error, ErrorKind};
 pub use guard::{Guard, Released};
 pub use leases::Leases;
+pub use link::Link;
 pub use lock::Lock;
 pub use options::Options;
 pub use outcome::{Denied, Lost};

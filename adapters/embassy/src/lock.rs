@@ -20,7 +20,8 @@ impl<'a> Lock<'a> {
         Self { slot }
     }
 
-    /// Acquires the lock, waiting indefinitely for the current holder or for an unreachable server.
+    /// Acquires the lock, waiting indefinitely for the current holder, or while the server is
+    /// unreachable or a replica.
     ///
     /// If this lock's previous lease is still being released, that finishes first. It takes at most
     /// one TTL.

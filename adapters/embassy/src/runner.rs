@@ -1,21 +1,36 @@
-use core::{fmt, pin::pin, time::Duration};
+use core::{cell::RefCell, fmt, pin::pin, time::Duration};
 
 use embedded_io_async::{Read, Write};
 use tenure_dialects::redis::client::internal::{BUFFER, Bare, Handshake, Need, Setup};
 
-use crate::{Connect, Options, dispatcher::Dispatcher, options::CONNECT_TIMEOUT, slot::Slot};
+use crate::{
+    Connect, Options,
+    dispatcher::Dispatcher,
+    link::{Link, LinkState},
+    options::CONNECT_TIMEOUT,
+    slot::Slot,
+};
 
 /// Sends the requests of `N` locks over one connection.
 ///
 /// It connects when it has a request. It connects again after an I/O error, a timeout, or an error
 /// that a new connection or login can cure, such as `READONLY` or `NOAUTH`.
+///
+/// With no lease and no release pending, it backs off to at most 30 s between connects that keep
+/// failing. Requests fail meanwhile with the last connect's error.
 pub struct Runner<'a, const N: usize> {
-    slots: [&'a Slot<'a>; N],
+    link: Link<'a, N>,
 }
 
 impl<'a, const N: usize> Runner<'a, N> {
-    pub(crate) const fn new(slots: [&'a Slot<'a>; N]) -> Self {
-        Self { slots }
+    pub(crate) const fn new(slots: [&'a Slot<'a>; N], state: &'a RefCell<LinkState>) -> Self {
+        Self { link: Link { slots, state } }
+    }
+
+    /// Returns a handle to this runner's connection, for use while it runs.
+    #[must_use]
+    pub const fn link(&self) -> Link<'a, N> {
+        self.link
     }
 
     /// Drives the locks, and never returns. Run it in its own task. On each connection it logs in,
@@ -34,14 +49,16 @@ impl<'a, const N: usize> Runner<'a, N> {
     }
 
     async fn drive(&self, server: &mut impl Connect, setup: impl Setup, timeout: Duration) -> ! {
-        let mut dispatcher = Dispatcher::new(&self.slots, setup, timeout);
+        let mut dispatcher = Dispatcher::new(&self.link.slots, self.link.state, setup, timeout);
         loop {
             dispatcher.need().await;
             dispatcher.connect();
             let mut socket = dispatcher.during(pin!(server.connect())).await;
             if let Some(Some(socket)) = &mut socket {
                 dispatcher.session().connected();
-                transfer(&mut dispatcher, socket).await;
+                if let Some(error) = transfer(&mut dispatcher, socket).await {
+                    dispatcher.socket_failed(&error);
+                }
             }
             dispatcher.session().closed();
             dispatcher.session().close();
@@ -49,24 +66,29 @@ impl<'a, const N: usize> Runner<'a, N> {
     }
 }
 
-/// Moves bytes until the socket fails, or the session gives it up.
-async fn transfer(
+/// Moves bytes until the socket ends, or the session gives it up. Returns the socket's error, if any.
+async fn transfer<S: Read + Write>(
     dispatcher: &mut Dispatcher<'_, impl Setup>,
-    socket: &mut (impl Read + Write),
-) -> Option<()> {
+    socket: &mut S,
+) -> Option<S::Error> {
     let mut buffer = [0; BUFFER];
     loop {
         match dispatcher.need().await {
             Need::Write => {
                 let Some((bytes, is_last)) = dispatcher.write(&mut buffer) else { continue };
-                dispatcher.during(pin!(socket.write_all(bytes))).await?.ok()?;
-                if is_last {
-                    dispatcher.during(pin!(socket.flush())).await?.ok()?;
+                if let Err(error) = dispatcher.during(pin!(socket.write_all(bytes))).await? {
+                    return Some(error);
+                }
+                if is_last && let Err(error) = dispatcher.during(pin!(socket.flush())).await? {
+                    return Some(error);
                 }
             }
             Need::Read => {
                 let mut bytes = [0; 128];
-                let length = dispatcher.during(pin!(socket.read(&mut bytes))).await?.ok()?;
+                let length = match dispatcher.during(pin!(socket.read(&mut bytes))).await? {
+                    Ok(length) => length,
+                    Err(error) => return Some(error),
+                };
                 dispatcher.received(bytes.get(..length).filter(|it| !it.is_empty())?, &mut buffer);
             }
             Need::Close | Need::Connect | Need::Nothing => return None,

@@ -24,7 +24,7 @@ pub(crate) struct Slot<'a, M: ?Sized = dyn Machine> {
 pub(crate) struct State<M: ?Sized = dyn Machine> {
     pub(crate) status: Status,
     /// Whether the last acquire has ended, including its release.
-    is_closed: bool,
+    pub(crate) is_closed: bool,
     /// The highest token seen, if a grant was not above it.
     pub(crate) went_back: Option<Token>,
     pub(crate) last_error: Option<Error>,

@@ -2,7 +2,7 @@ use core::{fmt, net::SocketAddr};
 
 use embedded_nal_async::TcpConnect;
 
-use crate::Connect;
+use crate::{Connect, diagnostics::emit};
 
 /// Connects through any network stack that implements `embedded-nal-async`, such as embassy-net's
 /// `TcpClient`. It needs the feature `embedded-nal-async`, and uses one socket at a time.
@@ -25,7 +25,8 @@ impl<T: TcpConnect> Connect for Tcp<'_, T> {
         Self: 'c;
 
     async fn connect(&mut self) -> Option<T::Connection<'_>> {
-        self.stack.connect(self.address).await.ok()
+        let socket = self.stack.connect(self.address).await;
+        socket.inspect_err(|error| emit!(warn, "the socket failed: {}", error)).ok()
     }
 }
 

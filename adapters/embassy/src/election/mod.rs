@@ -3,7 +3,7 @@
 mod leader;
 mod machine;
 
-use core::{array, fmt};
+use core::{array, cell::RefCell, fmt};
 
 use tenure_core::{ConfigError, LeaseConfigBuilder, Wait};
 
@@ -11,6 +11,7 @@ pub use self::leader::Leader;
 use self::{leader::Value, machine::ElectionMachine};
 use crate::{
     Denied, Error, Guard, Lock, Runner,
+    link::LinkState,
     lock::{acquire, refuse},
     machine::configure,
     slot::Slot,
@@ -22,6 +23,7 @@ use crate::{
 /// own and the leader's.
 pub struct Elections<'a, const N: usize, const V: usize> {
     slots: [Slot<'a, ElectionMachine<V>>; N],
+    link: RefCell<LinkState>,
 }
 
 impl<'a, const N: usize, const V: usize> Elections<'a, N, V> {
@@ -36,7 +38,7 @@ impl<'a, const N: usize, const V: usize> Elections<'a, N, V> {
         const { assert!(V <= 384, "an election's value can have at most 384 bytes") };
         let config = configure(config)?;
         let slot = |index| Slot::new(names[index], ElectionMachine::new(config, index as u32 + 1));
-        Ok(Self { slots: array::from_fn(slot) })
+        Ok(Self { slots: array::from_fn(slot), link: LinkState::new(&config) })
     }
 
     /// Returns both roles in each election, in the order of the names, and their runner. They make
@@ -44,7 +46,7 @@ impl<'a, const N: usize, const V: usize> Elections<'a, N, V> {
     pub fn split(&mut self) -> ([(Candidate<'_, V>, Observer<'_, V>); N], Runner<'_, N>) {
         let slots = self.slots.each_ref();
         let roles = slots.map(|slot| (Candidate { slot }, Observer { slot }));
-        (roles, Runner::new(slots.map(|slot| slot as &Slot<'_>)))
+        (roles, Runner::new(slots.map(|slot| slot as &Slot<'_>), &self.link))
     }
 }
 

@@ -21,3 +21,7 @@ fn raise_alarm() {}
 async fn lead(_: tenure_embassy::Token) {}
 
 async fn report_to(_: &[u8], _: tenure_embassy::Token) {}
+
+fn deep_sleep() -> ! {
+    unreachable!()
+}

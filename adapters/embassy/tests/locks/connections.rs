@@ -231,11 +231,18 @@ fn a_lock_with_another_request_lets_the_next_lock_go_first() {
 }
 
 #[test]
-fn an_address_that_never_led_to_a_primary_ends_the_wait() {
+fn a_replica_at_boot_fails_a_single_try_but_not_a_wait() {
     let redis = Redis::default();
     redis.server().info = "role:slave".into();
     with_options(&redis, Options::new(), async |mut valve| {
-        assert!(with_timeout(TERM, valve.acquire([1; 16])).await.unwrap().is_err());
+        let denied = valve.try_acquire([1; 16]).await.unwrap_err();
+        assert!(denied.to_string().contains("is a replica"), "{denied}");
+        let promote = async {
+            Timer::after(TERM).await;
+            assert_eq!(redis.count("valve"), 0);
+            redis.server().info.clear();
+        };
+        assert!(join(valve.acquire([2; 16]), promote).await.0.is_ok());
     });
 }
 

@@ -141,6 +141,21 @@ fn each_connect_refusal_and_loss_is_one_line_without_the_password() {
 }
 
 #[test]
+fn the_sockets_own_error_is_reported_until_another_follows() {
+    let redis = Redis::default();
+    redis.server().fails_writes = true;
+    assert_logs(&["WARN the socket failed: BrokenPipe", "WARN connect failed: cannot"], || {
+        with_options(&redis, Options::new(), async |mut valve| {
+            for (entropy, text) in [(1, "BrokenPipe"), (2, "cannot connect")] {
+                let error = valve.try_acquire([entropy; 16]).await.unwrap_err().cause.unwrap();
+                assert!(error.kind() == ErrorKind::Connection && error.to_string().contains(text));
+                redis.refuse(true);
+            }
+        });
+    });
+}
+
+#[test]
 fn debug_output_names_the_lock() {
     let mut elections = Elections::<1, 8>::new(config(), ["a"]).unwrap();
     assert_eq!(format!("{elections:?} {:?}", Leases::new(config(), ["b"])), r#"["a"] Ok(["b"])"#);

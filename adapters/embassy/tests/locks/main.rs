@@ -7,6 +7,8 @@ mod elections;
 mod guards;
 mod options;
 mod redis;
+mod sleep;
+mod slow_network;
 mod time;
 
 use std::{cell::Cell, future::pending};

@@ -40,8 +40,15 @@ fn run_sends_only_scripts_and_skips_the_replies_to_the_programs_commands() {
 #[test]
 fn old_replies_do_not_answer_the_login_or_the_request() {
     let long = "z".repeat(900);
-    for old in ["ted 7\r\n", "\n$9\r\ngranted 7\r\n+O", "+OK\r\n+OK\r\n", "-NOSCRIPT no\r\n", &long]
-    {
+    let check = "-NOPERM no permissions to run the 'config|get' command\r\n".repeat(3);
+    for old in [
+        &check,
+        "ted 7\r\n",
+        "\n$9\r\ngranted 7\r\n+O",
+        "+OK\r\n+OK\r\n",
+        "-NOSCRIPT no\r\n",
+        &long,
+    ] {
         for (password, cause) in [("secret", None), ("wrong", Some(ErrorKind::Login))] {
             let redis = Redis::default();
             redis.server().password = "secret";

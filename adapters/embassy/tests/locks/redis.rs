@@ -41,7 +41,7 @@ pub(crate) struct Server {
     received: Vec<u8>,
     pub(crate) answers: VecDeque<u8>,
     reader: Option<Waker>,
-    connections: usize,
+    pub(crate) connects: Vec<Instant>,
     holds_back: bool,
     is_cut: bool,
     refuses: bool,
@@ -100,7 +100,7 @@ impl Redis {
     }
 
     pub(crate) fn connections(&self) -> usize {
-        self.server().connections
+        self.server().connects.len()
     }
 
     /// Whether its answers wait, to come all at once later.
@@ -164,7 +164,8 @@ impl Server {
                 }
                 ["SELECT", "99"] => b"-ERR DB index is out of range\r\n".to_vec(),
                 ["SELECT", _] => b"+OK\r\n".to_vec(),
-                ["INFO"] => {
+                ["HELLO", "2"] => b"*2\r\n+mode\r\n+standalone\r\n".to_vec(),
+                ["INFO", _] => {
                     let safe = "connected_slaves:0\r\naof_enabled:1\r\nmaxmemory_policy:noeviction";
                     let info = format!("{safe}\r\n{}", self.info);
                     format!("${}\r\n{info}\r\n", info.len()).into_bytes()
@@ -244,7 +245,7 @@ impl Connect for Redis {
     type Connection<'c> = Connection;
 
     async fn connect(&mut self) -> Option<Connection> {
-        self.server().connections += 1;
+        self.server().connects.push(Instant::now());
         self.delay(|server| server.connect_time).await;
         let mut server = self.server();
         server.is_logged_in = false;

@@ -1,4 +1,5 @@
 use std::{
+    future::poll_fn,
     pin::pin,
     sync::{
         Arc, Mutex, PoisonError,
@@ -28,6 +29,32 @@ pub(crate) fn play(play: impl Future<Output = ()>) {
         }
     }
     panic!("it has no end");
+}
+
+/// Polls `future` only when it has been woken itself, like a task of its own.
+pub(crate) async fn task<F: Future>(future: F) -> F::Output {
+    let parent = poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
+    let task = Arc::new(Task { is_woken: AtomicBool::new(true), parent });
+    let (mut future, waker) = (pin!(future), Waker::from(Arc::clone(&task)));
+    poll_fn(|_| {
+        if !task.is_woken.swap(false, Ordering::Relaxed) {
+            return Poll::Pending;
+        }
+        future.as_mut().poll(&mut Context::from_waker(&waker))
+    })
+    .await
+}
+
+struct Task {
+    is_woken: AtomicBool,
+    parent: Waker,
+}
+
+impl Wake for Task {
+    fn wake(self: Arc<Self>) {
+        self.is_woken.store(true, Ordering::Relaxed);
+        self.parent.wake_by_ref();
+    }
 }
 
 pub(crate) struct Woken(pub(crate) AtomicBool);

@@ -120,8 +120,9 @@ impl<S: Setup> Setup for Marked<S> {
         self.inner.namespace()
     }
 
+    /// A device may boot during one, and nobody is there to start it again.
     fn expects_failover(&self) -> bool {
-        self.inner.expects_failover()
+        true
     }
 
     fn take_warning(&mut self) -> Option<Concern> {

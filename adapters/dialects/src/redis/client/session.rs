@@ -169,6 +169,11 @@ impl<S: Setup> Session<S> {
         self.is_open() && self.setup.is_done()
     }
 
+    /// Returns whether there is no socket, so that [`connect`](Self::connect) may be called.
+    pub const fn is_closed(&self) -> bool {
+        matches!(self.socket, Socket::Closed)
+    }
+
     pub(super) const fn is_open(&self) -> bool {
         matches!(self.socket, Socket::Writing(_) | Socket::Reading(_))
     }

@@ -1,0 +1,37 @@
+use tenure_core::{Instant, Nonce};
+
+use crate::clock;
+
+/// This many connects may fail in a row without a pause.
+const FREE_FAILURES: u8 = 3;
+const FIRST_PAUSE_MICROS: u32 = 400_000;
+/// The longest pause is 25.6 s. A lease adds up to 4 s before its next request, which makes 30 s.
+const DOUBLINGS: u8 = 6;
+
+/// The pause between connects that keep failing, each of which may cost a TLS handshake.
+pub(crate) struct Backoff {
+    failures: u8,
+    /// Shortens the pause by up to a half, so that devices do not return together.
+    jitter: u8,
+    pub(crate) until: Instant,
+}
+
+impl Backoff {
+    pub(crate) const NONE: Self = Self { failures: 0, jitter: 0, until: Instant::ZERO };
+
+    pub(crate) fn seed(&mut self, nonce: Nonce) {
+        self.jitter = nonce.to_bytes().iter().fold(self.jitter, |sum, it| sum.wrapping_add(*it));
+    }
+
+    pub(crate) fn connect_failed(&mut self) {
+        if let Some(doublings) = self.failures.checked_sub(FREE_FAILURES) {
+            let pause = (FIRST_PAUSE_MICROS << doublings) / 512 * (512 - u32::from(self.jitter));
+            self.until = Instant::from_micros(clock::now().as_micros() + u64::from(pause));
+        }
+        self.failures = (self.failures + 1).min(FREE_FAILURES + DOUBLINGS);
+    }
+
+    pub(crate) fn is_pausing(&self) -> bool {
+        clock::now() < self.until
+    }
+}
