@@ -29,6 +29,7 @@ impl Micros {
         whole.plus(Self(has_fraction as u64))
     }
 
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) const fn get(self) -> Duration {
         Duration::from_micros(self.0)
     }
@@ -41,6 +42,7 @@ impl Micros {
         Self(self.0.saturating_sub(other.0))
     }
 
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) const fn times(self, factor: u64) -> Self {
         Self(self.0.saturating_mul(factor))
     }

@@ -51,6 +51,7 @@ impl Instant {
 
     /// Returns the deadline `self + span`. On overflow it returns `self`, so the lease ends at
     /// once.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) const fn deadline_after(self, span: Micros) -> Self {
         match self.micros.checked_add(span.0) {
             Some(micros) => Self { micros },
@@ -60,14 +61,17 @@ impl Instant {
 
     /// Returns the timer `self + span`. On overflow it returns `NEVER`, so the timer does not
     /// fire.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) const fn timer_after(self, span: Micros) -> Self {
         Self { micros: self.micros.saturating_add(span.0) }
     }
 
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) const fn before(self, span: Micros) -> Self {
         Self { micros: self.micros.saturating_sub(span.0) }
     }
 
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) const fn since(self, earlier: Self) -> Micros {
         Micros(self.micros.saturating_sub(earlier.micros))
     }

@@ -130,7 +130,10 @@ impl Ask for RequestKind {
             (_, Answer::Text(text)) => text,
             _ => return None,
         };
-        match (self, fields(text)) {
+        let (verdict, first, second) = raw_fields(text);
+        let verdict =
+            one_of(verdict, &["granted", "busy", "queued", "wait", "renewed", "released", "gone"]);
+        match (self, (verdict, first, second)) {
             // Asked again, the server answers the same: the term is that of the first time (D2).
             (
                 &Self::Acquire { nonce, term, .. } | &Self::Enqueue { nonce, term },
@@ -252,8 +255,18 @@ pub(super) fn whole_millis(term: Duration) -> Duration {
 /// A script's answer: up to three words with one blank between them. What is left over makes the last
 /// word unreadable.
 pub(super) fn fields(text: &[u8]) -> (&str, Option<&[u8]>, Option<&[u8]>) {
+    let (verdict, first, second) = raw_fields(text);
+    (keyword(Some(verdict)), first, second)
+}
+
+fn raw_fields(text: &[u8]) -> (&[u8], Option<&[u8]>, Option<&[u8]>) {
     let mut words = text.splitn(3, |&byte| byte == b' ');
-    (keyword(words.next()), words.next(), words.next())
+    (words.next().unwrap_or_default(), words.next(), words.next())
+}
+
+/// Like [`keyword`] for one of the `known` words. Firmware then links no UTF-8 validation.
+fn one_of(word: &[u8], known: &[&'static str]) -> &'static str {
+    known.iter().copied().find(|it| it.as_bytes() == word).unwrap_or_default()
 }
 
 /// Returns a word of a reply as a string, which takes less code to match than bytes do.

@@ -12,7 +12,6 @@ use super::{
 };
 use crate::redis::{
     ErrorReply, Layout, Namespace, Word,
-    conversation::keyword,
     settings::{Concern, Query, Settings},
 };
 
@@ -117,11 +116,11 @@ impl<T: AsRef<[u8]>> Handshake<T> {
             Field::Protocol => self.is_resp3 = text == b"3",
             Field::Other => {}
         }
-        self.field = match keyword(Some(text)) {
-            "mode" => Field::Mode,
-            "role" => Field::Role,
-            "version" => Field::Version,
-            "proto" => Field::Protocol,
+        self.field = match text {
+            _ if text == b"mode" => Field::Mode,
+            _ if text == b"role" => Field::Role,
+            _ if text == b"version" => Field::Version,
+            _ if text == b"proto" => Field::Protocol,
             _ => Field::Other,
         };
     }

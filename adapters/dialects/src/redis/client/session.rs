@@ -467,6 +467,7 @@ impl<S: Setup> Session<S> {
         self.now.as_micros().saturating_sub(self.step_start.as_micros())
     }
 
+    #[cfg_attr(target_os = "none", inline(never))]
     const fn after(&self, micros: u64) -> Instant {
         Instant::from_micros(self.now.as_micros().saturating_add(micros))
     }

@@ -36,7 +36,7 @@ pub use self::{
     concern::{Concern, EvictionPolicy},
     query::{QUERIES, Query},
 };
-use super::{ErrorReply, Layout, Trouble, conversation::keyword, resp::Value};
+use super::{ErrorReply, Layout, Trouble, resp::Value};
 use crate::json::Json;
 
 /// What a server has revealed about its configuration. The default value knows nothing.
@@ -126,11 +126,10 @@ impl Settings {
     /// Records a field of the reply to `HELLO`, which every user may send. It shows the server's
     /// mode and role even if `INFO` is refused.
     pub fn read_hello(&mut self, name: &[u8], value: &[u8]) {
-        match (keyword(Some(name)), keyword(Some(value))) {
-            ("mode", "cluster") => self.cluster = true,
-            ("mode", _) => self.read_mode(value),
-            ("role", "replica") => self.replica = true,
-            _ => {}
+        match name == b"mode" {
+            true if value == b"cluster" => self.cluster = true,
+            true => self.read_mode(value),
+            false => self.replica |= name == b"role" && value == b"replica",
         }
     }
 
@@ -226,16 +225,18 @@ impl Settings {
         let mut parts = line.trim_ascii().splitn(2, |&byte| byte == b':');
         let (Some(name), Some(value)) = (parts.next(), parts.next()) else { return };
         self.has_info = true;
-        match keyword(Some(name)) {
+        // Comparisons take less flash than patterns of bytes.
+        let is = |known: &str| name == known.as_bytes();
+        match name {
             _ if value.is_empty() => {}
             // Valkey writes `server_mode` unless extended-redis-compatibility is on.
-            "redis_mode" | "server_mode" => self.read_mode(value),
-            "redis_version" => self.read_version(value),
-            "cluster_enabled" => self.cluster = value == b"1",
-            "role" => self.replica = value == b"slave" || value == b"replica",
-            "connected_slaves" => self.has_replicas = Some(value != b"0"),
-            "aof_enabled" => self.append_only = Some(value == b"1"),
-            "maxmemory_policy" => self.read_policy(value),
+            _ if is("redis_mode") || is("server_mode") => self.read_mode(value),
+            _ if is("redis_version") => self.read_version(value),
+            _ if is("cluster_enabled") => self.cluster = value == b"1",
+            _ if is("role") => self.replica = value == b"slave" || value == b"replica",
+            _ if is("connected_slaves") => self.has_replicas = Some(value != b"0"),
+            _ if is("aof_enabled") => self.append_only = Some(value == b"1"),
+            _ if is("maxmemory_policy") => self.read_policy(value),
             _ => {}
         }
     }
