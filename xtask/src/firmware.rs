@@ -39,21 +39,25 @@ const PROGRAMS: &[Program] = &[
     Program { title: "An election over Ethernet", file: "election", scenario: Some("election") },
 ];
 
+/// The ways to use Tenure in the program `share`, and the feature for each.
+const SHARES: [(&str, &str); 2] = [("run", "run"), ("run_with", "run-with")];
+
 /// Builds the programs, measures them, and runs them in QEMU against a real Redis.
 pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
     report.step("firmware: build", || build(compiler));
     report.step("firmware: flash and RAM", sizes);
     report.step("firmware: locks link no election code", elections_cost_nothing);
     report.step("firmware: locks and an election in QEMU", || run_scenarios().map(drop));
+    report.step("firmware: Tenure's own share", || own_shares().map(|rows| print!("{rows}")));
 }
 
 /// Measures each program's stack, and its flash and RAM beyond an empty one, as a Markdown table.
 pub(crate) fn flash(figures: &mut String) -> Result<()> {
     build(Compiler::find())?;
     let (empty, stacks) = (size("empty")?, run_scenarios()?);
-    let kib = |bytes: u64| bytes as f64 / 1024.0;
     writeln!(figures, "| Program | flash, KiB | RAM, KiB | stack, KiB |")?;
     writeln!(figures, "|---|---|---|---|")?;
+    figures.push_str(&own_shares()?);
     for (Program { title, file, .. }, stack) in PROGRAMS.iter().zip(stacks) {
         let size = size(file)?;
         let (flash, ram) = (kib(size.flash - empty.flash), kib(size.ram - empty.ram));
@@ -67,6 +71,28 @@ pub(crate) fn flash(figures: &mut String) -> Result<()> {
     Ok(())
 }
 
+/// Returns table rows of what Tenure adds to a program that already has an executor, a clock and a link.
+fn own_shares() -> Result<String> {
+    let measure = |file: &str| -> Result<_> {
+        let Size { flash, ram } = size(file)?;
+        Ok([flash, ram, run_scenario("share", file)?].map(kib))
+    };
+    let (without, mut rows) = (measure("share")?, String::new());
+    for (method, feature) in SHARES {
+        let with = measure(&format!("share-{feature}"))?;
+        let [flash, ram, stack] = [0, 1, 2].map(|column| with[column] - without[column]);
+        writeln!(
+            rows,
+            "| **Tenure's own share** with `{method}` | {flash:.1} | {ram:.1} | {stack:.1} |"
+        )?;
+    }
+    Ok(rows)
+}
+
+fn kib(bytes: u64) -> f64 {
+    bytes as f64 / 1024.0
+}
+
 fn build(compiler: Compiler) -> Result<()> {
     let build = |selection: &[&str]| {
         let mut cargo = compiler.cargo();
@@ -76,6 +102,10 @@ fn build(compiler: Compiler) -> Result<()> {
     };
     build(&["--bin=ethernet", "--features=defmt"])?;
     fs::copy(built("ethernet"), built("ethernet-defmt"))?;
+    for (_, feature) in SHARES {
+        build(&["--bin=share", "--features", feature])?;
+        fs::copy(built("share"), built(&format!("share-{feature}")))?;
+    }
     build(&["--bins"])
 }
 

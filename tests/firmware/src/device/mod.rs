@@ -16,6 +16,8 @@ use tenure_embassy::{LeaseConfig, Leases, Lock};
 
 use self::serial::{self as link, Serial};
 
+const INBOX_BYTES: usize = 256;
+
 static LEASES: StaticCell<Leases<'static, 2>> = StaticCell::new();
 
 #[cortex_m_rt::entry]

@@ -5,7 +5,7 @@ use core::convert::Infallible;
 use embassy_sync::{blocking_mutex::raw::CriticalSectionRawMutex, pipe::Pipe};
 use embedded_io_async::{ErrorType, Read, Write};
 
-use super::board::Register;
+use super::{INBOX_BYTES, board::Register};
 
 /// The UART's interrupt.
 pub(super) const RECEIVED: i16 = 5;
@@ -18,7 +18,7 @@ const NOTHING_RECEIVED: u32 = 1 << 4;
 const CANNOT_SEND: u32 = 1 << 5;
 
 /// What has come and was not read yet.
-static INBOX: Pipe<CriticalSectionRawMutex, 256> = Pipe::new();
+static INBOX: Pipe<CriticalSectionRawMutex, INBOX_BYTES> = Pipe::new();
 
 pub(super) fn start() {
     INTERRUPT_MASK.write(1 << 4);

@@ -23,6 +23,7 @@ pub(crate) fn run() -> Result<()> {
 async fn test(scenario: &str, firmware: &str) -> Result<()> {
     let (stack, allowed) = match scenario {
         "serial" => (serial::lock(firmware).await?, 5 * 1024),
+        "share" => (serial::alone(firmware).await?, 6 * 1024),
         "ethernet" => (ethernet::lock(firmware).await?, 9 * 1024),
         "defmt" => (ethernet::logged_lock(firmware).await?, 9 * 1024),
         "election" => (ethernet::election(firmware).await?, 9 * 1024),

@@ -67,6 +67,12 @@ pub(super) async fn lock(firmware: &str) -> Result<u64> {
     Ok(stack.max(device.stack().await?))
 }
 
+/// Lets the device run without a rival. Returns the bytes of stack that it used.
+pub(super) async fn alone(firmware: &str) -> Result<u64> {
+    let server = redis::start(&[])?;
+    boot(firmware, server.port())?.stack().await
+}
+
 /// Starts a device whose serial line ends at `port`.
 fn boot(firmware: &str, port: u16) -> Result<Console> {
     // Redis closes the connection after a partial command, and a terminal server would reconnect.
