@@ -34,10 +34,12 @@ impl Micros {
         Duration::from_micros(self.0)
     }
 
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) const fn plus(self, other: Self) -> Self {
         Self(self.0.saturating_add(other.0))
     }
 
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) const fn minus(self, other: Self) -> Self {
         Self(self.0.saturating_sub(other.0))
     }
