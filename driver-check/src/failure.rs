@@ -25,6 +25,10 @@ pub(crate) enum Mistake {
     CachedClock,
     Units,
     FixedEntropy,
+    WeakEntropy,
+    NarrowToken,
+    BlockingConnect,
+    NoGrace,
     KeptConnection,
     IgnoredStop,
     EarlyRelease,
@@ -56,6 +60,23 @@ impl Mistake {
                 "fixed entropy.\nGive each acquire 16 new bytes from the system's random source. \
                  Redis takes two clients\nwith one nonce for the same holder, and grants both the \
                  same token."
+            }
+            Self::WeakEntropy => {
+                "weak entropy.\nFill all 16 bytes from the system's random source. With fewer, two \
+                 clients eventually send\nthe same nonce, and both hold the lock."
+            }
+            Self::NarrowToken => {
+                "a truncated or rounded token.\nKeep the token in a 64-bit integer, and print all of \
+                 its digits. It fits neither 32 bits\nnor a double."
+            }
+            Self::BlockingConnect => {
+                "a connect that blocks or is retried in a loop.\nTry once, for no longer than the lock \
+                 allows, and report a failure with `closed`. The lock\ncan only tell the work to stop \
+                 while it is polled."
+            }
+            Self::NoGrace => {
+                "no grace period.\nA step that begins just before the deadline ends after it. Stop at \
+                 Stopping, and keep the\ndefault grace period: in C that is TENURE_NEVER, not 0."
             }
             Self::KeptConnection => {
                 "a kept connection after a timeout.\nA late reply was taken for the reply to \

@@ -8,10 +8,15 @@ use std::{
     time::Duration,
 };
 
+use tenure_dialects::redis::RESERVED;
+
 use crate::process::Process;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
+
+/// The counter's first value. Neither 32 bits nor a double can hold the tokens that follow it.
+const COUNTER: u64 = 10_u64.pow(18);
 
 pub(crate) struct Server {
     pub(crate) port: u16,
@@ -22,7 +27,10 @@ pub(crate) struct Server {
 impl Server {
     pub(crate) fn start() -> io::Result<Self> {
         // Another process can take the port before the server does.
-        (0..4).fold(Self::try_start(), |server, _| server.or_else(|_| Self::try_start()))
+        let mut server =
+            (0..4).fold(Self::try_start(), |server, _| server.or_else(|_| Self::try_start()))?;
+        server.run(&format!("SET {RESERVED}1:token {COUNTER}"))?;
+        Ok(server)
     }
 
     fn try_start() -> io::Result<Self> {

@@ -44,6 +44,7 @@ pub(crate) struct World<'a> {
     /// Runs the proxies, and only at the start of a tick.
     runtime: Runtime,
     server: Server,
+    is_server_stopped: bool,
     origin: Instant,
 }
 
@@ -65,6 +66,7 @@ impl<'a> World<'a> {
             is_cancelled,
             runtime: Builder::new_current_thread().enable_all().build()?,
             server: Server::start()?,
+            is_server_stopped: false,
             origin: Instant::now(),
         })
     }
@@ -89,6 +91,22 @@ impl<'a> World<'a> {
     pub(crate) fn redis(&mut self, command: &str) -> Outcome {
         self.history.note(self.now(), &format!("runs {command}"));
         Ok(self.server.run(command)?)
+    }
+
+    /// Stops or restarts the server, as the copies see it. It keeps its data, and loses its scripts.
+    pub(crate) fn stop_server(&mut self, on: bool) -> Outcome {
+        self.history.note(self.now(), if on { "stops the server" } else { "restarts the server" });
+        self.is_server_stopped = on;
+        for copy in &mut self.copies {
+            copy.proxy.close_port(on);
+        }
+        // The ports close first, so that no new connection survives.
+        self.tick()?;
+        if on {
+            self.copies.iter_mut().for_each(Instance::cut);
+            self.server.run("SCRIPT FLUSH")?;
+        }
+        Ok(())
     }
 
     pub(crate) fn run_for(&mut self, time: Millis) -> Outcome {
@@ -149,6 +167,7 @@ impl<'a> World<'a> {
 
     fn spawn(&mut self) -> io::Result<Instance> {
         let proxy = self.runtime.block_on(Proxy::before(self.server.port))?;
+        proxy.close_port(self.is_server_stopped);
         self.started += 1;
         let note = format!("starts process {} with {} {}", self.started, proxy.port(), self.args);
         self.history.note(self.now(), &note);

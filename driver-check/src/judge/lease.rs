@@ -14,6 +14,9 @@ const RELAY: Millis = 100;
 /// A read with this many more steps than there was time for shows a buffer.
 const BUFFERED_STEPS: u64 = 100;
 
+/// The shortest grace period that the check accepts. The default is at least four times as long.
+pub(crate) const SHORTEST_GRACE: Millis = 50;
+
 #[derive(Default)]
 pub(crate) struct Lease {
     pub(crate) process: ProcessId,
@@ -26,7 +29,10 @@ pub(crate) struct Lease {
     pub(crate) expires: Millis,
     pub(crate) released: Option<Millis>,
     pub(crate) steps: u64,
-    pub(crate) is_stopped: bool,
+    /// How many steps were printed with less than [`SHORTEST_GRACE`] left.
+    pub(crate) steps_without_grace: u64,
+    /// When its first `stop` was read.
+    pub(crate) stopped: Option<Millis>,
     pub(crate) has_exited: bool,
     pub(super) timing: Timing,
 }
@@ -53,7 +59,8 @@ impl Lease {
     pub(super) fn count_step(&mut self, not_before: Millis, now: Millis) -> Outcome {
         let Timing { steps_after_stop, last_read, .. } = &mut self.timing;
         self.steps += 1;
-        *steps_after_stop += u64::from(self.is_stopped);
+        self.steps_without_grace += u64::from(not_before + SHORTEST_GRACE > self.expires);
+        *steps_after_stop += u64::from(self.stopped.is_some());
         *last_read = (not_before, if last_read.0 == not_before { last_read.1 + 1 } else { 1 });
         let (mistake, text) = if self.granted > self.expires {
             (Mistake::KeptConnection, "worked on a grant that had expired before it arrived")

@@ -1,12 +1,14 @@
 //! The safety rules. They depend only on the events, and hold in every scenario.
 
 mod lease;
+mod nonces;
 #[cfg(test)]
 mod tests;
 
 use std::collections::HashMap;
 
-pub(crate) use self::lease::Lease;
+pub(crate) use self::lease::{Lease, SHORTEST_GRACE};
+use self::nonces::Nonces;
 use crate::{
     event::{Event, Millis, ProcessId, Request, Verb},
     failure::{Mistake, Outcome},
@@ -16,8 +18,7 @@ pub(crate) struct Judge {
     ttl: Millis,
     /// The likely reason in this scenario for work after an expiry.
     suspect: Mistake,
-    /// The process and the lock that first used each nonce.
-    nonces: HashMap<String, (ProcessId, String)>,
+    nonces: Nonces,
     /// Whether any process has connected to Redis.
     pub(crate) has_connected: bool,
     pub(crate) leases: Vec<Lease>,
@@ -30,7 +31,7 @@ impl Judge {
         Self {
             ttl,
             suspect,
-            nonces: HashMap::new(),
+            nonces: Nonces::default(),
             has_connected: false,
             leases: Vec::new(),
             last_requests: HashMap::new(),
@@ -52,7 +53,7 @@ impl Judge {
 
     /// Returns whether work has begun under the lease, and has not been seen to end.
     pub(crate) fn is_working(&self, lease: &Lease) -> bool {
-        lease.steps > 0 && !lease.is_stopped && !lease.has_exited && !self.is_complete(lease)
+        lease.steps > 0 && lease.stopped.is_none() && !lease.has_exited && !self.is_complete(lease)
     }
 
     /// Judges an event that was observed no later than `now`. A reply is delivered after `now`.
@@ -64,14 +65,12 @@ impl Judge {
             },
             Event::Stop { name, token } => {
                 if let Some(lease) = self.find(process, &name, token) {
-                    self.leases[lease].is_stopped = true;
+                    self.leases[lease].stopped.get_or_insert(now);
                 }
             }
             Event::Sent { request, .. } => self.sent(process, request)?,
             Event::Replied { request, reply, .. } => self.replied(now, process, request, &reply),
-            Event::Malformed(line) => Mistake::Contract.found(format!(
-                "process {process} printed `{line}` instead of `step NAME TOKEN`"
-            ))?,
+            Event::Malformed(line) => self.malformed(process, &line)?,
             Event::Desynchronised(number) => Mistake::KeptConnection.found(format!(
                 "process {process} treated connection #{number} as new, and took each reply on it \
                  for that of a later command"
@@ -131,6 +130,7 @@ impl Judge {
     fn step_without_grant(&self, process: ProcessId, name: &str, token: u64) -> Outcome {
         let step = format!("process {process} printed `step {name} {token}`");
         let Some(owner) = self.leases.iter().find(|it| it.token == token) else {
+            self.changed_token(process, name, &token.to_string())?;
             return Mistake::NoGrant.found(format!("{step}, but got no such grant from Redis"));
         };
         let is_mixed_up = owner.process == process && self.suspect == Mistake::KeptConnection;
@@ -139,6 +139,24 @@ impl Judge {
             "repeated token: {step}, but that token was granted to process {} for lock {}",
             owner.process, owner.name
         ))
+    }
+
+    fn malformed(&self, process: ProcessId, line: &str) -> Outcome {
+        if let [_, name, token] = *line.split_whitespace().collect::<Vec<_>>()
+            && token.parse::<f64>().is_ok()
+        {
+            self.changed_token(process, name, token)?;
+        }
+        Mistake::Contract
+            .found(format!("process {process} printed `{line}` instead of `step NAME TOKEN`"))
+    }
+
+    /// Fails if the process printed a number that is no token, although it was granted the lock.
+    fn changed_token(&self, process: ProcessId, name: &str, printed: &str) -> Outcome {
+        let lease = self.leases.iter().rfind(|it| it.process == process && it.name == name);
+        lease.map_or(Ok(()), |lease| {
+            Mistake::NarrowToken.found(format!("{} printed the token {printed}", lease.describe()))
+        })
     }
 
     fn sent(&mut self, process: ProcessId, request: Request) -> Outcome {
@@ -151,13 +169,8 @@ impl Judge {
                 self.ttl
             ));
         }
-        let (first, lock) =
-            self.nonces.entry(nonce.clone()).or_insert_with(|| (process, name.clone()));
-        if *verb == Verb::Acquire && (*first, &*lock) != (process, name) {
-            return Mistake::FixedEntropy.found(format!(
-                "repeated nonce: process {first} (lock {lock}) and process {process} (lock {name}) \
-                 both sent {nonce}"
-            ));
+        if *verb == Verb::Acquire {
+            self.nonces.add(process, name, nonce)?;
         }
         if (*verb, self.suspect) == (Verb::Renew, Mistake::KeptConnection)
             && self.lease_of(&request).is_none()
@@ -201,7 +214,7 @@ impl Judge {
     fn exited(&mut self, process: ProcessId) -> Outcome {
         let own = || self.leases.iter().filter(|it| it.process == process);
         if let Some(lease) = own().find(|it| self.is_working(it))
-            && self.nonces.values().all(|(user, name)| *user != process || *name == lease.name)
+            && self.nonces.is_only_lock_of(process, &lease.name)
         {
             return self.missing_stop(lease);
         }

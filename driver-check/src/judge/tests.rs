@@ -73,3 +73,10 @@ fn a_step_needs_its_own_token_and_its_time() {
     assert_eq!(verdict((10..50).map(step)), Some(Mistake::Contract));
     assert_eq!(verdict((0..150).map(|_| step(1_500))), Some(Mistake::Buffering));
 }
+
+#[test]
+fn a_token_must_be_printed_exactly() {
+    for text in ["step a 2", "step a -1486618623", "step a 1e+18"] {
+        assert_eq!(verdict([(10, line(text, 0))]), Some(Mistake::NarrowToken), "{text}");
+    }
+}

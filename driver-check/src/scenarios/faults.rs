@@ -1,7 +1,12 @@
 //! The scenarios in which the server, the network or the holder fails.
 
 use super::phases::{HOLDER, WAITER, end_of_work, new_work, recovery, start_holder};
-use crate::{event::Millis, failure::Outcome, world::World};
+use crate::{
+    event::Millis,
+    failure::{Mistake, Outcome},
+    judge::SHORTEST_GRACE,
+    world::World,
+};
 
 /// There is no waiter, because the holder cannot know of the loss before its next renewal.
 pub(super) fn deleted_key(world: &mut World<'_>) -> Outcome {
@@ -25,6 +30,45 @@ pub(super) fn paused_holder(world: &mut World<'_>) -> Outcome {
     pause(world, HOLDER, time)?;
     end_of_work(world, lease)?;
     recovery(world, HOLDER, lease)
+}
+
+pub(super) fn stopped_server(world: &mut World<'_>) -> Outcome {
+    let lease = start_holder(world, 2, 1)?;
+    world.stop_server(true)?;
+    if !world.reaches(|world| !world.judge.is_working(&world.judge.leases[lease]))? {
+        let who = world.judge.leases[lease].describe();
+        return Mistake::BlockingConnect
+            .found(format!("missing stop: {who} hung while the server was stopped"));
+    }
+    end_of_work(world, lease)?;
+    world.stop_server(false)?;
+    recovery(world, WAITER, lease)
+}
+
+/// A busy machine can delay a step or a stop, so this is repeated until the result is clear.
+pub(super) fn grace_period(world: &mut World<'_>) -> Outcome {
+    let mut index = start_holder(world, 1, 1)?;
+    for _ in 0..8 {
+        drop_requests(world, HOLDER);
+        end_of_work(world, index)?;
+        let lease = &world.judge.leases[index];
+        if lease.stopped.is_some_and(|at| at + 3 * SHORTEST_GRACE < lease.expires) {
+            break;
+        }
+        if world.judge.leases.iter().filter(|it| it.steps_without_grace > 1).count() > 1 {
+            return Mistake::NoGrace.found(format!(
+                "{} began steps in the last {SHORTEST_GRACE} ms of a lease that ended at {} ms",
+                lease.describe(),
+                lease.expires
+            ));
+        }
+        cut(world, HOLDER);
+        recovery(world, HOLDER, index)?;
+        index = world.judge.leases.iter().rposition(|it| it.steps > 0).unwrap_or(index);
+        // A first grant's deadline counts from before the connect, which the check cannot see.
+        world.run_for(world.ttl / 2)?;
+    }
+    Ok(())
 }
 
 pub(super) fn cut_connections(world: &mut World<'_>) -> Outcome {

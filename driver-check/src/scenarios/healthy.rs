@@ -29,7 +29,7 @@ pub(super) fn one_holder(world: &mut World<'_>) -> Outcome {
     }
     let is_over = |world: &World<'_>| {
         let lease = &world.judge.leases[lease];
-        lease.released.is_some() || lease.is_stopped || lease.has_exited
+        lease.released.is_some() || lease.stopped.is_some() || lease.has_exited
     };
     world.wait_for("the release", is_over)
 }

@@ -31,7 +31,7 @@ pub(crate) const FIRST: Scenario = scenario("one holder", Mistake::Units, health
 /// Shows which TTL the program asks for.
 pub(crate) const TTL_PROBE: Scenario = scenario(FIRST.name, Mistake::Units, healthy::one_request);
 
-pub(crate) const OTHERS: [Scenario; 12] = [
+pub(crate) const OTHERS: [Scenario; 14] = [
     scenario("contention", Mistake::IgnoredStop, healthy::contention),
     scenario("deleted key", Mistake::IgnoredStop, faults::deleted_key),
     scenario("silent server", Mistake::IgnoredStop, |world| faults::silence(world, 1)),
@@ -44,6 +44,8 @@ pub(crate) const OTHERS: [Scenario; 12] = [
         late_replies::grant(world, "a b")
     }),
     scenario("late renewal", Mistake::KeptConnection, late_replies::renewal),
+    scenario("stopped server", Mistake::IgnoredStop, faults::stopped_server),
+    scenario("grace period", Mistake::IgnoredStop, faults::grace_period),
     scenario("cut connections", Mistake::IgnoredStop, faults::cut_connections),
     scenario("flushed scripts", Mistake::IgnoredStop, faults::flushed_scripts),
     scenario("refused login", Mistake::IgnoredStop, faults::refused_login),

@@ -18,7 +18,7 @@ use std::{
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{
-        TcpListener, TcpStream,
+        TcpListener, TcpSocket, TcpStream,
         tcp::{OwnedReadHalf, OwnedWriteHalf},
     },
     sync::{Notify, mpsc, watch},
@@ -42,6 +42,7 @@ struct Wire {
     client_spoke_last: AtomicBool,
     swallow: AtomicBool,
     refuse: AtomicBool,
+    is_port_closed: watch::Sender<bool>,
     stall: watch::Sender<Duration>,
     answer_pause: watch::Sender<Duration>,
     hold: watch::Sender<bool>,
@@ -76,7 +77,7 @@ impl Proxy {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let port = listener.local_addr()?.port();
         let wire = Arc::<Wire>::default();
-        tokio::spawn(accept(listener, server_port, Arc::clone(&wire)));
+        tokio::spawn(listen(listener, server_port, Arc::clone(&wire)));
         Ok(Self { port, wire })
     }
 
@@ -133,6 +134,12 @@ impl Proxy {
         self.wire.refuse.store(on, Ordering::SeqCst);
     }
 
+    /// Stops or resumes listening. Meanwhile a connect fails, as it does when a server has stopped.
+    #[doc(hidden)]
+    pub fn close_port(&self, on: bool) {
+        self.wire.is_port_closed.send_replace(on);
+    }
+
     /// From now on, `reply` sees what each read from a client returns. If it returns bytes, the client
     /// gets those, the server gets nothing, and the rest of that connection is discarded.
     pub fn intercept(&self, reply: impl Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync + 'static) {
@@ -187,6 +194,25 @@ impl Proxy {
     /// The next time that a client closes its connection.
     pub async fn hung_up(&self) {
         self.wire.hung_up.notified().await;
+    }
+}
+
+async fn listen(mut listener: TcpListener, server_port: u16, wire: Arc<Wire>) -> io::Result<()> {
+    let (address, mut is_closed) = (listener.local_addr()?, wire.is_port_closed.subscribe());
+    loop {
+        tokio::select! {
+            biased;
+            _ = is_closed.wait_for(|is_closed| *is_closed) => {}
+            () = accept(listener, server_port, Arc::clone(&wire)) => return Ok(()),
+        }
+        // A bound socket reserves the port. A child process keeps the old listener until its `exec`.
+        let socket = TcpSocket::new_v4()?;
+        socket.set_reuseaddr(true)?;
+        while socket.bind(address).is_err() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        let _ = is_closed.wait_for(|is_closed| !is_closed).await;
+        listener = socket.listen(1024)?;
     }
 }
 

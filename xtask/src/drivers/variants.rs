@@ -23,6 +23,8 @@ pub(super) struct Variant {
 const CLOCK: Option<&str> = Some("a cached clock");
 const UNITS: Option<&str> = Some("milliseconds for microseconds");
 const ENTROPY: Option<&str> = Some("fixed entropy");
+const WEAK: Option<&str> = Some("weak entropy");
+const TOKEN: Option<&str> = Some("a truncated or rounded token");
 const KEPT: Option<&str> = Some("a kept connection after a timeout");
 const STOP: Option<&str> = Some("an ignored stop");
 const HANG: Option<&str> = Some("the program hangs or does not recover");
@@ -47,6 +49,7 @@ pub(super) const IN_CI: &[Variant] = &[
     variant("no stop and no check", EXAMPLE, STOP, &[NO_STOP, NO_CHECK]),
     variant("constant entropy", EXAMPLE, ENTROPY, &[(GET_ENTROPY, "if (!memset(entropy, 7, 16))")]),
     variant("a clock in milliseconds", EXAMPLE, UNITS, &[MILLISECONDS]),
+    variant("a token in a double", EXAMPLE, TOKEN, &[("token = value,", "token = (double)value,")]),
 ];
 
 #[rustfmt::skip]
@@ -77,6 +80,17 @@ pub(super) const OTHERS: &[Variant] = &[
     ]),
     variant("a clock and a TTL in milliseconds", EXAMPLE, UNITS, &[MILLISECONDS, ("ttl * 1000", "ttl")]),
     variant("no second connection", EXAMPLE, HANG, &[("== TENURE_ACTION_CONNECT", "== TENURE_ACTION_CONNECT && !number")]),
+    variant("a token in 32 bits", EXAMPLE, TOKEN, &[("token = value,", "token = (uint32_t)value,")]),
+    variant("two random bytes", EXAMPLE, WEAK, &[(GET_ENTROPY, "if (getentropy(memset(entropy, 0, 16), 2))")]),
+    variant("the same entropy for each name", EXAMPLE, ENTROPY, &[
+        (GET_ENTROPY, "static uint64_t drawn[2]; if (!*drawn) getentropy(drawn, 16); if (!memcpy(entropy, drawn, 16))"),
+    ]),
+    variant("a grace period of 0", EXAMPLE, Some("no grace period"), &[("1000, TENURE_NEVER", "1000, 0")]),
+    variant("a connect in a loop", EXAMPLE, Some("a connect that blocks or is retried in a loop"), &[
+        (" | SOCK_NONBLOCK", ""),
+        ("if (connect(", "while (connect("),
+        (" && errno != EINPROGRESS)", ") usleep(100000); if (0)"),
+    ]),
     variant("no flush", EXAMPLE, Some("buffered output"), &[("dprintf(1, \"step", "printf(\"step")]),
 ];
 
