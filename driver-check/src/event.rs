@@ -53,7 +53,7 @@ pub(crate) enum Event {
         request: Request,
         reply: String,
     },
-    /// The program ran the self-check on a used connection, and took earlier replies for its results.
+    /// The program began a handshake on a connection with an outstanding reply.
     Desynchronised(usize),
     Exited(String),
 }

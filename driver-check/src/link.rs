@@ -68,13 +68,20 @@ impl Link {
             if let (Command::SelfCheck(index), true) = (&command, self.is_behind) {
                 events.extend(self.probe(*index, now));
             }
+            // A lock whose host ignored CLOSE sends its handshake on the old socket.
+            if self.is_behind
+                && command == Command::Hello
+                && self.unanswered.contains(&Command::Select)
+            {
+                events.push(Event::Desynchronised(connection));
+            }
             self.unanswered.push_back(command);
         }
         self.deliver(now, withhold, events);
         !self.tap.from_server.is_closed()
     }
 
-    /// A lock whose host ignored CLOSE starts a self-check on the old socket. Each query gets one older
+    /// Finds an ignored CLOSE with version 0.1.2, which sends one query at a time. Each gets one older
     /// reply. A client that counts replies keeps waiting, but this one sends its next query.
     fn probe(&mut self, index: usize, now: Millis) -> Option<Event> {
         let is_prompted = index == self.prompted + 1

@@ -14,6 +14,8 @@ pub(crate) enum Command {
     Script(Vec<Request>),
     /// The query of the self-check with this index.
     SelfCheck(usize),
+    Select,
+    Hello,
     Subscription,
     Other,
 }
@@ -36,8 +38,11 @@ impl Command {
     }
 
     fn parse(words: &[&[u8]], seen: Millis) -> Option<Self> {
-        if words.first()?.to_ascii_lowercase().ends_with(b"subscribe") {
-            return Some(Self::Subscription);
+        match &*words.first()?.to_ascii_lowercase() {
+            b"select" => return Some(Self::Select),
+            b"hello" => return Some(Self::Hello),
+            name if name.ends_with(b"subscribe") => return Some(Self::Subscription),
+            _ => {}
         }
         let is_sent = |args: &[&str]| args.iter().map(|it| it.as_bytes()).eq(words.iter().copied());
         if let Some(index) = QUERIES.iter().position(|query| is_sent(query.args())) {
@@ -68,7 +73,9 @@ impl Command {
     pub(crate) fn requests(&self) -> &[Request] {
         match self {
             Self::Script(requests) => requests,
-            Self::SelfCheck(_) | Self::Subscription | Self::Other => &[],
+            Self::SelfCheck(_) | Self::Select | Self::Hello | Self::Subscription | Self::Other => {
+                &[]
+            }
         }
     }
 
@@ -123,6 +130,8 @@ mod tests {
             (">1\r\n+message\r\n", [false, false]),
             ("*1\r\n+message\r\n", [false, false]),
             (">1\r\n+subscribe\r\n", [true, false]),
+            (">1\r\n+unsubscribe\r\n", [true, false]),
+            ("%1\r\n+proto\r\n:3\r\n", [true, true]),
             ("-NOAUTH\r\n", [true, true]),
         ] {
             let (value, _) = resp::decode(bytes.as_bytes()).unwrap().unwrap();

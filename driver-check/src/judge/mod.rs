@@ -72,8 +72,8 @@ impl Judge {
             Event::Replied { request, reply, .. } => self.replied(now, process, request, &reply),
             Event::Malformed(line) => self.malformed(process, &line)?,
             Event::Desynchronised(number) => Mistake::KeptConnection.found(format!(
-                "process {process} treated connection #{number} as new, and took each reply on it \
-                 for that of a later command"
+                "process {process} treated connection #{number} as new, although a reply on it \
+                 was outstanding"
             ))?,
             Event::Exited(_) => self.exited(process)?,
             Event::Connected(_) => self.has_connected = true,
