@@ -130,6 +130,7 @@ impl<'p> Namespace<'p> {
     /// The data key of a fenced [write](super::fence::write) or read belongs to the caller and is not
     /// changed. Neither is a fence key that does not start with [`RESERVED`].
     #[must_use]
+    #[inline(never)] // Frees its stack before the command is encoded.
     pub fn apply<'a>(
         &self,
         command: &Command<'a>,

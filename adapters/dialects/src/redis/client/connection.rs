@@ -279,9 +279,10 @@ impl<T: AsRef<[u8]>> Connection<T> {
     #[inline(never)] // A command takes much stack.
     fn write(&mut self) -> Option<usize> {
         let (space, name) = self.buffer.split_at_mut_checked(self.name_start)?;
-        let mut command =
-            self.request.and_then(|(_, kind)| command(Layout::Standalone, name, kind).ok()?);
-        self.session.write(command.as_mut(), space)
+        let Some((_, kind)) = self.request else { return self.session.write(None, space) };
+        // It is borrowed in place, because each move would leave a copy on the stack.
+        let mut command = command(Layout::Standalone, name, kind);
+        self.session.write(command.as_mut().ok().and_then(Option::as_mut), space)
     }
 }
 

@@ -82,6 +82,7 @@ pub(super) fn encode_script(
 }
 
 /// Like [`encode_script`], in a namespace. The keys are built at the end of `buffer`.
+#[inline(never)] // Keeps its copy of the command off the stack while the original is built.
 pub(super) fn encode_in(
     namespace: Namespace<'_>,
     command: &Command<'_>,
@@ -96,5 +97,5 @@ pub(super) fn encode_in(
         prefix => keys.chain([prefix, prefix]).fold(INFIXES, usize::saturating_add),
     };
     let (part, keys) = buffer.split_at_mut_checked(buffer.len().checked_sub(key_length)?)?;
-    Some(encode_script(&namespace.apply(command, keys)?, from, part))
+    Some(encode_script(namespace.apply(command, keys).as_ref()?, from, part))
 }
