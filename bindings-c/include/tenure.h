@@ -21,9 +21,9 @@
 // stands still while your work runs, and hides an expiry.
 //
 // Any thread may call any function, but only one at a time may use a given object; read the clock
-// under the same mutex. No function keeps a pointer to your data. Results are written only with
-// TENURE_OK, unless stated otherwise. A NULL or misaligned pointer, or an uninitialised object, gives
-// an error code instead of a crash.
+// under the same mutex. Only tenure_redis_lock_borrow_password() keeps a pointer to your data.
+// Results are written only with TENURE_OK, unless stated otherwise. A NULL or misaligned pointer, or
+// an uninitialised object, gives an error code instead of a crash.
 
 #ifndef TENURE_H
 #define TENURE_H
@@ -165,7 +165,8 @@ typedef enum {
     // The lock was not acquired. `value` is a tenure_deny_reason.
     TENURE_ACTION_DENIED = 11,
     // The cleanup after LOST, RELEASED or DENIED has ended. Acquire again, or close the socket and
-    // discard the object.
+    // discard the object. If the server is down, this can take a TTL, so wait for at most one attempt
+    // timeout. Then close the socket, and discard the object or initialise it again.
     TENURE_ACTION_FINISHED = 12,
 } tenure_action;
 
@@ -460,7 +461,7 @@ typedef struct {
 // checks the server, loads scripts, matches replies to requests, retries, and says when to reconnect.
 // Your program supplies a socket, a clock and random bytes.
 //
-// Its functions take only numbers and byte buffers. Waiters poll. A cluster is refused.
+// Its functions take only numbers and byte buffers. A cluster is refused.
 typedef struct {
     uint64_t opaque[384];
 } tenure_redis_lock;
@@ -820,6 +821,39 @@ tenure_result tenure_redis_lock_init(tenure_redis_lock *lock,
 tenure_result tenure_redis_lock_set_drift(tenure_redis_lock *lock,
                                           uint32_t ppm);
 
+// Sets how long to wait for the reply to one request. The default is a sixth of the TTL, up to 5 s.
+//
+// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED,
+// TENURE_ERROR_ATTEMPT_TIMEOUT for 0, and TENURE_ERROR_NO_ROOM_TO_RENEW if two attempts to renew would
+// not fit into the TTL. Nothing changes then.
+tenure_result tenure_redis_lock_set_attempt_timeout(tenure_redis_lock *lock,
+                                                    uint64_t timeout);
+
+// Sets the shortest and the longest pause between a waiter's polls. The defaults are 20 ms and 1 s.
+//
+// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED, and
+// TENURE_ERROR_POLL_PAUSE unless 1 ms <= `shortest` <= `longest`. Nothing changes then.
+tenure_result tenure_redis_lock_set_poll_pause(tenure_redis_lock *lock,
+                                               uint64_t shortest,
+                                               uint64_t longest);
+
+// Sets whether a release wakes this lock while it waits (1), or it only polls (0, the default), so
+// that two busy clients can starve it. With wake-ups, a waiter's socket receives every release under
+// its prefix, which can flood a small device. If the server refuses RESP3 or SUBSCRIBE, it polls.
+//
+// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED.
+tenure_result tenure_redis_lock_set_wake_ups(tenure_redis_lock *lock,
+                                             uint32_t enabled);
+
+// Replaces the password for later connections, at any time. It may have any length, as a cloud's
+// login token needs. A handshake in progress starts again, and a connection that is ready stays.
+//
+// The password is NOT copied. Keep its bytes valid and unchanged until the next call of this function
+// or of tenure_redis_lock_init() has returned TENURE_OK, or you have discarded the lock.
+tenure_result tenure_redis_lock_borrow_password(tenure_redis_lock *lock,
+                                                const char *password,
+                                                size_t password_length);
+
 // Starts to acquire the lock. `entropy` points to 16 fresh random bytes; all zeros is refused with
 // TENURE_ERROR_NO_SUCH_VALUE. `until` is the instant at which to stop waiting: 0 to try once, or
 // TENURE_NEVER. Returns TENURE_ERROR_UNSUPPORTED until TENURE_ACTION_FINISHED has ended the last acquire.
@@ -827,6 +861,15 @@ tenure_result tenure_redis_lock_acquire(tenure_redis_lock *lock,
                                         uint64_t now,
                                         const uint8_t *entropy,
                                         uint64_t until);
+
+// Like tenure_redis_lock_acquire(), but for the lock `name`, which is copied and applies to this
+// acquire only. The connection stays. Returns TENURE_ERROR_NAME as tenure_redis_lock_init() does.
+tenure_result tenure_redis_lock_acquire_named(tenure_redis_lock *lock,
+                                              uint64_t now,
+                                              const char *name,
+                                              size_t name_length,
+                                              const uint8_t *entropy,
+                                              uint64_t until);
 
 // Releases the lock, or stops waiting for it. Poll until TENURE_ACTION_FINISHED to complete that. It
 // does nothing if the lease has already ended.

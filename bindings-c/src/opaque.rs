@@ -1,5 +1,7 @@
 //! Objects whose memory is C's and whose inside is ours.
 
+use core::mem::MaybeUninit;
+
 use crate::{
     boundary::check,
     tenure_result::{self, *},
@@ -29,6 +31,24 @@ pub(crate) unsafe fn init<O: Opaque>(
     pointer: *mut O,
     inside: O::Inside,
 ) -> Result<(), tenure_result> {
+    // SAFETY: the caller's, and the place is written.
+    unsafe {
+        init_in_place(pointer, |place| {
+            place.write(inside);
+            Ok(())
+        })
+    }
+}
+
+/// Like [`init`], for an object that is too large for a small stack.
+///
+/// # Safety
+///
+/// As for [`init`]. `write` initialises the place if it succeeds, and otherwise does not change it.
+pub(crate) unsafe fn init_in_place<O: Opaque>(
+    pointer: *mut O,
+    write: impl FnOnce(&mut MaybeUninit<O::Inside>) -> Result<(), tenure_result>,
+) -> Result<(), tenure_result> {
     const {
         assert!(
             size_of::<Marked<O::Inside>>() <= size_of::<O>(),
@@ -37,8 +57,11 @@ pub(crate) unsafe fn init<O: Opaque>(
         assert!(align_of::<Marked<O::Inside>>() <= align_of::<O>());
     }
     check(pointer)?;
+    let marked = pointer.cast::<Marked<MaybeUninit<O::Inside>>>();
     // SAFETY: the caller's, and it fits.
-    unsafe { pointer.cast::<Marked<O::Inside>>().write(Marked { mark: O::MARK, inside }) };
+    write(unsafe { &mut (*marked).inside })?;
+    // SAFETY: the same.
+    unsafe { (*marked).mark = O::MARK };
     Ok(())
 }
 
@@ -57,6 +80,6 @@ pub(crate) unsafe fn open<'a, O: Opaque>(
     if unsafe { (&raw const (*marked).mark).read() } != O::MARK {
         return Err(TENURE_ERROR_NOT_INITIALISED);
     }
-    // SAFETY: only `init` writes a mark.
+    // SAFETY: only `init_in_place` writes a mark.
     Ok(unsafe { &mut (*marked).inside })
 }

@@ -1,13 +1,13 @@
 use core::{ffi::c_char, fmt, fmt::Write as _, time::Duration};
 
-use tenure_core::{Drift, Event, Instant, LeaseConfig};
+use tenure_core::{Drift, Event, Instant, LeaseConfig, LeaseConfigBuilder};
 use tenure_dialects::redis::client::{Action, Lock, Options, UsageError};
 
 use crate::{
     TENURE_NEVER,
     boundary::{Place, bytes, call, read, room},
     input::{known, wait},
-    opaque::{Opaque, init, open},
+    opaque::{Opaque, init_in_place, open},
     redis::Text,
     tenure_event,
     tenure_result::{self, *},
@@ -21,7 +21,7 @@ pub const TENURE_ACTION_BUFFER: usize = 512;
 /// checks the server, loads scripts, matches replies to requests, retries, and says when to reconnect.
 /// Your program supplies a socket, a clock and random bytes.
 ///
-/// Its functions take only numbers and byte buffers. Waiters poll. A cluster is refused.
+/// Its functions take only numbers and byte buffers. A cluster is refused.
 #[repr(C)]
 #[derive(Debug)]
 pub struct tenure_redis_lock {
@@ -65,7 +65,8 @@ pub enum tenure_action {
     /// The lock was not acquired. `value` is a tenure_deny_reason.
     TENURE_ACTION_DENIED = 11,
     /// The cleanup after LOST, RELEASED or DENIED has ended. Acquire again, or close the socket and
-    /// discard the object.
+    /// discard the object. If the server is down, this can take a TTL, so wait for at most one attempt
+    /// timeout. Then close the socket, and discard the object or initialise it again.
     TENURE_ACTION_FINISHED = 12,
 }
 
@@ -103,7 +104,8 @@ pub unsafe extern "C" fn tenure_redis_lock_init(
     call(|| {
         let field = |text: *const c_char, length, if_too_long| {
             // SAFETY: as the header says.
-            Field::new(unsafe { bytes(text.cast(), length) }?).ok_or(if_too_long)
+            let text = unsafe { bytes(text.cast(), length) }?;
+            if length <= Field::CAPACITY { Ok(text) } else { Err(if_too_long) }
         };
         let user = field(user, user_length, TENURE_ERROR_LENGTH)?;
         let options = Options::new()
@@ -111,16 +113,16 @@ pub unsafe extern "C" fn tenure_redis_lock_init(
             .database(database)
             .prefix(field(prefix, prefix_length, TENURE_ERROR_NAME)?)
             .or(Err(TENURE_ERROR_NAME))?;
-        let options = match clock_tokens {
-            0 => options,
-            1 => options.clock_tokens(),
-            _ => return Err(TENURE_ERROR_NO_SUCH_VALUE),
-        };
+        let options = if flag(clock_tokens)? { options.clock_tokens() } else { options };
         let config = LeaseConfig::builder().term(Duration::from_micros(ttl));
         let config = known(grace).map_or(config, |it| config.grace(Duration::from_micros(it)));
         let name = field(name, name_length, TENURE_ERROR_NAME)?;
-        // SAFETY: as the header says.
-        unsafe { init(lock, Lock::new(name, config, options).map_err(result_of)?) }
+        // SAFETY: as the header says, and `new_in` writes the place only if it succeeds.
+        unsafe {
+            init_in_place(lock, |place| {
+                Lock::new_in(place, name, config, options, Field::copy).map_err(result_of)
+            })
+        }
     })
 }
 
@@ -136,7 +138,69 @@ pub unsafe extern "C" fn tenure_redis_lock_set_drift(
     ppm: u32,
 ) -> tenure_result {
     // SAFETY: as the header says.
-    call(|| unsafe { open(lock) }?.set_drift(Drift::from_ppm(ppm)).map_err(result_of))
+    unsafe { reconfigure(lock, &|config| config.drift(Drift::from_ppm(ppm))) }
+}
+
+/// Sets how long to wait for the reply to one request. The default is a sixth of the TTL, up to 5 s.
+///
+/// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED,
+/// TENURE_ERROR_ATTEMPT_TIMEOUT for 0, and TENURE_ERROR_NO_ROOM_TO_RENEW if two attempts to renew would
+/// not fit into the TTL. Nothing changes then.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_set_attempt_timeout(
+    lock: *mut tenure_redis_lock,
+    timeout: u64,
+) -> tenure_result {
+    // SAFETY: as the header says.
+    unsafe { reconfigure(lock, &|config| config.attempt_timeout(Duration::from_micros(timeout))) }
+}
+
+/// Sets the shortest and the longest pause between a waiter's polls. The defaults are 20 ms and 1 s.
+///
+/// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED, and
+/// TENURE_ERROR_POLL_PAUSE unless 1 ms <= `shortest` <= `longest`. Nothing changes then.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_set_poll_pause(
+    lock: *mut tenure_redis_lock,
+    shortest: u64,
+    longest: u64,
+) -> tenure_result {
+    let (shortest, longest) = (Duration::from_micros(shortest), Duration::from_micros(longest));
+    // SAFETY: as the header says.
+    unsafe { reconfigure(lock, &|config| config.poll_pause(shortest, longest)) }
+}
+
+/// Sets whether a release wakes this lock while it waits (1), or it only polls (0, the default), so
+/// that two busy clients can starve it. With wake-ups, a waiter's socket receives every release under
+/// its prefix, which can flood a small device. If the server refuses RESP3 or SUBSCRIBE, it polls.
+///
+/// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_set_wake_ups(
+    lock: *mut tenure_redis_lock,
+    enabled: u32,
+) -> tenure_result {
+    // SAFETY: as the header says.
+    call(|| unsafe { open(lock) }?.set_wake_ups(flag(enabled)?).map_err(result_of))
+}
+
+/// Replaces the password for later connections, at any time. It may have any length, as a cloud's
+/// login token needs. A handshake in progress starts again, and a connection that is ready stays.
+///
+/// The password is NOT copied. Keep its bytes valid and unchanged until the next call of this function
+/// or of tenure_redis_lock_init() has returned TENURE_OK, or you have discarded the lock.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_borrow_password(
+    lock: *mut tenure_redis_lock,
+    password: *const c_char,
+    password_length: usize,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: as the header says.
+        let (lock, password) = unsafe { (open(lock)?, bytes(password.cast(), password_length)?) };
+        lock.set_password(Field::Borrowed(password));
+        Ok(())
+    })
 }
 
 /// Starts to acquire the lock. `entropy` points to 16 fresh random bytes; all zeros is refused with
@@ -153,6 +217,25 @@ pub unsafe extern "C" fn tenure_redis_lock_acquire(
         // SAFETY: as the header says.
         let (entropy, lock) = unsafe { (read(entropy.cast())?, open(lock)?) };
         lock.acquire(Instant::from_micros(now), entropy, wait(until)).map_err(result_of)
+    })
+}
+
+/// Like tenure_redis_lock_acquire(), but for the lock `name`, which is copied and applies to this
+/// acquire only. The connection stays. Returns TENURE_ERROR_NAME as tenure_redis_lock_init() does.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_acquire_named(
+    lock: *mut tenure_redis_lock,
+    now: u64,
+    name: *const c_char,
+    name_length: usize,
+    entropy: *const u8,
+    until: u64,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: as the header says.
+        let (name, entropy, lock) =
+            unsafe { (bytes(name.cast(), name_length)?, read(entropy.cast())?, open(lock)?) };
+        lock.acquire_named(Instant::from_micros(now), name, entropy, wait(until)).map_err(result_of)
     })
 }
 
@@ -273,6 +356,21 @@ pub unsafe extern "C" fn tenure_redis_lock_should_stop(
     (result != TENURE_OK).into()
 }
 
+/// # Safety
+///
+/// As for [`open`].
+unsafe fn reconfigure(
+    lock: *mut tenure_redis_lock,
+    change: &dyn Fn(LeaseConfigBuilder) -> LeaseConfigBuilder,
+) -> tenure_result {
+    // SAFETY: the caller's.
+    call(|| unsafe { open(lock) }?.reconfigure(change).map_err(result_of))
+}
+
+const fn flag(value: u32) -> Result<bool, tenure_result> {
+    if value <= 1 { Ok(value == 1) } else { Err(TENURE_ERROR_NO_SUCH_VALUE) }
+}
+
 /// Returns the action, its `value` and its `until`. `buffer` is zeroed.
 fn translate(action: Action<'_, Event>, buffer: &mut [u8]) -> Option<(tenure_action, u64, u64)> {
     let event = match action {
@@ -326,22 +424,30 @@ fn result_of(error: UsageError) -> tenure_result {
     }
 }
 
-/// A copy of a text, because the object keeps no pointer to the caller's memory.
-pub(crate) struct Field {
-    bytes: [u8; 256],
-    length: usize,
+/// A text of the lock. None points into the object, which the caller may move.
+#[expect(clippy::large_enum_variant, reason = "there is no heap")]
+pub(crate) enum Field {
+    Copied { bytes: [u8; Self::CAPACITY], length: u16 },
+    Borrowed(*const [u8]),
 }
 
 impl Field {
-    fn new(text: &[u8]) -> Option<Self> {
-        let mut field = Self { bytes: [0; 256], length: text.len() };
-        field.bytes.get_mut(..text.len())?.copy_from_slice(text);
-        Some(field)
+    const CAPACITY: usize = 256;
+
+    /// `text` must fit.
+    fn copy(text: &[u8]) -> Self {
+        let mut bytes = [0; Self::CAPACITY];
+        bytes.iter_mut().zip(text).for_each(|(place, byte)| *place = *byte);
+        Self::Copied { bytes, length: text.len().try_into().unwrap_or_default() }
     }
 }
 
 impl AsRef<[u8]> for Field {
     fn as_ref(&self) -> &[u8] {
-        self.bytes.get(..self.length).unwrap_or_default()
+        match self {
+            Self::Copied { bytes, length } => bytes.get(..usize::from(*length)).unwrap_or_default(),
+            // SAFETY: the caller of `tenure_redis_lock_borrow_password` keeps the bytes valid.
+            Self::Borrowed(bytes) => unsafe { &**bytes },
+        }
     }
 }

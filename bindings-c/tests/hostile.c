@@ -470,6 +470,64 @@ static void machine(const struct kind *kind)
     free(machine);
 }
 
+/* Each text is freed as soon as the header allows, and the lock moves between the calls. */
+static void redis_lock(void)
+{
+    tenure_redis_lock *lock = (tenure_redis_lock *)object(sizeof *lock), *moved;
+    uint8_t entropy[16], *buffer = (uint8_t *)object(TENURE_ACTION_BUFFER);
+    char *password = NULL;
+    uint32_t action, connection = 0;
+    uint64_t now = 0, value, until;
+    int is_initialised = 0;
+    scribble(entropy, sizeof entropy);
+    for (int i = 0; i < 16; i++, now += below(3000000)) {
+        tenure_result result, refused = TENURE_OK;
+        tenure_redis_lock *to = (tenure_redis_lock *)pointer(lock, &refused);
+        size_t length = 1 + below(below(4) ? 300 : 3000);
+        char *text = below(16) ? (char *)object(length) : NULL;
+        uint64_t call = i == 1 ? 0 : below(9);
+        if (call > 0 && !is_initialised)
+            refused = TENURE_ERROR_NOT_INITIALISED;
+        if (call < 4 && text == NULL)
+            refused = TENURE_ERROR_NULL;
+        switch (call) {
+        case 0:
+            result = tenure_redis_lock_init(to, text, below(length), number(), TENURE_NEVER, text, below(length), text,
+                                            length, 0, "p:", below(3), 0);
+            REQUIRE(result != TENURE_OK || length <= 256);
+            break;
+        case 1: result = tenure_redis_lock_borrow_password(to, text, length); break;
+        case 2: result = tenure_redis_lock_acquire_named(to, now, text, length, below(16) ? entropy : NULL, number()); break;
+        case 3: result = tenure_redis_lock_received(to, now, connection, (uint8_t *)text, length); break;
+        case 4: result = tenure_redis_lock_set_attempt_timeout(to, number()); break;
+        case 5: result = tenure_redis_lock_set_poll_pause(to, number(), number()); break;
+        case 6: result = tenure_redis_lock_set_wake_ups(to, (uint32_t)below(3)); break;
+        case 7: result = tenure_redis_lock_acquire(to, now, entropy, number()); break;
+        default: result = tenure_redis_lock_release(to, now);
+        }
+        REQUIRE(result != TENURE_ERROR_PANIC && (refused == TENURE_OK || result >= TENURE_ERROR_NULL));
+        if (result == TENURE_OK && call <= 1) {
+            is_initialised = 1;
+            free(password);
+            password = call == 1 ? text : NULL;
+        }
+        if (text != password)
+            free(text);
+        moved = (tenure_redis_lock *)memcpy(object(sizeof *lock), lock, sizeof *lock);
+        free(lock);
+        lock = moved;
+        for (int polls = 0; is_initialised && (polls == 0 || action != TENURE_ACTION_WAIT); polls++) {
+            REQUIRE(polls < 100);
+            REQUIRE(tenure_redis_lock_poll(lock, now, buffer, TENURE_ACTION_BUFFER, &action, &value, &until) == TENURE_OK);
+            if (action == TENURE_ACTION_CONNECT)
+                REQUIRE(tenure_redis_lock_connected(lock, now, connection = (uint32_t)value) == TENURE_OK);
+        }
+    }
+    free(password);
+    free(buffer);
+    free(lock);
+}
+
 int main(int argc, char **argv)
 {
     uint64_t sequences = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
@@ -481,6 +539,8 @@ int main(int argc, char **argv)
             fence();
         else if (below(16) == 0)
             shared_fence();
+        else if (below(16) == 0)
+            redis_lock();
         else
             machine(below(2) ? &LEASE : below(2) ? &QUORUM : &ELECTION);
     }

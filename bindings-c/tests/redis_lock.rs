@@ -1,60 +1,107 @@
-//! The settings of `tenure_redis_lock`, on a virtual clock.
+//! The names and settings of `tenure_redis_lock`, on a virtual clock that stays at 0.
 
 use std::{mem, ptr::null};
 
 use tenure_c::{tenure_action::*, tenure_result::*, *};
+use tenure_dialects::redis::resp::{self, Value};
 
 const TTL: u64 = 40_000_000;
+const GRANTED: &str = "+granted 7\r\n";
 
-struct Lock(Box<tenure_redis_lock>);
+struct Lock {
+    object: Box<tenure_redis_lock>,
+    connection: u32,
+    /// The commands that it has sent, with spaces between their words.
+    sent: Vec<String>,
+}
+
+/// Calls a function on the lock.
+macro_rules! call {
+    ($function:ident($lock:expr $(, $argument:expr)*)) => {
+        // SAFETY: the object is valid, each pointer has its length, and passwords outlive the lock.
+        unsafe { $function(&raw mut *$lock.object $(, $argument)*) }
+    };
+}
 
 impl Lock {
     fn new() -> Self {
-        // SAFETY: the lock consists of integers, and each pointer has its length.
-        unsafe {
-            let (mut lock, name, none) = (Self(Box::new(mem::zeroed())), c"a".as_ptr(), null());
-            let at = &raw mut *lock.0;
-            let result =
-                tenure_redis_lock_init(at, name, 1, TTL, 0, none, 0, none, 0, 0, none, 0, 0);
-            assert_eq!(result, TENURE_OK);
-            lock
-        }
+        // SAFETY: the lock consists of integers.
+        let object = Box::new(unsafe { mem::zeroed() });
+        let mut lock = Self { object, connection: 0, sent: Vec::new() };
+        assert_eq!(lock.init(TTL, ""), TENURE_OK);
+        lock
+    }
+
+    fn init(&mut self, ttl: u64, password: &str) -> tenure_result {
+        let (name, none, text, size) =
+            (c"a".as_ptr(), null(), password.as_ptr().cast(), password.len());
+        call!(tenure_redis_lock_init(self, name, 1, ttl, 0, none, 0, text, size, 0, none, 0, 0))
     }
 
     fn set_drift(&mut self, ppm: u32) -> tenure_result {
-        // SAFETY: the lock is initialised.
-        unsafe { tenure_redis_lock_set_drift(&raw mut *self.0, ppm) }
+        call!(tenure_redis_lock_set_drift(self, ppm))
     }
 
-    /// Acquires at the instant 0, and returns the deadline.
+    fn start(&mut self, name: &str) -> tenure_result {
+        let (text, size, entropy) = (name.as_ptr().cast(), name.len(), [1; 16]);
+        call!(tenure_redis_lock_acquire_named(self, 0, text, size, entropy.as_ptr(), TENURE_NEVER))
+    }
+
+    /// Acquires, and returns the deadline.
     fn acquire(&mut self) -> u64 {
-        let (lock, mut buffer) = (&raw mut *self.0, [1; TENURE_ACTION_BUFFER]);
+        assert_eq!(call!(tenure_redis_lock_acquire(self, 0, [1; 16].as_ptr(), 0)), TENURE_OK);
+        self.run_until(TENURE_ACTION_ACQUIRED, GRANTED)
+    }
+
+    fn release(&mut self) {
+        assert_eq!(call!(tenure_redis_lock_release(self, 0)), TENURE_OK);
+        self.run_until(TENURE_ACTION_FINISHED, "+released\r\n");
+    }
+
+    /// Answers each script with `reply`, and returns the `until` of the action `wanted`.
+    fn run_until(&mut self, wanted: tenure_action, reply: &str) -> u64 {
+        let (mut buffer, mut input) = ([0; TENURE_ACTION_BUFFER], Vec::new());
         let (mut action, mut value, mut until) = (0, 0, 0);
-        // SAFETY: the lock is initialised, and each pointer has its length.
-        unsafe {
-            assert_eq!(tenure_redis_lock_acquire(lock, 0, buffer.as_ptr(), 0), TENURE_OK);
-            while action != TENURE_ACTION_ACQUIRED as u32 {
-                let (bytes, size) = (buffer.as_mut_ptr(), buffer.len());
-                let result = tenure_redis_lock_poll(
-                    lock,
-                    0,
-                    bytes,
-                    size,
-                    &mut action,
-                    &mut value,
-                    &mut until,
-                );
-                assert!(result == TENURE_OK && action != TENURE_ACTION_WAIT as u32);
-                if action == TENURE_ACTION_CONNECT as u32 {
-                    tenure_redis_lock_connected(lock, 0, 1);
-                } else if action == TENURE_ACTION_SEND as u32 {
-                    let is_acquire = String::from_utf8_lossy(&buffer).contains("EVALSHA");
-                    let reply = if is_acquire { "+granted 7\r\n" } else { "+OK\r\n" };
-                    tenure_redis_lock_received(lock, 0, 1, reply.as_ptr(), reply.len());
-                }
+        while action != wanted as u32 {
+            assert_ne!(action, TENURE_ACTION_WAIT as u32, "{:?}", self.sent);
+            let (bytes, size) = (buffer.as_mut_ptr(), buffer.len());
+            let result = call!(tenure_redis_lock_poll(
+                self,
+                0,
+                bytes,
+                size,
+                &mut action,
+                &mut value,
+                &mut until
+            ));
+            assert_eq!(result, TENURE_OK);
+            if action == TENURE_ACTION_CONNECT as u32 {
+                self.connection += 1;
+                call!(tenure_redis_lock_connected(self, 0, self.connection));
+            } else if action == TENURE_ACTION_SEND as u32 {
+                input.extend(&buffer[..value as usize]);
+            } else if action == TENURE_ACTION_WAIT as u32 && !input.is_empty() {
+                self.answer(&mem::take(&mut input), reply);
+                action = 0;
             }
         }
         until
+    }
+
+    fn answer(&mut self, mut input: &[u8], reply: &str) {
+        while let Some((Value::Array(words), length)) = resp::decode(input).unwrap() {
+            let words: Vec<_> = words.iter().filter_map(|word| word.as_text()).collect();
+            let reply = if words[0] == b"EVALSHA" { reply } else { "+OK\r\n" };
+            call!(tenure_redis_lock_received(
+                self,
+                0,
+                self.connection,
+                reply.as_ptr(),
+                reply.len()
+            ));
+            self.sent.push(String::from_utf8(words.join(&b' ')).unwrap());
+            input = &input[length..];
+        }
     }
 }
 
@@ -66,4 +113,87 @@ fn the_drift_bound_moves_the_deadline_and_a_refused_one_changes_nothing() {
     assert_eq!(lock.set_drift(1_000_000), TENURE_ERROR_DRIFT);
     assert_eq!(Lock::new().acquire() - lock.acquire(), TTL / 50, "2% more than the default");
     assert_eq!(lock.set_drift(0), TENURE_ERROR_UNSUPPORTED);
+}
+
+#[test]
+fn another_name_costs_two_requests_and_is_refused_until_the_last_has_finished() {
+    let mut lock = Lock::new();
+    lock.acquire();
+    lock.release();
+    lock.sent.clear();
+    for invalid in ["", "__tenure:1:token", &"n".repeat(193)] {
+        assert_eq!(lock.start(invalid), TENURE_ERROR_NAME);
+    }
+    for name in ["user:123", "user:124"] {
+        assert_eq!(lock.start(name), TENURE_OK);
+        lock.run_until(TENURE_ACTION_ACQUIRED, GRANTED);
+        assert_eq!(lock.start("other"), TENURE_ERROR_UNSUPPORTED);
+        lock.release();
+    }
+    lock.acquire();
+    let keys: Vec<_> = lock.sent.iter().map(|it| it.split(' ').nth(3).unwrap()).collect();
+    assert_eq!(keys, ["user:123", "user:123", "user:124", "user:124", "a"]);
+}
+
+#[test]
+fn a_borrowed_password_of_any_length_applies_to_the_next_connection() {
+    let (token, mut lock) = ("t".repeat(70_000), Lock::new());
+    assert_eq!(lock.init(TTL, &token[..256]), TENURE_OK);
+    lock.acquire();
+    let text = token.as_ptr().cast();
+    assert_eq!(call!(tenure_redis_lock_borrow_password(lock, text, token.len())), TENURE_OK);
+    assert_eq!(
+        call!(tenure_redis_lock_borrow_password(lock, text, usize::MAX)),
+        TENURE_ERROR_LENGTH
+    );
+    call!(tenure_redis_lock_closed(lock, 0, 1));
+    lock.release();
+    let logins = lock.sent.iter().filter_map(|it| it.strip_prefix("AUTH default "));
+    assert!(logins.eq([&token[..256], &token]));
+}
+
+#[test]
+fn a_refused_init_leaves_the_lock_as_it_was() {
+    let mut lock = Lock::new();
+    lock.acquire();
+    assert_eq!(lock.init(TTL, &"p".repeat(257)), TENURE_ERROR_LENGTH);
+    assert_eq!(lock.init(0, ""), TENURE_ERROR_TERM);
+    assert_eq!(call!(tenure_redis_lock_should_stop(lock, 0)), 0);
+}
+
+#[test]
+fn the_attempt_timeout_limits_a_request() {
+    let mut lock = Lock::new();
+    let results =
+        [123_000, 0, TTL].map(|it| call!(tenure_redis_lock_set_attempt_timeout(lock, it)));
+    assert_eq!(results, [TENURE_OK, TENURE_ERROR_ATTEMPT_TIMEOUT, TENURE_ERROR_NO_ROOM_TO_RENEW]);
+    lock.start("a");
+    assert_eq!(lock.run_until(TENURE_ACTION_WAIT, ""), 123_000);
+    assert_eq!(call!(tenure_redis_lock_set_attempt_timeout(lock, 1)), TENURE_ERROR_UNSUPPORTED);
+}
+
+#[test]
+fn the_poll_pause_delays_the_next_attempt() {
+    let mut lock = Lock::new();
+    let results = [7_000_000, 999, 8_000_001]
+        .map(|it| call!(tenure_redis_lock_set_poll_pause(lock, it, 8_000_000)));
+    assert_eq!(results, [TENURE_OK, TENURE_ERROR_POLL_PAUSE, TENURE_ERROR_POLL_PAUSE]);
+    lock.start("a");
+    let pause = lock.run_until(TENURE_ACTION_WAIT, "+busy 30000 6\r\n");
+    assert!((7_000_000..=8_000_000).contains(&pause), "{pause}");
+}
+
+#[test]
+fn only_wake_ups_request_resp3() {
+    for (enabled, result, hello) in [
+        (0, TENURE_OK, "HELLO 2"),
+        (1, TENURE_OK, "HELLO 3"),
+        (2, TENURE_ERROR_NO_SUCH_VALUE, "HELLO 2"),
+    ] {
+        let mut lock = Lock::new();
+        assert_eq!(call!(tenure_redis_lock_set_wake_ups(lock, enabled)), result);
+        lock.acquire();
+        assert!(lock.sent.contains(&hello.into()), "{:?}", lock.sent);
+        assert_eq!(call!(tenure_redis_lock_set_wake_ups(lock, 0)), TENURE_ERROR_UNSUPPORTED);
+    }
 }

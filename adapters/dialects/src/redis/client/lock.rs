@@ -1,7 +1,7 @@
-use core::fmt;
+use core::{fmt, mem::MaybeUninit};
 
 use tenure_core::{
-    Assurance, Basis, DenyReason, Drift, Event, Failure, Held, Input, Instant, Lease,
+    Assurance, Basis, DenyReason, Event, Failure, Held, Input, Instant, Lease, LeaseConfig,
     LeaseConfigBuilder, LossReason, Output, Reply, RequestKind, Wait, Waiting,
 };
 
@@ -53,13 +53,31 @@ impl<T: AsRef<[u8]>> Lock<T> {
         options: Options<T>,
     ) -> Result<Self, UsageError> {
         check_name(name.as_ref(), options.namespace())?;
-        let config = config.waiting(Waiting::Poll).assurance(Assurance::Term).retry_refusals(true);
-        let lease = Lease::new(config.build().map_err(UsageError::Config)?, 1);
-        let connection = Connection::new(options);
-        Ok(Self {
+        Ok(Self::idle(name, build(config)?, options))
+    }
+
+    /// Like [`new`](Self::new), but needs less stack than the size of a lock. It changes `place` only if
+    /// it succeeds. For the C library; not a stable API.
+    #[doc(hidden)]
+    pub fn new_in(
+        place: &mut MaybeUninit<Self>,
+        name: &[u8],
+        config: LeaseConfigBuilder,
+        options: Options<&[u8]>,
+        copy: impl Fn(&[u8]) -> T,
+    ) -> Result<(), UsageError> {
+        check_name(name, options.namespace())?;
+        let lock = place.write(Self::idle(copy(name), build(config)?, Options::new()));
+        lock.connection.wake_ups().handshake.options.copy_from(options, copy);
+        Ok(())
+    }
+
+    #[inline(always)] // Lets the compiler write each field to its final place.
+    fn idle(name: T, config: LeaseConfig, options: Options<T>) -> Self {
+        Self {
             name,
-            lease,
-            connection,
+            lease: Lease::new(config, 1),
+            connection: Connection::new(options),
             is_active: false,
             is_closing: false,
             is_waiting: false,
@@ -67,13 +85,7 @@ impl<T: AsRef<[u8]>> Lock<T> {
             is_renewing: false,
             is_gone: false,
             has_withdrawn: false,
-        })
-    }
-
-    /// Changes the drift bound between two acquires. For the C library; not a stable API.
-    #[doc(hidden)]
-    pub fn set_drift(&mut self, drift: Drift) -> Result<(), UsageError> {
-        self.reconfigure(|config| config.drift(drift))
+        }
     }
 
     /// Changes the lease's timings between two acquires. For the C library; not a stable API.
@@ -281,6 +293,11 @@ impl<T: AsRef<[u8]>> Lock<T> {
             }
         }
     }
+}
+
+fn build(config: LeaseConfigBuilder) -> Result<LeaseConfig, UsageError> {
+    let config = config.waiting(Waiting::Poll).assurance(Assurance::Term).retry_refusals(true);
+    config.build().map_err(UsageError::Config)
 }
 
 impl<T: AsRef<[u8]>> fmt::Debug for Lock<T> {

@@ -47,6 +47,15 @@ impl<T: AsRef<[u8]>> Options<T> {
         Self { clock_tokens: true, ..self }
     }
 
+    /// Copies one text at a time, because a `T` can be large.
+    pub(super) fn copy_from(&mut self, other: Options<&[u8]>, copy: impl Fn(&[u8]) -> T) {
+        let Options { user, password, database, prefix, clock_tokens } = other;
+        self.user = user.map(&copy);
+        self.password = password.map(&copy);
+        self.prefix = prefix.map(&copy);
+        (self.database, self.clock_tokens) = (database, clock_tokens);
+    }
+
     /// Returns the user and the password.
     pub(super) fn credentials(&self) -> Option<(&[u8], &[u8])> {
         let user = self.user.as_ref().map(T::as_ref).unwrap_or_default();
