@@ -83,11 +83,17 @@ void report(const char *text, uint32_t number)
     send_frame(REPORT, number, text, strlen(text));
 }
 
-void paint_stack(void)
+uint32_t current_stack(void)
 {
     uint32_t *in_use;
     __asm volatile("mov %0, sp" : "=r"(in_use));
-    for (volatile uint32_t *word = stack_bottom; word < in_use; word++)
+    return (uintptr_t)stack_top - (uintptr_t)in_use;
+}
+
+static void paint_stack(void)
+{
+    uintptr_t in_use = (uintptr_t)stack_top - current_stack();
+    for (volatile uint32_t *word = stack_bottom; (uintptr_t)word < in_use; word++)
         *word = PAINT;
 }
 

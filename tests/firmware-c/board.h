@@ -23,7 +23,8 @@ bool receive_frame(frame *header, uint8_t *bytes, uint64_t until);
 
 void report(const char *text, uint32_t number);
 
-void paint_stack(void);
+/* The bytes of stack that the caller and its callers use. */
+uint32_t current_stack(void);
 
-/* The most bytes of stack that have been in use since the reset or paint_stack(). */
+/* The most bytes of stack that have been in use since the reset. */
 uint32_t deepest_stack(void);

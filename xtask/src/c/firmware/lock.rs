@@ -1,6 +1,6 @@
 //! The firmware shares a lock with `tenure run`.
 
-use std::{path::Path, time::Duration};
+use std::{path::Path, process::Stdio, time::Duration};
 
 use anyhow::{Result, ensure};
 use tenure_servers::redis;
@@ -12,18 +12,22 @@ use crate::shell::{self, command, output, target};
 const TTL: Duration = Duration::from_secs(30);
 const EXIT_BUSY: i32 = 75;
 
-/// Returns the bytes of stack that the firmware used to initialise the lock, and after that.
+/// Returns the bytes of stack that `main` uses itself, and the most that were ever in use.
 pub(super) fn run(firmware: &Path) -> Result<[u32; 2]> {
     shell::build(&["tenure"])?;
     let (server, state) = (redis::start(&["--requirepass", "secret"])?, tempfile::tempdir()?);
     let admin = |words: &[&str]| redis::cli(&server, &[&["-a", "secret"], words].concat());
     let store = format!("redis://:secret@127.0.0.1:{}?prefix=plant:", server.port());
-    let mut rival = command(target().join("debug/tenure"));
-    rival.env("TENURE_STORE", store).env("XDG_STATE_HOME", state.path());
-    rival.args(["run", "-q", "-n", "--ttl=1h", "valve", "-c", "echo $TENURE_TOKEN"]);
+    let run = |name, script| {
+        let mut run = command(target().join("debug/tenure"));
+        run.env("TENURE_STORE", &store).env("XDG_STATE_HOME", state.path());
+        run.args(["run", "-q", "-n", "--ttl=1h", name, "-c", script]);
+        run
+    };
+    let mut rival = run("valve", "echo $TENURE_TOKEN");
 
     let device = Device::start(firmware, Some(server.port()))?;
-    let init_stack = device.reports("stack")?;
+    let main_stack = device.reports("stack of main")?;
     device.send(ACQUIRE, 0, &[1; 16])?;
     let first = device.reports("acquired")?;
     // The first renewal must connect and log in again.
@@ -40,11 +44,29 @@ pub(super) fn run(firmware: &Path) -> Result<[u32; 2]> {
     device.reports("stack")?;
 
     let second: u32 = output(&mut rival)?.trim().parse()?;
-    device.send(ACQUIRE, 0, &[2; 16])?;
+    // It waits for another name, until a wake-up.
+    let mut holder = run("pump", "cat").stdin(Stdio::piped()).spawn()?;
+    tenure_servers::until(
+        "the rival holds",
+        || Ok(admin(&["KEYS", "*:lock:*"])?.contains("pump")),
+    )?;
+    device.send(ACQUIRE, 1, &[2; 16])?;
+    tenure_servers::until("the device subscribes", || {
+        // Its second attempt follows the subscription.
+        let clients = admin(&["CLIENT", "LIST"])?;
+        Ok(clients.lines().any(|it| it.contains(" sub=1 ") && it.contains(" cmd=eval")))
+    })?;
+    ensure!(holder.wait()?.success(), "the rival lost its lock");
     let third = device.reports("acquired")?;
     ensure!(first < second && second < third, "tokens out of order: {first}, {second}, {third}");
 
     admin(&["FLUSHALL"])?;
     device.reports("lost")?;
-    Ok([init_stack, device.reports("stack")?])
+    device.reports("stack")?;
+
+    // An error with the server's text is formatted on the stack.
+    admin(&["ACL", "SETUSER", "default", "-@scripting"])?;
+    device.send(ACQUIRE, 0, &[3; 16])?;
+    device.reports("denied")?;
+    Ok([main_stack, device.reports("stack")?])
 }

@@ -5,7 +5,9 @@ mod modem;
 mod project;
 mod rebuild;
 
-use anyhow::{Result, bail, ensure};
+use std::path::Path;
+
+use anyhow::{Context as _, Result, bail, ensure};
 
 use self::project::Project;
 use crate::{
@@ -14,47 +16,57 @@ use crate::{
     shell::{command, output, root},
 };
 
-/// What the whole C firmware uses, in bytes.
+/// In bytes.
 #[derive(Debug)]
 pub(crate) struct Usage {
     pub(crate) flash: u64,
     /// Static data, without the stack.
     pub(crate) ram: u64,
     pub(crate) stack: u64,
-    /// The stack without `tenure_redis_lock_init`, which needs the most.
-    pub(crate) stack_after_init: u64,
 }
 
-/// The stack is what `docs/guide/firmware-c.md` tells users to allow.
-const BUDGET: Usage =
-    Usage { flash: 52 * 1024, ram: 4 * 1024, stack: 8 * 1024, stack_after_init: 4 * 1024 };
+/// Tenure's share. The stack is what `docs/guide/firmware-c.md` tells users to allow.
+const BUDGET: Usage = Usage { flash: 56 * 1024, ram: 3 * 1024, stack: 2 * 1024 };
 
 pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
     report.step("C firmware: a lock with a password and a prefix", || {
-        let used = measure(compiler)?;
-        println!("used: {used:?}\nallowed: {BUDGET:?}");
+        let [whole, used] = measure(compiler)?;
+        println!("the firmware: {whole:?}\nTenure: {used:?}\nallowed: {BUDGET:?}");
         ensure!(used.flash <= BUDGET.flash && used.ram <= BUDGET.ram, "too large");
         ensure!(used.stack <= BUDGET.stack, "too much stack");
-        ensure!(used.stack_after_init <= BUDGET.stack_after_init, "too much stack after the init");
         Ok(())
     });
     report.step("C firmware: CMake names what is missing", || project::explains_errors(compiler));
     report.step("C firmware: rebuilds, and the panic hook", || rebuild::with_a_panic(compiler));
 }
 
-/// Builds the firmware and runs it against Redis, which takes about a minute.
-pub(crate) fn measure(compiler: Compiler) -> Result<Usage> {
+/// Builds the firmware and runs it against Redis, which takes about a minute. Returns what all of it
+/// uses, and Tenure's share, which includes the routines that it takes from the toolchain.
+pub(crate) fn measure(compiler: Compiler) -> Result<[Usage; 2]> {
     let project = Project::configure(root(), "build", "Ninja", compiler)?;
     let firmware = project.build("lock")?;
     project.exports_only_its_api()?;
-    let sizes = output(command("arm-none-eabi-size").arg(&firmware))?;
+    let [main_stack, stack] = lock::run(&firmware)?.map(u64::from);
+    let whole = Usage { stack, ..size(&firmware)? };
+    let mut own =
+        Usage { ram: whole.ram + size_of_lock(&firmware)?, stack: stack - main_stack, ..whole };
+    for object in ["lock.c.obj", "board.c.obj"] {
+        let program = size(&firmware.with_file_name("CMakeFiles/lock.dir").join(object))?;
+        (own.flash, own.ram) = (own.flash - program.flash, own.ram - program.ram);
+    }
+    Ok([whole, own])
+}
+
+fn size(file: &Path) -> Result<Usage> {
+    let sizes = output(command("arm-none-eabi-size").arg(file))?;
     let numbers: Vec<u64> = sizes.split_whitespace().filter_map(|it| it.parse().ok()).collect();
     let [text, data, bss, ..] = numbers[..] else { bail!("unexpected sizes: {sizes}") };
-    let [init, stack_after_init] = lock::run(&firmware)?.map(u64::from);
-    Ok(Usage {
-        flash: text + data,
-        ram: data + bss,
-        stack: init.max(stack_after_init),
-        stack_after_init,
-    })
+    Ok(Usage { flash: text + data, ram: data + bss, stack: 0 })
+}
+
+/// The program declares the `tenure_redis_lock`, but it counts as Tenure's.
+fn size_of_lock(firmware: &Path) -> Result<u64> {
+    let symbols = output(command("arm-none-eabi-nm").args(["-S", "--radix=d"]).arg(firmware))?;
+    let size = symbols.lines().find_map(|line| line.strip_suffix(" b lock")?.split(' ').nth(1));
+    Ok(size.context("the firmware has no variable `lock`")?.parse()?)
 }
