@@ -70,11 +70,12 @@ int main(int argc, char **argv)
 {
     const uint64_t ttl = 10000000;  /* If this process dies, another gets the lock after 10 s. */
     const uint64_t grace = 2000000; /* The time that the work needs to stop. */
+    const uint64_t timeout = ttl / 6; /* The default attempt timeout. */
     tenure_redis_lock lock;
     tenure_result error;
     uint8_t entropy[16], bytes[4096];
     uint32_t action, connection = 0;
-    uint64_t value, until, token, end = 0;
+    uint64_t value, until, token, end = 0, leave_by = TENURE_NEVER;
     ssize_t length;
     int server = -1, code = 0;
     if (argc != 4 || argv[1][strspn(argv[1], "0123456789")] != 0) {
@@ -88,6 +89,10 @@ int main(int argc, char **argv)
     if (!error)
         error = tenure_redis_lock_acquire(&lock, now(), entropy, TENURE_NEVER);
     while (!error && !(error = tenure_redis_lock_poll(&lock, now(), bytes, sizeof bytes, &action, &value, &until))) {
+        /* If Redis is down, the cleanup takes a TTL. Leave earlier: close the socket and discard the lock. */
+        if ((action == TENURE_ACTION_WAIT || action == TENURE_ACTION_CONNECT) && now() >= leave_by)
+            action = TENURE_ACTION_FINISHED;
+        until = leave_by < until ? leave_by : until;
         switch (action) {
         case TENURE_ACTION_CONNECT:
             connection = (uint32_t)value;
@@ -119,6 +124,7 @@ int main(int argc, char **argv)
             if (tenure_redis_lock_held(&lock, now(), &token) == TENURE_OK) {
                 if (now() >= end) {
                     tenure_redis_lock_release(&lock, now());
+                    leave_by = now() + timeout;
                     break;
                 }
                 /* Take a step of your work here, unless tenure_redis_lock_should_stop(). Send `token` with its writes. */
@@ -138,8 +144,10 @@ int main(int argc, char **argv)
         case TENURE_ACTION_STOPPING: /* End the work now, while the lease still protects it. */
             code = stop(code, "the lease could not be renewed, and is about to end");
             tenure_redis_lock_release(&lock, now());
+            leave_by = now() + timeout;
             break;
         case TENURE_ACTION_LOST:
+            leave_by = leave_by == TENURE_NEVER ? now() + timeout : leave_by;
             code = stop(code, value == TENURE_LOSS_GONE ? "the lease was lost: the store no longer has it"
                                                         : "the lease was lost: it was not renewed in time");
             break;
@@ -148,6 +156,7 @@ int main(int argc, char **argv)
                                                       ? "the store refused the request"
                                                       : "the grant could not be used; try again");
             code = 2;
+            leave_by = now() + timeout;
             break;
         case TENURE_ACTION_RELEASED:
             if (code == 0)

@@ -1,7 +1,7 @@
 """A complete WebAssembly host. Usage: python driver.py tenure.wasm PORT TTL_MS STEPS NAME..."""
 
+import math
 import os
-import select
 import socket
 import struct
 import sys
@@ -40,9 +40,24 @@ def put(data: bytes, at: int = BUFFER) -> tuple[int, int]:
     return at, len(data)
 
 
+def receive(sock: socket.socket, number: int, wait: float) -> None:
+    """Wait in recv(), because select() cannot see the bytes that a TLS library has buffered."""
+    sock.settimeout(wait)
+    try:
+        data = sock.recv(16384)
+    except TimeoutError:
+        return
+    if not data:
+        raise ConnectionResetError
+    call("received", now(), number, *put(data))
+
+
 def run(port: int, ttl: int, steps: int, name: str) -> bool:
     user, password, prefix, database = (0, 0), (0, 0), (0, 0), 0
     call("init", *put(name.encode()), ttl * 1000, NEVER, *user, *password, database, *prefix, 0)
+    timeout, leave_by = min(ttl // 6, 5000) * 1000, math.inf
+    call("set_attempt_timeout", timeout)
+    call("set_wake_ups", 1)
     call("acquire", now(), put(os.urandom(16))[0], NEVER)
     sock, number, token, left, failed = None, 0, 0, 0, False
     while True:
@@ -56,6 +71,9 @@ def run(port: int, ttl: int, steps: int, name: str) -> bool:
             print("stop", name, token, flush=True)
             left, failed = 0, True
             call("release", now())
+        elif action in (WAIT, CONNECT) and now() >= leave_by:
+            # If Redis is down, the cleanup takes a TTL. Close the socket and discard the lock.
+            action = FINISHED
         elif action == WAIT:
             # The work. Each step checks the lease with a fresh reading of the clock.
             for _ in range(min(steps, left)):
@@ -66,7 +84,9 @@ def run(port: int, ttl: int, steps: int, name: str) -> bool:
                 left, until = left - 1, 0
                 if left == 0:
                     call("release", now())
-        wait = max(until - now(), 0) / 1e6
+        if action == DENIED or (token and left == 0):
+            leave_by = min(leave_by, now() + timeout)
+        wait = max(min(until, leave_by) - now(), 1) / 1e6
         try:
             if action == CONNECT:
                 number = value
@@ -74,15 +94,15 @@ def run(port: int, ttl: int, steps: int, name: str) -> bool:
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 call("connected", now(), number)
             elif action == SEND and sock:
+                sock.settimeout(timeout / 1e6)
                 sock.sendall(memory.read(store, BUFFER, BUFFER + value))
             elif action in (CLOSE, FINISHED) and sock:
                 sock.close()
                 sock = None
+            elif action == WAIT and sock:
+                receive(sock, number, min(wait, 1))
             elif action == WAIT:
-                for readable in select.select([sock] if sock else [], [], [], min(wait, 1))[0]:
-                    if not (data := readable.recv(4096)):
-                        raise ConnectionResetError
-                    call("received", now(), number, *put(data))
+                time.sleep(min(wait, 1))
         except OSError:
             call("closed", now(), number)
         if action == FINISHED:

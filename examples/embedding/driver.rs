@@ -5,8 +5,10 @@ use std::net::{SocketAddr, TcpStream};
 use std::{env, error::Error, thread::sleep, time::Duration};
 
 use rustix::time::{ClockId, clock_gettime};
-use tenure_core::{Event, Instant, LeaseConfig, Wait};
+use tenure_core::{Event, Instant, LeaseConfig, Token, Wait};
 use tenure_dialects::redis::client::{Action, Lock, Options};
+
+type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 /// Unlike `std::time::Instant`, this clock keeps counting while Linux is suspended.
 fn now() -> Instant {
@@ -14,70 +16,126 @@ fn now() -> Instant {
     Instant::from_micros(time.tv_sec as u64 * 1_000_000 + time.tv_nsec as u64 / 1_000)
 }
 
-fn run(server: SocketAddr, ttl: u64, steps: u64, name: &str) -> Result<(), Box<dyn Error>> {
-    let config = LeaseConfig::builder().term(Duration::from_millis(ttl));
-    let (mut lock, mut entropy) = (Lock::new(name, config, Options::new())?, [0; 16]);
-    getrandom::fill(&mut entropy).map_err(|error| error.to_string())?;
-    lock.acquire(now(), entropy, Wait::Forever)?;
-    let (mut socket, mut number, mut buffer) = (None::<TcpStream>, 0, [0; 4096]);
-    let (mut token, mut left, mut result) = (0, 0, Ok(()));
-    loop {
-        match lock.poll(now()) {
-            Action::Connect { connection, by } => {
-                let timeout = by.saturating_since(now());
-                (socket, number) = (TcpStream::connect_timeout(&server, timeout).ok(), connection);
-                match socket.as_ref().map(|socket| socket.set_nodelay(true)) {
-                    Some(Ok(())) => lock.connected(now(), number),
-                    _ => lock.closed(now(), number),
-                }
+fn main() -> Result<()> {
+    let args: Vec<String> = env::args().collect();
+    let [_, port, ttl, steps, names @ ..] = &*args else { Err("give PORT TTL_MS STEPS NAME...")? };
+    let (ttl, steps): (u64, u64) = (ttl.parse()?, steps.parse()?);
+    let config = LeaseConfig::builder().ttl(Duration::from_millis(ttl)).build()?;
+    let mut client = Client::new(([127, 0, 0, 1], port.parse()?).into(), config)?;
+    for name in names {
+        let token = client.acquire(name)?;
+        let mut left = ttl / 5;
+        // The work. Each step checks the lease with a fresh reading of the clock.
+        while left > 0 && !client.lock.should_stop(now()) {
+            println!("step {name} {token}");
+            sleep(Duration::from_millis(10));
+            left -= 1;
+            if left.is_multiple_of(steps) {
+                client.turn(Duration::ZERO, Instant::NEVER); // Renews the lease.
             }
-            Action::Send(bytes) => {
-                if socket.as_mut().is_none_or(|socket| socket.write_all(bytes).is_err()) {
-                    lock.closed(now(), number);
+        }
+        let stop = || println!("stop {name} {token}");
+        if left > 0 {
+            stop();
+        }
+        if !client.release()? || left > 0 {
+            stop();
+            Err(format!("{name}: the lease was lost"))?;
+        }
+    }
+    Ok(())
+}
+
+/// Takes one lock at a time, and keeps its connection between them.
+struct Client {
+    server: SocketAddr,
+    config: LeaseConfig,
+    lock: Lock<&'static str>,
+    socket: Option<TcpStream>,
+    number: u32,
+    is_lost: bool,
+}
+
+impl Client {
+    fn new(server: SocketAddr, config: LeaseConfig) -> Result<Self> {
+        let mut lock = Lock::new("unused", config.into(), Options::new())?;
+        lock.set_wake_ups(true)?;
+        Ok(Self { server, config, lock, socket: None, number: 0, is_lost: false })
+    }
+
+    fn acquire(&mut self, name: &str) -> Result<Token> {
+        let mut entropy = [0; 16];
+        getrandom::fill(&mut entropy).map_err(|error| error.to_string())?;
+        self.lock.acquire_named(now(), name, entropy, Wait::Forever)?;
+        self.is_lost = false;
+        loop {
+            match self.turn(Duration::from_secs(1), Instant::NEVER) {
+                Some(Event::Acquired { token, .. }) => return Ok(token),
+                Some(end @ (Event::Denied { .. } | Event::Lost { .. })) => {
+                    self.release()?;
+                    Err(format!("{name}: {end:?}"))?;
                 }
+                _ => {}
             }
-            Action::Close => socket = None,
-            Action::Warning(concern) => eprintln!("warning: {}", concern.text()),
-            Action::Error(error) => eprintln!("{error}"),
-            Action::Event(Event::Acquired { token: it, .. }) => (token, left) = (it.get(), ttl / 5),
-            Action::Event(end @ (Event::Stopping { .. } | Event::Lost { .. })) => {
-                println!("stop {name} {token}");
-                (left, result) = (0, Err(format!("{name}: {end:?}").into()));
-                lock.release(now());
+        }
+    }
+
+    /// Returns `false` if the lease was lost.
+    fn release(&mut self) -> Result<bool> {
+        self.lock.release(now());
+        let leave_by = now().checked_add(self.config.attempt_timeout()).unwrap_or(Instant::NEVER);
+        while self.turn(Duration::from_secs(1), leave_by) != Some(Event::Closed) {
+            if now() >= leave_by {
+                // If Redis is down, the cleanup takes a TTL. Close the socket and discard the lock.
+                *self = Self { is_lost: self.is_lost, ..Self::new(self.server, self.config)? };
+                break;
             }
-            Action::Event(end @ Event::Denied { .. }) => result = Err(format!("{end:?}").into()),
-            Action::Event(Event::Closed) => return result,
-            Action::Event(_) => {}
-            Action::Wait(until) => {
-                // The work. Each step checks the lease with a fresh reading of the clock.
-                for _ in (0..steps.min(left)).take_while(|_| !lock.should_stop(now())) {
-                    println!("step {name} {token}");
-                    sleep(Duration::from_millis(10));
-                    left -= 1;
+        }
+        Ok(!self.is_lost)
+    }
+
+    /// Polls until an event, or until it has waited once for at most `longest`.
+    fn turn(&mut self, longest: Duration, leave_by: Instant) -> Option<Event> {
+        let time_until = |at: Instant| at.min(leave_by).saturating_since(now());
+        loop {
+            match self.lock.poll(now()) {
+                Action::Connect { connection, by } => {
+                    self.socket = TcpStream::connect_timeout(&self.server, time_until(by)).ok();
+                    self.number = connection;
+                    match self.socket.as_ref().map(|socket| socket.set_nodelay(true)) {
+                        Some(Ok(())) => self.lock.connected(now(), connection),
+                        _ => self.lock.closed(now(), connection),
+                    }
                 }
-                if left == 0 && lock.held(now()).is_some() {
-                    lock.release(now());
+                Action::Send(bytes) => {
+                    if self.socket.as_mut().is_none_or(|socket| socket.write_all(bytes).is_err()) {
+                        self.lock.closed(now(), self.number);
+                    }
                 }
-                let longest = Duration::from_millis(if token == 0 { 1_000 } else { 1 });
-                let wait = until.map_or(longest, |at| at.saturating_since(now()).min(longest));
-                let Some(socket) = &mut socket else {
-                    sleep(wait);
-                    continue;
-                };
-                socket.set_read_timeout(Some(wait.max(Duration::from_micros(1))))?;
-                match socket.read(&mut buffer).map_err(|error| error.kind()) {
-                    Ok(length @ 1..) => lock.received(now(), number, &buffer[..length]),
-                    Err(ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
-                    _ => lock.closed(now(), number),
+                Action::Close => self.socket = None,
+                Action::Warning(concern) => eprintln!("warning: {}", concern.text()),
+                Action::Error(error) => eprintln!("{error}"),
+                Action::Event(event) => {
+                    self.is_lost |= matches!(event, Event::Lost { .. });
+                    return Some(event);
+                }
+                Action::Wait(until) => {
+                    self.receive(time_until(until.unwrap_or(Instant::NEVER)).min(longest));
+                    return None;
                 }
             }
         }
     }
-}
 
-fn main() -> Result<(), Box<dyn Error>> {
-    let args: Vec<String> = env::args().collect();
-    let [_, port, ttl, steps, names @ ..] = &*args else { Err("give PORT TTL_MS STEPS NAME...")? };
-    let server = SocketAddr::from(([127, 0, 0, 1], port.parse()?));
-    names.iter().try_for_each(|name| run(server, ttl.parse()?, steps.parse()?, name))
+    /// Waits in `read`, where a TLS stream would first return the bytes that it has buffered.
+    fn receive(&mut self, wait: Duration) {
+        let Some(socket) = &mut self.socket else { return sleep(wait) };
+        let mut buffer = [0; 16_384];
+        let limited = socket.set_read_timeout(Some(wait.max(Duration::from_micros(1))));
+        match limited.and_then(|()| socket.read(&mut buffer)).map_err(|error| error.kind()) {
+            Ok(length @ 1..) => self.lock.received(now(), self.number, &buffer[..length]),
+            Err(ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
+            _ => self.lock.closed(now(), self.number),
+        }
+    }
 }

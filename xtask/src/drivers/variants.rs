@@ -66,7 +66,7 @@ pub(super) const OTHERS: &[Variant] = &[
          "if (action == TENURE_ACTION_CONNECT && sock.fd >= 0) {
               tenure_redis_lock_connected(&lock, now(), number = value);
           } else if (action == TENURE_ACTION_CONNECT) {"),
-        ("<= 0) tenure_redis_lock_closed(", "<= 0) close(sock.fd), sock.fd = -1, tenure_redis_lock_closed("),
+        ("EAGAIN)) tenure_redis_lock_closed(", "EAGAIN)) close(sock.fd), sock.fd = -1, tenure_redis_lock_closed("),
     ]),
     variant("no check between steps", EXAMPLE, CLOCK, &[NO_CHECK]),
     variant("no stop", EXAMPLE, STOP, &[NO_STOP]),
