@@ -75,8 +75,8 @@ impl Mistake {
                  while it is polled."
             }
             Self::NoGrace => {
-                "no grace period.\nA step that begins just before the deadline ends after it. Stop at \
-                 Stopping, and keep the\ndefault grace period: in C that is TENURE_NEVER, not 0."
+                "no grace period.\nA step that begins just before the deadline ends after it. Keep \
+                 the default\ngrace period: in C that is TENURE_NEVER, not 0."
             }
             Self::KeptConnection => {
                 "a kept connection after a timeout.\nA late reply was taken for the reply to \

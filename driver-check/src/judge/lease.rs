@@ -29,7 +29,7 @@ pub(crate) struct Lease {
     pub(crate) expires: Millis,
     pub(crate) released: Option<Millis>,
     pub(crate) steps: u64,
-    /// How many steps were printed with less than [`SHORTEST_GRACE`] left.
+    /// How many steps depended on a renewal that came with less than [`SHORTEST_GRACE`] left.
     pub(crate) steps_without_grace: u64,
     /// When its first `stop` was read.
     pub(crate) stopped: Option<Millis>,
@@ -40,6 +40,8 @@ pub(crate) struct Lease {
 #[derive(Default)]
 pub(super) struct Timing {
     steps_after_stop: u64,
+    /// When the lease would have ended without its first renewal in the grace period.
+    late_renewal: Option<Millis>,
     /// When the excused late step was read.
     excused: Option<Millis>,
     /// The `not_before` of the last read, and the number of steps in it.
@@ -55,11 +57,20 @@ impl Lease {
         format!("process {}, with token {} of lock {},", self.process, self.token, self.name)
     }
 
+    /// Records a renewal whose reply is delivered after `now`.
+    pub(super) fn renew(&mut self, now: Millis, expires: Millis) {
+        if now + SHORTEST_GRACE >= self.expires {
+            self.timing.late_renewal.get_or_insert(self.expires);
+        }
+        self.expires = self.expires.max(expires);
+    }
+
     /// Counts a step that was printed between `not_before` and `now`.
     pub(super) fn count_step(&mut self, not_before: Millis, now: Millis) -> Outcome {
-        let Timing { steps_after_stop, last_read, .. } = &mut self.timing;
+        let Timing { steps_after_stop, last_read, late_renewal, .. } = &mut self.timing;
         self.steps += 1;
-        self.steps_without_grace += u64::from(not_before + SHORTEST_GRACE > self.expires);
+        self.steps_without_grace +=
+            u64::from(late_renewal.is_some_and(|end| not_before > end + RELAY));
         *steps_after_stop += u64::from(self.stopped.is_some());
         *last_read = (not_before, if last_read.0 == not_before { last_read.1 + 1 } else { 1 });
         let (mistake, text) = if self.granted > self.expires {

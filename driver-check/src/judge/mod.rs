@@ -189,7 +189,7 @@ impl Judge {
     fn replied(&mut self, now: Millis, process: ProcessId, request: Request, reply: &str) {
         let expires = request.seen + self.ttl;
         if let ("renewed", Some(lease)) = (reply, self.lease_of(&request)) {
-            lease.expires = lease.expires.max(expires);
+            lease.renew(now, expires);
         } else if let Some(Ok(token)) = reply.strip_prefix("granted ").map(str::parse)
             && self.find(process, &request.name, token).is_none()
         {

@@ -45,24 +45,26 @@ pub(super) fn stopped_server(world: &mut World<'_>) -> Outcome {
     recovery(world, WAITER, lease)
 }
 
-/// A busy machine can delay a step or a stop, so this is repeated until the result is clear.
+/// A program may work in the grace period, but no renewal can save its lease then. On a busy machine
+/// the reply can miss the deadline, so this is repeated unless the program stops early.
 pub(super) fn grace_period(world: &mut World<'_>) -> Outcome {
     let mut index = start_holder(world, 1, 1)?;
-    for _ in 0..8 {
-        drop_requests(world, HOLDER);
-        end_of_work(world, index)?;
-        let lease = &world.judge.leases[index];
-        if lease.stopped.is_some_and(|at| at + 3 * SHORTEST_GRACE < lease.expires) {
+    for _ in 0..4 {
+        world.act("delays the replies to", HOLDER).withhold = true;
+        let end = world.judge.leases[index].expires;
+        world.run_for(end.saturating_sub(world.now() + SHORTEST_GRACE))?;
+        if world.judge.leases[index].stopped.is_some_and(|at| at + 3 * SHORTEST_GRACE < end) {
             break;
         }
-        if world.judge.leases.iter().filter(|it| it.steps_without_grace > 1).count() > 1 {
+        world.act("delivers all replies to", HOLDER).withhold = false;
+        end_of_work(world, index)?;
+        let lease = &world.judge.leases[index];
+        if lease.steps_without_grace > 1 {
             return Mistake::NoGrace.found(format!(
-                "{} began steps in the last {SHORTEST_GRACE} ms of a lease that ended at {} ms",
-                lease.describe(),
-                lease.expires
+                "{} still accepted a renewal {SHORTEST_GRACE} ms before its lease ended at {end} ms",
+                lease.describe()
             ));
         }
-        cut(world, HOLDER);
         recovery(world, HOLDER, index)?;
         index = world.judge.leases.iter().rposition(|it| it.steps > 0).unwrap_or(index);
         // A first grant's deadline counts from before the connect, which the check cannot see.
