@@ -64,9 +64,11 @@ pub(crate) fn flash(figures: &mut String) -> Result<()> {
         let stack = stack.map_or_else(|| "not run".into(), |bytes| format!("{:.1}", kib(bytes)));
         writeln!(figures, "| {title} | {flash:.1} | {ram:.1} | {stack} |")?;
     }
-    let [used, _] = c::firmware::measure(Compiler::find())?;
-    let [flash, ram, stack] = [used.flash, used.ram, used.stack].map(kib);
-    writeln!(figures, "| A lock in C | {flash:.1} | {ram:.1} | {stack:.1} |")?;
+    let titles = ["A lock in C", "**Tenure's own share** of that"];
+    for (title, used) in titles.iter().zip(c::firmware::measure(Compiler::find())?) {
+        let [flash, ram, stack] = [used.flash, used.ram, used.stack].map(kib);
+        writeln!(figures, "| {title} | {flash:.1} | {ram:.1} | {stack:.1} |")?;
+    }
     print!("{figures}");
     Ok(())
 }
