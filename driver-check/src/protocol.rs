@@ -1,7 +1,7 @@
 //! Recognises Tenure's commands and their replies in Redis traffic.
 
 use tenure_dialects::redis::{
-    is_reserved,
+    Answer, batch, is_reserved,
     resp::{self, Value},
     settings::QUERIES,
 };
@@ -10,7 +10,7 @@ use crate::event::{Millis, Request, Verb, escaped};
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Command {
-    /// One request for a lock, or a batch of renewals.
+    /// One request for a lock, or a batch of them.
     Script(Vec<Request>),
     /// The query of the self-check with this index.
     SelfCheck(usize),
@@ -60,6 +60,14 @@ impl Command {
             ([key, counter], Some(_)) if is_reserved(counter) => {
                 vec![request(Verb::Acquire, key, args)?]
             }
+            ([counter, keys @ ..], None) if is_reserved(counter) && !keys.is_empty() => {
+                let requests =
+                    keys.iter().zip(args.get(2..)?.chunks(2)).map(|(key, args)| match ttl(args)? {
+                        0 => request(Verb::Release, key, &args[..1]),
+                        _ => request(Verb::Acquire, key, args),
+                    });
+                requests.collect::<Option<_>>()?
+            }
             ([key], None) => vec![request(Verb::Release, key, args)?],
             (_, Some(_)) if args.len() == 2 * keys.len() => {
                 let pairs = keys.iter().zip(args.chunks(2));
@@ -100,7 +108,10 @@ pub(crate) fn reply(value: Value<'_>, index: usize) -> String {
     match text.get(index).filter(|_| text.iter().all(|letter| b"kgf".contains(letter))) {
         Some(b'k') => "renewed".into(),
         Some(_) => "not renewed".into(),
-        None => escaped(text),
+        None => match batch::replies(text).nth(index).flatten() {
+            Some(Answer::Text(reply)) => escaped(reply),
+            _ => "failed".into(),
+        },
     }
 }
 
@@ -122,6 +133,18 @@ mod tests {
         let second = &batch.requests()[1];
         assert_eq!((&*second.name, &*second.nonce, second.ttl), ("b", &*two, Some(20)));
         assert_eq!([0, 1].map(|at| reply(Value::Text(b"gk"), at)), ["not renewed", "renewed"]);
+    }
+
+    #[test]
+    fn a_batch_of_acquires_and_releases_has_a_reply_for_each() {
+        let nonce = "1".repeat(32);
+        let line =
+            format!("EVALSHA hash 3 __tenure:1:token a b free counter {nonce} 0 {nonce} 20\n");
+        let batch = Command::take(&mut line.into(), 0).unwrap();
+        let requests: Vec<_> =
+            batch.requests().iter().map(|it| (it.verb, &*it.name, it.ttl)).collect();
+        assert_eq!(requests, [(Verb::Release, "a", None), (Verb::Acquire, "b", Some(20))]);
+        assert_eq!([0, 1].map(|at| reply(Value::Text(b",granted 7"), at)), ["failed", "granted 7"]);
     }
 
     #[test]
