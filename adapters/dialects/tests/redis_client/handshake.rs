@@ -2,7 +2,10 @@
 
 use tenure_dialects::redis::client::{Action, Options};
 
-use super::{Host, bulk, server::Server};
+use super::{
+    Host, bulk,
+    server::{Server, take_command},
+};
 
 /// Every way to hide settings that still leaves one source for each.
 const PARTLY_HIDDEN: [&[&str]; 5] = [&[], &["CONFIG"], &["HELLO"], &["CONFIG", "HELLO"], &["INFO"]];
@@ -35,8 +38,11 @@ fn every_connection_refuses_an_unsafe_server_through_any_source() {
         (Server { mode: "cluster", ..Server::SAFE }, "cluster"),
     ] {
         let cases = PARTLY_HIDDEN.into_iter().flat_map(|hidden| refusals.map(|it| (hidden, it)));
-        let no_sections = (&["CONFIG", "HELLO", "INFO "][..], "-ERR syntax error\r\n");
-        for (hidden, refusal) in cases.chain([no_sections]) {
+        let sections: [&[_]; 2] =
+            [&["CONFIG", "HELLO", "INFO "], &["CONFIG", "HELLO", "INFO m", "INFO s", "INFO c"]];
+        for (hidden, refusal) in
+            cases.chain(sections.map(|it| (it, "-ERR unsupported section\r\n")))
+        {
             let mut later = Host::ready();
             later.answer("EVALSHA", "-READONLY no\r\n");
             later.wake();
@@ -106,6 +112,30 @@ fn a_reply_that_stops_part_way_is_reported_as_such() {
             host.wake();
             let text = if is_closed { "ended part-way" } else { "stopped part-way" };
             assert!(host.log.contains(text), "{}", host.log);
+        }
+    }
+}
+
+#[test]
+fn a_line_that_loses_replies_while_the_host_writes_gets_one_command_at_a_time() {
+    for (policy, outcome) in [("noeviction", "Acquired"), ("allkeys-lru", "allkeys-lru")] {
+        // The line keeps only this many of the bytes that arrive too early.
+        for capacity in 0..64 {
+            let (mut host, mut opened) = (Host::new("job", Options::new()), 0);
+            while !host.log.contains(outcome) {
+                assert!(host.socket <= 3, "{capacity}: {}", host.log);
+                if opened != host.socket {
+                    opened = host.socket;
+                    host.open();
+                }
+                let mut replies = String::new();
+                while let Some(command) = take_command(&mut host.sent) {
+                    replies.truncate(capacity);
+                    let reply = Server { policy, ..Server::SAFE }.reply(&command);
+                    replies += &reply.unwrap_or_else(|| bulk("granted 7"));
+                }
+                if replies.is_empty() { host.wake() } else { host.receive(&replies) }
+            }
         }
     }
 }

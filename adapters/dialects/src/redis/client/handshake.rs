@@ -33,7 +33,7 @@ const INFO_MEMORY: Commands = 1 << 8;
 const INFO_PERSISTENCE: Commands = 1 << 9;
 const INFO_SERVER: Commands = 1 << 10;
 const INFO_CLUSTER: Commands = 1 << 11;
-/// For a server that has `INFO`, but no sections.
+/// For a server that has `INFO`, but not all of its sections.
 const INFO_ALL: Commands = 1 << 12;
 
 const ALWAYS: Commands =
@@ -49,6 +49,8 @@ pub struct Handshake<T> {
     /// The commands of all pipelines on this socket.
     requested: Commands,
     is_info_refused: bool,
+    /// How many handshakes in a row got damaged replies. See [`Self::is_sequential`].
+    damaged: u8,
     /// The field of `HELLO` whose value comes next.
     field: Field,
     settings: Settings,
@@ -75,6 +77,7 @@ impl<T: AsRef<[u8]>> Handshake<T> {
             pending: ALWAYS,
             requested: 0,
             is_info_refused: false,
+            damaged: 0,
             field: Field::Other,
             settings: Settings::default(),
             accepted: None,
@@ -83,6 +86,12 @@ impl<T: AsRef<[u8]>> Handshake<T> {
 
     pub(super) fn warning(&self) -> Option<Concern> {
         self.accepted.and_then(|(settings, reported)| settings.concerns().nth(reported))
+    }
+
+    /// Returns whether to send one command at a time from now on. A half-duplex line, or a UART
+    /// without a buffer, loses the replies that arrive while the host is still writing.
+    const fn is_sequential(&self) -> bool {
+        self.damaged >= 2
     }
 
     /// Redis 6 takes only one argument for `CONFIG GET` and for `INFO`.
@@ -134,10 +143,13 @@ impl<T: AsRef<[u8]>> Handshake<T> {
             | unless(settings.append_only.is_some(), INFO_PERSISTENCE);
         // All four sections together could exceed 4 KiB.
         let sections = if mode == 0 { storage } else { mode };
-        if sections == 0 || self.is_info_refused || self.requested & INFO_ALL != 0 {
-            return 0;
+        if self.is_info_refused || self.requested & INFO_ALL != 0 {
+            0
+        } else if sections != 0 && settings.has_info {
+            sections
+        } else {
+            unless(settings.is_single_server() && settings.knows_policy(), INFO_ALL)
         }
-        if settings.has_info { sections } else { INFO_ALL }
     }
 }
 
@@ -168,6 +180,9 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
     }
 
     fn encode(&self, from: usize, buffer: &mut [u8]) -> (usize, usize) {
+        if self.is_sequential() {
+            return self.encode_one(first(self.pending), from, buffer);
+        }
         let (mut rest, mut length, mut total) = (self.pending, 0_usize, 0_usize);
         while rest != 0 {
             let space = buffer.get_mut(length..).unwrap_or_default();
@@ -196,13 +211,13 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         let command = first(self.pending);
         match (command, piece.kind, piece.index) {
             (_, Kind::Error, 0) => {
-                let is_unavailable = is_unavailable(text);
                 let is_required = command == LOGIN
-                    || (command == SELECT && (self.options.database != 0 || !is_unavailable));
+                    || (command == SELECT && (self.options.database != 0 || !is_unavailable(text)));
                 if is_required || self.settings.read_error(text).is_err() {
                     return Err(Error::server(text));
                 }
-                self.is_info_refused |= command == INFO_REPLICATION && is_unavailable;
+                self.is_info_refused |=
+                    command == INFO_REPLICATION && ErrorReply::read(text).is_permission_denied();
             }
             (LOGIN | SELECT, Kind::Text, 0) if text == b"OK" => {}
             (LOGIN | SELECT, ..) => return Err(Error::Garbled),
@@ -224,7 +239,10 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         }
         if self.pending != command {
             self.pending ^= command;
-            return Ok(false);
+            return Ok(self.is_sequential());
+        }
+        if !self.is_sequential() {
+            self.damaged = 0;
         }
         if self.settings.layout() != Layout::Standalone {
             return Err(Error::Cluster);
@@ -238,6 +256,10 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
             self.accepted = Some((self.settings, 0));
         }
         Ok(true)
+    }
+
+    fn note_damage(&mut self) {
+        self.damaged = self.damaged.saturating_add((!self.is_done()).into());
     }
 
     fn password(&self) -> Option<&[u8]> {

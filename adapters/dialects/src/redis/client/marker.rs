@@ -112,6 +112,10 @@ impl<S: Setup> Setup for Marked<S> {
         Ok(true)
     }
 
+    fn note_damage(&mut self) {
+        self.inner.note_damage();
+    }
+
     fn password(&self) -> Option<&[u8]> {
         self.inner.password()
     }

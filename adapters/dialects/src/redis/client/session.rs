@@ -127,6 +127,9 @@ impl<S: Setup> Session<S> {
             self.withdraw();
         }
         if has_passed(self.step_deadline) {
+            if self.has_part {
+                self.setup.note_damage();
+            }
             match (&mut self.connect_timeout, is_connecting) {
                 (ConnectTimeout::Fixed(_), true) => self.fail(error, 0),
                 // In the other cases, a request that still has time waits for the next socket.
@@ -400,6 +403,9 @@ impl<S: Setup> Session<S> {
 
     /// Fails the request, and ends the socket unless the error is one that a new socket cannot cure.
     pub(super) fn fail(&mut self, error: Error<'static>, text_length: usize) {
+        if matches!(error, Error::Garbled) {
+            self.setup.note_damage();
+        }
         let refused = |permanent| Some(Failure::Refused { permanent, retry_after: None });
         let (refusal, keeps_socket) = match error {
             Error::Server { reply, .. } => {

@@ -55,6 +55,9 @@ pub trait Setup {
         Err(Error::Garbled)
     }
 
+    /// Records that a reply was garbled, or stopped part-way.
+    fn note_damage(&mut self) {}
+
     /// Prepares for an error that comes unasked. Returns `false` if none can come now.
     fn expect_refusal(&mut self) -> bool {
         false

@@ -168,6 +168,10 @@ impl<T: AsRef<[u8]>> Setup for WakeUps<T> {
         self.handshake.expect_refusal()
     }
 
+    fn note_damage(&mut self) {
+        self.handshake.note_damage();
+    }
+
     fn password(&self) -> Option<&[u8]> {
         self.handshake.password()
     }
