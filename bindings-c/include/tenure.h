@@ -822,6 +822,7 @@ tenure_result tenure_redis_lock_set_drift(tenure_redis_lock *lock,
                                           uint32_t ppm);
 
 // Sets how long to wait for the reply to one request. The default is a sixth of the TTL, up to 5 s.
+// tenure_redis_lock_init() checks the grace period against that default.
 //
 // Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED,
 // TENURE_ERROR_ATTEMPT_TIMEOUT for 0, and TENURE_ERROR_NO_ROOM_TO_RENEW if two attempts to renew would
@@ -871,7 +872,7 @@ tenure_result tenure_redis_lock_acquire_named(tenure_redis_lock *lock,
                                               const uint8_t *entropy,
                                               uint64_t until);
 
-// Releases the lock, or stops waiting for it. Poll until TENURE_ACTION_FINISHED to complete that. It
+// Releases the lock, or stops waiting for it. Then poll, as TENURE_ACTION_FINISHED describes. It
 // does nothing if the lease has already ended.
 tenure_result tenure_redis_lock_release(tenure_redis_lock *lock,
                                         uint64_t now);

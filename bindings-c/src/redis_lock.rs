@@ -142,6 +142,7 @@ pub unsafe extern "C" fn tenure_redis_lock_set_drift(
 }
 
 /// Sets how long to wait for the reply to one request. The default is a sixth of the TTL, up to 5 s.
+/// tenure_redis_lock_init() checks the grace period against that default.
 ///
 /// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED,
 /// TENURE_ERROR_ATTEMPT_TIMEOUT for 0, and TENURE_ERROR_NO_ROOM_TO_RENEW if two attempts to renew would
@@ -239,7 +240,7 @@ pub unsafe extern "C" fn tenure_redis_lock_acquire_named(
     })
 }
 
-/// Releases the lock, or stops waiting for it. Poll until TENURE_ACTION_FINISHED to complete that. It
+/// Releases the lock, or stops waiting for it. Then poll, as TENURE_ACTION_FINISHED describes. It
 /// does nothing if the lease has already ended.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_redis_lock_release(

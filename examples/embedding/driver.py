@@ -45,7 +45,7 @@ def receive(sock: socket.socket, number: int, wait: float) -> None:
     sock.settimeout(wait)
     try:
         data = sock.recv(16384)
-    except TimeoutError:
+    except socket.timeout:
         return
     if not data:
         raise ConnectionResetError

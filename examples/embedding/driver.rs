@@ -84,13 +84,16 @@ impl Client {
     fn release(&mut self) -> Result<bool> {
         self.lock.release(now());
         let leave_by = now().checked_add(self.config.attempt_timeout()).unwrap_or(Instant::NEVER);
-        while self.turn(Duration::from_secs(1), leave_by) != Some(Event::Closed) {
-            if now() >= leave_by {
-                // If Redis is down, the cleanup takes a TTL. Close the socket and discard the lock.
-                *self = Self { is_lost: self.is_lost, ..Self::new(self.server, self.config)? };
-                break;
+        loop {
+            let is_late = now() >= leave_by;
+            match self.turn(Duration::from_secs(1), leave_by) {
+                Some(Event::Closed) => return Ok(!self.is_lost),
+                None if is_late => break,
+                _ => {}
             }
         }
+        // If Redis is down, the cleanup takes a TTL. Close the socket and discard the lock.
+        *self = Self { is_lost: self.is_lost, ..Self::new(self.server, self.config)? };
         Ok(!self.is_lost)
     }
 

@@ -183,6 +183,9 @@ impl<T: AsRef<[u8]>> Lock<T> {
 
     /// Releases the lock, or stops waiting for it. Poll until [`Event::Closed`] to complete that. It
     /// does nothing if the lease has already ended.
+    ///
+    /// If the server is down, `Closed` can take a TTL. After one attempt timeout, close the socket and
+    /// drop the lock instead.
     pub fn release(&mut self, now: Instant) {
         // The lease must learn first that nothing was sent, or it would connect only to release.
         self.has_withdrawn |= self.connection.withdraw();
