@@ -42,7 +42,11 @@ impl Sabotage {
         for test in mutants.iter().filter_map(|mutant| mutant.test.as_deref()) {
             let (file, name) = test.split_once("::").context("a test is `file::name`")?;
             let name = name.rsplit("::").next().unwrap_or(name);
-            has_test(&format!("core/tests/{file}.rs"), name)?;
+            let path = match file {
+                "redis_client" => "adapters/dialects/tests/redis_client/mod.rs".to_owned(),
+                _ => format!("core/tests/{file}.rs"),
+            };
+            has_test(&path, name)?;
         }
         Ok(Self { origin: transcript.origin, kills })
     }
