@@ -874,8 +874,7 @@ tenure_result tenure_redis_lock_acquire_named(tenure_redis_lock *lock,
 
 // Releases the lock, or stops waiting for it. Then poll, as TENURE_ACTION_FINISHED describes. It
 // does nothing if the lease has already ended.
-tenure_result tenure_redis_lock_release(tenure_redis_lock *lock,
-                                        uint64_t now);
+tenure_result tenure_redis_lock_release(tenure_redis_lock *lock, uint64_t now);
 
 // Reports that the socket numbered `connection` is ready for writing.
 tenure_result tenure_redis_lock_connected(tenure_redis_lock *lock,
