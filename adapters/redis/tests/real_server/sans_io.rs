@@ -33,6 +33,7 @@ impl Host {
     }
 
     /// Polls until an event, or else reads once.
+    #[expect(clippy::unwrap_in_result, reason = "a test may panic")]
     fn step(&mut self) -> Option<Event> {
         let mut unsent = Vec::new();
         loop {
