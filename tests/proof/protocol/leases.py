@@ -262,7 +262,7 @@ class Leases(Model[State]):
         return Step(guard, s._replace(deadline=s.deadline.set(client, to=deadline)))
 
     def end(self, s: State) -> Step[State]:
-        """The client gives up the nonce for good, for any reason."""
+        """The client abandons the nonce permanently, for any reason."""
         client = FreshConst(Attempt)
         guard = [s.phase(client) != DETACHED]
         return Step(guard, s._replace(phase=s.phase.set(client, to=ENDED)))
