@@ -8,6 +8,7 @@ extern crate std;
 
 pub mod azure_blob;
 mod compact;
+pub mod endpoint;
 pub mod etcd;
 mod http;
 mod json;
