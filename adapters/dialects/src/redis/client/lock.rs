@@ -206,6 +206,13 @@ impl<T: AsRef<[u8]>> Lock<T> {
         until.saturating_since(now) <= self.lease.config().grace()
     }
 
+    /// Returns whether a renewal or the release has found the lease gone, even if the release is still
+    /// unanswered. For `tenure-lite`; not a stable API.
+    #[doc(hidden)]
+    pub const fn found_gone(&self) -> bool {
+        self.is_gone || self.lease.release_found_gone()
+    }
+
     /// See [`Connection::connected`].
     pub fn connected(&mut self, now: Instant, connection: u32) {
         self.connection.connected(now, connection);
@@ -245,9 +252,7 @@ impl<T: AsRef<[u8]>> Lock<T> {
                 (self.is_waiting, self.connection.wake_ups().is_wanted) = (false, false);
             }
             match output {
-                Output::Event { event: Event::Released { .. }, .. }
-                    if self.is_gone || self.lease.release_found_gone() =>
-                {
+                Output::Event { event: Event::Released { .. }, .. } if self.found_gone() => {
                     return Action::Event(Event::Lost { reason: LossReason::Gone });
                 }
                 Output::Event { event: Event::Denied { .. }, .. } if self.has_withdrawn => {

@@ -1,0 +1,44 @@
+use alloc::boxed::Box;
+use core::{pin::Pin, task::Context, time::Duration};
+
+use tenure_core::Instant;
+
+use crate::host::Host;
+
+/// Timers may stop during a suspend, so the clock is read at least this often.
+const LONGEST_SLEEP: Duration = Duration::from_secs(1);
+
+/// A sleep, and the instant at which it should end.
+pub(crate) struct Alarm<H: Host>(Option<(Instant, Pin<Box<H::Sleep>>)>);
+
+impl<H: Host> Alarm<H> {
+    pub(crate) const fn new() -> Self {
+        Self(None)
+    }
+
+    /// Wakes the task at `until` or earlier.
+    pub(crate) fn wake_by(&mut self, until: Instant, host: &H, cx: &mut Context<'_>) {
+        let now = host.now();
+        if let Some((end, sleep)) = &mut self.0
+            && now < *end
+            && *end <= until
+            && sleep.as_mut().poll(cx).is_pending()
+        {
+            return;
+        }
+        self.0 = None;
+        let duration = until.saturating_since(now).min(LONGEST_SLEEP);
+        if !duration.is_zero() {
+            let mut sleep = Box::pin(host.sleep(duration));
+            if sleep.as_mut().poll(cx).is_pending() {
+                self.0 = Some((after(now, duration), sleep));
+                return;
+            }
+        }
+        cx.waker().wake_by_ref();
+    }
+}
+
+pub(crate) fn after(now: Instant, duration: Duration) -> Instant {
+    now.checked_add(duration).unwrap_or(Instant::NEVER)
+}

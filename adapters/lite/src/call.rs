@@ -1,0 +1,222 @@
+//! Drives one lease and its work: acquire, work, release.
+
+use alloc::{string::String, sync::Arc};
+use core::{
+    future::poll_fn,
+    pin::pin,
+    task::{Context, Poll},
+};
+
+use tenure_core::{Basis, DenyReason, Event, Held, Instant, LeaseConfig, LossReason, Wait};
+
+use crate::{
+    alarm::{Alarm, after},
+    error::Error,
+    guard::{Grant, Guard},
+    host::Host,
+    store::{Step, Store},
+};
+
+/// How many steps one poll takes, so that a stream that is always ready cannot block the executor.
+const STEPS_PER_POLL: usize = 64;
+
+/// The state that outlasts a call.
+pub(crate) struct Client<H, S> {
+    pub(crate) host: H,
+    pub(crate) store: S,
+    /// Whether an acquire has not reached [`Event::Closed`], so that it may have left a lease behind.
+    is_active: bool,
+    grant: Option<Arc<Grant>>,
+}
+
+impl<H: Host, S: Store> Client<H, S> {
+    pub(crate) const fn new(host: H, store: S) -> Self {
+        Self { host, store, is_active: false, grant: None }
+    }
+
+    /// Leaves any lease to expire.
+    pub(crate) fn reset(&mut self) {
+        self.store.reset();
+        self.is_active = false;
+    }
+
+    fn stop_guards(&mut self) {
+        if let Some(grant) = self.grant.take() {
+            grant.set_stop_time(Instant::ZERO);
+        }
+    }
+}
+
+pub(crate) struct Call<'a, H: Host, S: Store> {
+    client: &'a mut Client<H, S>,
+    config: LeaseConfig,
+    alarm: Alarm<H>,
+    /// The last failure of a request, until the lease is granted or has recovered.
+    cause: Option<String>,
+    /// The denial or the loss.
+    error: Option<Error>,
+}
+
+impl<'a, H: Host, S: Store> Call<'a, H, S> {
+    pub(crate) const fn new(client: &'a mut Client<H, S>, config: LeaseConfig) -> Self {
+        Self { client, config, alarm: Alarm::new(), cause: None, error: None }
+    }
+
+    pub(crate) async fn run<F: Future>(
+        mut self,
+        name: &str,
+        wait: Wait,
+        work: impl FnOnce(Guard<H>) -> F,
+    ) -> Result<F::Output, Error> {
+        if self.client.is_active {
+            self.release_previous(wait).await;
+        }
+        self.client.store.acquire(&self.client.host, self.config, name, wait)?;
+        self.client.is_active = true;
+        let result = self.work(work).await;
+        self.release();
+        let limit = self.attempt_deadline();
+        // A loss is returned at once, so that the caller can stop what the work has started.
+        self.close(limit, |call| matches!(call.error, Some(Error::Lost { .. }))).await;
+        match self.error.take() {
+            Some(error) => Err(error),
+            None if self.client.store.found_gone() => {
+                Err(Error::Lost { reason: LossReason::Gone, cause: None })
+            }
+            None => result,
+        }
+    }
+
+    /// Releases what a dropped call, a loss or an unconfirmed release has left.
+    async fn release_previous(&mut self, wait: Wait) {
+        let (now, mut limit) = (self.client.host.now(), self.attempt_deadline());
+        if let Wait::Until(timeout) = wait {
+            limit = limit.min(after(now, timeout.saturating_since(now) / 2));
+        }
+        self.release();
+        self.close(limit, |_| false).await;
+        if self.client.is_active {
+            self.client.reset();
+        }
+        (self.error, self.cause) = (None, None);
+    }
+
+    /// Waits for the grant, and polls the work while the lease is valid. The work is dropped on return.
+    async fn work<F: Future>(
+        &mut self,
+        work: impl FnOnce(Guard<H>) -> F,
+    ) -> Result<F::Output, Error> {
+        let (mut start, mut running) = (Some(work), pin!(None));
+        poll_fn(|cx| {
+            let until = self.drive(cx);
+            if let Some(error) = &self.error {
+                return Poll::Ready(Err(error.clone()));
+            }
+            if start.is_some()
+                && let Some(grant) = self.valid_grant()
+            {
+                let guard = Guard { host: self.client.host.clone(), grant: Arc::clone(grant) };
+                running.set(start.take().map(|work| work(guard)));
+            }
+            if self.valid_grant().is_some()
+                && let Some(work) = running.as_mut().as_pin_mut()
+                && let Poll::Ready(value) = work.poll(cx)
+            {
+                return Poll::Ready(Ok(value));
+            }
+            self.alarm.wake_by(until, &self.client.host, cx);
+            Poll::Pending
+        })
+        .await
+    }
+
+    /// Reads the clock, and returns the grant if the lease is valid. It also updates the guards.
+    fn valid_grant(&self) -> Option<&Arc<Grant>> {
+        let Client { host, store, grant: Some(grant), .. } = &*self.client else { return None };
+        let Held { basis: Basis::Term { until }, .. } = store.held(host.now())? else {
+            return None;
+        };
+        let stop_time = until.saturating_since(Instant::ZERO).saturating_sub(self.config.grace());
+        grant.set_stop_time(after(Instant::ZERO, stop_time));
+        Some(grant)
+    }
+
+    fn release(&mut self) {
+        self.client.stop_guards();
+        self.client.store.release(self.client.host.now());
+    }
+
+    fn attempt_deadline(&self) -> Instant {
+        after(self.client.host.now(), self.config.attempt_timeout())
+    }
+
+    /// Waits for [`Event::Closed`], until `limit` or until `gives_up`.
+    async fn close(&mut self, limit: Instant, gives_up: fn(&Self) -> bool) {
+        poll_fn(|cx| {
+            let until = self.drive(cx);
+            if !self.client.is_active || gives_up(self) || self.client.host.now() >= limit {
+                return Poll::Ready(());
+            }
+            self.alarm.wake_by(until.min(limit), &self.client.host, cx);
+            Poll::Pending
+        })
+        .await;
+    }
+
+    /// Runs the store until it waits, and returns when to run it again. It stops at a loss, so that
+    /// the work is dropped before a release is sent.
+    fn drive(&mut self, cx: &mut Context<'_>) -> Instant {
+        for _ in 0..STEPS_PER_POLL {
+            if !self.client.is_active {
+                break;
+            }
+            match self.client.store.step(&self.client.host, cx) {
+                Step::Continue => {}
+                Step::Failed(message) => {
+                    if self.cause.as_ref() != Some(&message) {
+                        self.client.host.warn(&message);
+                    }
+                    self.cause = Some(message);
+                }
+                Step::Event(Event::Lost { reason }) => {
+                    self.client.stop_guards();
+                    self.error = Some(Error::Lost { reason, cause: self.cause.clone() });
+                    break;
+                }
+                Step::Event(event) => self.handle(event),
+                Step::Wait(until) => return until.unwrap_or(Instant::NEVER),
+            }
+        }
+        Instant::ZERO
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "guards follow the deadline, not events")]
+    fn handle(&mut self, event: Event) {
+        match event {
+            Event::Acquired { token, .. } => {
+                self.client.grant = Some(Arc::new(Grant::new(token, self.client.store.proof())));
+                self.cause = None;
+            }
+            Event::Recovered { .. } => self.cause = None,
+            Event::Denied { reason: DenyReason::Busy } => self.error = Some(Error::Busy),
+            Event::Denied { reason } => {
+                self.error = Some(Error::Denied { reason, cause: self.cause.clone() });
+            }
+            Event::TokenWentBack { seen, got } => self.client.host.warn(&format_args!(
+                "the store granted token {got} after {seen}, so it has lost data, and a fence may \
+                 reject this holder"
+            )),
+            Event::Closed => self.client.is_active = false,
+            _ => {}
+        }
+    }
+}
+
+impl<H: Host, S: Store> Drop for Call<'_, H, S> {
+    fn drop(&mut self) {
+        self.client.stop_guards();
+        if self.client.is_active {
+            self.client.store.disconnect(self.client.host.now());
+        }
+    }
+}

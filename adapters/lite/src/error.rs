@@ -1,0 +1,67 @@
+use alloc::string::{String, ToString as _};
+use core::{error, fmt};
+
+use tenure_core::{DenyReason, Failure, LossReason};
+
+/// Why a call did not return its work's value. Only with [`Lost`](Self::Lost) may the work have run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Error {
+    /// Another client held the lock for as long as the caller waited.
+    Busy,
+    /// The lock was not acquired for another reason.
+    #[non_exhaustive]
+    Denied {
+        /// The reason.
+        reason: DenyReason,
+        /// The last failure of a request.
+        cause: Option<String>,
+    },
+    /// The lease ended before the work did, so another holder may have overlapped with it.
+    #[non_exhaustive]
+    Lost {
+        /// The reason.
+        reason: LossReason,
+        /// The last failure of a request.
+        cause: Option<String>,
+    },
+    /// The name, the address, the configuration or the host's entropy is invalid.
+    Invalid(String),
+}
+
+impl Error {
+    pub(crate) fn invalid(why: impl fmt::Display) -> Self {
+        Self::Invalid(why.to_string())
+    }
+}
+
+impl fmt::Display for Error {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "these stores give no other reasons")]
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (what, why, cause) = match self {
+            Self::Busy => return f.write_str("another client holds the lock"),
+            Self::Invalid(why) => return f.write_str(why),
+            Self::Denied { reason, cause } => {
+                let why = match reason {
+                    DenyReason::Failed(Failure::Refused { .. }) => "the request was refused",
+                    DenyReason::TooLate => "the grant came too late to be used",
+                    DenyReason::ClockWentBack => "the clock went backwards",
+                    _ => "the store did not answer",
+                };
+                ("the lock was not acquired", why, cause)
+            }
+            Self::Lost { reason, cause } => {
+                let why = match reason {
+                    LossReason::Gone => "the store does not have it",
+                    LossReason::ClockWentBack => "the clock went backwards",
+                    _ => "its deadline passed without a renewal",
+                };
+                ("the lease was lost", why, cause)
+            }
+        };
+        write!(f, "{what}, because {why}")?;
+        cause.iter().try_for_each(|cause| write!(f, ": {cause}"))
+    }
+}
+
+impl error::Error for Error {}

@@ -1,0 +1,126 @@
+use alloc::string::String;
+use core::{cmp, fmt, time::Duration};
+
+use tenure_core::{Assurance, LeaseConfig, LeaseConfigBuilder, Wait, Waiting};
+
+use crate::{
+    alarm::after,
+    call::{Call, Client},
+    endpoint::Endpoint,
+    error::Error,
+    guard::Guard,
+    host::Host,
+    post::Post,
+    redis::{Redis, RedisOptions},
+    store::Store,
+    stream::Connect,
+};
+
+/// A client of one store, which holds one lock at a time. Creating it does no I/O.
+pub struct Locks<H, S> {
+    client: Client<H, S>,
+    settings: LeaseConfigBuilder,
+}
+
+impl<H: Host, C: Connect> Locks<H, Redis<C>> {
+    /// Creates a client of one Redis server.
+    pub fn redis(host: H, options: RedisOptions, connect: C) -> Self {
+        let client = Client::new(host, Redis::new(options, connect));
+        Self { client, settings: LeaseConfig::builder() }
+    }
+
+    /// Replaces the password for later connections.
+    pub fn set_password(&mut self, password: impl Into<String>) {
+        self.client.store.set_password(password.into());
+    }
+}
+
+impl<H: Host, P: Post> Locks<H, Endpoint<P>> {
+    /// Creates a client of a lock endpoint.
+    pub fn endpoint(host: H, post: P) -> Self {
+        let settings = tenure_dialects::endpoint::configure(LeaseConfig::builder());
+        Self { client: Client::new(host, Endpoint::new(post)), settings }
+    }
+}
+
+impl<H: Host, S: Store> Locks<H, S> {
+    /// Changes the leases' timings, such as the TTL, whose default is 30 s.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Invalid`], which says what to change.
+    pub fn configure(
+        mut self,
+        change: impl FnOnce(LeaseConfigBuilder) -> LeaseConfigBuilder,
+    ) -> Result<Self, Error> {
+        self.settings = change(self.settings).waiting(Waiting::Poll).assurance(Assurance::Term);
+        self.config()?;
+        self.client.reset();
+        Ok(self)
+    }
+
+    /// Waits for the lock `name`, runs `work` while renewing the lease, and releases it. The wait
+    /// continues while the store is unreachable.
+    ///
+    /// If an earlier call was dropped or could not release its lock, this one first releases that,
+    /// for at most one attempt timeout, or half of its own timeout.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Lost`] if the lease ended before the work, which is then dropped. After any other
+    /// error, the work has not started.
+    pub async fn with<F: Future>(
+        &mut self,
+        name: &str,
+        work: impl FnOnce(Guard<H>) -> F,
+    ) -> Result<F::Output, Error> {
+        self.call()?.run(name, Wait::Forever, work).await
+    }
+
+    /// Like [`with`](Self::with), but waits for the lock for at most `timeout`. It does not limit the
+    /// work. Withdrawing an unanswered request can take one attempt timeout more.
+    ///
+    /// # Errors
+    ///
+    /// Those of `with`, and [`Error::Busy`].
+    pub async fn with_timeout<F: Future>(
+        &mut self,
+        name: &str,
+        timeout: Duration,
+        work: impl FnOnce(Guard<H>) -> F,
+    ) -> Result<F::Output, Error> {
+        let until = after(self.client.host.now(), timeout);
+        let wait = if timeout.is_zero() { Wait::Once } else { Wait::Until(until) };
+        self.call()?.run(name, wait, work).await
+    }
+
+    /// Like [`with`](Self::with), but does not wait for another holder.
+    ///
+    /// # Errors
+    ///
+    /// Those of `with`, and [`Error::Busy`].
+    pub async fn try_with<F: Future>(
+        &mut self,
+        name: &str,
+        work: impl FnOnce(Guard<H>) -> F,
+    ) -> Result<F::Output, Error> {
+        self.call()?.run(name, Wait::Once, work).await
+    }
+
+    fn call(&mut self) -> Result<Call<'_, H, S>, Error> {
+        self.config().map(|config| Call::new(&mut self.client, config))
+    }
+
+    /// Builds the settings with the caller's margin or the host's, whichever is larger.
+    fn config(&self) -> Result<LeaseConfig, Error> {
+        let callers = self.settings.build().map_err(Error::invalid)?;
+        let hosts = self.settings.margin(H::CLOCK_MARGIN).build().map_err(Error::invalid)?;
+        Ok(cmp::min_by_key(callers, hosts, |config| config.usable(config.ttl())))
+    }
+}
+
+impl<H, S: fmt::Debug> fmt::Debug for Locks<H, S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Locks").field("store", &self.client.store).finish_non_exhaustive()
+    }
+}

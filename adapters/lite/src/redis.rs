@@ -1,0 +1,157 @@
+use alloc::{boxed::Box, format, string::String};
+use core::{
+    fmt, mem,
+    task::{Context, Poll},
+};
+
+use tenure_core::{Held, Instant, LeaseConfig, Wait};
+use tenure_dialects::redis::client::{Action, Lock, Options};
+
+use crate::{
+    error::Error,
+    host::Host,
+    socket::{Progress, Socket},
+    store::{Machine, Step, Store},
+    stream::Connect,
+};
+
+/// The login, the database, the key prefix and the kind of tokens.
+pub type RedisOptions = Options<String>;
+
+/// The store of [`Locks::redis`](crate::Locks::redis).
+pub struct Redis<C: Connect> {
+    connect: C,
+    options: RedisOptions,
+    /// Replaces the one in `options`.
+    password: Option<String>,
+    lock: Option<Box<Lock<String>>>,
+    /// The socket and its number.
+    socket: Option<(u32, Socket<C>)>,
+    /// Why the socket failed, for the lock's next error.
+    socket_error: Option<String>,
+    /// Whether the socket has not been polled since the previous call.
+    was_idle: bool,
+}
+
+impl<C: Connect> Redis<C> {
+    pub(crate) const fn new(options: RedisOptions, connect: C) -> Self {
+        Self {
+            connect,
+            options,
+            password: None,
+            lock: None,
+            socket: None,
+            socket_error: None,
+            was_idle: false,
+        }
+    }
+
+    pub(crate) fn set_password(&mut self, password: String) {
+        self.lock.iter_mut().for_each(|lock| lock.set_password(password.clone()));
+        self.password = Some(password);
+    }
+
+    /// Passes one result of the socket to the lock. Returns whether there was one.
+    fn poll_socket(&mut self, host: &impl Host, cx: &mut Context<'_>) -> bool {
+        let (Some(lock), Some((number, socket))) = (&mut self.lock, &mut self.socket) else {
+            return false;
+        };
+        let mut buffer = [0; 1024];
+        let Poll::Ready(progress) = socket.poll(cx, &mut buffer) else { return false };
+        let now = host.now();
+        match progress {
+            Ok(Progress::Connected) => lock.connected(now, *number),
+            Ok(Progress::Read(length @ 1..)) => lock.received(now, *number, &buffer[..length]),
+            Ok(Progress::Read(0)) | Err(_) => {
+                self.socket_error = progress.err();
+                self.disconnect(now);
+            }
+        }
+        true
+    }
+}
+
+impl<C: Connect> Store for Redis<C> {}
+
+impl<C: Connect> Machine for Redis<C> {
+    fn acquire(
+        &mut self,
+        host: &impl Host,
+        config: LeaseConfig,
+        name: &str,
+        wait: Wait,
+    ) -> Result<(), Error> {
+        let lock = match &mut self.lock {
+            Some(lock) => lock,
+            none @ None => {
+                let lock = Lock::new(name.into(), config.into(), self.options.clone());
+                let mut lock = Box::new(lock.map_err(Error::invalid)?);
+                lock.set_wake_ups(true).map_err(Error::invalid)?;
+                self.password.iter().for_each(|password| lock.set_password(password.clone()));
+                none.insert(lock)
+            }
+        };
+        self.was_idle = true;
+        lock.acquire_named(host.now(), name, host.entropy(), wait).map_err(Error::invalid)
+    }
+
+    fn release(&mut self, now: Instant) {
+        self.lock.iter_mut().for_each(|lock| lock.release(now));
+    }
+
+    fn held(&self, now: Instant) -> Option<Held> {
+        self.lock.as_ref()?.held(now)
+    }
+
+    fn proof(&self) -> Option<String> {
+        None
+    }
+
+    fn found_gone(&self) -> bool {
+        self.lock.as_ref().is_some_and(|lock| lock.found_gone())
+    }
+
+    fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step {
+        // If the server has closed the idle socket, a request on it would fail and wait for a retry.
+        if mem::take(&mut self.was_idle) {
+            self.poll_socket(host, cx);
+        }
+        let Some(lock) = &mut self.lock else { return Step::Wait(None) };
+        match lock.poll(host.now()) {
+            Action::Connect { connection, .. } => {
+                let socket = Socket::Connecting(Box::pin(self.connect.connect()));
+                self.socket = Some((connection, socket));
+            }
+            Action::Send(bytes) => self.socket.iter_mut().for_each(|(_, it)| it.send(bytes)),
+            Action::Close => (self.socket, self.socket_error) = (None, None),
+            Action::Warning(concern) => host.warn(&concern.text()),
+            Action::Error(error) => {
+                let detail = self.socket_error.take().map(|it| format!(": {it}"));
+                return Step::Failed(format!("{error}{}", detail.unwrap_or_default()));
+            }
+            Action::Event(event) => return Step::Event(event),
+            Action::Wait(until) => {
+                if !self.poll_socket(host, cx) {
+                    return Step::Wait(until);
+                }
+            }
+        }
+        Step::Continue
+    }
+
+    fn disconnect(&mut self, now: Instant) {
+        if let (Some(lock), Some((number, _))) = (&mut self.lock, self.socket.take()) {
+            lock.closed(now, number);
+        }
+    }
+
+    fn reset(&mut self) {
+        (self.lock, self.socket, self.socket_error) = (None, None, None);
+    }
+}
+
+impl<C: Connect> fmt::Debug for Redis<C> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Redis").field("options", &self.options).finish_non_exhaustive()
+    }
+}

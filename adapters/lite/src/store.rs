@@ -1,0 +1,51 @@
+#![expect(unnameable_types, reason = "`Store` is sealed")]
+
+use alloc::string::String;
+use core::task::Context;
+
+use tenure_core::{Event, Held, Instant, LeaseConfig, Wait};
+
+use crate::{error::Error, host::Host};
+
+/// [`Redis`](crate::Redis) or an [`Endpoint`](crate::Endpoint). Other types cannot implement it.
+pub trait Store: Machine {}
+
+/// A lease's state machine, together with its I/O.
+pub trait Machine {
+    /// Starts an acquire. The previous one has ended with [`Event::Closed`] or a `reset`.
+    fn acquire(
+        &mut self,
+        host: &impl Host,
+        config: LeaseConfig,
+        name: &str,
+        wait: Wait,
+    ) -> Result<(), Error>;
+
+    fn release(&mut self, now: Instant);
+
+    fn held(&self, now: Instant) -> Option<Held>;
+
+    fn proof(&self) -> Option<String>;
+
+    /// Returns whether a reply after the release showed that the lease had been lost.
+    fn found_gone(&self) -> bool;
+
+    /// Handles one output of the state machine, or one result of the I/O.
+    fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step;
+
+    /// Drops the connection and the requests in flight, but remembers what is left to release.
+    fn disconnect(&mut self, now: Instant);
+
+    /// Forgets that too.
+    fn reset(&mut self);
+}
+
+#[derive(Debug)]
+pub enum Step {
+    Continue,
+    /// A request or a connection failed with this message.
+    Failed(String),
+    Event(Event),
+    /// All I/O is pending, and nothing else happens before this instant.
+    Wait(Option<Instant>),
+}
