@@ -7,7 +7,9 @@ use core::{
     task::{Context, Poll},
 };
 
-use tenure_core::{Basis, DenyReason, Event, Held, Instant, LeaseConfig, LossReason, Wait};
+use tenure_core::{
+    Basis, DenyReason, Event, Failure, Held, Instant, LeaseConfig, LossReason, Wait,
+};
 
 use crate::{
     alarm::{Alarm, after},
@@ -70,6 +72,11 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
     ) -> Result<F::Output, Error> {
         if self.client.is_active {
             self.release_previous(wait).await;
+            let cause = self.cause.take();
+            // The lease would take a timeout that has passed for a try, which can last much longer.
+            if matches!(wait, Wait::Until(timeout) if timeout <= self.client.host.now()) {
+                return Err(Error::Denied { reason: DenyReason::Failed(Failure::NotSent), cause });
+            }
         }
         self.client.store.acquire(&self.client.host, self.config, name, wait)?;
         self.client.is_active = true;
@@ -98,7 +105,7 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
         if self.client.is_active {
             self.client.reset();
         }
-        (self.error, self.cause) = (None, None);
+        self.error = None;
     }
 
     /// Waits for the grant, and polls the work while the lease is valid. The work is dropped on return.

@@ -17,6 +17,7 @@ use tenure_core::{
 use tenure_dialects::endpoint::{self, Request};
 
 use crate::{
+    alarm::after,
     error::Error,
     host::Host,
     post::Post,
@@ -75,14 +76,16 @@ impl<P: Post> Endpoint<P> {
         }
     }
 
-    fn send(&mut self, host: &impl Host, op: OpId, kind: RequestKind, respond_by: Instant) -> Step {
+    fn send(&mut self, host: &impl Host, now: Instant, op: OpId, kind: RequestKind) -> Step {
+        // The lease's `respond_by` ends with the wait, but a later grant must still be released.
+        let respond_by = after(now, self.lease.config().attempt_timeout());
         match Request::new(host.entropy(), kind, self.grant.map(|(token, _)| token)) {
             Ok(request) => {
                 let response = Box::pin(self.post.post(request.body(&self.name).to_string()));
                 self.exchanges.push(Exchange { op, kind, respond_by, request, response });
                 Step::Continue
             }
-            Err(error) => self.complete(host.now(), op, Err((error.failure(), error.to_string()))),
+            Err(error) => self.complete(now, op, Err((error.failure(), error.to_string()))),
         }
     }
 
@@ -155,7 +158,7 @@ impl<P: Post> Machine for Endpoint<P> {
         // With a later reading, the lease could report a timeout before its cause is known.
         self.lease.handle(now, Input::Tick);
         match self.lease.poll() {
-            Output::Request { op, kind, respond_by } => self.send(host, op, kind, respond_by),
+            Output::Request { op, kind, .. } => self.send(host, now, op, kind),
             Output::Event { event: Event::Closed, .. } => {
                 self.is_closed = true;
                 Step::Continue

@@ -94,7 +94,8 @@ impl<H: Host, S: Store> Locks<H, S> {
         self.call()?.run(name, wait, work).await
     }
 
-    /// Like [`with`](Self::with), but does not wait for another holder.
+    /// Like [`with`](Self::with), but does not wait for another holder. A request without a reply is
+    /// repeated for about half of the TTL, because the store may have granted it.
     ///
     /// # Errors
     ///

@@ -1,0 +1,92 @@
+use std::{
+    future::{pending, poll_fn},
+    mem,
+    pin::pin,
+    task::Poll,
+};
+
+use tenure_lite::{Error, Store};
+use tokio::{join, time::timeout};
+
+use crate::{
+    Open,
+    world::{ATTEMPT, Fault, Kind, TTL, World, ms, sleep},
+};
+
+on_both_stores! {
+    a_call_can_be_dropped_at_every_await,
+    a_release_that_fails_delays_only_one_call,
+    a_leaked_call_stops_its_guards_before_its_release,
+}
+
+/// Drops `future` once it has been pending `polls` times.
+async fn drop_after<T>(mut polls: u32, future: impl Future<Output = T>) -> Option<T> {
+    let mut future = pin!(future);
+    poll_fn(|cx| {
+        polls -= 1;
+        let poll = future.as_mut().poll(cx).map(Some);
+        if polls == 0 && poll.is_pending() { Poll::Ready(None) } else { poll }
+    })
+    .await
+}
+
+/// The call connects, waits for a rival, renews and releases. The call that cleans up is dropped too.
+async fn a_call_can_be_dropped_at_every_await<S: Store>(_: &World, open: Open<S>) {
+    for polls in 1.. {
+        for next_polls in 0..15 {
+            let world = &World::new(0);
+            let (mut locks, mut rival, mut guard) = (open(world), open(world), None);
+            let call = locks.with("a", async |it| {
+                guard = Some(it);
+                sleep(TTL / 3 + 500).await;
+            });
+            let (_, result) = join!(rival.with("a", |_| sleep(500)), async {
+                sleep(100).await;
+                drop_after(polls, call).await
+            });
+            if let Some(result) = result {
+                return assert!(result.is_ok() && polls > 15, "{result:?} after {polls} polls");
+            }
+            let context = format!("dropped after {polls} and {next_polls} polls");
+            drop(rival);
+            assert_eq!(world.state().open, 0, "{context}");
+            assert!(guard.is_none_or(|guard| guard.should_stop()), "{context}");
+            if next_polls > 0 {
+                drop_after(next_polls, locks.with("b", async |_| ())).await;
+            }
+
+            // No reply to an earlier call may grant this lock.
+            let held = world.request(Kind::Acquire, ["c", "", "rival"], TTL);
+            let (_, busy) = join!(biased; held, locks.try_with("c", async |_| ()));
+            assert_eq!(busy, Err(Error::Busy), "{context}");
+            assert_eq!([world.holder("a"), world.holder("b")], [None; 2], "{context}");
+            assert_eq!(locks.try_with("a", async |_| ()).await, Ok(()), "{context}");
+        }
+    }
+}
+
+async fn a_release_that_fails_delays_only_one_call<S: Store>(world: &World, open: Open<S>) {
+    let mut locks = open(world);
+    for (name, limit, delay) in [("a", TTL, ATTEMPT), ("b", 1_000, 500)] {
+        assert!(timeout(ms(500), locks.with(name, |_| pending::<()>())).await.is_err());
+        world.state().faults.push((Kind::Release, Fault::LoseRequest));
+        let start = world.millis();
+        assert_eq!(locks.with_timeout("c", ms(limit), async |_| ()).await, Ok(()));
+        assert_eq!(locks.try_with(name, async |_| ()).await, Err(Error::Busy));
+        assert!((delay..delay + 100).contains(&(world.millis() - start)));
+    }
+}
+
+async fn a_leaked_call_stops_its_guards_before_its_release<S: Store>(world: &World, open: Open<S>) {
+    let (mut locks, mut guard) = (open(world), None);
+    let mut call = Box::pin(locks.with("a", async |it| {
+        guard = Some(it);
+        pending::<()>().await;
+    }));
+    assert!(timeout(ms(500), &mut call).await.is_err());
+    mem::forget(call);
+    assert_eq!(
+        locks.try_with("a", async |_| guard.map(|it| it.should_stop())).await,
+        Ok(Some(true))
+    );
+}

@@ -1,0 +1,37 @@
+//! The crate's tests. All but `server` run in virtual time.
+
+/// Runs each of these functions as a test on both stores.
+macro_rules! on_both_stores {
+    ($($test:ident,)*) => {$(
+        mod $test {
+            #[tokio::test(start_paused = true)]
+            async fn redis() {
+                $crate::bounded(super::$test(&$crate::world::World::new(0), $crate::stores::redis)).await;
+            }
+
+            #[tokio::test(start_paused = true)]
+            async fn endpoint() {
+                $crate::bounded(super::$test(&$crate::world::World::new(0), $crate::stores::endpoint)).await;
+            }
+        }
+    )*};
+}
+
+mod calls;
+mod drops;
+#[expect(dead_code, reason = "the dialect's tests use more of it")]
+#[path = "../../../dialects/tests/redis_client/server.rs"]
+mod handshake;
+mod losses;
+mod server;
+mod simulation;
+mod stores;
+mod world;
+
+/// Creates a client.
+type Open<S> = fn(&world::World) -> tenure_lite::Locks<world::World, S>;
+
+async fn bounded(test: impl Future<Output = ()>) {
+    let month = world::ms(30 * 86_400_000);
+    tokio::time::timeout(month, test).await.expect("the test ends");
+}

@@ -1,0 +1,74 @@
+//! The feature `tokio` on a real Redis.
+
+use std::sync::{Arc, Mutex};
+
+use tenure_lite::{Error, Locks, RedisOptions, Tokio, TokioIo};
+use tenure_servers::redis;
+use tokio::{net::TcpStream, select, task::JoinSet};
+
+use crate::world::sleep;
+
+#[tokio::test]
+async fn spawned_tasks_exclude_each_other() {
+    let server = redis::start(&[]).unwrap();
+    let (port, log, mut tasks) = (server.port(), Arc::new(Mutex::new(Vec::new())), JoinSet::new());
+    for _ in 0..4 {
+        let (log, name) = (log.clone(), String::from("job"));
+        // `spawn` needs `Send`, here of a call with borrowed arguments.
+        tasks.spawn(async move {
+            let connect = || async { TcpStream::connect(("127.0.0.1", port)).await.map(TokioIo) };
+            let mut locks = Locks::redis(Tokio, RedisOptions::new(), connect);
+            for _ in 0..5 {
+                let call = locks.with(&name, async |guard| {
+                    log.lock().unwrap().push(guard.token().get());
+                    select! {
+                        () = guard.stopping() => {}
+                        () = sleep(5) => log.lock().unwrap().push(guard.token().get()),
+                    }
+                });
+                call.await.unwrap();
+            }
+        });
+    }
+    tasks.join_all().await;
+    let log = log.lock().unwrap();
+    assert!(log.is_sorted() && log.chunk_by(u64::eq).map(<[_]>::len).eq([2; 20]), "{log:?}");
+}
+
+#[tokio::test]
+async fn the_options_and_a_new_password_apply() {
+    let server = redis::start(&[]).unwrap();
+    redis::cli(&server, &["ACL", "SETUSER", "app", "on", ">right", "~*", "&*", "+@all"]).unwrap();
+    let options = RedisOptions::new().login("app".into(), "mistaken".into()).database(2);
+    let options = options.prefix("shop:".into()).unwrap();
+    let mut locks = tenure_lite::redis(&format!("127.0.0.1:{}", server.port()), options).unwrap();
+    let error = locks.with("job", async |_| ()).await.unwrap_err();
+    let printed = format!("{error} {error:?} {locks:?}");
+    assert!(printed.contains("WRONGPASS") && !printed.contains("mistaken"), "{printed}");
+
+    locks.set_password("right");
+    for _ in 0..2 {
+        let keys = async |_| redis::cli(&server, &["-n", "2", "KEYS", "shop:*job"]).unwrap();
+        assert!(locks.with("job", keys).await.unwrap().contains("job"));
+        locks = locks.configure(|lease| lease).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn an_error_says_why_the_connect_failed() {
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = socket.local_addr().unwrap().to_string();
+    let mut locks = tenure_lite::redis(&address, RedisOptions::new()).unwrap();
+    let call = tokio::spawn(async move { locks.try_with("job", async |_| ()).await });
+    let error = call.await.unwrap().unwrap_err().to_string();
+    assert!(error.contains("cannot connect to Redis: ") && error.contains("os error"), "{error}");
+}
+
+#[test]
+fn an_invalid_address_is_not_quoted() {
+    for address in ["redis://:hunter2@127.0.0.1:1", "hunter2", "hunter2:", ":1", ""] {
+        let result = tenure_lite::redis(address, RedisOptions::new());
+        assert!(matches!(result, Err(Error::Invalid(why)) if !why.contains("hunter2")));
+    }
+}

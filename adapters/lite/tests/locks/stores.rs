@@ -1,0 +1,138 @@
+//! The world's store in both protocols.
+
+use std::{
+    convert::Infallible,
+    future::pending,
+    io,
+    task::{Context, Poll},
+};
+
+use serde_json::{Value, json};
+use tenure_dialects::redis::Script;
+use tenure_lite::{Locks, RedisOptions, Response, Store, Stream, TokioIo};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufWriter, DuplexStream, duplex, split};
+
+use crate::{
+    handshake::{Server, bulk, push, take_command},
+    world::{Kind, Open, Verdict, World, sleep},
+};
+
+pub(crate) fn endpoint(world: &World) -> Locks<World, impl Store + use<>> {
+    let world = world.clone();
+    Locks::endpoint(world.clone(), move |body: String| {
+        // A request that was sent arrives even if it is dropped.
+        let (open, response) = (world.open(), tokio::spawn(answer(world.clone(), body)));
+        async move {
+            let _open = open;
+            response.await
+        }
+    })
+}
+
+async fn answer(world: World, body: String) -> Response {
+    let request: Value = serde_json::from_str(&body).expect("the body is JSON");
+    let [kind, name, nonce] = ["kind", "name", "nonce"].map(|it| request[it].as_str().expect(it));
+    let kind = match kind {
+        "acquire" => Kind::Acquire,
+        "renew" => Kind::Renew,
+        _ => Kind::Release,
+    };
+    let token = request["token"].as_str().and_then(|it| it.parse().ok());
+    let nonce = if kind == Kind::Renew && token != world.holder(name) { "" } else { nonce };
+    let ttl = request["ttl"].as_u64().unwrap_or_default();
+    let mut reply = match world.request(kind, [name, name, nonce], ttl).await {
+        Some(Verdict::Granted(token)) => json!({ "kind": "granted", "token": token.to_string() }),
+        Some(Verdict::Word(word)) => json!({ "kind": word }),
+        Some(Verdict::Refused) => return Response::new(403, "Forbidden"),
+        None => pending().await,
+    };
+    (reply["tenure"], reply["id"], reply["ttl"]) = (1.into(), request["id"].clone(), ttl.into());
+    Response::new(200, reply.to_string())
+}
+
+pub(crate) fn redis(world: &World) -> Locks<World, impl Store + use<>> {
+    let world = world.clone();
+    Locks::redis(world.clone(), RedisOptions::new(), move || {
+        let open = world.open();
+        world.state().connects += 1;
+        async move {
+            sleep(20).await;
+            let (client, server) = duplex(100);
+            tokio::spawn(serve(open.0.clone(), server));
+            Ok::<_, Infallible>(Link {
+                io: TokioIo(BufWriter::with_capacity(64, client)),
+                _open: open,
+            })
+        }
+    })
+}
+
+/// A stream that takes a command in several writes, and needs a flush.
+struct Link {
+    io: TokioIo<BufWriter<DuplexStream>>,
+    _open: Open,
+}
+
+impl Stream for Link {
+    type Error = io::Error;
+
+    fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
+        self.io.poll_read(cx, buffer)
+    }
+
+    fn poll_write(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.io.poll_write(cx, bytes)
+    }
+
+    fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.io.poll_flush(cx)
+    }
+}
+
+/// Like a server with a `timeout`, it closes a connection after an idle minute.
+async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
+    let (mut reader, mut writer) = split(stream);
+    let (mut received, mut releases) = (Vec::new(), world.releases.subscribe());
+    let (mut replies, mut is_subscribed) = (String::new(), false);
+    loop {
+        tokio::select! {
+            biased;
+            length = reader.read_buf(&mut received) => if length? == 0 { return Ok(()) },
+            length = writer.write(replies.as_bytes()), if !replies.is_empty() => {
+                replies.drain(..length?);
+            }
+            Ok(name) = releases.recv() => if is_subscribed {
+                replies += &push("message", "", &bulk(&name));
+            },
+            () = sleep(60_000) => return Ok(()),
+        }
+        while let Some(command) = take_command(&mut received) {
+            let (kind, name, nonce, ttl) = match command.split(' ').collect::<Vec<_>>()[..] {
+                [_, sha, _, name, _, nonce, ttl, ..] if sha == Script::ACQUIRE.sha1 => {
+                    (Kind::Acquire, name, nonce, ttl)
+                }
+                [_, sha, _, name, nonce, ttl] if sha == Script::RENEW.sha1 => {
+                    (Kind::Renew, name, nonce, ttl)
+                }
+                ["EVALSHA", _, _, name, nonce, ..] => (Kind::Release, name, nonce, "0"),
+                [verb @ ("SUBSCRIBE" | "UNSUBSCRIBE"), _] => {
+                    is_subscribed = verb == "SUBSCRIBE";
+                    replies += &push(&verb.to_lowercase(), "", ":1\r\n");
+                    continue;
+                }
+                _ => {
+                    replies += &Server::SAFE.reply(&command).ok_or(io::ErrorKind::InvalidData)?;
+                    continue;
+                }
+            };
+            let ttl = ttl.parse().map_err(io::Error::other)?;
+            replies += &match world.request(kind, [name, "", nonce], ttl).await {
+                Some(Verdict::Granted(token)) => bulk(&format!("granted {token}")),
+                Some(Verdict::Word("busy")) => bulk("busy 30000 -"),
+                Some(Verdict::Word(word)) => bulk(word),
+                Some(Verdict::Refused) => "-NOPERM 403\r\n".into(),
+                None => pending().await,
+            };
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! A host and a store in tokio's virtual time.
+
+use std::{
+    collections::HashMap,
+    fmt,
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+use tenure_lite::{Host, Instant};
+use tokio::{sync::broadcast, time};
+
+pub(crate) const TTL: u64 = 30_000;
+pub(crate) const GRACE: u64 = 3_000;
+pub(crate) const ATTEMPT: u64 = 5_000;
+/// The TTL without the drift, the store's resolution and the host's margin.
+pub(crate) const USABLE: u64 = TTL - 30 - 1 - 20;
+
+pub(crate) const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+pub(crate) async fn sleep(millis: u64) {
+    time::sleep(ms(millis)).await;
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(crate) enum Kind {
+    Acquire,
+    Renew,
+    Release,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(crate) enum Fault {
+    LoseRequest,
+    LoseReply,
+    DelayRequest(u64),
+    DelayReply(u64),
+    Refuse,
+}
+
+pub(crate) enum Verdict {
+    Granted(u64),
+    Word(&'static str),
+    Refused,
+}
+
+#[derive(Clone)]
+pub(crate) struct World {
+    start: time::Instant,
+    state: Arc<Mutex<State>>,
+    /// The names of released locks.
+    pub(crate) releases: broadcast::Sender<String>,
+}
+
+#[derive(Default)]
+pub(crate) struct State {
+    pub(crate) random: fastrand::Rng,
+    /// The time that the clock has counted, but timers have not.
+    paused: u64,
+    pub(crate) locks: HashMap<String, Holder>,
+    pub(crate) counters: HashMap<String, u64>,
+    /// Each applies once, to the next request of its kind.
+    pub(crate) faults: Vec<(Kind, Fault)>,
+    pub(crate) is_cut: bool,
+    pub(crate) requests: Vec<(Kind, String)>,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) connects: usize,
+    /// How many streams or HTTP requests the clients have open.
+    pub(crate) open: usize,
+    pub(crate) sleeps: usize,
+}
+
+pub(crate) struct Holder {
+    pub(crate) nonce: String,
+    token: u64,
+    until: u64,
+}
+
+/// Counts in [`State::open`].
+pub(crate) struct Open(pub(crate) World);
+
+impl Drop for Open {
+    fn drop(&mut self) {
+        self.0.state().open -= 1;
+    }
+}
+
+impl World {
+    pub(crate) fn new(seed: u64) -> Self {
+        let state = State { random: fastrand::Rng::with_seed(seed), ..State::default() };
+        let releases = broadcast::Sender::new(64);
+        Self { start: time::Instant::now(), state: Arc::new(state.into()), releases }
+    }
+
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+    }
+
+    pub(crate) fn open(&self) -> Open {
+        self.state().open += 1;
+        Open(self.clone())
+    }
+
+    pub(crate) fn millis(&self) -> u64 {
+        self.start.elapsed().as_millis() as u64 + self.state().paused
+    }
+
+    /// Lets time pass as a suspend or blocking code does.
+    pub(crate) fn pause(&self, millis: u64) {
+        self.state().paused += millis;
+    }
+
+    pub(crate) fn below(&self, bound: u64) -> u64 {
+        self.state().random.u64(..bound)
+    }
+
+    pub(crate) fn holder(&self, name: &str) -> Option<u64> {
+        let now = self.millis();
+        self.state().locks.get(name).filter(|it| now < it.until).map(|it| it.token)
+    }
+
+    /// Carries a request to the store and its reply back, in 10 ms each. `counter` names the source of
+    /// its token.
+    pub(crate) async fn request(
+        &self,
+        kind: Kind,
+        [name, counter, nonce]: [&str; 3],
+        ttl: u64,
+    ) -> Option<Verdict> {
+        let fault = {
+            let mut state = self.state();
+            let at = state.faults.iter().position(|it| it.0 == kind);
+            if state.is_cut {
+                Some(Fault::LoseRequest)
+            } else {
+                at.map(|at| state.faults.remove(at).1)
+            }
+        };
+        sleep(if let Some(Fault::DelayRequest(delay)) = fault { delay } else { 10 }).await;
+        let verdict = match fault {
+            Some(Fault::LoseRequest) => return None,
+            Some(Fault::Refuse) => Verdict::Refused,
+            _ => self.execute(kind, [name, counter, nonce], ttl),
+        };
+        sleep(if let Some(Fault::DelayReply(delay)) = fault { delay } else { 10 }).await;
+        (fault != Some(Fault::LoseReply)).then_some(verdict)
+    }
+
+    fn execute(&self, kind: Kind, [name, counter, nonce]: [&str; 3], ttl: u64) -> Verdict {
+        let now = self.millis();
+        let State { locks, counters, requests, .. } = &mut *self.state();
+        requests.push((kind, name.into()));
+        locks.retain(|_, it| now < it.until);
+        let is_free = !locks.contains_key(name);
+        match (kind, locks.get_mut(name).filter(|it| it.nonce == nonce)) {
+            (Kind::Acquire, Some(own)) => Verdict::Granted(own.token),
+            (Kind::Acquire, None) if is_free => {
+                let token = *counters.entry(counter.into()).and_modify(|it| *it += 1).or_insert(1);
+                locks.insert(name.into(), Holder { nonce: nonce.into(), token, until: now + ttl });
+                Verdict::Granted(token)
+            }
+            (Kind::Acquire, None) => Verdict::Word("busy"),
+            (Kind::Renew, Some(own)) => {
+                own.until = now + ttl;
+                Verdict::Word("renewed")
+            }
+            (Kind::Release, Some(_)) => {
+                locks.remove(name);
+                _ = self.releases.send(name.into());
+                Verdict::Word("released")
+            }
+            (Kind::Renew | Kind::Release, None) => Verdict::Word("gone"),
+        }
+    }
+}
+
+impl Host for World {
+    const CLOCK_MARGIN: Duration = ms(20);
+
+    type Sleep = time::Sleep;
+
+    fn now(&self) -> Instant {
+        Instant::from_micros(self.millis() * 1_000)
+    }
+
+    fn sleep(&self, duration: Duration) -> time::Sleep {
+        assert!(duration <= ms(1_000), "a sleep of {duration:?}");
+        self.state().sleeps += 1;
+        time::sleep(duration)
+    }
+
+    fn entropy(&self) -> [u8; 16] {
+        self.state().random.u128(1..).to_le_bytes()
+    }
+
+    fn warn(&self, message: &dyn fmt::Display) {
+        self.state().warnings.push(message.to_string());
+    }
+}
