@@ -14,6 +14,7 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use rslock::LockManager;
 use rustix::time::{ClockId, clock_gettime};
 use tenure::{Lock, redis::RedisStore};
+use tenure_lite::{Locks, Redis, RedisOptions, Tcp, Tokio};
 use tokio::runtime::{Builder, Handle};
 
 use crate::raw::RawLock;
@@ -26,11 +27,12 @@ const PAIRS_PER_ROUND: u32 = 1_500;
 const DELAY: Duration = Duration::from_micros(400);
 
 /// The positions of the clients in a round.
-const RSLOCK: usize = 2;
-const RAW: usize = 3;
+const RSLOCK: usize = 3;
+const RAW: usize = 4;
 
 enum Client {
     Tenure(Lock),
+    Lite(Box<Locks<Tokio, Redis<Tcp>>>),
     Rslock(LockManager),
     Raw(RawLock),
 }
@@ -67,11 +69,13 @@ fn main() -> Result<()> {
 async fn compare(runtime: &str, url: String, other_thread: Handle) -> Result<()> {
     let connected = Lock::new(tenure::connect(&url).await?, "bench-connect")?;
     let constructed = Lock::new(RedisStore::connect(&url).await?, "bench-constructor")?;
+    let lite = tenure_lite::redis(url.trim_start_matches("redis://"), RedisOptions::new())?;
     // A connection does its I/O on the runtime that opened it.
     let elsewhere = other_thread.spawn(RawLock::connect(url.clone(), "bench-elsewhere")).await??;
     let mut clients = [
         ("`tenure::connect`", Client::Tenure(connected)),
         ("`RedisStore::connect`", Client::Tenure(constructed)),
+        ("`tenure-lite`", Client::Lite(lite.into())),
         ("rslock", Client::Rslock(LockManager::new(vec![url.as_str()]))),
         ("raw client", Client::Raw(RawLock::connect(url, "bench-raw").await?)),
         ("raw client, I/O on another thread", Client::Raw(elsewhere)),
@@ -81,7 +85,7 @@ async fn compare(runtime: &str, url: String, other_thread: Handle) -> Result<()>
     for (_, client) in &mut clients {
         client.measure().await?;
     }
-    let mut rounds = [[Sample::default(); 5]; ROUNDS];
+    let mut rounds = [[Sample::default(); 6]; ROUNDS];
     for (round, samples) in rounds.iter_mut().enumerate() {
         // Each goes first in turn, so that a machine that slows down favours none.
         for at in (0..clients.len()).cycle().skip(round).take(clients.len()) {
@@ -121,6 +125,9 @@ impl Client {
                 let guard = lock.try_acquire().await?;
                 black_box(guard.token());
                 ensure!(guard.release().await.confirmed, "a release was not confirmed");
+            }
+            Self::Lite(locks) => {
+                black_box(locks.try_with("bench-lite", async |guard| guard.token()).await?);
             }
             Self::Rslock(manager) => {
                 let held = manager.lock("bench-rslock", Duration::from_secs(30)).await;

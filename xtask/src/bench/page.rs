@@ -29,6 +29,13 @@ const HEADLINES: &[Headline] = &[
         unit: "times rslock's rate",
     },
     Headline {
+        title: "The same with `tenure-lite`",
+        benchmark: "pairs",
+        row: "multi-thread, in a task | `tenure-lite`",
+        column: "of rslock",
+        unit: "times rslock's rate",
+    },
+    Headline {
         title: "The same in Python",
         benchmark: "python",
         row: "Tenure",

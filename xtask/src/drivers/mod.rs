@@ -36,7 +36,9 @@ struct Test {
 pub(crate) fn build(report: &mut Report) {
     report.step("drivers: the check and the Rust programs", || {
         shell::build(&[CHECK])?;
-        ["embedding-driver", "embassy-driver"].iter().try_for_each(|name| rust(name, "").map(drop))
+        ["embedding-driver", "embassy-driver", "lite-driver"]
+            .iter()
+            .try_for_each(|name| rust(name, "").map(drop))
     });
     report.step("drivers: the WebAssembly module", || c::wasm::build().map(drop));
     report.step("drivers: the C programs", || {
@@ -80,7 +82,7 @@ pub(crate) fn long_steps(report: &mut Report) {
     library(".NET", &|| dotnet::program(&sources.join("dotnet"), "Driver"));
 }
 
-/// Returns the tests of the Rust example, the WebAssembly host, `tenure-embassy` and `variants`.
+/// Returns the tests of the Rust example, the WebAssembly host, the thin adapters and `variants`.
 fn embedded(variants: impl IntoIterator<Item = &'static Variant>, seed: u32) -> Result<Vec<Test>> {
     let mut host = command(setup::python()?);
     host.arg("examples/embedding/driver.py").arg(c::wasm::path());
@@ -88,6 +90,7 @@ fn embedded(variants: impl IntoIterator<Item = &'static Variant>, seed: u32) -> 
         test("the WebAssembly example", &host, seed, None),
         test("the Rust example", &command(target().join("debug/embedding-driver")), seed, None),
         test("embassy (`run_with`)", &embassy("run_with"), seed, None),
+        test("tenure-lite", &command(target().join("debug/lite-driver")), seed, None),
     ];
     let variants =
         variants.into_iter().map(|it| test(it.name, &command(it.program()), seed, it.mistake));
