@@ -1,5 +1,6 @@
 //! The integration tests of the dialects, in one binary.
 
+mod endpoint;
 mod permits;
 mod readers;
 mod redis_client;
