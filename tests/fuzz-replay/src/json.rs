@@ -6,6 +6,7 @@ use crate::dialect_json::{Decoder, Encoded, Json, write_text};
 /// Our JSON reader agrees with `serde_json` on every valid document, and survives any other input.
 pub(crate) fn target(bytes: &[u8]) {
     round_trips(bytes);
+    crate::endpoint::check(bytes);
     if let Some(json) = Json::read(bytes) {
         let _ = (json.get("a"), json.items().count(), json.number(), json.is_true());
         let _ = Decoder(&mut vec![0; bytes.len()]).decode(json);

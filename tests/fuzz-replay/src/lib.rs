@@ -22,6 +22,7 @@ mod detach;
 #[path = "../../../adapters/dialects/src/json.rs"]
 mod dialect_json;
 mod election;
+mod endpoint;
 mod etcd_gateway;
 mod fence;
 mod json;

@@ -1,0 +1,37 @@
+use std::time::Duration;
+
+use serde_json::Value;
+use tenure_core::{Nonce, Reply, RequestKind, Token};
+use tenure_dialects::endpoint::Request;
+
+const ID: Nonce = Nonce::from_bytes([0x11; 16]);
+
+/// Any name gives valid JSON. A response counts only if it has the request's ID and answers its
+/// kind, and every error is safe to print.
+pub(crate) fn check(bytes: &[u8]) {
+    let text = String::from_utf8_lossy(bytes);
+    let (nonce, term) = (Nonce::from_bytes([2; 16]), Duration::from_secs(30));
+    for kind in [
+        RequestKind::Acquire { nonce, term, block: false },
+        RequestKind::Renew { nonce, term },
+        RequestKind::Release { nonce },
+    ] {
+        let request = Request::new(ID.to_bytes(), kind, Some(Token::MAX)).expect("supported");
+        let body: Value = serde_json::from_str(&request.body(&text).to_string()).expect("JSON");
+        assert_eq!(body["name"], *text);
+        // With this status, `Retry-After` is read too.
+        match request.read(429, Some(&text), bytes) {
+            Ok(reply) => assert!(answers(kind, reply) && text.contains(&ID.to_string())),
+            Err(error) => assert!(!error.to_string().contains(char::is_control)),
+        }
+    }
+}
+
+fn answers(kind: RequestKind, reply: Reply) -> bool {
+    matches!(
+        (kind, reply),
+        (RequestKind::Acquire { .. }, Reply::Granted { .. } | Reply::Busy { .. })
+            | (RequestKind::Renew { .. }, Reply::Renewed { .. } | Reply::Gone)
+            | (RequestKind::Release { .. }, Reply::Released | Reply::Gone)
+    )
+}
