@@ -10,6 +10,8 @@ mod endpoint;
 mod error;
 mod guard;
 mod host;
+#[cfg(feature = "js")]
+mod js;
 mod locks;
 mod post;
 mod redis;
@@ -24,6 +26,8 @@ mod tokio_io;
 pub use tenure_core::{DenyReason, Drift, Failure, Instant, LeaseConfigBuilder, LossReason, Token};
 pub use tenure_dialects::redis::InvalidPrefix;
 
+#[cfg(feature = "js")]
+pub use self::js::{Fetch, Js, endpoint};
 #[cfg(feature = "tokio")]
 pub use self::tokio::{Tcp, Tokio, redis};
 #[cfg(feature = "tokio-io")]

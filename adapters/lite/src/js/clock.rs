@@ -1,0 +1,68 @@
+//! The rule of the npm package's `clock.ts`. Both pass `clock.json`.
+
+use core::time::Duration;
+
+use tenure_core::Instant;
+
+/// How far the two clocks may differ by chance, in ms.
+const NOISE: f64 = 20.0;
+
+/// The time that may have passed without being counted yet.
+pub(super) const MARGIN: Duration = Duration::from_millis(NOISE as u64 + 1);
+
+/// The longest step that is counted, in ms. It ends any lease, and keeps later readings exact.
+const MAX_STEP: f64 = 366.0 * 86_400_000.0;
+
+/// How far a reading may lag, in ms, as between the requests of a Worker. More means a reset.
+const MAX_LAG: f64 = 1_000.0;
+
+/// Adds up the steps of the monotonic clock, and time that only the wall clock has seen, all in ms.
+pub(super) struct Clock {
+    monotonic: f64,
+    wall: f64,
+    /// The time that the wall clock has seen and that is not counted yet.
+    lead: f64,
+    elapsed: f64,
+    latest: Instant,
+}
+
+impl Clock {
+    pub(super) const fn new(monotonic: f64, wall: f64) -> Self {
+        Self { monotonic, wall, lead: 0.0, elapsed: 0.0, latest: Instant::ZERO }
+    }
+
+    pub(super) fn advance(&mut self, monotonic: f64, wall: f64) -> Instant {
+        let mut step = monotonic - self.monotonic;
+        if step < -MAX_LAG {
+            step = 0.0;
+        }
+        let lead = self.lead + (wall - self.wall);
+        if lead > step + NOISE {
+            step = lead;
+        }
+        (self.monotonic, self.wall, self.lead) = (monotonic, wall, (lead - step).max(0.0));
+        self.elapsed += step.min(MAX_STEP);
+        self.latest = self.latest.max(Instant::from_micros((self.elapsed * 1_000.0) as u64));
+        self.latest
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, from_str, from_value};
+
+    use super::*;
+
+    #[test]
+    fn passes_the_vectors() {
+        let vectors: Value = from_str(include_str!("clock.json")).unwrap();
+        assert_eq!(MARGIN, Duration::from_micros(vectors["margin"].as_u64().unwrap()));
+        for (title, readings) in vectors["cases"].as_object().unwrap() {
+            let mut clock = Clock::new(0.0, 0.0);
+            for reading in readings.as_array().unwrap() {
+                let (monotonic, wall, micros) = from_value(reading.clone()).unwrap();
+                assert_eq!(clock.advance(monotonic, wall), Instant::from_micros(micros), "{title}");
+            }
+        }
+    }
+}

@@ -1,0 +1,119 @@
+use alloc::{boxed::Box, string::String};
+use core::{fmt, pin::Pin};
+
+use js_sys::{Object, Promise, Reflect, Uint8Array};
+use wasm_bindgen::prelude::{JsCast as _, JsValue, wasm_bindgen};
+
+use crate::post::{Post, Response};
+
+// JavaScript's own errors are not passed on, because they may quote a URL that has a secret.
+const INVALID_URL: &str = "the lock endpoint's URL must start with https:// or http://, or in a \
+    page be a path such as /locks, and must have no user or password";
+const FAILED: &str =
+    "fetch failed: check the network, and in a page that the endpoint is on the page's origin";
+
+#[wasm_bindgen]
+extern "C" {
+    #[wasm_bindgen(catch)]
+    fn fetch(url: &str, options: &JsValue) -> Result<Promise, JsValue>;
+
+    type Request;
+    #[wasm_bindgen(constructor, catch)]
+    fn new(url: &str) -> Result<Request, JsValue>;
+    #[wasm_bindgen(method, getter)]
+    fn url(this: &Request) -> String;
+
+    type FetchResponse;
+    #[wasm_bindgen(method, getter)]
+    fn status(this: &FetchResponse) -> u16;
+    #[wasm_bindgen(method, getter)]
+    fn headers(this: &FetchResponse) -> Headers;
+    #[wasm_bindgen(method, js_name = arrayBuffer)]
+    fn array_buffer(this: &FetchResponse) -> Promise;
+
+    type Headers;
+    #[wasm_bindgen(method)]
+    fn get(this: &Headers, name: &str) -> Option<String>;
+
+    type AbortController;
+    #[wasm_bindgen(constructor)]
+    fn new() -> AbortController;
+    #[wasm_bindgen(method, getter)]
+    fn signal(this: &AbortController) -> JsValue;
+    #[wasm_bindgen(method)]
+    fn abort(this: &AbortController);
+}
+
+/// Sends the requests of [`endpoint()`](crate::endpoint()) with the global `fetch`.
+pub struct Fetch {
+    /// `None` if it is invalid.
+    url: Option<String>,
+}
+
+impl Fetch {
+    /// Resolves a relative URL now, because a page's address can change while it holds a lock.
+    pub(super) fn new(url: &str) -> Self {
+        let request = Request::new(url).ok().filter(|_| !url.trim_ascii().is_empty());
+        Self { url: request.map(|request| request.url()).filter(|url| is_http_without_login(url)) }
+    }
+}
+
+/// `url` is absolute and normalised.
+fn is_http_without_login(url: &str) -> bool {
+    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+    rest.and_then(|rest| rest.split('/').next()).is_some_and(|authority| !authority.contains('@'))
+}
+
+impl Post for Fetch {
+    type Error = &'static str;
+    type Future = Pin<Box<dyn Future<Output = Result<Response, Self::Error>>>>;
+
+    fn post(&mut self, body: String) -> Self::Future {
+        let url = self.url.clone().ok_or(INVALID_URL);
+        Box::pin(async move { send(&url?, &body).await.map_err(|_| FAILED) })
+    }
+
+    fn check(&self) -> Result<(), Self::Error> {
+        self.url.as_ref().map(drop).ok_or(INVALID_URL)
+    }
+}
+
+/// Omits the URL.
+impl fmt::Debug for Fetch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Fetch").finish_non_exhaustive()
+    }
+}
+
+async fn send(url: &str, body: &str) -> Result<Response, JsValue> {
+    let controller = AbortOnDrop(AbortController::new());
+    let options = object(&[
+        ("method", "POST".into()),
+        ("headers", object(&[("content-type", "application/json".into())])?),
+        ("body", body.into()),
+        ("redirect", "manual".into()),
+        ("signal", controller.0.signal()),
+    ])?;
+    let response: FetchResponse = fetch(url, &options)?.await?.unchecked_into();
+    // Without its body, a response is still classified by its status.
+    let body = response.array_buffer().await.map(|buffer| Uint8Array::new(&buffer).to_vec());
+    let retry_after = response.headers().get("retry-after");
+    Ok(Response::new(response.status(), body.unwrap_or_default()).retry_after(retry_after))
+}
+
+fn object(fields: &[(&str, JsValue)]) -> Result<JsValue, JsValue> {
+    let object = Object::new();
+    for (name, value) in fields {
+        Reflect::set(&object, &JsValue::from_str(name), value)?;
+    }
+    Ok(object.into())
+}
+
+/// A request that timed out must not keep one of the few connections of a page or a Worker.
+struct AbortOnDrop(AbortController);
+
+impl Drop for AbortOnDrop {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
