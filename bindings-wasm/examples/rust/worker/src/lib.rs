@@ -1,0 +1,79 @@
+//! A Worker that runs a job under a lock. `/STORE/SECONDS` selects the store and the job's length.
+
+use std::{future::pending, time::Duration};
+
+use futures_lite::FutureExt as _;
+use tenure_lite::{Error, Js, Locks, RedisOptions, Store, TokioIo};
+use worker::{
+    Context, Date, Delay, Env, Method, Request, RequestInit, RequestRedirect, Response, Result,
+    Socket, event,
+};
+
+const TTL: Duration = Duration::from_secs(12);
+const GRACE: Duration = Duration::from_secs(3);
+const WAIT: Duration = Duration::from_secs(60);
+
+#[event(fetch)]
+async fn fetch(request: Request, env: Env, _: Context) -> Result<Response> {
+    let path = request.path();
+    let (store, seconds) = path.rsplit_once('/').unwrap_or_default();
+    let Ok(seconds) = seconds.parse() else { return Response::error("try /redis/5\n", 404) };
+    // A socket belongs to one request, so each request creates its own `Locks`.
+    let result = match store {
+        "/redis" if cfg!(feature = "redis") => {
+            run_locked(Locks::redis(Js, RedisOptions::new(), || connect(&env)), seconds).await
+        }
+        "/binding" if cfg!(feature = "binding") => {
+            run_locked(Locks::endpoint(Js, |body| post(&env, body)), seconds).await
+        }
+        "/url" if cfg!(feature = "url") => {
+            run_locked(tenure_lite::endpoint(&env.var("ENDPOINT_URL")?.to_string()), seconds).await
+        }
+        "/unlocked" => Ok(job(seconds, pending()).await),
+        _ => return Response::error("unknown store\n", 404),
+    };
+    match result {
+        Ok(report) => Response::ok(report),
+        Err(Error::Busy) => Response::error("the job is already running\n", 409),
+        Err(error) => Response::error(format!("{error}\n"), 503),
+    }
+}
+
+async fn run_locked(locks: Locks<Js, impl Store>, seconds: u16) -> Result<String, Error> {
+    let mut locks = locks.configure(|lease| lease.ttl(TTL).grace(GRACE))?;
+    let call = locks.with_timeout("lock:doc:1", WAIT, async |guard| {
+        format!("token {}: {}", guard.token(), job(seconds, guard.stopping()).await)
+    });
+    call.await
+}
+
+/// Stands in for real work, which would send the token with each write.
+async fn job(seconds: u16, stopping: impl Future<Output = ()>) -> String {
+    let start = Date::now().as_millis();
+    let finished = async {
+        Delay::from(Duration::from_secs(seconds.into())).await;
+        "finished"
+    };
+    let stopped = async {
+        stopping.await;
+        "stopped"
+    };
+    let outcome = finished.or(stopped).await;
+    format!("started at {start}, {outcome} at {}\n", Date::now().as_millis())
+}
+
+async fn connect(env: &Env) -> Result<TokioIo<Socket>> {
+    let port = env.var("REDIS_PORT")?.to_string().parse().map_err(|_| "REDIS_PORT is invalid")?;
+    let socket = Socket::builder().connect(env.var("REDIS_HOST")?.to_string(), port)?;
+    socket.opened().await?;
+    Ok(TokioIo(socket))
+}
+
+async fn post(env: &Env, body: String) -> Result<tenure_lite::Response> {
+    let mut init = RequestInit::new();
+    init.with_method(Method::Post).with_redirect(RequestRedirect::Manual);
+    init.with_body(Some(body.into())).headers.set("Content-Type", "application/json")?;
+    // A service binding ignores the URL's host.
+    let mut response = env.service("ENDPOINT")?.fetch("https://locks.invalid", Some(init)).await?;
+    Ok(tenure_lite::Response::new(response.status_code(), response.bytes().await?))
+}
