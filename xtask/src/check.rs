@@ -5,7 +5,7 @@ use std::{env, fs, path::PathBuf};
 use anyhow::{Result, bail};
 
 use crate::{
-    api, bench, docs, invariants, links, linters, mutants, portable_command,
+    api, bench, docs, invariants, links, linters, lite, mutants, portable_command,
     report::Report,
     sabotage,
     setup::{CARGO_DENY, CARGO_HACK},
@@ -32,6 +32,7 @@ pub(crate) fn compiling_steps(report: &mut Report) {
     report.step("check: lints of the portable command", || {
         run(portable_command::make_portable(&mut clippy()).args(["--", "-D", "warnings"]))
     });
+    report.step("check: tenure-lite for wasm32 and thumbv7m", lite::lint_for_targets);
     report.step("check: rustdoc's lints, and the released Rust API", api::is_compatible);
 }
 
@@ -43,6 +44,7 @@ pub(crate) fn features(report: &mut Report) {
 /// Those that compile nothing: seconds, before each commit.
 pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: format", || run(&mut cargo(["fmt", "--all", "--check"])));
+    report.step("check: format of tenure-lite's examples", lite::examples_are_formatted);
     report.step("check: the core stands alone", the_core_stands_alone);
     report.step("check: the invariants' tests", invariants::are_tested_where_the_docs_say);
     report.step("check: the docs' links and page sizes", links::check);
@@ -69,7 +71,12 @@ pub(crate) fn dependencies(report: &mut Report) {
 ///
 /// By clippy and not by `cargo check`, since it denies warnings without rebuilding dependencies.
 fn every_set_of_features() -> Result<()> {
-    let mut each = vec!["--package=tenure", "--package=tenure-c", "--package=tenure-wasm"];
+    let mut each = vec![
+        "--package=tenure",
+        "--package=tenure-c",
+        "--package=tenure-lite",
+        "--package=tenure-wasm",
+    ];
     // `kubernetes` includes this feature, which cannot build alone.
     each.extend([
         "--each-feature",

@@ -12,7 +12,7 @@ use crate::{
 /// The linker of Debian's compiler: a symbolic link, which may dangle.
 const LINKER: &str = "/usr/bin/rust-lld";
 
-const TARGETS: [&str; 2] = ["thumbv7m-none-eabi", "wasm32-unknown-unknown"];
+pub(crate) const TARGETS: [&str; 2] = ["thumbv7m-none-eabi", "wasm32-unknown-unknown"];
 pub(crate) const CRATES: [&str; 6] =
     ["-p", "tenure-core", "-p", "tenure-dialects", "-p", "tenure-embassy"];
 

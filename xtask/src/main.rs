@@ -30,6 +30,7 @@ mod lanes;
 mod languages;
 mod links;
 mod linters;
+mod lite;
 mod model;
 mod mutants;
 mod network;
@@ -73,8 +74,8 @@ Test tiers
                           run those tests N times, K jobs at once, to find races
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
                           load, store-mutants, interop, chaos, crowd, elections, failover, network,
-                          command, compat, package, wheel, forks, examples, c, dotnet, go, drivers,
-                          dist, portability
+                          command, compat, package, wheel, forks, examples, lite, c, dotnet, go,
+                          drivers, dist, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`. `dist` is for
@@ -140,6 +141,7 @@ Single steps
                           build the NuGet packages for this machine into target/nuget
   wasm [--docs]           build, pack and test the npm package; --docs then builds the manual
   wasm pack               only build the npm package, into target/wasm
+  lite size               measure the example Worker of tenure-lite; needs `setup lite`
   site                    build and test only the page that demonstrates fencing
 
 Other
@@ -206,6 +208,7 @@ fn main() -> ExitCode {
         ["portability", "wine"] => {
             setup::require("portability").and_then(|()| report::of(wine::steps))
         }
+        ["lite", "size"] => lite::print_sizes(),
         ["site"] => wasm::site(),
         ["interop"] => report::of(interop::steps),
         ["chaos", args @ ..] => chaos::run_with(args),

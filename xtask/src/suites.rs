@@ -9,7 +9,7 @@ use crate::{
     cross::{self, Compiler},
     crowd, determinism, dist, drivers, elections, examples, failover, firmware, fuzz, interop,
     languages::go,
-    model, network, ordinary_user, package, portability, proof, python, readme,
+    lite, model, network, ordinary_user, package, portability, proof, python, readme,
     report::{self, Report},
     sabotage,
     setup::{self, CURRENT_SERVERS},
@@ -154,7 +154,7 @@ pub(crate) fn ci(args: &[&str]) -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 26] = [
+const LONG: [(&str, Steps); 27] = [
     ("quick", |report, _| report.step("quick: as an ordinary user", ordinary_user::quick_tests)),
     ("ci", |report, length| {
         let options = ci::Options { strict: true, ..ci::Options::default() };
@@ -188,6 +188,7 @@ const LONG: [(&str, Steps); 26] = [
     ("wheel", |report, _| python::install_steps(report)),
     ("forks", |report, _| python::fork_steps(report)),
     ("examples", |report, _| examples::steps(report)),
+    ("lite", |report, _| lite::steps(report)),
     ("c", |report, length| c::long_steps(report, length.c_calls)),
     ("dotnet", |report, _| dist::nuget::install_step(report)),
     ("go", |report, _| go::install_step(report)),
@@ -224,7 +225,7 @@ fn setup_for(part: &str) -> Option<&str> {
         "quick" => None,
         "protocol" => Some("proof"),
         "ci" | "embedded" | "failover" | "network" | "dist" | "portability" | "dotnet" | "go"
-        | "drivers" => Some(part),
+        | "drivers" | "lite" => Some(part),
         _ => Some("long"),
     }
 }

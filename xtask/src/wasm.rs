@@ -117,7 +117,7 @@ pub(crate) fn record(release: &Path) -> Result<()> {
 }
 
 /// Runs the tests of the installed package that are named, or all.
-fn node_tests() -> Command {
+pub(crate) fn node_tests() -> Command {
     let mut tests = command("node");
     tests.current_dir(folder().join("tests")).args(["--expose-gc", "--test"]);
     tests.arg("--test-reporter=./summary.mjs");

@@ -121,7 +121,7 @@ pub(crate) fn node_packages() -> PathBuf {
     NpmTree::Interop.folder().join("node_modules")
 }
 
-/// A cargo subcommand in one exact version.
+/// A program from `cargo install`, in one exact version.
 #[derive(Clone, Copy)]
 pub(crate) struct CargoTool {
     pub(super) name: &'static str,
@@ -132,14 +132,16 @@ pub(crate) const CARGO_HACK: CargoTool = CargoTool { name: "cargo-hack", version
 pub(crate) const CARGO_DENY: CargoTool = CargoTool { name: "cargo-deny", version: "0.20.2" };
 pub(crate) const CARGO_FUZZ: CargoTool = CargoTool { name: "cargo-fuzz", version: "0.13.2" };
 pub(crate) const CARGO_MUTANTS: CargoTool = CargoTool { name: "cargo-mutants", version: "27.1.0" };
+/// The version in `bindings-wasm/examples/rust/Cargo.toml`.
+pub(crate) const WASM_BINDGEN: CargoTool =
+    CargoTool { name: "wasm-bindgen-cli", version: "0.2.131" };
 
 impl CargoTool {
     /// Returns the program, or says how to install it.
     pub(crate) fn program(self) -> Result<PathBuf> {
         let Self { name, version } = self;
-        let program = tools().join("bin").join(name);
-        let said =
-            command(&program).args([name.trim_start_matches("cargo-"), "--version"]).output();
+        let program = tools().join("bin").join(name.trim_end_matches("-cli"));
+        let said = command(&program).args(name.strip_prefix("cargo-")).arg("--version").output();
         ensure!(
             said.is_ok_and(|said| String::from_utf8_lossy(&said.stdout).contains(version)),
             "{name} {version} is missing; `cargo xtask setup soak` installs every tool"

@@ -18,8 +18,8 @@ pub(crate) use self::{
     actionlint::actionlint_folder,
     conda::{CURRENT_SERVERS, CurrentServer, MYSQL},
     local::{
-        CARGO_DENY, CARGO_FUZZ, CARGO_HACK, CARGO_MUTANTS, node_packages, npm, python,
-        python_program,
+        CARGO_DENY, CARGO_FUZZ, CARGO_HACK, CARGO_MUTANTS, WASM_BINDGEN, node_packages, npm,
+        python, python_program,
     },
     proof_rust::proof_rustc,
     sdk::{DOTNET, GO, MDBOOK},
@@ -111,6 +111,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &["redis", "postgres", "etcd", "azure-blob"],
             &[System(BROWSER), System(OPENSSL), CrossTargets, Npm(NpmTree::Package)],
         )?,
+        "lite" => all(&["wasm"], &[Cargo(WASM_BINDGEN)])?,
         "embedded" => vec![
             System(REDIS),
             System(QEMU),
@@ -179,6 +180,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
                 "failover",
                 "network",
                 "embedded",
+                "lite",
                 "etcd-3.5",
                 "postgres-18",
                 "redis-8",

@@ -1,0 +1,106 @@
+//! `tenure-lite` on other targets: its lints, its examples in workerd and Chromium, and its size.
+
+use std::{
+    fs,
+    io::Write as _,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::Result;
+use flate2::{Compression, write::GzEncoder};
+
+use crate::{
+    cross::{Compiler, TARGETS},
+    report::Report,
+    setup::WASM_BINDGEN,
+    shell::{self, cargo, command, root, run, target},
+    wasm,
+};
+
+const WASM: &str = "wasm32-unknown-unknown";
+
+/// The standard libraries that the examples need.
+const STD: &str = "std,panic_abort";
+
+/// Lints the crate with `js` for wasm32, and without features for a microcontroller.
+pub(crate) fn lint_for_targets() -> Result<()> {
+    TARGETS.into_iter().try_for_each(|name| {
+        let features = if name == WASM { "js" } else { "" };
+        lint(
+            "core,alloc",
+            &["--package=tenure-lite", "--target", name, "--features", features],
+            root(),
+        )
+    })
+}
+
+pub(crate) fn examples_are_formatted() -> Result<()> {
+    run(cargo(["fmt", "--check"]).current_dir(examples()))
+}
+
+/// Builds the examples as their READMEs do, and runs them beside `tenure run`.
+pub(crate) fn steps(report: &mut Report) {
+    report.step("lite: the examples' lints", || lint(STD, &["--target", WASM], &examples()));
+    report.step("lite: the npm package", wasm::package);
+    report.step("lite: the command", || shell::build(&["tenure"]));
+    for name in ["worker", "page"] {
+        report.step(&format!("lite: the {name}"), || {
+            build(name, &[], &examples().join(name).join("pkg"))
+        });
+    }
+    let mut tests = wasm::node_tests();
+    tests.arg("rust-examples.mjs").env("TENURE_PROGRAM", target().join("debug/tenure"));
+    report.tests("tests: tenure-lite in workerd and Chromium", &mut tests);
+}
+
+/// Prints the size of the example Worker's module without a lock, and with each of its stores.
+pub(crate) fn print_sizes() -> Result<()> {
+    let output = target().join("lite-size");
+    println!("| Lock | Bytes | With gzip |\n|---|--:|--:|");
+    for (label, features) in [
+        ("None", ""),
+        ("The endpoint, by URL", "url"),
+        ("The endpoint, by service binding", "binding"),
+        ("Redis", "redis"),
+    ] {
+        build("worker", &["--no-default-features", "--features", features], &output)?;
+        let module = fs::read(output.join("example_worker_bg.wasm"))?;
+        let mut gzip = GzEncoder::new(Vec::new(), Compression::best());
+        gzip.write_all(&module)?;
+        println!("| {label} | {} | {} |", module.len(), gzip.finish()?.len());
+    }
+    Ok(())
+}
+
+/// Compiles an example, and writes its module and glue into `output`.
+fn build(name: &str, features: &[&str], output: &Path) -> Result<()> {
+    let mut bindgen = command(WASM_BINDGEN.program()?);
+    let mut cargo = cross("build", STD);
+    cargo.args(["--release", "--target", WASM]).args(features);
+    run(cargo.current_dir(examples().join(name)))?;
+    bindgen.args(["--target=web", "--remove-name-section", "--out-dir"]).arg(output);
+    run(bindgen.arg(target().join(format!("lite/{WASM}/release/example_{name}.wasm"))))
+}
+
+/// Debian's compiler has no clippy, so it only checks the types.
+fn lint(libraries: &str, args: &[&str], folder: &Path) -> Result<()> {
+    let (subcommand, flags) = match Compiler::find() {
+        Compiler::Rustup => ("clippy", &["--", "-D", "warnings"][..]),
+        Compiler::Distribution => ("check", &[][..]),
+    };
+    run(cross(subcommand, libraries).current_dir(folder).args(args).args(flags))
+}
+
+/// Debian's compiler builds the standard `libraries` from source.
+fn cross(subcommand: &str, libraries: &str) -> Command {
+    let compiler = Compiler::find();
+    let mut cargo = compiler.subcommand(subcommand);
+    cargo.args((compiler == Compiler::Distribution).then(|| format!("-Zbuild-std={libraries}")));
+    cargo.args(["--quiet", "--locked"]).env("CARGO_TARGET_DIR", target().join("lite"));
+    cargo
+}
+
+fn examples() -> PathBuf {
+    root().join("bindings-wasm/examples/rust")
+}
