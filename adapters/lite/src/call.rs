@@ -1,6 +1,6 @@
 //! Drives one lease and its work: acquire, work, release.
 
-use alloc::{string::String, sync::Arc};
+use alloc::{borrow::ToOwned as _, string::String, sync::Arc};
 use core::{
     future::poll_fn,
     pin::pin,
@@ -28,12 +28,14 @@ pub(crate) struct Client<H, S> {
     pub(crate) store: S,
     /// Whether an acquire has not reached [`Event::Closed`], so that it may have left a lease behind.
     is_active: bool,
+    /// The name of the last acquire.
+    name: String,
     grant: Option<Arc<Grant>>,
 }
 
 impl<H: Host, S: Store> Client<H, S> {
     pub(crate) const fn new(host: H, store: S) -> Self {
-        Self { host, store, is_active: false, grant: None }
+        Self { host, store, is_active: false, name: String::new(), grant: None }
     }
 
     /// Leaves any lease to expire.
@@ -71,15 +73,11 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
         work: impl FnOnce(Guard<H>) -> F,
     ) -> Result<F::Output, Error> {
         if self.client.is_active {
-            self.release_previous(wait).await;
-            let cause = self.cause.take();
-            // The lease would take a timeout that has passed for a try, which can last much longer.
-            if matches!(wait, Wait::Until(timeout) if timeout <= self.client.host.now()) {
-                return Err(Error::Denied { reason: DenyReason::Failed(Failure::NotSent), cause });
-            }
+            self.release_previous(name, wait).await?;
         }
         self.client.store.acquire(&self.client.host, self.config, name, wait)?;
         self.client.is_active = true;
+        name.clone_into(&mut self.client.name);
         let result = self.work(work).await;
         self.release();
         let limit = self.attempt_deadline();
@@ -95,17 +93,30 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
     }
 
     /// Releases what a dropped call, a loss or an unconfirmed release has left.
-    async fn release_previous(&mut self, wait: Wait) {
-        let (now, mut limit) = (self.client.host.now(), self.attempt_deadline());
-        if let Wait::Until(timeout) = wait {
-            limit = limit.min(after(now, timeout.saturating_since(now) / 2));
-        }
+    async fn release_previous(&mut self, name: &str, wait: Wait) -> Result<(), Error> {
+        // A lease on the same name would block this call, so its release is never abandoned.
+        let (now, is_same) = (self.client.host.now(), self.client.name == name);
+        let limit = match (wait, is_same) {
+            (Wait::Forever, true) => Instant::NEVER,
+            (Wait::Until(timeout), true) => timeout,
+            (Wait::Until(timeout), false) => {
+                self.attempt_deadline().min(after(now, timeout.saturating_since(now) / 2))
+            }
+            _ => self.attempt_deadline(),
+        };
         self.release();
         self.close(limit, |_| false).await;
-        if self.client.is_active {
+        if self.client.is_active && !is_same {
             self.client.reset();
         }
         self.error = None;
+        let cause = self.cause.take();
+        // The lease would take a timeout that has passed for a try, which can last much longer.
+        let is_late = matches!(wait, Wait::Until(timeout) if timeout <= self.client.host.now());
+        if is_late || self.client.is_active {
+            return Err(Error::Denied { reason: DenyReason::Failed(Failure::NotSent), cause });
+        }
+        Ok(())
     }
 
     /// Waits for the grant, and polls the work while the lease is valid. The work is dropped on return.

@@ -46,7 +46,7 @@ impl fmt::Display for Error {
                     DenyReason::Failed(Failure::Refused { .. }) => "the request was refused",
                     DenyReason::TooLate => "the grant came too late to be used",
                     DenyReason::ClockWentBack => "the clock went backwards",
-                    _ => "the store did not answer",
+                    _ => "no request succeeded in time",
                 };
                 ("the lock was not acquired", why, cause)
             }

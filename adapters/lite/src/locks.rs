@@ -44,7 +44,8 @@ impl<H: Host, P: Post> Locks<H, Endpoint<P>> {
 }
 
 impl<H: Host, S: Store> Locks<H, S> {
-    /// Changes the leases' timings, such as the TTL, whose default is 30 s.
+    /// Changes the leases' timings, such as the TTL, whose default is 30 s. The lock of a dropped
+    /// call is left to expire.
     ///
     /// # Errors
     ///
@@ -62,8 +63,8 @@ impl<H: Host, S: Store> Locks<H, S> {
     /// Waits for the lock `name`, runs `work` while renewing the lease, and releases it. The wait
     /// continues while the store is unreachable.
     ///
-    /// If an earlier call was dropped or could not release its lock, this one first releases that,
-    /// for at most one attempt timeout, or half of its own timeout.
+    /// If an earlier call was dropped or could not release its lock, this one first releases that. For
+    /// another name, it gives up after one attempt timeout or half of its own timeout.
     ///
     /// # Errors
     ///

@@ -2,6 +2,18 @@ use alloc::{string::String, vec::Vec};
 use core::fmt;
 
 /// Sends requests to a lock endpoint. A function `|body| async move { Ok(response) }` implements it.
+///
+/// Requests can overlap, so the future cannot borrow from the function. Clone what it needs:
+///
+/// ```
+/// # use tenure_lite::{Locks, Response, Tokio};
+/// # async fn post(_: &str, _: String) -> std::io::Result<(u16, Vec<u8>)> { unimplemented!() }
+/// # let client = String::new();
+/// let locks = Locks::endpoint(Tokio, move |body| {
+///     let client = client.clone();
+///     async move { post(&client, body).await.map(|(status, body)| Response::new(status, body)) }
+/// });
+/// ```
 pub trait Post {
     /// Why no response came. It is logged, so it must not contain a secret.
     type Error: fmt::Display;

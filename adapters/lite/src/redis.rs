@@ -4,7 +4,7 @@ use core::{
     task::{Context, Poll},
 };
 
-use tenure_core::{Held, Instant, LeaseConfig, Wait};
+use tenure_core::{Event, Held, Instant, LeaseConfig, Token, Wait};
 use tenure_dialects::redis::client::{Action, Lock, Options};
 
 use crate::{
@@ -25,6 +25,8 @@ pub struct Redis<C: Connect> {
     /// Replaces the one in `options`.
     password: Option<String>,
     lock: Option<Box<Lock<String>>>,
+    /// The highest token, which outlasts `lock`.
+    highest: Option<Token>,
     /// The socket and its number.
     socket: Option<(u32, Socket<C>)>,
     /// Why the socket failed, for the lock's next error.
@@ -40,6 +42,7 @@ impl<C: Connect> Redis<C> {
             options,
             password: None,
             lock: None,
+            highest: None,
             socket: None,
             socket_error: None,
             was_idle: false,
@@ -63,8 +66,8 @@ impl<C: Connect> Redis<C> {
             Ok(Progress::Connected) => lock.connected(now, *number),
             Ok(Progress::Read(length @ 1..)) => lock.received(now, *number, &buffer[..length]),
             Ok(Progress::Read(0)) | Err(_) => {
-                self.socket_error = progress.err();
-                self.disconnect(now);
+                lock.closed(now, *number);
+                (self.socket, self.socket_error) = (None, progress.err());
             }
         }
         true
@@ -88,6 +91,7 @@ impl<C: Connect> Machine for Redis<C> {
                 let mut lock = Box::new(lock.map_err(Error::invalid)?);
                 lock.set_wake_ups(true).map_err(Error::invalid)?;
                 self.password.iter().for_each(|password| lock.set_password(password.clone()));
+                self.highest.into_iter().for_each(|token| lock.remember(token));
                 none.insert(lock)
             }
         };
@@ -129,7 +133,12 @@ impl<C: Connect> Machine for Redis<C> {
                 let detail = self.socket_error.take().map(|it| format!(": {it}"));
                 return Step::Failed(format!("{error}{}", detail.unwrap_or_default()));
             }
-            Action::Event(event) => return Step::Event(event),
+            Action::Event(event) => {
+                if let Event::Acquired { token, .. } = event {
+                    self.highest = self.highest.max(Some(token));
+                }
+                return Step::Event(event);
+            }
             Action::Wait(until) => {
                 if !self.poll_socket(host, cx) {
                     return Step::Wait(until);
@@ -142,6 +151,8 @@ impl<C: Connect> Machine for Redis<C> {
     fn disconnect(&mut self, now: Instant) {
         if let (Some(lock), Some((number, _))) = (&mut self.lock, self.socket.take()) {
             lock.closed(now, number);
+            // The server is not at fault, so the error that precedes `Close` is discarded.
+            while let Action::Error(_) = lock.poll(now) {}
         }
     }
 

@@ -127,6 +127,7 @@ async fn only_a_token_of_the_same_counter_goes_back<S: Store>(world: &World, ope
     }
     assert!(world.state().warnings.is_empty());
     world.state().counters.clear();
+    locks = locks.configure(|lease| lease).expect("it is valid");
     assert_eq!(locks.with("b", async |_| ()).await, Ok(()));
     assert!(world.state().warnings.concat().contains("has lost data"));
 }

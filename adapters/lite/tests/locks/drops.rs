@@ -16,6 +16,7 @@ use crate::{
 on_both_stores! {
     a_call_can_be_dropped_at_every_await,
     a_release_that_fails_delays_only_one_call,
+    calls_for_the_same_name_keep_trying_the_release,
     a_leaked_call_stops_its_guards_before_its_release,
 }
 
@@ -61,6 +62,7 @@ async fn a_call_can_be_dropped_at_every_await<S: Store>(_: &World, open: Open<S>
             assert_eq!(busy, Err(Error::Busy), "{context}");
             assert_eq!([world.holder("a"), world.holder("b")], [None; 2], "{context}");
             assert_eq!(locks.try_with("a", async |_| ()).await, Ok(()), "{context}");
+            assert_eq!(world.state().warnings, [""; 0], "{context}");
         }
     }
 }
@@ -75,6 +77,19 @@ async fn a_release_that_fails_delays_only_one_call<S: Store>(world: &World, open
         assert_eq!(locks.try_with(name, async |_| ()).await, Err(Error::Busy));
         assert!((delay..delay + 100).contains(&(world.millis() - start)));
     }
+}
+
+async fn calls_for_the_same_name_keep_trying_the_release<S: Store>(world: &World, open: Open<S>) {
+    let mut locks = open(world);
+    assert!(timeout(ms(500), locks.with("a", |_| pending::<()>())).await.is_err());
+    world.state().faults = vec![(Kind::Release, Fault::LoseRequest); 3];
+    let results = [
+        locks.with_timeout("a", ms(100), async |_| ()).await,
+        locks.try_with("a", async |_| ()).await,
+    ];
+    assert!(results.iter().all(|it| matches!(it, Err(Error::Denied { .. }))), "{results:?}");
+    assert_eq!(world.millis(), 600 + ATTEMPT);
+    assert_eq!(locks.with("a", async |_| world.millis() < TTL / 2).await, Ok(true));
 }
 
 async fn a_leaked_call_stops_its_guards_before_its_release<S: Store>(world: &World, open: Open<S>) {

@@ -2,7 +2,7 @@ use core::{fmt, mem::MaybeUninit};
 
 use tenure_core::{
     Assurance, Basis, DenyReason, Event, Failure, Held, Input, Instant, Lease, LeaseConfig,
-    LeaseConfigBuilder, LossReason, Output, Reply, RequestKind, Wait, Waiting,
+    LeaseConfigBuilder, LossReason, Output, Reply, RequestKind, Token, Wait, Waiting,
 };
 
 use super::{
@@ -211,6 +211,12 @@ impl<T: AsRef<[u8]>> Lock<T> {
     #[doc(hidden)]
     pub const fn found_gone(&self) -> bool {
         self.is_gone || self.lease.release_found_gone()
+    }
+
+    /// See [`Lease::remember`]. For `tenure-lite`; not a stable API.
+    #[doc(hidden)]
+    pub fn remember(&mut self, token: Token) {
+        self.lease.remember(token);
     }
 
     /// See [`Connection::connected`].
