@@ -7,7 +7,6 @@ const MAX_BODY = 32_768;
 /** Returns the fields of the JSON body, or throws a `Rejection`. */
 export async function readBody(request: Request): Promise<Record<string, unknown>> {
   if (request.method !== "POST") throw new Rejection("method", "only POST is allowed");
-  if (isCrossOrigin(request)) throw new Rejection("cross_site", "only pages of the same origin are served");
   // No form can send this type, and no other origin without a preflight.
   if (!/^application\/json\s*(;|$)/i.test(request.headers.get("Content-Type") ?? "")) {
     throw new Rejection("content_type", "the content type must be application/json");
@@ -19,14 +18,6 @@ export async function readBody(request: Request): Promise<Record<string, unknown
   } catch {
     throw new Rejection("malformed", "the body is not JSON in UTF-8");
   }
-}
-
-/** Browsers send `Sec-Fetch-Site` only to HTTPS and localhost, but `Origin` with every POST. Other clients send neither. */
-function isCrossOrigin({ headers, url }: Request): boolean {
-  const [site, origin] = [headers.get("Sec-Fetch-Site"), headers.get("Origin")];
-  if (site !== null) return site !== "same-origin";
-  // A proxy may have changed the scheme.
-  return origin !== null && /^https?:\/\/(.+)/.exec(origin)?.[1] !== (headers.get("Host") ?? new URL(url).host);
 }
 
 /** `Content-Length` may be missing or wrong, so the bytes are counted. */

@@ -11,6 +11,7 @@ import { readBody } from "./body.js";
 import { isHex, readName, readProof, readRequest } from "./message.js";
 import { storeNonce } from "./nonces.js";
 import { execute } from "./operations.js";
+import { checkOrigin, toOrigins, withCors } from "./origins.js";
 import { Rejection, storeFailed } from "./rejection.js";
 import { type EndpointUser, type User, toUser } from "./user.js";
 
@@ -24,7 +25,15 @@ export interface EndpointOptions {
   authorize: (request: Request, name: string) => EndpointUser | PromiseLike<EndpointUser>;
   /** The longest TTL that a page may ask for, in ms. A longer one is refused. Default: 60,000. */
   maxTtl?: number | undefined;
-  /** Receives the failures of the store and of `authorize`, which the page does not see. Default: `console.error`. */
+  /**
+   * Other origins whose pages are served, such as `"https://app.example.com"`. They can act with the user's login. Route
+   * OPTIONS to the endpoint too, which answers their preflights. Default: none.
+   */
+  origins?: readonly string[] | undefined;
+  /**
+   * Receives what the page does not see: failures of the store and of `authorize`, and why an origin was refused.
+   * Default: `console.error`.
+   */
   onError?: ((error: unknown) => void) | undefined;
 }
 
@@ -46,6 +55,7 @@ export interface LockEndpoint {
 export function lockEndpoint(store: Store, options: EndpointOptions): LockEndpoint {
   const holds = grantCheck(store);
   const { authorize, maxTtl = 60_000, onError = logError } = checkOptions(options);
+  const origins = toOrigins(options.origins);
 
   async function endpoint(request: Request): Promise<Response> {
     if (typeof request?.headers?.get !== "function") {
@@ -53,6 +63,7 @@ export function lockEndpoint(store: Store, options: EndpointOptions): LockEndpoi
     }
     let id: string | undefined;
     try {
+      checkOrigin(request, origins);
       const body = await readBody(request);
       if (isHex(body.id)) id = body.id;
       const name = readName(body);
@@ -78,7 +89,7 @@ export function lockEndpoint(store: Store, options: EndpointOptions): LockEndpoi
     throw notHeld(name, "this user does not hold the lock with this proof");
   }
 
-  return Object.assign(endpoint, { verify });
+  return Object.assign(withCors(origins, endpoint), { verify });
 }
 
 function checkOptions(options: EndpointOptions): EndpointOptions {
@@ -90,7 +101,7 @@ function checkOptions(options: EndpointOptions): EndpointOptions {
     throw new RangeError("maxTtl must be a whole number of milliseconds from 1");
   }
   if (onError !== undefined && typeof onError !== "function") throw new TypeError("onError must be a function");
-  warnOfUnknown(options, ["authorize", "maxTtl", "onError"], warner({}));
+  warnOfUnknown(options, ["authorize", "maxTtl", "origins", "onError"], warner({}));
   return options;
 }
 

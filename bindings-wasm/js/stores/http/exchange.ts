@@ -8,6 +8,12 @@ import { VERSION, type WireError, type WireReply, type WireRequest } from "./wir
 
 type Received = (WireReply | WireError) & { tenure?: number; id?: string };
 
+/** Options for `http()`. */
+export interface HttpStoreOptions extends HttpOptions {
+  /** As in `fetch`. `"include"` sends cookies to an endpoint on another origin, whose `origins` must list the page's. */
+  credentials?: "omit" | "same-origin" | "include" | undefined;
+}
+
 /** The longest `Retry-After` that is honoured, in s. */
 const MAX_RETRY_AFTER = 60;
 
@@ -16,12 +22,14 @@ export async function exchange(
   name: string,
   request: WireRequest,
   signal: AbortSignal,
-  options: HttpOptions,
+  options: HttpStoreOptions,
 ): Promise<WireReply> {
   const id = toHex(entropy());
   const body = JSON.stringify({ tenure: VERSION, id, name, ...request });
   const headers = { "content-type": "application/json" };
-  const response = await send(url, { method: "POST", headers, body, signal, redirect: "manual" }, options);
+  const credentials = options.credentials && { credentials: options.credentials };
+  const init = { method: "POST", headers, body, signal, redirect: "manual", ...credentials } as const;
+  const response = await send(url, init, options);
   const reply: Received = Object(await response.json().catch(() => {}));
   if (reply.tenure === undefined) throw foreignError(response, request);
   // The endpoint may refuse a request before it has read the ID.

@@ -7,7 +7,7 @@ import { permanent } from "../failures.js";
 import { outlivingPage } from "../keepalive.js";
 import { type HttpOptions, httpAddress } from "../post.js";
 import { storeWarner } from "../self-check.js";
-import { exchange } from "./exchange.js";
+import { type HttpStoreOptions, exchange } from "./exchange.js";
 import type { WireReply, WireRequest } from "./wire.js";
 
 /** A store behind your application's `lockEndpoint()`. */
@@ -29,8 +29,11 @@ const NO_PAGE = "https://tenure.invalid";
  * Returns a store for exclusive locks and elections that asks the `lockEndpoint()` of `tenure/server` at `url`. In a
  * page, the URL can be relative, and requests carry the page's cookies.
  */
-export function http(url: string | URL, options: HttpOptions = {}): HttpStore & Closable {
-  storeWarner(options, ["headers", "fetch"]);
+export function http(url: string | URL, options: HttpStoreOptions = {}): HttpStore & Closable {
+  storeWarner(options, ["headers", "fetch", "credentials"]);
+  if (![undefined, "omit", "same-origin", "include"].includes(options.credentials)) {
+    throw new TypeError('credentials must be "include", "same-origin" or "omit"');
+  }
   const href = resolve(url, options);
   const settings = { ...options, headers: Object.fromEntries(new Headers(options.headers)) };
   const grants = new Map<Nonce, { name: string; token: Token }>();
