@@ -20,15 +20,22 @@ export async function readBody(request: Request): Promise<Record<string, unknown
   }
 }
 
+export function checkSize(bytes: number): void {
+  if (bytes > MAX_BODY) throw new Rejection("too_large", `a body has at most ${MAX_BODY} bytes`);
+}
+
+function readFailed(error: unknown): never {
+  throw error instanceof Rejection ? error : new Rejection("malformed", "the body was cut off", { failure: "notSent" });
+}
+
 /** `Content-Length` may be missing or wrong, so the bytes are counted. */
 async function readBounded(body: ReadableStream<Uint8Array>): Promise<Uint8Array> {
   const [reader, bytes] = [body.getReader(), new Uint8Array(MAX_BODY)];
-  const cutOff = () => Promise.reject(new Rejection("malformed", "the body was cut off", { failure: "notSent" }));
   for (let length = 0; ;) {
-    const { value, done } = await reader.read().catch(cutOff);
+    const { value, done } = await reader.read().catch(readFailed);
     if (done) return bytes.subarray(0, length);
     // The stream is not cancelled, because Node would close the connection before the response.
-    if (length + value.length > MAX_BODY) throw new Rejection("too_large", `a body has at most ${MAX_BODY} bytes`);
+    checkSize(length + value.length);
     bytes.set(value, length);
     length += value.length;
   }

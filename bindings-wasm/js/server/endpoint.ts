@@ -12,7 +12,7 @@ import { isHex, readName, readProof, readRequest } from "./message.js";
 import { storeNonce } from "./nonces.js";
 import { execute } from "./operations.js";
 import { checkOrigin, toOrigins, withCors } from "./origins.js";
-import { Rejection, storeFailed } from "./rejection.js";
+import { Rejection, logError, storeFailed } from "./rejection.js";
 import { type EndpointUser, type User, toUser } from "./user.js";
 
 /** Options for `lockEndpoint`. */
@@ -125,8 +125,4 @@ function respond(status: number, id: string | undefined, reply: WireReply | Wire
 
 function notHeld(name: string, why: string): LeaseLostError {
   return Object.assign(new LeaseLostError(name, "gone"), { message: `the lease could not be verified: ${why}` });
-}
-
-function logError(error: unknown): void {
-  console.error("tenure: the lock endpoint failed:", error);
 }

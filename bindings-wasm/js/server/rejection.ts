@@ -43,3 +43,7 @@ export function storeFailed(cause: unknown): Rejection {
     cause,
   });
 }
+
+export function logError(error: unknown): void {
+  console.error("tenure: the lock endpoint failed:", error);
+}
