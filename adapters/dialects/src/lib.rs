@@ -13,6 +13,8 @@ pub mod etcd;
 mod http;
 mod json;
 pub mod mysql;
+#[doc(hidden)]
+pub mod page;
 pub mod places;
 pub mod postgres;
 pub mod readers;

@@ -76,6 +76,8 @@ pub mod fence;
 mod layout;
 pub mod leader;
 pub mod lease;
+#[doc(hidden)]
+pub mod page;
 pub mod permit;
 pub mod prune;
 pub mod renewals;

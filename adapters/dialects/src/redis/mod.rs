@@ -59,6 +59,8 @@ mod layout;
 pub mod leader;
 mod moved;
 mod namespace;
+#[doc(hidden)]
+pub mod page;
 pub mod permit;
 pub mod queue;
 pub mod quorum;

@@ -162,7 +162,13 @@ impl Script {
     pub const TICKET: Self =
         script!(include_str!("ticket.lua"), "0cc817ae71b0d2464e4178ecb74458c8cbd59e1a");
 
-    /// Returns every script.
+    /// Checks, records, reads or takes over the grant of a page. Only the lock endpoint runs it.
+    pub(super) const PAGE: Self = script!(
+        concat!(include_str!("grant.lua"), include_str!("page.lua")),
+        "b5c0cbfb4dce0274f338427360585a248bb8feff"
+    );
+
+    /// Returns every public script.
     pub fn every() -> impl Iterator<Item = Self> {
         Self::ALL.into_iter().chain([
             Self::SHARED,
@@ -205,7 +211,7 @@ mod tests {
 
     #[test]
     fn every_hash_is_that_of_its_text() {
-        for Script { source, sha1 } in Script::every() {
+        for Script { source, sha1 } in Script::every().chain([Script::PAGE]) {
             assert_eq!(sha1, sha1_smol::Sha1::from(source).digest().to_string(), "of {source}");
         }
     }

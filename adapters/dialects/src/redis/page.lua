@@ -1,0 +1,64 @@
+-- Does ARGV[1] for the grant of the lock KEYS[1] with the nonce ARGV[3] and the token ARGV[4]; see page.rs.
+-- The key of a holder's record is ARGV[2] and its nonce. KEYS[2] is the published value, or a take-over's counter.
+local try, lock, verb, nonce, token = redis.pcall, KEYS[1], ARGV[1], ARGV[3], ARGV[4]
+local records = (string.match(lock, '^(.-)__tenure:1:') or '') .. ARGV[2]
+
+local function failed(reply) return type(reply) == 'table' and reply.err end
+local function done(reply) return failed(reply) and reply or 'done' end
+local function lifetime() return string.format('%.0f', 2 * redis.call('PTTL', lock) + 90000) end
+
+-- Returns the rest of a key's value, if that is readable and begins with `start`.
+local function after(key, start)
+    local text = try('GET', key)
+    return type(text) == 'string' and string.sub(text, 1, #start) == start and string.sub(text, #start + 1)
+end
+
+local value = try('GET', lock)
+-- A key of another type blocks the lock, and must not fail a whole list.
+if failed(value) then return verb == 'read' and string.find(value.err, 'WRONGTYPE') and 'held' or value end
+local holder, current = string.match(value or '', '^(' .. string.rep('[0-9a-f]', 32) .. '):([1-9]%d*)$')
+
+if verb == 'read' then
+    if not holder then return value and 'held' or 'gone' end
+    local record = string.match(after(records .. holder, current .. ' ') or '', '^%S+$') or '-'
+    local left = string.format('%.0f', redis.call('PTTL', lock))
+    return table.concat({'held', holder, current, left, record, after(KEYS[2], holder .. ' ') or '-'}, ' ')
+end
+
+if verb == 'erase' then
+    -- A repeated acquire may have given the nonce another grant.
+    if holder == nonce then return 'done' end
+    local deleted = after(KEYS[2], nonce .. ' ') and try('DEL', KEYS[2])
+    return failed(deleted) and deleted or done(try('DEL', records .. nonce))
+end
+
+-- Only a server that accepts writes may confirm a grant. No key has this name.
+local function confirmed(reply)
+    local probe = try('DEL', records)
+    local text = failed(probe) or ''
+    return (string.find(text, 'READONLY') or string.find(text, 'NOREPLICAS')) and probe or reply
+end
+
+local takes = verb == 'take' or verb == 'take-clock'
+if takes and holder == ARGV[5] then return current == token and 'gone' or confirmed('granted ' .. current) end
+if holder ~= nonce or current ~= token then return 'gone' end
+if verb == 'holds' then return confirmed('done') end
+
+local record, start = records .. nonce, token .. ' tenure:1:nonce=' .. nonce .. '&'
+if takes then
+    if not after(record, start .. 'takeable=1&') then return 'gone' end
+    local fault, drawn = grant(lock, KEYS[2], ARGV[5], ARGV[6], verb == 'take-clock')
+    return drawn and 'granted ' .. drawn or fault
+end
+
+local published = after(KEYS[2], nonce .. ' ')
+if verb == 'publish' then
+    local edition = published and string.match(published, '^(%d+) ')
+    if edition and tonumber(edition) > tonumber(ARGV[5]) then return 'gone' end
+    return done(try('SET', KEYS[2], nonce .. ' ' .. ARGV[5] .. ' ' .. ARGV[6], 'PX', lifetime()))
+end
+
+local extended = published and try('PEXPIRE', KEYS[2], lifetime())
+if failed(extended) then return extended end
+if after(record, start) then return done(try('PEXPIRE', record, lifetime())) end
+return done(try('SET', record, token .. ' ' .. ARGV[5], 'PX', lifetime()))

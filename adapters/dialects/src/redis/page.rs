@@ -1,0 +1,79 @@
+//! The requests of the [lock endpoint](crate::page). Not a stable API.
+//!
+//! `value_key` is the lock's [`leader::key`](super::leader::key). Each reply is a text, which `ask` reads.
+
+use tenure_core::{Leader, Nonce, Token};
+
+use super::conversation::{Ask, Conversation, Step, lock_key, time_to_live};
+use super::{Command, Layout, Namespace, Script, Trouble, Word, layout::beside};
+use crate::page::Change;
+
+/// Starts checking that a grant holds `lock`. The reply is `done` or `gone`, and a replica fails.
+#[must_use]
+pub fn holds<A: Ask>(
+    lock: &[u8],
+    nonce: Nonce,
+    token: Token,
+    ask: A,
+) -> (Conversation<'_, A>, Step<'_, A::Reply>) {
+    let args = ["holds".into(), records(lock), nonce.into(), Word::number(token.get())];
+    start(lock_key(lock).map(|key| Command::run(Script::PAGE, [key], args)), ask)
+}
+
+/// Starts reading `lock`. The reply is `gone` if it is free, and otherwise `held`. For an exclusive grant,
+/// there follow its nonce, token and remaining ms, its record or `-`, and its edition and value or `-`.
+#[must_use]
+pub fn read<'a, A: Ask>(
+    lock: &'a [u8],
+    value_key: &'a [u8],
+    ask: A,
+) -> (Conversation<'a, A>, Step<'a, A::Reply>) {
+    let (value, args) = (Word::given(value_key), ["read".into(), records(lock)]);
+    start(lock_key(lock).map(|key| Command::run(Script::PAGE, [key, value], args)), ask)
+}
+
+/// Starts `change`. The reply is `gone`, `done`, or `granted` and a token.
+#[must_use]
+pub fn change<'a, A: Ask>(
+    (layout, namespace): (Layout, Namespace<'_>),
+    lock: &'a [u8],
+    value_key: &'a [u8],
+    change: Change<'a>,
+    ask: A,
+) -> (Conversation<'a, A>, Step<'a, A::Reply>) {
+    let (value, none) = (Word::given(value_key), Word::from(""));
+    let number = |token: Token| Word::number(token.get());
+    let command = lock_key(lock).and_then(|key| {
+        let (verb, other_key, nonce, [token, first, second]) = match change {
+            Change::Record(nonce, token, record) => {
+                ("record", value, nonce, [number(token), Word::given(record), none])
+            }
+            Change::Publish(Leader { nonce, token, edition }, text) => {
+                let edition = Word::number(edition.into());
+                ("publish", value, nonce, [number(token), edition, Word::given(text)])
+            }
+            Change::Erase(nonce) => ("erase", value, nonce, [none; 3]),
+            Change::TakeOver { from: (old, token), nonce, ttl } => {
+                let verb = if namespace.has_clock_tokens() { "take-clock" } else { "take" };
+                (verb, layout.counter(lock), old, [number(token), nonce.into(), time_to_live(ttl)?])
+            }
+        };
+        let args = [verb.into(), records(lock), nonce.into(), token, first, second];
+        Ok(Command::run(Script::PAGE, [key, other_key], args))
+    });
+    start(command, ask)
+}
+
+fn records(lock: &[u8]) -> Word<'static> {
+    beside(lock, "holder", ":")
+}
+
+fn start<A: Ask>(
+    command: Result<Command<'_>, Trouble>,
+    ask: A,
+) -> (Conversation<'_, A>, Step<'_, A::Reply>) {
+    match command {
+        Ok(command) => Conversation::run(command, ask),
+        Err(error) => Conversation::over(Err(error), ask),
+    }
+}
