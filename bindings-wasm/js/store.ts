@@ -43,7 +43,14 @@ export interface Store {
   /** Set if locks are held on a majority of nodes. `ask` is not used then. @internal */
   readonly quorum?: QuorumNodes;
   /** What is behind the store, for fences, `tenure/admin`, `tenure/server` and `tenure/ticket`. @internal */
-  readonly backend?: { redis?: object; postgres?: object; memory?: object; durableObject?: object };
+  readonly backend?: {
+    redis?: object;
+    postgres?: object;
+    /** With `postgres`: resolves once the server's settings have passed. */
+    check?: (signal: AbortSignal) => Promise<void>;
+    memory?: object;
+    durableObject?: object;
+  };
   /** The function that made a built-in store without a `backend`, for messages. @internal */
   readonly madeBy?: string;
   /** Replaces the machines' default pauses between polls. @internal */

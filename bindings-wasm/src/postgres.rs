@@ -236,7 +236,7 @@ fn accepted(response: SqlResponse) -> Result<SqlResponse, Stop> {
 }
 
 #[inline(never)]
-fn failed(error: Trouble) -> Stop {
+pub(crate) fn failed(error: Trouble) -> Stop {
     Stop::failed(error.failure(), &error)
 }
 

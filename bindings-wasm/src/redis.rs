@@ -316,7 +316,7 @@ impl RedisKeyspace {
         if self.cluster { Layout::Cluster } else { Layout::Standalone }
     }
 
-    fn namespace(&self) -> Namespace<'_> {
+    pub(crate) fn namespace(&self) -> Namespace<'_> {
         // JavaScript has checked the prefix.
         let namespace = certain(Namespace::new(self.prefix.as_bytes()).ok());
         let namespace = namespace.with_clock_tokens(self.clock);

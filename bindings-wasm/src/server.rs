@@ -1,20 +1,25 @@
-//! What `tenure/server` checks before it acts for a page.
+//! What `tenure/server` asks of Redis and PostgreSQL for a page.
 
 use alloc::{string::String, vec::Vec};
-use core::time::Duration;
 
-use tenure_core::{Detached, Drift, Nonce, Role, Token};
+use tenure_core::{Leader, Nonce, Role, Token};
 use tenure_dialects::{
-    postgres::lease::{Sight, inspect_own},
-    redis::{is_reserved, ticket::confirm},
+    page::Change,
+    postgres::{
+        lease::{Sight, inspect_own},
+        page as statements,
+    },
+    redis::{Answer, Ask, is_reserved, leader, page as commands},
+    sql::Key,
 };
 use wasm_bindgen::prelude::wasm_bindgen;
 
 use crate::{
     conversation::{Stop, dialect},
-    js::declare::js_struct,
-    postgres::{self, SqlResponse, SqlStatement},
+    js::declare::{js_enum, js_struct},
+    postgres::{self, ROW_TIMEOUT, SqlResponse, SqlStatement},
     redis::{self, RedisAnswer, RedisKeyspace},
+    vocabulary::Micros,
 };
 
 js_struct! {
@@ -25,13 +30,54 @@ js_struct! {
     struct PostgresGrant: FromJs { name: String, nonce: Nonce, token: Token }
 }
 
+js_enum! {
+    /// The dialect's `Change`.
+    enum PageChange: FromJs {
+        Record { nonce: Nonce, token: Token, record: String },
+        Publish { nonce: Nonce, token: Token, edition: u32, value: String },
+        Erase { nonce: Nonce },
+        TakeOver { nonce: Nonce, token: Token, to: Nonce, ttl: Micros },
+    }
+}
+
+js_struct! {
+    struct RedisPage: FromJs { keyspace: RedisKeyspace, name: String, change: Option<PageChange> }
+}
+
+js_struct! {
+    struct PostgresPage: FromJs { name: String, change: PageChange }
+}
+
 dialect! {
-    /// Returns whether the nonce holds the lock with this token. A replica fails.
-    fn redis_holds(question: RedisGrant, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<bool, Stop> {
+    fn redis_holds(question: RedisGrant, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<String, Stop> {
         let RedisGrant { keyspace, name, nonce, token } = question;
-        // `confirm` reads only the nonce and the token. It deletes the holder's record, but a page has none.
-        let grant = Detached { nonce, token, ttl: Duration::ZERO, drift: Drift::from_ppm(0), margin: Duration::ZERO };
-        Ok(redis::run(&keyspace, confirm(name.as_bytes(), &grant), exchange)?.is_some())
+        redis::run(&keyspace, commands::holds(name.as_bytes(), nonce, token, CopyText), exchange)
+    }
+
+    /// Makes the change, or else reads the lock.
+    fn redis_page(question: RedisPage, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<String, Stop> {
+        let RedisPage { keyspace, name, change } = question;
+        let (lock, key) = (name.as_bytes(), redis::beside(leader::key_prefix, &name));
+        let Some(change) = change else {
+            return redis::run(&keyspace, commands::read(lock, &key, CopyText), exchange);
+        };
+        let counter = (keyspace.layout(), keyspace.namespace());
+        redis::run(&keyspace, commands::change(counter, lock, &key, change.borrowed(), CopyText), exchange)
+    }
+
+    /// JavaScript reads the row.
+    fn postgres_page(question: PostgresPage, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<(), Stop> {
+        let statement = statements::change(question.name.as_bytes(), question.change.borrowed(), ROW_TIMEOUT);
+        postgres::send(&statement.map_err(postgres::failed)?, exchange).map(drop)
+    }
+
+    /// JavaScript reads the rows.
+    fn postgres_page_read(names: Vec<String>, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<(), Stop> {
+        let mut keys = Vec::new();
+        for name in names {
+            keys.extend_from_slice(Key::of(name.as_bytes()).as_bytes());
+        }
+        postgres::send(&statements::read(&keys), exchange).map(drop)
     }
 
     fn postgres_holds(question: PostgresGrant, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<bool, Stop> {
@@ -46,4 +92,33 @@ pub fn is_reserved_name(name: &str) -> bool {
     // `split` finds no suffix after the empty name, which JavaScript can lock.
     let prefixed = [b" ", name.as_bytes()].concat();
     is_reserved(name.as_bytes()) || Role::split(&prefixed).1 != Role::Lock
+}
+
+impl PageChange {
+    const fn borrowed(&self) -> Change<'_> {
+        match *self {
+            Self::Record { nonce, token, ref record } => {
+                Change::Record(nonce, token, record.as_bytes())
+            }
+            Self::Publish { nonce, token, edition, ref value } => {
+                Change::Publish(Leader { nonce, token, edition }, value.as_bytes())
+            }
+            Self::Erase { nonce } => Change::Erase(nonce),
+            Self::TakeOver { nonce, token, to, ttl } => {
+                Change::TakeOver { from: (nonce, token), nonce: to, ttl }
+            }
+        }
+    }
+}
+
+/// Passes a script's reply on to JavaScript.
+struct CopyText;
+
+impl Ask for CopyText {
+    type Reply = String;
+
+    fn read(&self, answer: Answer<'_>) -> Option<String> {
+        let Answer::Text(text) = answer else { return None };
+        str::from_utf8(text).ok().map(String::from)
+    }
 }

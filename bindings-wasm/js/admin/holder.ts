@@ -28,7 +28,8 @@ export interface LockStatus {
   waitingWriter?: Holder;
 }
 
-const PREFIX = "tenure:1:";
+/** @internal */
+export const PREFIX = "tenure:1:";
 
 /** The longest host name or label that is kept, in bytes. */
 const MAX_TEXT = 255;

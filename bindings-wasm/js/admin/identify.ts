@@ -64,7 +64,7 @@ export function recording(
 }
 
 /** Waits until `work` has ended in any way, for at most `limit` ms. */
-function briefly(work: Promise<unknown>, limit: number): Promise<void> {
+export function briefly(work: Promise<unknown>, limit: number): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, limit);
     const ended = () => (clearTimeout(timer), resolve());

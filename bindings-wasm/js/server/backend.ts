@@ -1,49 +1,41 @@
-// Which stores the endpoint serves, and how each checks a grant.
-import type { Store } from "../store.js";
-import { run as converse } from "../stores/converse.js";
-import type { ObjectBackend } from "../stores/durable-object/store.js";
-import type { MemoryBackend } from "../stores/memory.js";
-import type { Database } from "../stores/postgres/database.js";
-import type { RedisServer } from "../stores/redis/server.js";
-import type { Nonce, Token } from "../vocabulary.js";
+// What the endpoint needs of a store, besides acquiring, renewing and releasing. Each change is one atomic step.
+import type { Micros, Nonce, Token } from "../vocabulary.js";
 
-/** Returns whether the nonce holds the lock with this token now. It is one atomic step, and leaves the lease as it is. */
-export type Holds = (grant: { name: string; nonce: Nonce; token: Token }, signal: AbortSignal) => Promise<boolean>;
-
-const SUPPORTED = "redis(), postgres(), durableObject() or memory()";
-
-/** Throws if the endpoint cannot serve `store`. */
-export function grantCheck(store: Store): Holds {
-  if (typeof store?.ask !== "function") throw new TypeError(`lockEndpoint() takes a store from ${SUPPORTED}`);
-  const { redis, postgres, durableObject, memory } = store.backend ?? {};
-  if (redis && store.waiting === "queue") throw unsupported("Redis with queue=fair", "a store without that option");
-  if (redis) return onRedis(redis as RedisServer);
-  if (postgres) return onPostgres(postgres as Database);
-  if (durableObject) return inObject(durableObject as ObjectBackend);
-  if (memory) return inMemory(memory as MemoryBackend);
-  throw unsupported(store.madeBy ? `${store.madeBy}()` : "a custom store", SUPPORTED);
+export interface Grant {
+  name: string;
+  nonce: Nonce;
+  token: Token;
 }
 
-function unsupported(store: string, instead: string): DOMException {
-  return new DOMException(`lockEndpoint() does not support ${store}: use ${instead}`, "NotSupportedError");
+export interface Published {
+  edition: number;
+  value: string;
 }
 
-function onRedis(server: RedisServer): Holds {
-  return (grant, signal) => server.run("redis_holds", grant, { signal }, { checked: true, converse });
+/** A lock that is held. Readers and other projects' clients may have none of these fields. */
+export interface Held {
+  grant?: Grant | undefined;
+  remaining?: Micros | undefined;
+  record?: string | undefined;
+  published?: Published | undefined;
 }
 
-function onPostgres(database: Database): Holds {
-  return (grant, signal) =>
-    database.run("postgres_holds", grant, (...query) => database.autocommit(...query, { signal }, false), converse);
-}
-
-function inObject({ send }: ObjectBackend): Holds {
-  return async ({ name, nonce, token }, signal) => {
-    const reply = await send(name, { kind: "inspectOwn", nonce: nonce.toString(16) }, signal);
-    return reply.kind === "busy" && reply.token === `${token}`;
-  };
-}
-
-function inMemory(memory: MemoryBackend): Holds {
-  return async ({ name, nonce, token }) => memory.lock(name).holds(nonce, token);
+export interface Backend {
+  /** Whether records and values expire, so that each renewal must call `record`. */
+  readonly expires?: boolean;
+  /** Returns whether the grant holds the lock now, and changes nothing. */
+  holds(grant: Grant, signal: AbortSignal): Promise<boolean>;
+  /** Returns `undefined` for each free lock. */
+  read(names: string[], signal: AbortSignal): Promise<(Held | undefined)[]>;
+  /** Stores the record of a grant that holds the lock. The first one stays, so no later request changes the mark. */
+  record(grant: Grant, record: string, signal: AbortSignal): Promise<unknown>;
+  /** Returns `false` if the grant has ended, or has published a later edition. */
+  publish(grant: Grant, published: Published, signal: AbortSignal): Promise<boolean>;
+  /** Erases the record and the value of a nonce whose grant has ended, if the store keeps them apart from the lock. */
+  erase?(name: string, nonce: Nonce, signal: AbortSignal): Promise<unknown>;
+  /**
+   * Gives the lock to `nonce` for `ttl` ms, if `from` holds it and has the mark, and returns the new token. If `nonce`
+   * has replaced that token already, it returns that grant's token and does not extend it.
+   */
+  takeOver(from: Grant, nonce: Nonce, ttl: number, signal: AbortSignal): Promise<Token | undefined>;
 }

@@ -1,18 +1,21 @@
 import { toName } from "../arguments.js";
-import { DIRECT_TIMEOUT, askDirectly } from "../direct-request.js";
+import { askDirectly } from "../direct-request.js";
 import { LeaseLostError } from "../errors.js";
+import { wasm } from "../module.js";
 import type { Store } from "../store.js";
 import { VERSION, type WireError, type WireReply } from "../stores/http/wire.js";
 import { warner } from "../stores/self-check.js";
 import { warnOfUnknown } from "../unknown-options.js";
 import type { Token } from "../vocabulary.js";
-import { grantCheck } from "./backend.js";
 import { readBody } from "./body.js";
-import { isHex, readName, readProof, readRequest } from "./message.js";
+import type { Context } from "./context.js";
+import { checkEnvelope, isHex, readName, readNames, readProof, readRequest } from "./message.js";
 import { storeNonce } from "./nonces.js";
+import { list } from "./observation.js";
 import { execute } from "./operations.js";
 import { checkOrigin, toOrigins, withCors } from "./origins.js";
 import { Rejection, logError, storeFailed } from "./rejection.js";
+import { selectBackend } from "./stores/select.js";
 import { type EndpointUser, type User, toUser } from "./user.js";
 
 /** Options for `lockEndpoint`. */
@@ -20,9 +23,17 @@ export interface EndpointOptions {
   /**
    * Returns the request's user if they may take and observe the lock `name`, and otherwise `null`. It runs for every
    * request, after the body was read. Allow only your own names: on Redis, a name can be any key. If it throws, the
-   * request is not executed, and the page retries.
+   * request is not executed, and the page retries. `observing` is `true` if the request only reads who holds the lock.
+   * For a list, it runs once for each name.
    */
-  authorize: (request: Request, name: string) => EndpointUser | PromiseLike<EndpointUser>;
+  authorize(this: void, request: Request, name: string, observing?: boolean): EndpointUser | PromiseLike<EndpointUser>;
+  /**
+   * Returns `true` if `user` may take the lock `name` from `holder`, who may be the same user. Without it, every
+   * take-over is refused. **With it, no grant of this endpoint has the time guarantee**: the old holder relies on its
+   * lease until its next request. Write only through `verify` and a fence, and refuse the names of your jobs here.
+   */
+  allowTakeOver?:
+    ((user: User, holder: User, name: string, request: Request) => boolean | PromiseLike<boolean>) | undefined;
   /** The longest TTL that a page may ask for, in ms. A longer one is refused. Default: 60,000. */
   maxTtl?: number | undefined;
   /**
@@ -31,7 +42,7 @@ export interface EndpointOptions {
    */
   origins?: readonly string[] | undefined;
   /**
-   * Receives what the page does not see: failures of the store and of `authorize`, and why an origin was refused.
+   * Receives what the page does not see: failures of the store and of the hooks, and why an origin was refused.
    * Default: `console.error`.
    */
   onError?: ((error: unknown) => void) | undefined;
@@ -53,9 +64,11 @@ export interface LockEndpoint {
  * from `redis()`, `postgres()`, `durableObject()` or `memory()`. It keeps no state, and is cheap to create.
  */
 export function lockEndpoint(store: Store, options: EndpointOptions): LockEndpoint {
-  const holds = grantCheck(store);
-  const { authorize, maxTtl = 60_000, onError = logError } = checkOptions(options);
+  const backend = selectBackend(store);
+  const { authorize, allowTakeOver, maxTtl = 60_000, onError = logError } = checkOptions(options);
   const origins = toOrigins(options.origins);
+  // A hook that fails must not change the response.
+  const report = (error: unknown) => void Promise.resolve(error).then(onError).catch(logError);
 
   async function endpoint(request: Request): Promise<Response> {
     if (typeof request?.headers?.get !== "function") {
@@ -66,18 +79,28 @@ export function lockEndpoint(store: Store, options: EndpointOptions): LockEndpoi
       checkOrigin(request, origins);
       const body = await readBody(request);
       if (isHex(body.id)) id = body.id;
-      const name = readName(body);
-      const user = await authorized(async () => authorize(request, name));
-      const asked = readRequest(body, name, maxTtl);
-      // This does not wait for a slow connect, after which the page may have given up.
-      const signal = AbortSignal.timeout(DIRECT_TIMEOUT);
-      return respond(200, id, await execute(asked, { store, holds, user, name, signal }));
+      return respond(200, id, await answer(request, body));
     } catch (error) {
       const rejection = error instanceof Rejection ? error : storeFailed(error);
-      // A hook that fails must not change the response.
-      if ("cause" in rejection) Promise.resolve(rejection.cause).then(onError).catch(logError);
+      if ("cause" in rejection) report(rejection.cause);
       return respond(rejection.status, id, rejection.reply);
     }
+  }
+
+  async function answer(request: Request, body: Record<string, unknown>): Promise<WireReply> {
+    checkEnvelope(body);
+    const allows: Context["allowTakeOver"] =
+      allowTakeOver && ((...asked) => callHook("allowTakeOver", () => allowTakeOver(...asked, request), toPermission));
+    const context = { store, backend, report, allowTakeOver: allows, arrived: performance.now() };
+    const observing = body.kind === "observe" || body.kind === "list";
+    const userOf = (name: string) => callHook("authorize", () => authorize(request, name, observing), toUser);
+    if (body.kind === "list") {
+      return list(readNames(body), async (name) => (wasm().is_reserved_name(name) ? undefined : userOf(name)), context);
+    }
+    const name = readName(body.name);
+    const user = await userOf(name);
+    if (!user) throw new Rejection("denied", "the user is not logged in, or may not use this lock");
+    return execute(readRequest(body, name, maxTtl), name, user, context);
   }
 
   async function verify(given: EndpointUser, lock: string, proof: unknown): Promise<Token> {
@@ -85,7 +108,7 @@ export function lockEndpoint(store: Store, options: EndpointOptions): LockEndpoi
     if (!user) throw notHeld(name, "there is no authorised user");
     if (!claimed) throw notHeld(name, "the proof is not a text from the store's proof(lease)");
     const grant = { name, nonce: await storeNonce(user.id, name, claimed.nonce), token: BigInt(claimed.token) };
-    if (await askDirectly((signal) => holds(grant, signal))) return grant.token;
+    if (await askDirectly((signal) => backend.holds(grant, signal))) return grant.token;
     throw notHeld(name, "this user does not hold the lock with this proof");
   }
 
@@ -96,23 +119,33 @@ function checkOptions(options: EndpointOptions): EndpointOptions {
   if (typeof options?.authorize !== "function") {
     throw new TypeError("lockEndpoint() needs authorize(request, name), which returns the user's ID or null");
   }
-  const { maxTtl, onError } = options;
+  const { maxTtl } = options;
   if (maxTtl !== undefined && !(Number.isSafeInteger(maxTtl) && maxTtl > 0)) {
     throw new RangeError("maxTtl must be a whole number of milliseconds from 1");
   }
-  if (onError !== undefined && typeof onError !== "function") throw new TypeError("onError must be a function");
-  warnOfUnknown(options, ["authorize", "maxTtl", "origins", "onError"], warner({}));
+  for (const hook of ["allowTakeOver", "onError"] as const) {
+    if (!["undefined", "function"].includes(typeof options[hook])) throw new TypeError(`${hook} must be a function`);
+  }
+  warnOfUnknown(options, ["authorize", "allowTakeOver", "maxTtl", "origins", "onError"], warner({}));
   return options;
 }
 
-async function authorized(authorize: () => Promise<EndpointUser>): Promise<User> {
+/** Calls one of the application's hooks, and converts its result. */
+async function callHook<Given, Result>(
+  hook: string,
+  call: () => Given | PromiseLike<Given>,
+  convert: (given: Given) => Result,
+): Promise<Result> {
   const failed = (failure: WireError["failure"]) => (cause: unknown) =>
-    Promise.reject(new Rejection("application", "authorize failed; see the server's log", { failure, cause }));
+    Promise.reject(new Rejection("application", `${hook} failed; see the server's log`, { failure, cause }));
   // An error may pass, like an outage of the sessions' database. An invalid result does not.
-  const given = await authorize().catch(failed("notSent"));
-  const user = await Promise.resolve(given).then(toUser).catch(failed("refused"));
-  if (!user) throw new Rejection("denied", "the user is not logged in, or may not use this lock");
-  return user;
+  const given = await Promise.resolve().then(call).catch(failed("notSent"));
+  return Promise.resolve(given).then(convert).catch(failed("refused"));
+}
+
+function toPermission(given: unknown): boolean {
+  if (given && given !== true) throw new TypeError("allowTakeOver must return true or false");
+  return given === true;
 }
 
 function respond(status: number, id: string | undefined, reply: WireReply | WireError): Response {

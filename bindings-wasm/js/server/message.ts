@@ -1,13 +1,16 @@
 // Checks the fields that a page has sent.
 import { toName, toValue } from "../arguments.js";
 import { wasm } from "../module.js";
-import { VERSION, type WireRequest } from "../stores/http/wire.js";
+import { MAX_NAMES, VERSION, type WireRequest } from "../stores/http/wire.js";
 import { Rejection } from "./rejection.js";
 
-const ENVELOPE = ["tenure", "id", "name", "kind"];
+export type NamedRequest = Exclude<WireRequest, { kind: "list" }>;
+
+const ENVELOPE = ["tenure", "id", "kind"];
 
 const CHECKS = {
   nonce: isHex,
+  grant: isHex,
   token: isToken,
   ttl: (value: unknown) => Number.isInteger(value) && Number(value) > 0,
   // Observers read an edition as 32 bits, and fail on a larger one.
@@ -21,28 +24,44 @@ const FIELDS = new Map<unknown, (keyof typeof CHECKS)[]>([
   ["release", ["nonce"]],
   ["publish", ["nonce", "token", "edition", "value"]],
   ["observe", []],
+  ["takeOver", ["nonce", "ttl", "grant", "token"]],
 ]);
 
-/** Checks as much as `authorize` needs, and returns the lock's name. */
-export function readName({ tenure, id, name }: Record<string, unknown>): string {
+export function checkEnvelope({ tenure, id }: Record<string, unknown>): void {
   if (tenure !== VERSION) throw new Rejection("version", `only version ${VERSION} of the protocol is supported`);
   if (!isHex(id)) throw invalid("id");
+}
+
+export function readName(name: unknown): string {
   if (typeof name !== "string") throw invalid("name");
   return converted(toName, name);
 }
 
-/** Checks the rest. */
-export function readRequest(body: Record<string, unknown>, name: string, maxTtl: number): WireRequest {
+/** Checks a `list`, and returns its names. */
+export function readNames(body: Record<string, unknown>): string[] {
+  const { names } = body;
+  refuseOtherFields(body, ["names"]);
+  if (!Array.isArray(names) || names.some((name) => typeof name !== "string")) throw invalid("names");
+  if (names.length > MAX_NAMES) throw new Rejection("malformed", `a list has at most ${MAX_NAMES} names`);
+  return names.map(readName);
+}
+
+/** Checks the fields that `authorize` does not need. */
+export function readRequest(body: Record<string, unknown>, name: string, maxTtl: number): NamedRequest {
   const fields = FIELDS.get(body.kind);
   if (!fields) throw unsupported("request", body.kind);
-  // To ignore a field such as `mode` would grant something other than what was asked for.
-  const extra = Object.keys(body).find((key) => ![...ENVELOPE, ...fields].includes(key));
-  if (extra !== undefined) throw unsupported("field", extra);
+  refuseOtherFields(body, ["name", ...fields]);
   for (const field of fields) if (!CHECKS[field](body[field])) throw invalid(field);
   converted(toValue, body.value);
   if (Number(body.ttl) > maxTtl) throw new Rejection("ttl", `the ttl is above the endpoint's maxTtl of ${maxTtl} ms`);
   if (wasm().is_reserved_name(name)) throw new Rejection("reserved", "this name or its suffix is reserved");
-  return body as WireRequest;
+  return body as NamedRequest;
+}
+
+/** To ignore a field such as `mode` would grant something other than what was asked for. */
+function refuseOtherFields(body: Record<string, unknown>, fields: string[]): void {
+  const extra = Object.keys(body).find((key) => !ENVELOPE.includes(key) && !fields.includes(key));
+  if (extra !== undefined) throw unsupported("field", extra);
 }
 
 /** Splits the text of `HttpStore.proof`, unless it is malformed. */

@@ -1,57 +1,50 @@
 // Executes a checked request of an authorised user at the store.
-import { StoreError, isPermanent } from "../errors.js";
-import type { Leading, Store } from "../store.js";
-import type { WireReply, WireRequest } from "../stores/http/wire.js";
-import type { Micros, Reply } from "../vocabulary.js";
-import type { Holds } from "./backend.js";
-import { grantId, storeNonce } from "./nonces.js";
+import { DIRECT_TIMEOUT } from "../direct-request.js";
+import { StoreError } from "../errors.js";
+import type { WireReply } from "../stores/http/wire.js";
+import type { Micros, Reply, Request } from "../vocabulary.js";
+import type { Context } from "./context.js";
+import type { NamedRequest } from "./message.js";
+import { storeNonce } from "./nonces.js";
+import { observe } from "./observation.js";
+import { eraseHolder, recordHolder } from "./recording.js";
+import { takeOver } from "./take-over.js";
 import type { User } from "./user.js";
 
-export interface Context {
-  store: Store;
-  holds: Holds;
-  user: User;
-  name: string;
-  signal: AbortSignal;
-}
-
-export async function execute(request: WireRequest, context: Context): Promise<WireReply> {
-  if (request.kind === "observe") return observe(context);
-  const { store, holds, user, name, signal } = context;
+export async function execute(request: NamedRequest, name: string, user: User, context: Context): Promise<WireReply> {
+  if (request.kind === "observe") return observe(name, context);
+  if (request.kind === "takeOver") return takeOver(request, name, user, context);
+  const { store, backend } = context;
   const nonce = await storeNonce(user.id, name, request.nonce);
-  // PostgreSQL publishes for any nonce that names the holder's token. And every store renews by the nonce alone, which
-  // a repeated acquire may have given a newer token than the page's.
-  if ("token" in request && !(await holds({ name, nonce, token: BigInt(request.token) }, signal))) {
-    return { kind: "gone" };
-  }
-  if (request.kind === "publish") {
-    const leader = { nonce, token: BigInt(request.token), edition: request.edition };
-    return publish(leader, user.value ?? request.value, context);
-  }
-  const { kind } = request;
-  const asked = kind === "release" ? { kind, nonce } : { kind, nonce, term: request.ttl * 1_000, block: false };
+  // This does not wait for a slow connect, after which the page may have given up.
+  const signal = AbortSignal.timeout(DIRECT_TIMEOUT);
   // The page's next request may reach another instance, so the store must remember nothing for it.
-  return toWire(await store.ask({ lock: name, request: asked, signal, hint() {}, finished: AbortSignal.abort() }));
-}
+  const ask = (asked: Request) =>
+    store.ask({ lock: name, request: asked, signal, hint() {}, finished: AbortSignal.abort() });
 
-async function publish(leader: Leading, value: string, { store, name, signal }: Context): Promise<WireReply> {
-  try {
-    await store.leaders!.proclaim(name, leader, value, signal);
-    return { kind: "published" };
-  } catch (error) {
-    // A request that a later edition has overtaken is no failure of the store.
-    const seen = isPermanent(error) && (await store.leaders!.look(name, signal).catch(() => undefined));
-    if (seen && seen.leader.edition > leader.edition) return { kind: "gone" };
-    throw error;
+  if (request.kind === "acquire") {
+    const reply = await ask({ kind: "acquire", nonce, term: request.ttl * 1_000, block: false });
+    const record = { user, takeable: context.allowTakeOver !== undefined };
+    if (reply.kind === "granted") await recordHolder({ name, nonce, token: reply.token }, record, request.ttl, context);
+    return toWire(reply);
   }
-}
-
-async function observe({ store, name, signal }: Context): Promise<WireReply> {
-  const seen = await store.leaders!.look(name, signal);
-  if (!seen) return { kind: "nobody" };
-  const { nonce, token, edition } = seen.leader;
-  const remaining = seen.remaining && toMilliseconds(seen.remaining);
-  return { kind: "leader", grant: await grantId(nonce), token: `${token}`, edition, value: seen.value, remaining };
+  if (request.kind === "release") {
+    const reply = await ask({ kind: "release", nonce });
+    // This follows the release, so that no late request can write the record or the value again.
+    await eraseHolder(name, nonce, context);
+    return toWire(reply);
+  }
+  const grant = { name, nonce, token: BigInt(request.token) };
+  if (request.kind === "publish") {
+    const published = { edition: request.edition, value: user.value ?? request.value };
+    return { kind: (await backend.publish(grant, published, signal)) ? "published" : "gone" };
+  }
+  // Every store renews by the nonce alone, which a repeated acquire may have given a newer token than the page's.
+  if (!(await backend.holds(grant, signal))) return { kind: "gone" };
+  const reply = await ask({ kind: "renew", nonce, term: request.ttl * 1_000 });
+  // A missing record is written without the mark, because another endpoint may have made the grant.
+  if (backend.expires) await recordHolder(grant, { user, takeable: false }, request.ttl, context);
+  return toWire(reply);
 }
 
 /** `busy` omits the remaining TTL, which may be that of a Redis key that is no lock. */

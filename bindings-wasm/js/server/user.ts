@@ -1,12 +1,12 @@
 import { toValue } from "../arguments.js";
 
 /**
- * A user's ID, which must stay the same while a lock is held. With `value`, elections publish that in place of the
+ * A user's ID, which must stay the same while a lock is held. With `value`, other pages see that in place of the
  * page's value. `null`, `undefined`, `false` and an empty ID refuse the request.
  */
 export type EndpointUser = string | { id: string; value?: string | undefined } | null | undefined | false;
 
-/** @internal */
+/** A user whom `authorize` has accepted. */
 export interface User {
   id: string;
   value: string | undefined;

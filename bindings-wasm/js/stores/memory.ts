@@ -12,16 +12,15 @@ interface Grant {
   readonly shared: boolean;
   expires: Instant;
   published?: { leader: Leading; value: string };
+  /** The holder record of a lock endpoint. */
+  record?: string;
 }
 
 /** @internal */
 export interface MemoryBackend {
   /** Identifies the store in its tickets. The first of them sets it. */
   id?: string;
-  lock(name: string): {
-    holds(nonce: Nonce, token: Token): boolean;
-    extend(nonce: Nonce, token: Token, ttl: Micros): Micros | undefined;
-  };
+  lock: (name: string) => MemoryLock;
 }
 
 /**
@@ -87,10 +86,6 @@ class MemoryLock {
 
   first(): Grant | undefined {
     return this.grants().values().next().value;
-  }
-
-  holds(nonce: Nonce, token: Token): boolean {
-    return this.grants().get(nonce)?.token === token;
   }
 
   /** Makes a grant last for at least `ttl`, and returns its remaining TTL unless it has ended. */

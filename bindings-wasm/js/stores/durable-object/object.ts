@@ -82,7 +82,8 @@ export class LockObject {
     if (request.kind === "look") {
       return held && lock.leader ? { kind: "leader", nonce: lock.nonce, token, remaining, ...lock.leader } : GONE;
     }
-    if (request.kind === "inspect") return held ? busy(lock, remaining) : GONE;
+    if (request.kind === "read" && held && !lock.readers) return { ...lock, kind: "held", token, remaining };
+    if (request.kind === "inspect" || request.kind === "read") return held ? busy(lock, remaining) : GONE;
     if (request.kind === "acquireShared" || request.kind === "renewShared" || request.kind === "releaseShared") {
       const [reply, next] = share(lock, request, now);
       if (next) await storage.put(KEY, next);
@@ -95,11 +96,21 @@ export class LockObject {
       this.#watchers.wakeIn(held ? remaining : request.ttl);
       // A repeated request gets the same grant, with the expiry of the first.
       if (held) return ours ? { kind: "granted", token } : busy(lock, remaining);
-      const next = { token: lock.token + 1n, nonce: request.nonce, expires: now + request.ttl };
-      await storage.put(KEY, next);
-      return { kind: "granted", token: `${next.token}` };
+      return this.#grant(lock, request.nonce, now + request.ttl);
+    }
+    if (request.kind === "takeOver") {
+      if (ours) return `${lock.token - 1n}` === request.token ? { kind: "granted", token } : GONE;
+      const isSeen = held && lock.nonce === request.from && token === request.token;
+      if (!isSeen || !lock.holder?.startsWith(request.mark)) return GONE;
+      this.#watchers.wakeIn(request.ttl);
+      return this.#grant(lock, request.nonce, now + request.ttl);
     }
     if (!ours) return GONE;
+    if (request.kind === "record") {
+      if (token !== request.token) return GONE;
+      if (!lock.holder) await storage.put(KEY, { ...lock, holder: request.holder });
+      return { kind: "recorded" };
+    }
     if (request.kind === "inspectOwn") return busy(lock, remaining);
     if (request.kind === "proclaim") {
       const { edition, value } = request;
@@ -117,6 +128,12 @@ export class LockObject {
     return { kind: "renewed" };
   }
 
+  async #grant(last: StoredLock, nonce: string, expires: number): Promise<ObjectReply> {
+    const token = last.token + 1n;
+    await this.#state.storage.put(KEY, { token, nonce, expires });
+    return { kind: "granted", token: `${token}` };
+  }
+
   #wake(): void {
     this.#watchers.wake();
     for (const socket of this.#state.getWebSockets()) ignoringClosed(() => socket.send("free"));
@@ -126,13 +143,15 @@ export class LockObject {
 const GONE = { kind: "gone" } as const;
 
 function isRequest(message: unknown): message is ObjectRequest {
-  const { kind, nonce, ttl, edition, value, token } = Object(message) as Record<string, unknown>;
-  if (kind === "look" || kind === "watch" || kind === "inspect") return true;
+  const { kind, nonce, ttl, edition, value, token, holder, mark } = Object(message) as Record<string, unknown>;
+  if (kind === "look" || kind === "watch" || kind === "inspect" || kind === "read") return true;
   if (kind === "raise") return typeof token === "string" && /^[1-9]\d{0,18}$/.test(token) && BigInt(token) < 2n ** 63n;
   if (typeof nonce !== "string" || !/^[\da-f]{1,32}$/.test(nonce)) return false;
   if (kind === "proclaim") return Number.isSafeInteger(edition) && typeof value === "string";
+  if (kind === "record") return typeof holder === "string";
+  if (kind === "takeOver" && (typeof mark !== "string" || !mark)) return false;
   if (kind === "release" || kind === "releaseShared" || kind === "inspectOwn") return true;
-  const hasTtl = ["acquire", "renew", "acquireShared", "renewShared"].includes(kind as string);
+  const hasTtl = ["acquire", "renew", "acquireShared", "renewShared", "takeOver"].includes(kind as string);
   return hasTtl && Number.isSafeInteger(ttl) && Number(ttl) > 0;
 }
 

@@ -7,6 +7,10 @@ export type ObjectRequest =
   | { kind: "proclaim"; nonce: string; edition: number; value: string }
   | { kind: "inspectOwn"; nonce: string }
   | { kind: "look" }
+  | { kind: "read" }
+  | { kind: "record"; nonce: string; token: string; holder: string }
+  /** Replaces the grant with the nonce `from` and `token`, if its holder record starts with `mark`. */
+  | { kind: "takeOver"; nonce: string; ttl: number; from: string; token: string; mark: string }
   | { kind: "watch"; slots?: number | undefined }
   | { kind: "inspect" }
   | ReaderRequest
@@ -20,8 +24,16 @@ export type ObjectReply =
   | { kind: "granted"; token: string }
   | { kind: "busy"; token: string; remaining: number; shared?: boolean }
   | { kind: "leader"; nonce: string; token: string; remaining: number; edition: number; value: string }
+  | {
+      kind: "held";
+      nonce: string;
+      token: string;
+      remaining: number;
+      holder?: string;
+      leader?: { edition: number; value: string };
+    }
   | { kind: "stale"; highest: string }
-  | { kind: "renewed" | "released" | "proclaimed" | "raised" | "gone" };
+  | { kind: "renewed" | "released" | "proclaimed" | "recorded" | "raised" | "gone" };
 
 /**
  * A POST carries a request. The response to `{ kind: "watch" }` stays open, and gets a byte for each release or

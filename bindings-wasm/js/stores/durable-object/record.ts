@@ -10,6 +10,8 @@ export interface StoredLock {
   /** In ms since 1970; 0 after a release. */
   expires: number;
   leader?: { edition: number; value: string };
+  /** The holder record of a lock endpoint. Every version drops it at a release or a new grant. */
+  holder?: string;
   /** The dialects' reader list. `expires` is that of its latest entry, so earlier versions find the lock taken. */
   readers?: string;
 }

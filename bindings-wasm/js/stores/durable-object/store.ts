@@ -20,7 +20,13 @@ const MAX_RECONNECT = 15_000;
 const DEPLOY = "deploy LockObject from a current version of Tenure";
 
 /** What needs these requests, which an earlier object refuses. */
-const FEATURES: Partial<Record<ObjectRequest["kind"], string>> = { raise: "periods", inspectOwn: "tenure/server" };
+const FEATURES: Partial<Record<ObjectRequest["kind"], string>> = {
+  raise: "periods",
+  inspectOwn: "tenure/server",
+  record: "holder records and take-overs",
+  read: "take-overs",
+  takeOver: "take-overs",
+};
 
 /** @internal */
 export interface ObjectBackend {
@@ -46,7 +52,7 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
     if (!response.headers.has(VERSION_HEADER)) throw wrongClass();
     if (!response.ok) {
       const feature = FEATURES[request.kind] ?? "readers, and semaphores without slotsOnly";
-      const isUnknown = response.status === 400 && /^(raise|inspect|inspectOwn)$|Shared$/.test(request.kind);
+      const isUnknown = response.status === 400 && (request.kind in FEATURES || /^inspect$|Shared$/.test(request.kind));
       const advice = isUnknown ? `; for ${feature}, ${DEPLOY}` : "";
       throw permanent("other", `the Durable Object refused the request: ${serverText(body, [])}${advice}`);
     }

@@ -77,7 +77,7 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
   const store: PostgresStore = {
     ...exclusive,
     init: () => database.run("postgres_init", undefined, (text) => database.script(text)),
-    backend: { postgres: database },
+    backend: { postgres: database, check: (signal) => check.ensure(signal, readSettings) },
     isTaken: (lock, timeout) => database.run("postgres_taken", lock, sender(timeout, true)),
     sharing: {
       readers: locks("postgres_reader"),

@@ -26,6 +26,7 @@ type Operation =
   | "redis_node"
   | "redis_member"
   | "redis_holds"
+  | "redis_page"
   | "redis_leader"
   | "redis_fence"
   | "redis_ticket";
