@@ -11,6 +11,7 @@ import { lockEndpoint } from "tenure/server";
 import { WAKE_UP, cases } from "./behaviour/cases.mjs";
 import { NONCE, authorize, endpointCases, post, throughEndpoint } from "./behaviour/endpoint.mjs";
 import { quiet, until } from "./behaviour/helpers.mjs";
+import { takeOverCases } from "./behaviour/take-over.mjs";
 import { bundle } from "./downloads.mjs";
 import { freePort, startPostgres, startRedis } from "./servers.mjs";
 import { serve } from "./workerd.mjs";
@@ -36,7 +37,7 @@ describe("a page's store behaves like any other", { concurrency: true }, () => {
 });
 
 describe("the page is not trusted", () => {
-  for (const [title, run] of Object.entries(endpointCases)) {
+  for (const [title, run] of Object.entries({ ...endpointCases, ...takeOverCases })) {
     for (const [name, connect] of Object.entries(stores)) test(`${name}: ${title}`, limit, () => run(connect, title));
     test(`Durable Objects: ${title}`, limit, async () => {
       assert.equal(await (await fetch(`${worker}/case`, { method: "POST", body: title })).text(), "ok");

@@ -3,6 +3,7 @@ import { durableObject } from "tenure/durable-object";
 import { lockEndpoint } from "tenure/server";
 
 import { authorize, endpointCases } from "../behaviour/endpoint.mjs";
+import { takeOverCases } from "../behaviour/take-over.mjs";
 
 export { LockObject } from "tenure/durable-object";
 
@@ -11,7 +12,7 @@ export default {
     const connect = () => durableObject(env.LOCKS);
     if (request.url.endsWith("/locks")) return lockEndpoint(connect(), { authorize, maxTtl: 120_000 })(request);
     const title = await request.text();
-    const failure = await endpointCases[title](connect, title).catch((error) => error.stack);
+    const failure = await (endpointCases[title] ?? takeOverCases[title])(connect, title).catch((error) => error.stack);
     return new Response(failure ?? "ok");
   },
 };
