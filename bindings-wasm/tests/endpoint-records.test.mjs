@@ -89,9 +89,12 @@ for (const [title, { store, url, find, deleteRecord }] of Object.entries(servers
 
   test(`${title}: operators see the user, also on a store that identifies itself`, limit, async () => {
     const authorize = () => ({ id: "user 7", value: "ü".repeat(2_048) });
-    await site(identify(store, { label: "web" }), "lock:status", { authorize }).edit("Alice");
+    await site(store, "lock:status", { authorize }).edit("Alice");
     assert.equal((await status(store, "lock:status")).holders[0].label, "user 7");
     assert.match(await text(command("status", "--store", url, "lock:status").child.stdout), /user 7/);
+    const app = site(identify(store, { label: "web" }), "lock:identified");
+    // The store's own record may arrive last.
+    await until(async () => (await app.acquire("Alice"), await app.row()).grant);
   });
 
   test(`${title}: a label does not mark a grant, and pages do not see it`, limit, async () => {
@@ -143,13 +146,17 @@ test("Redis: other keys are listed as held, and a take-over draws a clock token"
   assert.ok((await clocked.takeOver("Bob", await app.edit("Alice"))).token > 1e15);
 });
 
-test("PostgreSQL: the next grant erases a crashed tab's name, and a list is one query", limit, async () => {
+test("PostgreSQL: a grant or a prune erases a crashed tab's name, and a list is one query", limit, async () => {
   let queries = 0;
   const app = site(postgres({ query: (...query) => (queries++, pool.query(...query)) }, quiet), "crashed");
   await app.publish("Cass", await app.edit("Cass"));
-  await owner.query("UPDATE tenure_v1_lease SET expires_at = now() WHERE name = 'crashed'");
-  await app.edit("Bob");
+  const expire = () => owner.query("UPDATE tenure_v1_lease SET expires_at = now() WHERE name = 'crashed'");
+  await expire();
+  await app.edit("Dora");
   assert.deepEqual(await rowsWith("Cass"), []);
+  await expire();
+  assert.equal(await command("store", "prune", "--all-clients-upgraded", database.url).status, 0);
+  assert.deepEqual(await rowsWith("Dora"), []);
   queries = 0;
   await app.list("Bob", ["a", "b", "crashed"]);
   assert.equal(queries, 1);

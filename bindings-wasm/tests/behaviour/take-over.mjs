@@ -141,6 +141,7 @@ const cases = {
     const user = "alice&takeable=1&";
     const grant = await site(store, name, { allowTakeOver: undefined }).edit(user);
     assert.equal((await app.acquire(user)).token, grant.token);
+    assert.deepEqual(await app.row(), { state: "held" });
     await app.renew(user, grant);
     await app.publish(user, grant, "takeable=1&");
     assert.deepEqual(await app.row(), { state: "held", value: "takeable=1&" });
