@@ -1,72 +1,19 @@
-// The lock endpoint with Chromium: contention on Redis, the README's example, and the manual's recipes.
+// The lock endpoint with Chromium: contention on Redis, and the recipes of a released manual.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { readFileSync } from "node:fs";
-import { createServer, request as forward } from "node:http";
-import { join } from "node:path";
-import { execPath } from "node:process";
-import { after, test } from "node:test";
+import { request as forward } from "node:http";
+import { test } from "node:test";
 
-import { build } from "esbuild";
-import express from "express";
-import { LockManager, RedisFence, memory, redis } from "tenure";
+import { RedisFence, redis } from "tenure";
 import { breakLock, status } from "tenure/admin";
-import { http } from "tenure/http";
 import { lockEndpoint } from "tenure/server";
 
-import { deferred, quiet, until } from "./behaviour/helpers.mjs";
-import { launch } from "./chromium.mjs";
-import { examples } from "./downloads.mjs";
+import { quiet, until } from "./behaviour/helpers.mjs";
+import { serveLocks } from "./released/serve-locks.mjs";
 import { command, startRedis } from "./servers.mjs";
+import { listen, open, site } from "./tabs.mjs";
 
 const limit = { timeout: 240_000 };
-const { serveLocks } = await import(
-  `data:text/javascript,${encodeURIComponent(examples("Node's http and Express")[0])}`
-);
-const [browser, server] = await Promise.all([launch(), startRedis()]);
-after(() => browser.close());
-
-async function listen(t, handler) {
-  const listener = createServer(handler).listen(0, "127.0.0.1");
-  await once(listener, "listening");
-  t.after(() => listener.close().closeAllConnections());
-  return `http://127.0.0.1:${listener.address().port}`;
-}
-
-/** Serves a page that runs `contents`. `/?USER` logs in, and `onPost` gets every POST. */
-async function site(t, contents, onPost) {
-  const stdin = { contents, resolveDir: import.meta.dirname };
-  const { outputFiles } = await build({ stdin, bundle: true, format: "esm", write: false });
-  return listen(t, (req, res) => {
-    if (req.method === "POST") return onPost(req, res);
-    if (req.url === "/app.js") return res.setHeader("Content-Type", "text/javascript").end(outputFiles[0].text);
-    if (req.url.startsWith("/?")) res.setHeader("Set-Cookie", `user=${req.url.slice(2)}`);
-    res.setHeader("Content-Type", "text/html").end('<main></main><script type="module" src="/app.js"></script>');
-  });
-}
-
-/** Opens a tab in a browser profile of its own. */
-async function open(t, url) {
-  const context = await browser.newContext();
-  const tab = await browser.open(url, context);
-  t.after(() => tab.close().catch(() => {}));
-  // A call fails while the page is replaced.
-  const poll = (name) => tab.call(name).catch(String);
-  return {
-    ...tab,
-    reaches: (state) => until(async () => (await poll("state")) === state, 90),
-    shows: (text) => until(async () => (await poll("(() => document.body.innerText)")).includes(text), 90),
-    async freeze() {
-      await browser.open("about:blank", context);
-      await tab.send("Page.setWebLifecycleState", { state: "frozen" });
-    },
-    async resume() {
-      await tab.send("Page.setWebLifecycleState", { state: "active" });
-      await tab.send("Page.bringToFront");
-    },
-  };
-}
+const server = await startRedis();
 
 test("two users and the command contend through two instances on Redis", limit, async (t) => {
   const sessions = new Set(["user=alice", "user=bob"]);
@@ -148,44 +95,8 @@ test("two users and the command contend through two instances on Redis", limit, 
   for (let at = 1; at < tokens.length; at++) assert.ok(tokens[at - 1] < tokens[at], `${tokens}`);
 });
 
-test("the README's example shows the editor, hands over, and rejects a stale save", limit, async (t) => {
-  const files = ["page.js", "server.mjs"].map((name) => join(import.meta.dirname, "../examples/editing", name));
-  assert.deepEqual(
-    examples("Alice is editing"),
-    files.map((file) => readFileSync(file, "utf8")),
-  );
-  const child = spawn(execPath, [files[1]], { env: { PORT: "0" }, stdio: ["ignore", "pipe", "inherit"] });
-  t.after(() => child.kill());
-  const [aliceUrl, bobUrl] = `${await once(child.stdout, "data")}`.match(/http\S+/g);
-  const type = (tab, text) =>
-    tab.call(
-      '((text) => { document.querySelector("textarea").value = text; document.querySelector("button").click(); })',
-      text,
-    );
-
-  const alice = await open(t, aliceUrl);
-  await alice.shows("It is your turn");
-  const bob = await open(t, bobUrl);
-  await bob.shows("Alice is editing this document");
-  await alice.freeze();
-  await bob.shows("It is your turn");
-  await type(bob, "from Bob");
-  await bob.shows("Saved");
-  await alice.resume();
-  await alice.shows("You cannot edit now");
-  await alice.shows("Bob is editing this document");
-  await type(alice, "from Alice");
-  await alice.shows("Not saved: you are no longer the editor");
-
-  await alice.send("Page.reload");
-  await alice.shows("Waiting for your turn");
-  await bob.close();
-  await alice.shows("It is your turn");
-  assert.equal(await alice.call('(() => document.querySelector("textarea").value)'), "from Bob");
-});
-
-test("the React hook follows its name, a loss, a refusal and unmounting", limit, async (t) => {
-  const app = `${examples("A React hook")[0]}
+test("the released React hook follows its name, a loss, a refusal and unmounting", limit, async (t) => {
+  const app = `import { useEditor } from "./released/use-editor.js";
     import { StrictMode, createElement } from "react";
     import { createRoot } from "react-dom/client";
     import { http } from "tenure/http";
@@ -220,29 +131,4 @@ test("the React hook follows its name, a loss, a refusal and unmounting", limit,
   await alice.shows("may not use this lock");
   await bob.call("render", null);
   await until(async () => !(await tokenOf("one")));
-});
-
-test("the recipe for Express works with and without a body parser", limit, async (t) => {
-  const locks = lockEndpoint(memory(), { authorize: () => "alice" });
-  for (const app of [express(), express().use(express.json())]) {
-    const url = `${await listen(
-      t,
-      app.post("/locks", (req, res) => serveLocks(locks, req, res)),
-    )}/locks`;
-    const init = { method: "POST", headers: { "Content-Type": "application/json" } };
-    assert.equal((await fetch(url, { ...init, body: JSON.stringify(["x".repeat(40_000)]) })).status, 413);
-    assert.equal(await new LockManager(http(url)).request("doc", () => "held"), "held");
-  }
-});
-
-test("the recipe for Node survives a client that has disconnected", limit, async (t) => {
-  const locks = lockEndpoint(memory(), { authorize: () => "alice" });
-  const served = deferred();
-  const url = await listen(t, (req, res) => {
-    req.on("close", () => served.resolve(serveLocks(locks, req, res)));
-    client.destroy();
-  });
-  const client = forward(url, { method: "POST" }).on("error", () => {});
-  client.write("{");
-  await assert.doesNotReject(served.promise);
 });
