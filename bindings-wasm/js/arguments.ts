@@ -187,7 +187,7 @@ function toMilliseconds(time: unknown): unknown {
   return isInstance(time, Date) ? time.getTime() : time;
 }
 
-function checkPositive(option: string, value: unknown): void {
+export function checkPositive(option: string, value: unknown): void {
   checkMilliseconds(option, value);
   if (value !== undefined && Number(value) === 0) throw new RangeError(`${option} must be more than 0 ms`);
 }

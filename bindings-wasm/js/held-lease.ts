@@ -242,7 +242,8 @@ interface Deferred<T> {
   reject(reason: unknown): void;
 }
 
-function deferred<T>(): Deferred<T> {
+/** @internal */
+export function deferred<T>(): Deferred<T> {
   let resolve!: Deferred<T>["resolve"];
   let reject!: Deferred<T>["reject"];
   const promise = new Promise<T>((onValue, onError) => {

@@ -18,10 +18,16 @@ const ADVICE: [RegExp, string][] = [
   [/retr|attempts|block/i, "a request waits until its `signal` aborts; for one attempt, give it `ifAvailable: true`"],
 ];
 
-export function warnOfUnknown(options: object, known: readonly string[], warn: (message: string) => void): void {
+/** `remedy` replaces the advice, which is about lock requests. */
+export function warnOfUnknown(
+  options: object,
+  known: readonly string[],
+  warn: (message: string) => void,
+  remedy?: string,
+): void {
   for (const [name, value] of Object.entries(options)) {
     if (value !== undefined && !known.includes(name)) {
-      warn(`the option \`${printable(name)}\` is unknown here, and has no effect: ${advice(name, known)}`);
+      warn(`the option \`${printable(name)}\` is unknown here, and has no effect: ${remedy ?? advice(name, known)}`);
     }
   }
 }

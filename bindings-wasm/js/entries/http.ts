@@ -1,6 +1,17 @@
 import "../generated/modules/election.js";
 
 export * from "../common.js";
+export { editorList } from "../editing/list.js";
+export type { Subscribable } from "../editing/observable.js";
+export { editingTurn } from "../editing/turn.js";
+export type {
+  EditingOptions,
+  EditingState,
+  EditingTurn,
+  Editor,
+  EditorListOptions,
+  EditorListState,
+} from "../editing/types.js";
 export { Election } from "../election.js";
 export type { CampaignOptions, Leader, Leadership } from "../election.js";
 export type { HttpStoreOptions } from "../stores/http/exchange.js";

@@ -25,7 +25,7 @@ export async function exchange(
   options: HttpStoreOptions,
 ): Promise<WireReply> {
   const id = toHex(entropy());
-  const body = JSON.stringify({ tenure: VERSION, id, name, ...request });
+  const body = JSON.stringify({ tenure: VERSION, id, name: request.kind === "list" ? undefined : name, ...request });
   const headers = { "content-type": "application/json" };
   const credentials = options.credentials && { credentials: options.credentials };
   const init = { method: "POST", headers, body, signal, redirect: "manual", ...credentials } as const;

@@ -17,6 +17,15 @@ export interface HttpStore extends Store {
    * user and lock. Throws `LeaseLostError` if the lease has ended.
    */
   proof(lease: { readonly name: string; readonly token: Token }): string;
+  /** For the requests that only js/editing sends. @internal */
+  readonly endpoint: {
+    ask<Kind extends WireReply["kind"]>(
+      call: Pick<Call, "lock" | "signal">,
+      request: WireRequest,
+      ...kinds: Kind[]
+    ): Promise<WireReply & { kind: Kind }>;
+    accept(call: Call, reply: WireReply): Reply;
+  };
 }
 
 /** A tab that both waits and observes stays below two requests a second. In µs. */
@@ -28,6 +37,9 @@ const NO_PAGE = "https://tenure.invalid";
 /**
  * Returns a store for exclusive locks and elections that asks the `lockEndpoint()` of `tenure/server` at `url`. In a
  * page, the URL can be relative, and requests carry the page's cookies.
+ *
+ * If the endpoint has `allowTakeOver`, the time guarantee does not hold, also for `LockManager` and `Election`: a lease
+ * that was taken over looks valid until its next request. Protect every write with the endpoint's `verify` and a fence.
  */
 export function http(url: string | URL, options: HttpStoreOptions = {}): HttpStore & Closable {
   storeWarner(options, ["headers", "fetch", "credentials"]);
@@ -51,7 +63,12 @@ export function http(url: string | URL, options: HttpStoreOptions = {}): HttpSto
   }
 
   async function acquire(call: Call, nonce: Nonce, ttl: number): Promise<Reply> {
-    const reply = await ask(call, { kind: "acquire", nonce: toHex(nonce), ttl }, "granted", "busy");
+    return accept(call, await ask(call, { kind: "acquire", nonce: toHex(nonce), ttl }, "granted", "busy"));
+  }
+
+  /** Converts the reply to a request for the lock, and remembers its grant. */
+  function accept(call: Call, reply: WireReply): Reply {
+    const { nonce } = call.request;
     if (reply.kind !== "granted") return { kind: "busy" };
     const token = BigInt(reply.token);
     if (!grants.has(nonce) && !call.finished?.aborted) grants.set(nonce, { name: call.lock, token });
@@ -69,6 +86,7 @@ export function http(url: string | URL, options: HttpStoreOptions = {}): HttpSto
   return closable<HttpStore>({
     madeBy: "http",
     polling: POLLING,
+    endpoint: { ask, accept },
     async ask(call) {
       const { request } = call;
       const { kind, nonce } = request;

@@ -1,0 +1,90 @@
+// The lease of one turn, and the saves in flight under it. The core's machine does all of its timing.
+import { toTiming } from "../arguments.js";
+import { Driver, type DriverEvent, type Listener } from "../driver.js";
+import { electing } from "../election-protocol.js";
+import { entropy } from "../entropy.js";
+import { LeaseDeniedError, closedError } from "../errors.js";
+import { deferred } from "../held-lease.js";
+import { type Lifetime, lifetimeOf } from "../lifetime.js";
+import type { AnyRequest } from "../protocol.js";
+import type { HttpStore } from "../stores/http/store.js";
+import type { Token } from "../vocabulary.js";
+import { takingOver } from "./requests.js";
+import type { Editor } from "./types.js";
+
+/** It is not called after `end`. */
+interface Owner {
+  granted(token: Token): void;
+  ended(reason: "busy" | "lost" | "failed", error?: Error): void;
+}
+
+export class TurnLease implements Listener {
+  token: Token | undefined;
+  saves = 0;
+  readonly #driver: Driver;
+  readonly #lifetime: Lifetime;
+  readonly #cleanedUp = deferred<void>();
+  readonly #ended = new AbortController();
+  #owner: Owner | undefined;
+  #isStarted = false;
+
+  /** With `seen`, it is a take-over. Throws if `ttl` is too short, or the store is closed. */
+  constructor(store: HttpStore, name: string, ttl: number | undefined, seen: Editor | undefined, owner: Owner) {
+    this.#lifetime = lifetimeOf(store)!;
+    if (this.#lifetime.isClosed) throw closedError(name);
+    // An election, because an older instance of the endpoint shows only a holder that has published.
+    const protocol = electing(seen ? takingOver(store, seen, this.#ended.signal) : store, store.leaders!, () => "");
+    this.#driver = new Driver(protocol, name, toTiming({ ttl }, {}), this);
+    this.#owner = owner;
+    this.#lifetime.add(this);
+  }
+
+  acquire(): void {
+    this.#isStarted = true;
+    this.#driver.handle({ kind: "acquire", entropy: entropy(), wait: { kind: "once" } });
+  }
+
+  /** Reports a loss for which no timer has run yet, as in a tab that was frozen. */
+  checkClock(): void {
+    if (this.token === undefined) return;
+    if (this.#driver.held()) this.#driver.warnIfDue();
+    else this.#driver.handle({ kind: "tick" });
+  }
+
+  /** Releases, unless that could overtake a save. Resolves when the release was answered, or has failed once. */
+  end(): Promise<void> {
+    this.#owner = undefined;
+    this.#ended.abort();
+    this.#driver.unref();
+    if (this.saves > 0 || !this.#isStarted) this.#driver.abandon();
+    else this.#driver.handle({ kind: this.token === undefined ? "cancel" : "release" });
+    return this.#cleanedUp.promise;
+  }
+
+  /** As for any lease, closing the store does not release it. */
+  close(): void {
+    this.#driver.abandon();
+    this.#owner?.ended("failed", closedError(this.#driver.lock));
+  }
+
+  event(event: DriverEvent): void {
+    if (event.kind === "acquired") this.#owner?.granted((this.token = event.token));
+    if (event.kind === "stopping" || event.kind === "lost") this.#owner?.ended("lost");
+    if (event.kind === "closed") this.#cleanedUp.resolve();
+    if (event.kind !== "denied") return;
+    const { lock, lastError: cause } = this.#driver;
+    if (event.reason.kind === "busy") this.#owner?.ended("busy");
+    else this.#owner?.ended("failed", new LeaseDeniedError(lock, event.reason.kind, { cause }));
+  }
+
+  replied(): void {}
+
+  failed(_: unknown, { kind }: AnyRequest): void {
+    if (kind === "release") this.#cleanedUp.resolve();
+  }
+
+  stopped(): void {
+    this.#lifetime.delete(this);
+    this.#cleanedUp.resolve();
+  }
+}

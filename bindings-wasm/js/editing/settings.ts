@@ -1,0 +1,32 @@
+// Checks the arguments of `editingTurn` and `editorList`, and fills in the defaults.
+import { checkPositive } from "../arguments.js";
+import type { HttpStore } from "../stores/http/store.js";
+import { warner } from "../stores/self-check.js";
+import { warnOfUnknown } from "../unknown-options.js";
+import type { EditingOptions, EditorListOptions } from "./types.js";
+
+export function listSettings(store: HttpStore, options: EditorListOptions, others: string[] = []) {
+  if (!store?.endpoint) throw new TypeError('expected a store from http(), such as http("/locks")');
+  const known = ["pollInterval", ...others];
+  warnOfUnknown(options, known, warner({}), `the options are ${known.join(", ")}`);
+  return { pollInterval: duration(options, "pollInterval") ?? 5_000 };
+}
+
+export function turnSettings<Loaded>(store: HttpStore, options: EditingOptions<Loaded>) {
+  if (typeof options?.load !== "function") {
+    throw new TypeError("editingTurn() needs load(proof), which raises the fence and returns the document");
+  }
+  const idleTimeout = options.idleTimeout === Infinity ? Infinity : (duration(options, "idleTimeout") ?? 900_000);
+  const idleWarning = duration(options, "idleWarning") ?? Math.min(idleTimeout / 2, 60_000);
+  if (idleWarning >= idleTimeout) throw new RangeError("idleWarning must be less than idleTimeout");
+  const saveTimeout = duration(options, "saveTimeout") ?? 10_000;
+  const own = { load: options.load, ttl: duration(options, "ttl"), idleTimeout, idleWarning, saveTimeout };
+  return { ...own, ...listSettings(store, options, Object.keys(own)) };
+}
+
+export type TurnSettings<Loaded> = ReturnType<typeof turnSettings<Loaded>>;
+
+function duration<Options>(options: Options, name: keyof Options & string): number | undefined {
+  checkPositive(name, options[name]);
+  return options[name] === undefined ? undefined : Number(options[name]);
+}
