@@ -20,7 +20,7 @@ export const STORES = {
 };
 
 /** The pages that have examples: the installed package's README, and two of the manual. */
-const PAGES = ["node_modules/tenure/README.md", "../../docs/stores/etcd.md", "../../docs/stores/http.md"];
+const PAGES = ["node_modules/tenure/README.md", "../../docs/stores/etcd.md", "../../docs/guide/editing.md"];
 
 /** Returns the code blocks of a section of one of the `PAGES`. */
 export function examples(heading) {

@@ -1,0 +1,193 @@
+// The editing turn in Chromium: the example, and the code in the manual. `TENURE_SCREENSHOTS` names a folder for pictures.
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFile } from "node:fs/promises";
+import { request as forward } from "node:http";
+import { join } from "node:path";
+import { env, execPath } from "node:process";
+import { json } from "node:stream/consumers";
+import { test } from "node:test";
+
+import { memory } from "tenure/memory";
+import { lockEndpoint, serveLocks } from "tenure/server";
+
+import { deferred, sleep, until } from "./behaviour/helpers.mjs";
+import { examples } from "./downloads.mjs";
+import { listen, open, site } from "./tabs.mjs";
+
+const limit = { timeout: 400_000 };
+const evaluate = (tab, code) => tab.call(`(() => ${code})`);
+const becomes = (tab, code) => until(() => evaluate(tab, code).catch(() => false), 90);
+const text = (tab) => evaluate(tab, 'document.querySelector("textarea").value');
+
+function click(tab, label) {
+  const isIt = `(one) => one.textContent === "${label}" && !one.disabled && (one.click(), true)`;
+  return becomes(tab, `[...document.querySelectorAll("button, a")].some(${isIt})`);
+}
+
+async function type(tab, text) {
+  await becomes(tab, '!document.querySelector("textarea").readOnly');
+  await evaluate(tab, '{ const area = document.querySelector("textarea"); area.focus(); area.selectionStart = 1e6; }');
+  await tab.send("Input.insertText", { text });
+}
+
+async function reload(tab) {
+  await evaluate(tab, "(globalThis.isOld = true)");
+  await tab.send("Page.reload");
+  await becomes(tab, "!globalThis.isOld");
+}
+
+async function screenshot(tab, name) {
+  if (!env.TENURE_SCREENSHOTS) return;
+  const clip = { x: 0, y: 0, width: 624, height: await evaluate(tab, "document.body.offsetHeight + 48"), scale: 1 };
+  const { data } = await tab.send("Page.captureScreenshot", { clip, captureBeyondViewport: true });
+  await writeFile(join(env.TENURE_SCREENSHOTS, `${name}.png`), data, "base64");
+}
+
+test("two users of the example lose no text in a reload, a hidden tab, an outage and a take-over", limit, async (t) => {
+  const server = join(import.meta.dirname, "../examples/editing/server.mjs");
+  const child = spawn(execPath, [server], { env: { PORT: "0" }, stdio: ["ignore", "pipe", "inherit"] });
+  t.after(() => child.kill());
+  const { origin } = new URL(`${await once(child.stdout, "data")}`.match(/http\S+/)[0]);
+  const stored = async () => (await (await fetch(`${origin}/docs`)).json())[1].text;
+  let isDown = false;
+  const url = await listen(t, (req, res) => {
+    if (isDown) return res.writeHead(502).end();
+    const next = forward(origin + req.url, { method: req.method, headers: req.headers, agent: false });
+    next.on("response", (answer) => answer.pipe(res.writeHead(answer.statusCode, answer.headers)));
+    req.pipe(next.on("error", () => res.destroy()));
+  });
+
+  const alice = await open(t, `${url}/?user=Alice`);
+  await click(alice, "Edit");
+  await type(alice, " the office");
+  const bob = await open(t, `${url}/?user=Bob`);
+  await bob.shows("Newsletter\tAlice is editing\nRelease notes\tNobody is editing");
+  await screenshot(bob, "viewing");
+  await bob.hide();
+  await becomes(bob, "document.hidden");
+  await reload(alice);
+  await alice.shows("Nobody is editing.");
+  await click(alice, "Edit");
+  await type(alice, " is closed");
+
+  isDown = true;
+  await click(alice, "Save");
+  await Promise.all([sleep(30_000), alice.shows("You have lost your turn")]);
+  await screenshot(alice, "outage");
+  isDown = false;
+  // A return to the tab ends the pause between failed polls.
+  await alice.hide();
+  await alice.resume();
+  await alice.shows("Nobody is editing.");
+  await click(alice, "Edit");
+  await type(alice, " on Friday.");
+  await click(alice, "Done");
+  const first = "Dear team, the office is closed on Friday.";
+  await until(async () => (await stored()) === first);
+
+  await click(alice, "Edit");
+  await type(alice, " Enjoy the weekend!");
+  await reload(bob);
+  await bob.resume();
+  await click(bob, "Take over");
+  await type(bob, " We reopen on Monday.");
+  await alice.shows("You have lost your turn. Bob is editing.");
+  await alice.shows("Newsletter\tBob is editing");
+  await screenshot(alice, "editing");
+  await click(bob, "Done");
+  await click(alice, "Edit");
+  await alice.shows("It is your turn");
+  await alice.shows(`${first} We reopen on Monday.`);
+  await screenshot(alice, "conflict");
+  await click(alice, "Done");
+  await click(alice, "Edit");
+  assert.deepEqual(
+    [await text(alice), await stored()],
+    [`${first} Enjoy the weekend!`, `${first} We reopen on Monday.`],
+  );
+  await type(alice, " We reopen on Monday.");
+  await click(alice, "Save");
+  await alice.shows("Saved");
+  assert.equal(await stored(), `${first} Enjoy the weekend! We reopen on Monday.`);
+});
+
+/** Opens `code` as Alice. A save waits for `doc.gate` before it is verified. */
+async function application(t, code) {
+  const locks = lockEndpoint(memory(), { authorize: () => ({ id: "7", value: "Alice" }) });
+  const doc = { text: "stored", kinds: [] };
+  const url = await site(t, code, async (req, res) => {
+    const { kind, proof, text } = (req.body = await json(req).catch(() => ({})));
+    if (req.url === "/locks") return serveLocks(locks, req, res).then(() => doc.kinds.push(kind));
+    if (text) await doc.gate;
+    await locks.verify("7", "lock:doc:1", proof).then(
+      () => res.end((doc.text = text ?? doc.text)),
+      () => res.writeHead(409).end(),
+    );
+  });
+  return [await open(t, url), doc];
+}
+
+test("the README's page edits, and only views after a return from the back/forward cache", limit, async (t) => {
+  const html = "<h2></h2><textarea></textarea><button>Edit</button><button>Done</button>";
+  const [tab, doc] = await application(t, `document.body.innerHTML = "${html}"; ${examples("Alice is editing")[0]}`);
+  await click(tab, "Edit");
+  await type(tab, " and");
+  await tab.shows("Alice is editing this document");
+  await evaluate(tab, '{ onpageshow = (event) => (globalThis.restored = event.persisted); location.assign("/away"); }');
+  await until(() => doc.kinds.includes("release"));
+  await becomes(tab, 'location.pathname === "/away"');
+  await evaluate(tab, "void setTimeout(() => history.back())");
+  await becomes(tab, 'globalThis.restored && document.querySelector("textarea").readOnly');
+  await click(tab, "Edit");
+  await type(tab, " changed");
+  await click(tab, "Done");
+  await becomes(tab, 'location.pathname === "/documents"');
+  assert.equal(doc.text, "stored and changed");
+});
+
+const [hook, setup] = examples("React, Vue and Svelte");
+const COMPONENTS = {
+  "React in StrictMode": `${hook}
+    import { StrictMode, createElement } from "react";
+    import { createRoot } from "react-dom/client";
+    const load = (name, proof) => post({ proof });
+    function Document() {
+      const [state, turn] = useEditor(store, "lock:doc:1", load);
+      return createElement("button", { onClick: () => (globalThis.turn = turn).edit() }, label(state));
+    }
+    globalThis.root = createRoot(document.querySelector("main"));
+    root.render(createElement(StrictMode, {}, createElement(Document)));`,
+  "Vue with reactive proxies": `
+    import { editingTurn } from "tenure/http";
+    import { createApp, h, onMounted, onUnmounted, reactive, shallowRef } from "vue";
+    globalThis.turn = reactive(editingTurn(reactive(store), "lock:doc:1", reactive({ load: (proof) => post({ proof }) })));
+    globalThis.root = createApp({ setup() {
+      ${setup}
+      return () => h("button", { onClick: turn.edit }, label(reactive(state.value)));
+    } });
+    root.mount("main");`,
+};
+
+for (const [framework, component] of Object.entries(COMPONENTS)) {
+  test(`${framework} edits, and its unmounting does not overtake a save`, limit, async (t) => {
+    const [tab, doc] = await application(
+      t,
+      `import { http } from "tenure/http";
+      const store = http("/locks");
+      const label = ({ status, editor, loaded }) => [status, editor?.value, loaded].join(" ").trim();
+      globalThis.post = async (body) => (await fetch("/doc", { method: "POST", body: JSON.stringify(body) })).text();
+      ${component}`,
+    );
+    await click(tab, "viewing");
+    await tab.shows("editing Alice stored");
+    const gate = deferred();
+    doc.gate = gate.promise;
+    await evaluate(tab, '{ turn.save((proof) => post({ proof, text: "last" })); root.unmount(); }');
+    await becomes(tab, 'turn.getSnapshot().reason === "done"');
+    gate.resolve();
+    await becomes(tab, 'turn.getSnapshot().status === "viewing"');
+    await until(() => doc.text === "last");
+  });
+}
