@@ -5,13 +5,14 @@ import { askDirectly } from "./direct-request.js";
 import { Driver } from "./driver.js";
 import { electing } from "./election-protocol.js";
 import { ErrorReporter } from "./error-reporter.js";
-import { LeaseDeniedError, abortReason, closedError, isPermanent } from "./errors.js";
+import { LeaseDeniedError, abortReason, closedError, isPermanent, printable } from "./errors.js";
 import type { HeldLease } from "./held-lease.js";
 import { type Closable, LIFETIME } from "./lifetime.js";
 import { LockManager, refuseGenerator, runUnder } from "./lock-manager.js";
 import type { LeaseOptions, ManagerOptions } from "./options.js";
 import { quorumLeaders } from "./quorum-leaders.js";
 import type { Leaders, Store } from "./store.js";
+import { type Warn, warner } from "./stores/self-check.js";
 import type { Token } from "./vocabulary.js";
 
 /** The current leader, as observers see it. */
@@ -32,6 +33,11 @@ export type Leadership = HeldLease & {
 export interface CampaignOptions extends LeaseOptions {
   /** Withdraws the candidate. It has no effect once the candidate is elected. */
   signal?: AbortSignal | undefined;
+  /**
+   * Resigns this many milliseconds after being elected, and rejects with `TimeLimitError`. The leadership's signal aborts
+   * one grace period earlier.
+   */
+  atMost?: number | undefined;
 }
 
 type Callback<T> = (leadership: Leadership) => T | PromiseLike<T>;
@@ -41,9 +47,10 @@ export class Election implements AsyncDisposable {
   readonly name: string;
   readonly #store: Store;
   readonly #leaders: Leaders;
-  readonly #options: LeaseOptions;
+  readonly #options: ManagerOptions;
   readonly #locks: LockManager;
   readonly #ownsStore: boolean;
+  readonly #warn: Warn;
 
   /** Takes a store or its URL. Throws a `TypeError` if the store cannot hold elections. */
   constructor(store: Store | string | URL, name: string, options?: ManagerOptions) {
@@ -52,6 +59,7 @@ export class Election implements AsyncDisposable {
     this.#ownsStore = this.#store !== store;
     this.#leaders = leadersOf(this.#store);
     this.name = toName(name);
+    this.#warn = warner(this.#options);
     this.#locks = new LockManager(this.#store, this.#options);
   }
 
@@ -82,7 +90,9 @@ export class Election implements AsyncDisposable {
   }
 
   /** Reads the current leader once. Resolves to `null` if there is none. */
-  async leader(): Promise<Leader | null> {
+  leader(): Promise<Leader | null>;
+  async leader(options?: object): Promise<Leader | null> {
+    this.#warnOfIgnored(options, "leader(), which takes none");
     if (this.#locks[LIFETIME].isClosed) throw closedError(this.name);
     const sight = await askDirectly((signal) => this.#leaders.look(this.name, signal));
     return sight ? { token: sight.leader.token, value: sight.value } : null;
@@ -92,7 +102,9 @@ export class Election implements AsyncDisposable {
    * Yields each new leader and each new value, and `null` when a leader is gone. It ends only by throwing: the reason
    * of `signal`, a `StoreError` if the store refuses permanently, or `LeaseDeniedError` after `close`.
    */
-  async *leaders({ signal }: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<Leader | null, never, void> {
+  async *leaders(options: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<Leader | null, never, void> {
+    const { signal, ...ignored } = options;
+    this.#warnOfIgnored(ignored, "leaders(), which takes only `signal`");
     const lifetime = this.#locks[LIFETIME];
     if (lifetime.isClosed) throw closedError(this.name);
     const changes: (Leader | null)[] = [];
@@ -146,6 +158,12 @@ export class Election implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #warnOfIgnored(options: object | undefined, call: string): void {
+    for (const [name, value] of Object.entries(options ?? {})) {
+      if (value !== undefined) this.#warn(`the option \`${printable(name)}\` has no effect on ${call}`);
+    }
   }
 }
 

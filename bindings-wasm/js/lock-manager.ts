@@ -24,6 +24,8 @@ import { type Warn, warner } from "./stores/self-check.js";
 import { MANAGER_OPTIONS, REQUEST_OPTIONS, warnOfUnknown } from "./unknown-options.js";
 import { warnOfUnseenNull } from "./unseen-null.js";
 
+const CAMPAIGN_OPTIONS = ["ttl", "grace", "onError", "signal", "atMost", "ifAvailable", "mode", "steal"];
+
 type IfAvailable = LockOptions & { ifAvailable: true };
 type Waiting = LockOptions & { ifAvailable?: false | undefined };
 type Callback<Lease, T> = (lease: Lease) => T | PromiseLike<T>;
@@ -228,13 +230,15 @@ export class LockManager implements AsyncDisposable {
   }
 
   /** @internal */
-  async acquireWith(protocol: Protocol, name: string, given: LockOptions | undefined): Promise<HeldLease | null> {
-    const options = this.#toOptions(given);
+  async acquireWith(protocol: Protocol, name: string, given: MultiOptions | undefined): Promise<HeldLease | null> {
+    const options = this.#toOptions(given, CAMPAIGN_OPTIONS);
     if (options.mode === "shared") throw new DOMException("an election has no shared mode", "NotSupportedError");
-    const { oncePer, atLeast, period, due, offset, noRetry } = options;
-    warnOfUnknown({ oncePer, atLeast, period, due, offset, noRetry }, [], this.#warn);
     const acquisition = new Acquisition(this[LIFETIME], name, options.signal);
-    return acquisition.run(() => this.#acquirer.plain(toName(name), partOptions(options, acquisition), protocol));
+    return acquisition.run(async () => {
+      const lease = await this.#acquirer.plain(toName(name), partOptions(options, acquisition), protocol);
+      if (lease) this.#limit([lease], options);
+      return lease;
+    });
   }
 
   #acquire(name: string, given: RequestOptions | undefined): Promise<HeldLease | LeaseGroup | null> {
@@ -254,9 +258,9 @@ export class LockManager implements AsyncDisposable {
     });
   }
 
-  #toOptions(given: RequestOptions | undefined): RequestOptions {
+  #toOptions(given: RequestOptions | undefined, known = REQUEST_OPTIONS): RequestOptions {
     const options = toLockOptions(given);
-    warnOfUnknown(options, REQUEST_OPTIONS, this.#warn);
+    warnOfUnknown(options, known, this.#warn);
     return options;
   }
 
@@ -276,11 +280,15 @@ export class LockManager implements AsyncDisposable {
   ): Promise<Parts[] | null> {
     const { signal } = acquisition;
     const held = await acquireMembers(this.#acquirer, members, { ...partOptions(options, acquisition), signal });
-    if (held && options.atMost !== undefined) {
-      const grace = options.grace ?? this.#acquirer.shared.defaults.grace ?? null;
-      for (const lease of leasesOf(held)) lease.limit(Number(options.atMost), grace !== null);
-    }
+    if (held) this.#limit(leasesOf(held), options);
     return held;
+  }
+
+  /** Starts the time limit, if the options have one. */
+  #limit(leases: HeldLease[], options: RequestOptions): void {
+    if (options.atMost === undefined) return;
+    const grace = options.grace ?? this.#acquirer.shared.defaults.grace ?? null;
+    for (const lease of leases) lease.limit(Number(options.atMost), grace !== null);
   }
 }
 
