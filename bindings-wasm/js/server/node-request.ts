@@ -18,6 +18,8 @@ export interface NodeRequest extends Additions, AsyncIterable<Uint8Array | strin
   readonly complete: boolean;
   readonly readableEnded: boolean;
   readonly socket: unknown;
+  /** Only in HTTP/2. */
+  readonly stream?: { readonly destroyed: boolean };
 }
 
 /** Fastify's request. */
@@ -37,7 +39,9 @@ export function toRequest(req: Additions, raw: NodeRequest): Request | Response 
   if (authority) headers.set("Host", `${authority}`);
   const url = urlOf(req, raw, headers.get("Host") ?? "localhost");
   if (!url) return new Response("the Host header or the path is not valid", { status: 400 });
-  const body = method === "POST" ? toStream(raw.readableEnded ? parsedBody(req.body, headers) : raw) : null;
+  // HTTP/2 also ends the body when the client disconnects.
+  const isParsed = raw.readableEnded && (req.body !== undefined || !raw.stream?.destroyed);
+  const body = method === "POST" ? toStream(isParsed ? parsedBody(req.body, headers) : raw) : null;
   const init = { method, headers, body, duplex: "half" };
   return new Request(url, init);
 }

@@ -30,7 +30,8 @@ export async function serveLocks(
   req: NodeRequest | WrappedRequest,
   res: NodeResponse | WrappedResponse,
 ): Promise<void> {
-  const raw = (req as WrappedRequest | undefined)?.raw ?? (req as NodeRequest);
+  // Middleware of Express may have its own use for `req.raw`.
+  const raw = "httpVersionMajor" in req ? req : req.raw;
   if (typeof locks !== "function" || !raw?.httpVersionMajor || typeof res?.getHeader !== "function") {
     throw new TypeError("serveLocks() takes a lock endpoint, and the request and response of Node, Express or Fastify");
   }
@@ -56,6 +57,13 @@ async function send(response: Response, req: NodeRequest, res: NodeResponse | Wr
     else res.setHeader(name, value);
   }
   res.statusCode = response.status;
-  // Fastify's reply is a thenable. If a route returns before that settles, Fastify sends a second reply.
-  await ("raw" in res ? res.send(body) : res.end(body));
+  const sent = "raw" in res ? res.send(body) : res.end(body);
+  // A stream of HTTP/2 whose body was partly read would stay open for as long as its connection.
+  if (req.stream && response.status === 413) discard(req).catch(() => {});
+  // If a route returns before this thenable settles, Fastify replies again. On a closed stream it never settles.
+  if (!req.stream?.destroyed) await sent;
+}
+
+async function discard(body: AsyncIterable<unknown>): Promise<void> {
+  for await (const _ of body);
 }
