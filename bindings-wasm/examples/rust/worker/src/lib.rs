@@ -1,5 +1,7 @@
 //! A Worker that runs a job under a lock. `/STORE/SECONDS` selects the store and the job's length.
 
+#![cfg_attr(not(feature = "default"), allow(unused))]
+
 use std::{future::pending, time::Duration};
 
 use futures_lite::FutureExt as _;
@@ -20,13 +22,14 @@ async fn fetch(request: Request, env: Env, _: Context) -> Result<Response> {
     let Ok(seconds) = seconds.parse() else { return Response::error("try /redis/5\n", 404) };
     // A socket belongs to one request, so each request creates its own `Locks`.
     let result = match store {
-        "/redis" if cfg!(feature = "redis") => {
+        #[cfg(feature = "redis")]
+        "/redis" => {
             run_locked(Locks::redis(Js, RedisOptions::new(), || connect(&env)), seconds).await
         }
-        "/binding" if cfg!(feature = "binding") => {
-            run_locked(Locks::endpoint(Js, |body| post(&env, body)), seconds).await
-        }
-        "/url" if cfg!(feature = "url") => {
+        #[cfg(feature = "binding")]
+        "/binding" => run_locked(Locks::endpoint(Js, |body| post(&env, body)), seconds).await,
+        #[cfg(feature = "url")]
+        "/url" => {
             run_locked(tenure_lite::endpoint(&env.var("ENDPOINT_URL")?.to_string()), seconds).await
         }
         "/unlocked" => Ok(job(seconds, pending()).await),
