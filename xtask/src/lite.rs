@@ -54,10 +54,10 @@ pub(crate) fn steps(report: &mut Report) {
     report.tests("tests: tenure-lite in workerd and Chromium", &mut tests);
 }
 
-/// Prints the size of the example Worker's module without a lock, and with each of its stores.
-pub(crate) fn print_sizes() -> Result<()> {
+/// Measures the size of the example Worker's module without a lock, and with each of its stores.
+pub(crate) fn sizes(figures: &mut String) -> Result<()> {
     let output = target().join("lite-size");
-    println!("| Lock | Bytes | With gzip |\n|---|--:|--:|");
+    *figures += "| Lock | KiB | gzipped, KiB |\n|---|---|---|\n";
     for (label, features) in [
         ("None", ""),
         ("The endpoint, by URL", "url"),
@@ -68,7 +68,8 @@ pub(crate) fn print_sizes() -> Result<()> {
         let module = fs::read(output.join("example_worker_bg.wasm"))?;
         let mut gzip = GzEncoder::new(Vec::new(), Compression::best());
         gzip.write_all(&module)?;
-        println!("| {label} | {} | {} |", module.len(), gzip.finish()?.len());
+        let [plain, gzipped] = [module.len(), gzip.finish()?.len()].map(|it| it as f64 / 1024.0);
+        *figures += &format!("| {label} | {plain:.1} | {gzipped:.1} |\n");
     }
     Ok(())
 }

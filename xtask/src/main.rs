@@ -141,7 +141,6 @@ Single steps
                           build the NuGet packages for this machine into target/nuget
   wasm [--docs]           build, pack and test the npm package; --docs then builds the manual
   wasm pack               only build the npm package, into target/wasm
-  lite size               measure the example Worker of tenure-lite; needs `setup lite`
   site                    build and test only the page that demonstrates fencing
 
 Other
@@ -208,7 +207,6 @@ fn main() -> ExitCode {
         ["portability", "wine"] => {
             setup::require("portability").and_then(|()| report::of(wine::steps))
         }
-        ["lite", "size"] => lite::print_sizes(),
         ["site"] => wasm::site(),
         ["interop"] => report::of(interop::steps),
         ["chaos", args @ ..] => chaos::run_with(args),

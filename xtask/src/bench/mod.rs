@@ -10,7 +10,7 @@ use std::{fs, process::Command};
 use anyhow::{Context as _, Result, ensure};
 
 use crate::{
-    firmware, python,
+    firmware, lite, python,
     report::{self, Report},
     servers, setup,
     shell::{cargo, command, follow, output, root, run, success, target},
@@ -35,6 +35,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     }),
     ("javascript", &["redis"], in_node),
     ("downloads", &[], downloads),
+    ("rust-worker", &[], lite::sizes),
     ("flash", &[], firmware::flash),
     ("python", &["redis"], in_python),
     ("command", &["redis"], command::compare),
