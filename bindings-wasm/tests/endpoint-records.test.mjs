@@ -92,9 +92,26 @@ for (const [title, { store, url, find, deleteRecord }] of Object.entries(servers
     await site(store, "lock:status", { authorize }).edit("Alice");
     assert.equal((await status(store, "lock:status")).holders[0].label, "user 7");
     assert.match(await text(command("status", "--store", url, "lock:status").child.stdout), /user 7/);
-    const app = site(identify(store, { label: "web" }), "lock:identified");
-    // The store's own record may arrive last.
-    await until(async () => (await app.acquire("Alice"), await app.row()).grant);
+    const identified = identify(store, { label: "web" });
+    let before;
+    const watched = (call) => identified.ask(call).finally(async () => (before = await status(store, call.lock)));
+    assert.ok((await site({ ...identified, ask: watched }, "lock:identified").edit("Alice")).grant);
+    assert.notEqual(before.holders[0].label, "web");
+  });
+
+  test(`${title}: a take-over whose first reply is lost erases the name and the value`, limit, async (t) => {
+    const app = site(store, "lock:lost");
+    const seen = await app.edit("Lola");
+    await app.publish("Lola", seen);
+    const connection = store.backend.redis ?? store.backend.postgres;
+    const run = connection.run.bind(connection);
+    const { mock } = t.mock.method(connection, "run", (...asked) =>
+      run(...asked).finally(() => assert.notEqual(asked[1]?.change?.kind, "takeOver")),
+    );
+    assert.equal(outcome(await app.takeOver("Bob", seen)), "store");
+    mock.restore();
+    assert.equal(outcome(await app.takeOver("Bob", seen)), "granted");
+    await until(async () => (await find("Lola")).length === 0);
   });
 
   test(`${title}: a label does not mark a grant, and pages do not see it`, limit, async () => {
@@ -138,12 +155,57 @@ test("Redis: a page's record and value expire unless it renews, and another clie
   assert.deepEqual(await ttls("nightly"), [-1]);
 });
 
+test("Redis: a take-over also erases under a prefix", limit, async () => {
+  const app = site(redis(`${server.url}?prefix=c:`, quiet), "{user}:doc");
+  const seen = await app.edit("Alice");
+  await app.publish("Alice", seen);
+  await app.takeOver("Bob", seen);
+  await app.recorded("Bob");
+  assert.deepEqual((await server.cli("keys", "c:*")).match(/holder|leader/g), ["holder"]);
+});
+
 test("Redis: other keys are listed as held, and a take-over draws a clock token", limit, async () => {
   await Promise.all([server.cli("set", "lock:text", "secret"), server.cli("hset", "lock:hash", "a", "secret")]);
   const app = site(onRedis, "lock:clock");
   assert.deepEqual((await app.list("Bob", ["lock:text", "lock:hash"])).locks, [{ state: "held" }, { state: "held" }]);
   const clocked = site(redis(`${server.url}?tokens=clock`, quiet), "lock:clock");
   assert.ok((await clocked.takeOver("Bob", await app.edit("Alice"))).token > 1e15);
+});
+
+test("Redis: one odd value or forbidden key fails no list, and is observed as by a direct client", limit, async () => {
+  const edited = await site(onRedis, "lock:usual").edit("Alice");
+  const odd = {
+    "lock:binary": ["redis.call('APPEND', KEYS[1], '\\255')", { state: "held", value: "x\ufffd" }],
+    "lock:huge": ["redis.call('APPEND', KEYS[1], string.rep('x', 2^21))", { state: "held" }],
+    "lock:long": ["redis.call('APPEND', KEYS[1], string.rep('x', 2^16))", { state: "held" }],
+    "lock:type": ["redis.call('DEL', KEYS[1]) redis.call('HSET', KEYS[1], 1, 1)", { state: "held" }],
+    forbidden: ["return", { state: "denied" }],
+  };
+  const [direct, found, expected] = [redis(server.url, quiet), [], []];
+  for (const [name, [script, row]] of Object.entries(odd)) {
+    const { token } = await ask(direct, name, { kind: "acquire", nonce: 1n });
+    await direct.leaders.proclaim(name, { nonce: 1n, token, edition: 1 }, "x", timeout());
+    const [app, key] = [site(onRedis, name), await server.cli("keys", `*leader*${name}`)];
+    await server.cli("eval", script, "1", key);
+    const [{ locks }, observed] = [await app.list("Carol", [name, "lock:usual"]), await app.observe()];
+    const seen = await onRedis.leaders.look(name, timeout()).catch(() => ({ code: "store" }));
+    found.push([name, locks, observed.code, observed.value?.length]);
+    expected.push([name, [row, edited], seen.code, seen.value?.length]);
+    await server.cli("del", key);
+  }
+  assert.deepEqual(found, expected);
+});
+
+test("PostgreSQL: a pool of one connection serves locks while the table of records is locked", limit, async (t) => {
+  const single = new pg.Pool({ connectionString: database.url, allowExitOnIdle: true, max: 1 });
+  const [app, blocker] = [site(postgres(single, quiet), "blocked"), await owner.connect()];
+  t.after(() => blocker.query("ROLLBACK").then(() => blocker.release()));
+  await blocker.query("BEGIN; LOCK tenure_v1_holder");
+  const grant = await app.acquire("Alice", 15_000);
+  const replies = [await app.renew("Alice", grant), await app.acquire("Bob"), await app.release("Alice")];
+  assert.deepEqual(replies.map(outcome), ["renewed", "busy", "released"]);
+  await until(() => app.errors.length === 2);
+  for (const { message } of app.errors) assert.match(message, /^a holder was not .* in time/);
 });
 
 test("PostgreSQL: a grant or a prune erases a crashed tab's name, and a list is one query", limit, async () => {
@@ -175,8 +237,7 @@ test("PostgreSQL: a release does not overtake a record or a value that is being 
     assert.equal((await app.release("Olga")).permanent, false);
     await slow.query("COMMIT");
   }
-  await app.release("Olga");
-  await until(async () => (await rowsWith("Olga")).length === 0);
+  await until(async () => (await app.release("Olga"), await rowsWith("Olga")).length === 0);
 });
 
 test("PostgreSQL: neither a take-over nor its repeat succeeds without the synchronous standby", limit, async () => {
@@ -213,6 +274,39 @@ test("a Durable Object checks the mark, and keeps no name after a release", limi
   assert.equal(outcome(await app.takeOver("Bob", seen)), "gone");
   await app.release("Alice");
   assert.deepEqual(lock(), { token: 1n, nonce: "", expires: 0 });
+});
+
+test("a busy poll is one request, and a failed read costs a grant only its mark", limit, async () => {
+  let requests = 0;
+  const app = site(objectStore((body) => (requests++ === 0 ? assert.fail() : body)).store, "doc");
+  assert.equal(outcome(await app.acquire("Alice")), "granted");
+  assert.deepEqual([await app.recorded("Alice"), app.errors.length], [{ state: "held", value: "Alice" }, 1]);
+  const before = requests;
+  assert.deepEqual([outcome(await app.acquire("Bob")), requests - before], ["busy", 1]);
+});
+
+// Stores hold records like this one, so never change it.
+const PAGE_RECORD_1 =
+  "tenure:1:nonce=0123456789abcdef0123456789abcdef&takeable=1&host=lock-endpoint&pid=0&since=1700000000000" +
+  "&label=id-Zoe&user=id-Zoe&value=Zo%C3%AB+%26+Co&from=ffffffffffffffffffffffffffffffff.6";
+
+test("page record 1 is read, and its grant can be taken over", limit, async () => {
+  const [name, nonce, object] = ["lock:sample", "0123456789abcdef0123456789abcdef", objectStore((body) => body)];
+  const insert = "INSERT INTO tenure_v1_holder (key, kind, token, info) SELECT key, 'lease', token, $2";
+  const inRedis = async (token) => {
+    await until(async () => (await keysWith("label=sample")).length > 0);
+    await server.cli("set", ...(await keysWith("label=sample")), `${token} ${PAGE_RECORD_1}`);
+  };
+  for (const [store, write] of [
+    [identify(onRedis, { label: "sample" }), inRedis],
+    [onPostgres, () => owner.query(`${insert} FROM tenure_v1_lease WHERE name = $1`, [name, PAGE_RECORD_1])],
+    [object.store, async () => (object.stored.get("__tenure:1:lock").holder = PAGE_RECORD_1)],
+  ]) {
+    await write((await ask(store, name, { kind: "acquire", nonce: BigInt(`0x${nonce}`) })).token);
+    const app = site(store, name);
+    const row = await app.row("Zoe");
+    assert.deepEqual([row.own, row.value, outcome(await app.takeOver("Bob", row))], [true, "Zoë & Co", "granted"]);
+  }
 });
 
 const withoutRecords = {

@@ -19,6 +19,7 @@ pub enum Change<'a> {
     /// Erases the record and the value of a nonce. This one needs the grant to have ended.
     Erase(Nonce),
     /// Replaces a grant that can be taken over. If `nonce` has done so already, it only returns its token.
+    /// On Redis, it also erases the old grant's record and value.
     TakeOver {
         /// The grant to replace.
         from: (Nonce, Token),

@@ -33,16 +33,17 @@ export function recording(
       await Promise.allSettled([asked, ...known.identities.map((one) => briefly(backend.forget!(one), MAX_DELAY))]);
     }
     const reply = await asked;
-    if (reply.kind === "granted") {
+    // A lock endpoint's calls are finished from the start, and it writes its own record.
+    if (reply.kind === "granted" && !call.finished?.aborted) {
       const { nonce, token } = reply;
       const text = encodeRecord(hostName(), globalThis.process?.pid ?? 0, label);
       const grants = [{ name, nonce, token }, ...("slotOf" in store ? [store.slotOf(token)] : [])];
       const identities = grants.map((grant) => ({ ...grant, record: text }));
-      if (call.finished?.aborted === false) {
+      if (call.finished) {
         held.set(`${token} ${name}`, identities[0]!);
         call.finished.addEventListener("abort", () => held.delete(`${token} ${name}`));
       }
-      if (backend.forget && !call.finished?.aborted) {
+      if (backend.forget) {
         // The first renewal refreshes it in any case, because a fair queue grants a short TTL.
         expiring.set(nonce, { identities, due: 0 });
         call.finished?.addEventListener("abort", () => expiring.delete(nonce));

@@ -14,19 +14,27 @@ export interface Published {
 
 /** A lock that is held. Readers and other projects' clients may have none of these fields. */
 export interface Held {
+  /** Set if the store refuses to say whether it is held. */
+  forbidden?: boolean;
   grant?: Grant | undefined;
   remaining?: Micros | undefined;
   record?: string | undefined;
   published?: Published | undefined;
 }
 
+export type IfForbidden = (error: unknown) => Held;
+
 export interface Backend {
   /** Whether records and values expire, so that each renewal must call `record`. */
   readonly expires?: boolean;
+  /** Whether a blocked record or erasure occupies a connection that other requests need. */
+  readonly pooled?: boolean;
   /** Returns whether the grant holds the lock now, and changes nothing. */
   holds(grant: Grant, signal: AbortSignal): Promise<boolean>;
-  /** Returns `undefined` for each free lock. */
-  read(names: string[], signal: AbortSignal): Promise<(Held | undefined)[]>;
+  /** Returns `undefined` for each free lock. A store with rights for each name calls `ifForbidden` for a refused one. */
+  read(names: string[], signal: AbortSignal, ifForbidden?: IfForbidden): Promise<(Held | undefined)[]>;
+  /** Returns the grant of `nonce`, if it has one. Set if `read` depends on more than an acquire does. */
+  readOwn?(name: string, nonce: Nonce, signal: AbortSignal): Promise<Held | undefined>;
   /** Stores the record of a grant that holds the lock. The first one stays, so no later request changes the mark. */
   record(grant: Grant, record: string, signal: AbortSignal): Promise<unknown>;
   /** Returns `false` if the grant has ended, or has published a later edition. */

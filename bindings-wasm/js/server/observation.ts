@@ -3,7 +3,7 @@ import { DIRECT_TIMEOUT } from "../direct-request.js";
 import { isPermanent } from "../errors.js";
 import type { Store } from "../store.js";
 import type { WireLock, WireReply } from "../stores/http/wire.js";
-import type { Held } from "./backend.js";
+import type { Held, IfForbidden } from "./backend.js";
 import { mapBounded } from "./bounded.js";
 import type { Context } from "./context.js";
 import { grantId } from "./nonces.js";
@@ -11,7 +11,9 @@ import { readRecord } from "./record.js";
 import type { User } from "./user.js";
 
 export async function observe(name: string, context: Context): Promise<WireReply> {
-  const [held] = await read([name], context, readLeader);
+  let [held] = await read([name], context, readLeader);
+  // Another client may have published what a list omits.
+  if (held && !held.grant) held = await readLeader(context.store, name, AbortSignal.timeout(DIRECT_TIMEOUT));
   // An election's first edition is 1.
   const { edition = 0, value = held && readRecord(held)?.user.value } = held?.published ?? {};
   if (!held?.grant || value === undefined) return { kind: "nobody" };
@@ -28,13 +30,14 @@ export async function list(
 ): Promise<WireReply> {
   const users = new Map(await mapBounded([...new Set(names)], async (name) => [name, await userOf(name)] as const));
   const allowed = [...users.keys()].filter((name) => users.get(name));
-  const found = allowed.length > 0 ? await read(allowed, context, readLock) : [];
+  const ifForbidden = (error: unknown) => (context.report(error), { forbidden: true });
+  const found = allowed.length > 0 ? await read(allowed, context, readLock, ifForbidden) : [];
   const locks = names.map((name) => describe(found[allowed.indexOf(name)], users.get(name), context));
   return { kind: "listed", locks: await Promise.all(locks) };
 }
 
 async function describe(held: Held | undefined, user: User | undefined, context: Context): Promise<WireLock> {
-  if (!user) return { state: "denied" };
+  if (!user || held?.forbidden) return { state: "denied" };
   if (!held) return { state: "free" };
   const record = readRecord(held);
   const takeable = context.allowTakeOver && record?.takeable && held.grant;
@@ -47,9 +50,9 @@ async function describe(held: Held | undefined, user: User | undefined, context:
 }
 
 /** An older `LockObject` has no records, and their table may be missing or closed. Each grant reports that. */
-function read(names: string[], { store, backend }: Context, withoutRecord: typeof readLock) {
+function read(names: string[], { store, backend }: Context, withoutRecord: typeof readLock, ifForbidden?: IfForbidden) {
   const signal = AbortSignal.timeout(DIRECT_TIMEOUT);
-  return backend.read(names, signal).catch((error: unknown) => {
+  return backend.read(names, signal, ifForbidden).catch((error: unknown) => {
     if (!isPermanent(error)) throw error;
     return mapBounded(names, (name) => withoutRecord(store, name, signal));
   });

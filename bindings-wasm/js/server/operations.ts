@@ -2,7 +2,8 @@
 import { DIRECT_TIMEOUT } from "../direct-request.js";
 import { StoreError } from "../errors.js";
 import type { WireReply } from "../stores/http/wire.js";
-import type { Micros, Reply, Request } from "../vocabulary.js";
+import type { Micros, Nonce, Reply, Request } from "../vocabulary.js";
+import type { Held } from "./backend.js";
 import type { Context } from "./context.js";
 import type { NamedRequest } from "./message.js";
 import { storeNonce } from "./nonces.js";
@@ -10,6 +11,9 @@ import { observe } from "./observation.js";
 import { eraseHolder, recordHolder } from "./recording.js";
 import { takeOver } from "./take-over.js";
 import type { User } from "./user.js";
+
+/** A lock that may be held, by any nonce. */
+const UNKNOWN: Held = {};
 
 export async function execute(request: NamedRequest, name: string, user: User, context: Context): Promise<WireReply> {
   if (request.kind === "observe") return observe(name, context);
@@ -23,8 +27,11 @@ export async function execute(request: NamedRequest, name: string, user: User, c
     store.ask({ lock: name, request: asked, signal, hint() {}, finished: AbortSignal.abort() });
 
   if (request.kind === "acquire") {
+    // Only the request that makes a grant may mark it, and the store's reply does not tell a repeat.
+    const before = context.allowTakeOver ? await readBefore(name, nonce, signal, context) : UNKNOWN;
+    if (before?.grant && before.grant.nonce !== nonce) return { kind: "busy" };
     const reply = await ask({ kind: "acquire", nonce, term: request.ttl * 1_000, block: false });
-    const record = { user, takeable: context.allowTakeOver !== undefined };
+    const record = { user, takeable: before === undefined };
     if (reply.kind === "granted") await recordHolder({ name, nonce, token: reply.token }, record, request.ttl, context);
     return toWire(reply);
   }
@@ -45,6 +52,12 @@ export async function execute(request: NamedRequest, name: string, user: User, c
   // A missing record is written without the mark, because another endpoint may have made the grant.
   if (backend.expires) await recordHolder(grant, { user, takeable: false }, request.ttl, context);
   return toWire(reply);
+}
+
+/** Returns `undefined` only if `nonce` has no grant. A failure is only reported. */
+function readBefore(name: string, nonce: Nonce, signal: AbortSignal, { backend, report }: Context) {
+  const read = backend.readOwn?.(name, nonce, signal) ?? backend.read([name], signal).then(([held]) => held);
+  return read.catch((error: unknown) => (report(error), UNKNOWN));
 }
 
 /** `busy` omits the remaining TTL, which may be that of a Redis key that is no lock. */

@@ -4,7 +4,7 @@ import type { WireReply, WireRequest } from "../stores/http/wire.js";
 import type { Context } from "./context.js";
 import { grantId, storeNonce } from "./nonces.js";
 import { readRecord } from "./record.js";
-import { eraseHolder, recordHolder } from "./recording.js";
+import { recordHolder } from "./recording.js";
 import { Rejection } from "./rejection.js";
 import type { User } from "./user.js";
 
@@ -36,7 +36,7 @@ export async function takeOver(request: TakeOver, name: string, user: User, cont
   // A repeat also goes to the store, because what was read may not be durable yet.
   const token = await backend.takeOver({ ...grant, token: seen }, nonce, ttl, AbortSignal.timeout(DIRECT_TIMEOUT));
   if (token === undefined) return { kind: "gone" };
-  await recordHolder({ name, nonce, token }, { user, takeable: true, from }, ttl, context);
-  if (!isRepeat) await eraseHolder(name, grant.nonce, context, ttl);
+  // Without a record, what looks like a repeat may name a grant of an endpoint without the hook.
+  await recordHolder({ name, nonce, token }, { user, takeable: !isRepeat, from }, ttl, context);
   return { kind: "granted", token: `${token}`, ttl };
 }

@@ -1,16 +1,22 @@
 -- Does ARGV[1] for the grant of the lock KEYS[1] with the nonce ARGV[3] and the token ARGV[4]; see page.rs.
--- The key of a holder's record is ARGV[2] and its nonce. KEYS[2] is the published value, or a take-over's counter.
+-- ARGV[2] has the records' hash tag. KEYS[2] is the published value; a take-over has its counter there, and that key in ARGV[2].
 local try, lock, verb, nonce, token = redis.pcall, KEYS[1], ARGV[1], ARGV[3], ARGV[4]
-local records = (string.match(lock, '^(.-)__tenure:1:') or '') .. ARGV[2]
+local prefix = string.match(lock, '^(.-)__tenure:1:') or ''
+local records = prefix .. '__tenure:1:holder:' .. string.match(ARGV[2], '{....}:')
 
 local function failed(reply) return type(reply) == 'table' and reply.err end
 local function done(reply) return failed(reply) and reply or 'done' end
 local function lifetime() return string.format('%.0f', 2 * redis.call('PTTL', lock) + 90000) end
 
--- Returns the rest of a key's value, if that is readable and begins with `start`.
+-- Returns the rest of a key's value, if that is readable and begins with `start`, and the key's error.
 local function after(key, start)
     local text = try('GET', key)
-    return type(text) == 'string' and string.sub(text, 1, #start) == start and string.sub(text, #start + 1)
+    return type(text) == 'string' and string.sub(text, 1, #start) == start and string.sub(text, #start + 1), failed(text)
+end
+
+local function erase(value_key)
+    local deleted = after(value_key, nonce .. ' ') and try('DEL', value_key)
+    return failed(deleted) and deleted or done(try('DEL', records .. nonce))
 end
 
 local value = try('GET', lock)
@@ -20,17 +26,16 @@ local holder, current = string.match(value or '', '^(' .. string.rep('[0-9a-f]',
 
 if verb == 'read' then
     if not holder then return value and 'held' or 'gone' end
+    local published, unreadable = after(KEYS[2], holder .. ' ')
+    -- No page publishes this much, and a huge reply would close the connection.
+    if unreadable or #(published or '') > 8192 then return 'held' end
     local record = string.match(after(records .. holder, current .. ' ') or '', '^%S+$') or '-'
     local left = string.format('%.0f', redis.call('PTTL', lock))
-    return table.concat({'held', holder, current, left, record, after(KEYS[2], holder .. ' ') or '-'}, ' ')
+    return table.concat({'held', holder, current, left, record, published or '-'}, ' ')
 end
 
-if verb == 'erase' then
-    -- A repeated acquire may have given the nonce another grant.
-    if holder == nonce then return 'done' end
-    local deleted = after(KEYS[2], nonce .. ' ') and try('DEL', KEYS[2])
-    return failed(deleted) and deleted or done(try('DEL', records .. nonce))
-end
+-- A repeated acquire may have given the nonce another grant.
+if verb == 'erase' then return holder == nonce and 'done' or erase(KEYS[2]) end
 
 -- Only a server that accepts writes may confirm a grant. No key has this name.
 local function confirmed(reply)
@@ -48,6 +53,7 @@ local record, start = records .. nonce, token .. ' tenure:1:nonce=' .. nonce .. 
 if takes then
     if not after(record, start .. 'takeable=1&') then return 'gone' end
     local fault, drawn = grant(lock, KEYS[2], ARGV[5], ARGV[6], verb == 'take-clock')
+    if drawn then erase(prefix .. ARGV[2]) end
     return drawn and 'granted ' .. drawn or fault
 end
 

@@ -22,6 +22,7 @@ pub fn holds<A: Ask>(
 
 /// Starts reading `lock`. The reply is `gone` if it is free, and otherwise `held`. For an exclusive grant,
 /// there follow its nonce, token and remaining ms, its record or `-`, and its edition and value or `-`.
+/// All of these are omitted if the value is unreadable or longer than 8 KiB.
 #[must_use]
 pub fn read<'a, A: Ask>(
     lock: &'a [u8],
@@ -58,7 +59,7 @@ pub fn change<'a, A: Ask>(
                 (verb, layout.counter(lock), old, [number(token), nonce.into(), time_to_live(ttl)?])
             }
         };
-        let args = [verb.into(), records(lock), nonce.into(), token, first, second];
+        let args = [verb.into(), value, nonce.into(), token, first, second];
         Ok(Command::run(Script::PAGE, [key, other_key], args))
     });
     start(command, ask)

@@ -165,7 +165,7 @@ impl Script {
     /// Checks, records, reads or takes over the grant of a page. Only the lock endpoint runs it.
     pub(super) const PAGE: Self = script!(
         concat!(include_str!("grant.lua"), include_str!("page.lua")),
-        "b5c0cbfb4dce0274f338427360585a248bb8feff"
+        "d5da9e044ecacc0ebe13200c5f38bb2396415d76"
     );
 
     /// Returns every public script.

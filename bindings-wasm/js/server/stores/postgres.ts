@@ -6,7 +6,7 @@ import type { Backend, Held } from "../backend.js";
 
 /** `check` is the store's check of the server's settings. */
 export function onPostgres(database: Database, check: (signal: AbortSignal) => Promise<void>): Backend {
-  async function rows<Name extends "postgres_page" | "postgres_page_read">(
+  async function rows<Name extends "postgres_page" | "postgres_page_read" | "postgres_holds">(
     operation: Name,
     question: Dialects[Name]["question"],
     signal: AbortSignal,
@@ -22,6 +22,7 @@ export function onPostgres(database: Database, check: (signal: AbortSignal) => P
     (await rows("postgres_page", { name, change }, signal))[0]?.[0];
 
   return {
+    pooled: true,
     holds: (grant, signal) =>
       database.run("postgres_holds", grant, (...query) => database.autocommit(...query, { signal }, false), converse),
     async read(names, signal) {
@@ -38,6 +39,11 @@ export function onPostgres(database: Database, check: (signal: AbortSignal) => P
         };
       }
       return locks;
+    },
+    async readOwn(name, nonce, signal) {
+      // The statement selects the token by the nonce alone.
+      const [row] = await rows("postgres_holds", { name, nonce, token: 1n }, signal);
+      return row && { grant: { name, nonce, token: BigInt(row[0]!) } };
     },
     record: (grant, record, signal) => send(grant.name, { kind: "record", ...grant, record }, signal),
     publish: async (grant, published, signal) =>

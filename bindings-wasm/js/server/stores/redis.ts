@@ -29,7 +29,13 @@ export function onRedis(server: RedisServer): Backend {
   return {
     expires: true,
     holds: async (grant, signal) => parse(await server.run("redis_holds", grant, { signal }, options), DONE).length > 0,
-    read: (names, signal) => mapBounded(names, (name) => read(name, signal)),
+    read: (names, signal, ifForbidden) =>
+      mapBounded(names, (name) =>
+        read(name, signal).catch((error: StoreError) => {
+          if (!ifForbidden || error.kind !== "permission") throw error;
+          return ifForbidden(error);
+        }),
+      ),
     record: (grant, record, signal) => send(grant.name, { kind: "record", ...grant, record }, DONE, signal),
     publish: async (grant, published, signal) =>
       (await send(grant.name, { kind: "publish", ...grant, ...published }, DONE, signal)).length > 0,
