@@ -73,8 +73,8 @@ scenario(
     for (const tab of tabs) Object.assign(tab, { route: undefined, loadTime: 10 });
     await sleep(100_000);
     for (const tab of tabs) {
-      const { status, editor, error, reason } = tab.state;
-      assert.deepEqual([status, editor, Boolean(error)], ["viewing", null, reason === "failed"]);
+      const { status, editor, error, pollError, reason } = tab.state;
+      assert.deepEqual([status, editor, Boolean(error), pollError], ["viewing", null, reason === "failed", undefined]);
     }
     for (const { turn } of tabs) {
       isAsking = true;
@@ -121,7 +121,7 @@ scenario("leaving the route renews until a chain of saves has ended, and then re
 
 for (const [when, end, wait] of [
   ["the bound", ({ turn }) => turn.done(), 10_000],
-  ["pagehide", page.leave, 0],
+  ["pagehide", () => (page.leave(), sleep(5)), 5],
 ]) {
   scenario(`a save in flight at ${when} leaves the lease to expire`, async (site) => {
     const [alice, bob] = await pair(site);
@@ -135,17 +135,34 @@ for (const [when, end, wait] of [
   });
 }
 
-scenario("pagehide releases at once, unless a listener of the application saves", async (site) => {
+for (const [order, leave] of [
+  ["before", () => (page.leave(), page.setHidden(true))],
+  ["after", () => (page.setHidden(true), page.leave())],
+]) {
+  scenario(`pagehide ${order} visibilitychange releases at once, unless a listener of either saves`, async (site) => {
+    const [alice] = await pair(site);
+    leave();
+    assert.deepEqual([alice.summary, alice.sent("release").length], ["viewing: hidden", 1]);
+    for (const [event, target] of Object.entries({ pagehide: globalThis, visibilitychange: document })) {
+      page.restore();
+      page.setHidden(false);
+      assert.equal(await alice.turn.edit(), true);
+      let saved;
+      target.addEventListener(event, () => void (saved = alice.save(event, 500)), { once: true });
+      leave();
+      assert.deepEqual([alice.summary, await saved], ["viewing: hidden", event]);
+      await sleep(31_000);
+    }
+  });
+}
+
+scenario("a save that the browser rejects while the page is left still counts as in flight", async (site) => {
   const [alice] = await pair(site);
+  const saved = alice.turn.save(() => new Promise((_, reject) => addEventListener("pagehide", reject, { once: true })));
   page.leave();
-  assert.deepEqual([alice.summary, alice.sent("release").length], ["viewing: hidden", 1]);
-  page.restore();
-  assert.equal(await alice.turn.edit(), true);
-  addEventListener("pagehide", () => alice.save("last", 500), { once: true });
-  alice.turn.touch();
-  page.leave();
-  await sleep(600);
-  assert.equal(site.text, "last");
+  await assert.rejects(saved);
+  page.setHidden(true);
+  assert.deepEqual([alice.summary, alice.sent("release")], ["viewing: hidden", []]);
 });
 
 scenario("edit() continues a turn that is ending, and waits for a release that was sent", async (site) => {
@@ -196,11 +213,11 @@ scenario(
     ]) {
       alice.route = oneOf(failWith(502), failWith(401), never);
       await sleep(duration);
-      assert.ok(alice.states.every(({ reason, error }) => reason !== "lost" || error));
-      assert.ok(alice.state.error);
+      assert.ok(alice.states.every(({ reason, pollError }) => reason !== "lost" || pollError));
+      assert.ok(alice.state.pollError);
       alice.route = undefined;
       await sleep(40_000);
-      assert.deepEqual([alice.summary, alice.state.error, alice.sent("acquire").length], [summary, undefined, 1]);
+      assert.deepEqual([alice.summary, alice.state.pollError, alice.sent("acquire").length], [summary, undefined, 1]);
     }
     assert.equal(await alice.turn.edit(), true);
   },
@@ -219,7 +236,7 @@ scenario("a load that fails, hangs or outlives its lease never leads to editing"
   for (const [load, reason] of [
     [() => assert.fail("no document"), "failed"],
     [failWith(409), "failed"],
-    [never, "idle"],
+    [never, "failed"],
     [async () => (await sleep(1), page.freeze(31_000)), "lost"],
   ]) {
     const tab = site.tab("alice", { load, idleTimeout: 40_000 });
@@ -231,6 +248,25 @@ scenario("a load that fails, hangs or outlives its lease never leads to editing"
       [`viewing: ${reason}`, reason === "failed", null, undefined],
     );
   }
+});
+
+scenario("a load times out after a minute, and its error is kept apart from those of polls", async (site) => {
+  let signal;
+  const tab = site.tab("alice", { load: (_, given) => ((signal = given), never()), idleTimeout: Infinity });
+  const list = editorList(tab.store, ["doc"]);
+  const stop = list.subscribe(() => {});
+  tab.turn.edit();
+  await sleep(59_000);
+  assert.equal(tab.summary, "loading");
+  await sleep(2_000);
+  assert.deepEqual([tab.summary, signal.aborted, tab.state.editor], ["viewing: failed", true, null]);
+  for (const code of ["502", undefined]) {
+    tab.route = code && failWith(502);
+    await sleep(35_000);
+    assert.deepEqual([tab.state.pollError?.code, list.getSnapshot().pollError?.code], [code, code]);
+    assert.match(tab.state.error.message, /load\(\) timed out/);
+  }
+  stop();
 });
 
 scenario("a take-over whose reply is lost is repeated, and counts from its first send", async (site) => {
@@ -300,7 +336,7 @@ for (const status of [429, 502]) {
       if (wasRefused) page.setHidden(false);
     }
     await sleep(2_500);
-    assert.deepEqual([intervals().slice(0, 1), bob.state.error], [[25], undefined]);
+    assert.deepEqual([intervals().slice(0, 1), bob.state.pollError], [[25], undefined]);
   });
 }
 
@@ -315,10 +351,10 @@ scenario("an expired login is reported, and a new one ends that", async (site) =
   const [, bob] = await pair(site);
   site.loggedOut.add("bob");
   await sleep(6_000);
-  assert.deepEqual([bob.state.editor, bob.state.error.kind], [undefined, "permission"]);
+  assert.deepEqual([bob.state.editor, bob.state.pollError.kind], [undefined, "permission"]);
   site.loggedOut.clear();
   await sleep(12_000);
-  assert.deepEqual([bob.state.editor.value, bob.state.error], ["alice", undefined]);
+  assert.deepEqual([bob.state.editor.value, bob.state.pollError], ["alice", undefined]);
 });
 
 scenario("a tab edits through old instances, and takes over through a mix", async (site) => {
@@ -371,7 +407,7 @@ scenario("a list is split by count and size, and changes only with its editors",
   assert.ok(states[2].editors.doc === null && states[2].editors.job === editors.job);
   bob.route = site.oldInstance;
   await sleep(30_000);
-  assert.deepEqual([bob.sent("observe").length, states.at(-1).error], [140, undefined]);
+  assert.deepEqual([bob.sent("observe").length, states.at(-1).pollError], [140, undefined]);
   stop();
   await job.release();
 });

@@ -17,13 +17,13 @@ export function editorList(
   const locks = [...new Set(names.map(toName))];
   const byName = (editors: EditorListState["editors"][string][]) =>
     Object.freeze(Object.fromEntries(locks.map((name, at) => [name, editors[at]])));
-  const initial: EditorListState = { editors: byName([]), error: undefined };
+  const initial: EditorListState = { editors: byName([]), pollError: undefined };
   const observable = new Observable(initial, (active) => poller.setActive(active));
-  const poller: Poller = new Poller(store, locks, pollInterval, (rows = [], error) => {
+  const poller: Poller = new Poller(store, locks, pollInterval, (rows = [], pollError) => {
     const before = observable.state.editors;
     const editors = rows.map((row, at) => toEditor(row, before[locks[at]!]));
     const hasChanged = editors.some((editor, at) => editor !== before[locks[at]!]);
-    observable.update({ editors: hasChanged ? byName(editors) : before, error });
+    observable.update({ editors: hasChanged ? byName(editors) : before, pollError });
   });
   return { subscribe: (listener) => observable.subscribe(listener), getSnapshot: () => observable.state };
 }

@@ -17,6 +17,8 @@ import type { EditingOptions, EditingState, EditingTurn, Editor } from "./types.
 
 type Reason = EditingState<unknown>["reason"];
 
+const LOAD_TIMEOUT = 60_000;
+
 /**
  * Lets this tab edit the document that the lock `name` guards. Creating it has no effect. It observes while it has a
  * subscriber, and takes the lock only in `edit` and `takeOver`.
@@ -45,7 +47,7 @@ export function editingTurn<Loaded>(
 class Turn<Loaded> {
   readonly #observable: Observable<EditingState<Loaded>>;
   readonly #poller: Poller;
-  /** Limits the time without activity, or while ending, the wait for saves. */
+  /** Limits the load, the time without activity, or while ending, the wait for saves. */
   readonly #limit = new Timer();
   readonly #release = new Timer();
   /** Set unless the status is `viewing`. */
@@ -56,7 +58,6 @@ class Turn<Loaded> {
   /** The releases of earlier turns, which a new one must not overtake. */
   #cleanedUp = Promise.resolve();
   #proof = "";
-  #pollError: Error | undefined;
 
   constructor(
     private readonly store: HttpStore,
@@ -65,7 +66,15 @@ class Turn<Loaded> {
   ) {
     this.#poller = new Poller(store, [name], settings.pollInterval, (rows, error) => this.#polled(rows?.[0], error));
     this.#observable = new Observable<EditingState<Loaded>>(
-      { status: "viewing", editor: undefined, loaded: undefined, idle: false, reason: undefined, error: undefined },
+      {
+        status: "viewing",
+        editor: undefined,
+        loaded: undefined,
+        idle: false,
+        reason: undefined,
+        error: undefined,
+        pollError: undefined,
+      },
       (active) => {
         this.#poller.setActive(active);
         if (!active) void this.end("done");
@@ -108,7 +117,8 @@ class Turn<Loaded> {
       hasFailed = isErrorResponse(result);
       return result;
     } finally {
-      lease.saves--;
+      // At a reload, Chromium rejects a `keepalive` request that is still in flight.
+      if (!isPageLeft()) lease.saves--;
       // The cause may be a take-over.
       if (hasFailed) this.#poller.refresh();
       if (this.snapshot().status === "ending") this.#releaseAfterSaves();
@@ -140,14 +150,14 @@ class Turn<Loaded> {
       return this.#finish("failed", error as Error);
     }
     this.#listen();
-    this.#observable.update({ status: "acquiring", reason: undefined, error: this.#pollError });
+    this.#observable.update({ status: "acquiring", reason: undefined, error: undefined });
   }
 
   async #load(lease: TurnLease, token: Token): Promise<void> {
-    const { load, idleTimeout } = this.settings;
+    const { load } = this.settings;
     const { signal } = (this.#loading = new AbortController());
     this.#proof = this.store.proof({ name: this.name, token });
-    this.#limit.set(idleTimeout, () => this.#finish("idle"));
+    this.#limit.set(LOAD_TIMEOUT, () => this.#finish("failed", new Error("load() timed out after a minute")));
     // A poll from before the grant would look like a loss.
     this.#poller.refresh();
     this.#observable.update({ status: "loading", editor: undefined });
@@ -185,7 +195,7 @@ class Turn<Loaded> {
     });
   }
 
-  #finish(reason: Reason, error = this.#pollError, successor?: Editor | null): void {
+  #finish(reason: Reason, error?: Error, successor?: Editor | null): void {
     const [lease, loading] = [this.#lease, this.#loading];
     this.#lease = this.#loading = undefined;
     this.#limit.clear();
@@ -204,14 +214,13 @@ class Turn<Loaded> {
     this.#outcome = deferred();
   }
 
-  #polled(row: Row | undefined, error: Error | undefined): void {
-    this.#pollError = error;
+  #polled(row: Row | undefined, pollError: Error | undefined): void {
     const state = this.snapshot();
     const editor = row ? toEditor(row, state.editor) : state.editor;
     const token = this.#lease?.token;
     const isGone = editor?.token ? editor.token !== `${token}` : editor === null && !row?.fallback;
     if (row && token !== undefined && isGone) this.#finish("lost", undefined, editor);
-    else this.#observable.update({ editor, error: state.reason === "failed" ? state.error : error });
+    this.#observable.update({ editor, pollError });
   }
 
   /** Each call moves the listeners behind the application's, which may save at `pagehide`. */
@@ -224,15 +233,26 @@ class Turn<Loaded> {
   #unlisten(): void {
     globalThis.document?.removeEventListener("visibilitychange", this.#onVisibilityChange);
     globalThis.removeEventListener?.("pagehide", this.#onPageHide);
+    globalThis.removeEventListener?.("visibilitychange", this.#leave);
   }
 
   readonly #onVisibilityChange = (): void => {
+    // A hidden page is left at `pagehide`, so the listeners that the application has added since must run first.
+    globalThis.removeEventListener?.("pagehide", this.#onPageHide);
+    globalThis.addEventListener?.("pagehide", this.#onPageHide);
     if (isHidden() && this.#observable.state.status === "acquiring") this.#finish("hidden");
   };
 
   /** Subscribers see `ending`, and may start a last save. Nothing can wait for it. */
   readonly #onPageHide = (): void => {
     void this.end("hidden");
+    if (!this.#lease || globalThis.document?.hidden) return this.#leave();
+    // `visibilitychange` follows, at which the application may save. It reaches the window last.
+    globalThis.addEventListener("visibilitychange", this.#leave);
+    this.#limit.set(0, this.#leave);
+  };
+
+  readonly #leave = (): void => {
     if (this.#lease) this.#finish(this.#observable.state.reason);
   };
 }

@@ -26,14 +26,14 @@ export interface EditorListState {
   /** For each name: its holder, `null` if it is free, or `undefined` if that is not known yet or `authorize` refuses. */
   readonly editors: Readonly<Record<string, Editor | null | undefined>>;
   /** Set while polls fail, so `editors` may be out of date. */
-  readonly error: Error | undefined;
+  readonly pollError: Error | undefined;
 }
 
 /** Options for `editingTurn`. Times are in ms. */
 export interface EditingOptions<Loaded> extends EditorListOptions {
   /**
    * Loads the document at the start of each turn, from a route that verifies `proof` and raises the fence. If it throws,
-   * or returns a `Response` that is not `ok`, the turn ends. `signal` aborts if the turn ends first.
+   * takes a minute, or returns a `Response` that is not `ok`, the turn ends. `signal` aborts if the turn ends first.
    */
   load: (proof: string, signal: AbortSignal) => Loaded | PromiseLike<Loaded>;
   /** The lease's TTL. Default: 30,000. */
@@ -58,8 +58,10 @@ export interface EditingState<Loaded> {
   readonly idle: boolean;
   /** Why the last turn ended, or did not begin. `hidden` also means that the page was left. */
   readonly reason: "done" | "idle" | "hidden" | "busy" | "lost" | "failed" | undefined;
-  /** The cause if `reason` is `failed`. Otherwise it is set while polls fail. */
+  /** The cause if `reason` is `failed`. */
   readonly error: Error | undefined;
+  /** Set while polls fail, so `editor` may be out of date. */
+  readonly pollError: Error | undefined;
 }
 
 /** One tab's turns at editing one document. When its last subscriber leaves, it stops polling and calls `done`. */

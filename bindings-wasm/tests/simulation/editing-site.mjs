@@ -22,7 +22,7 @@ const { lockEndpoint } = await import("tenure/server");
 export const page = {
   setHidden(hidden) {
     document.hidden = hidden;
-    for (const target of [window, document]) target.dispatchEvent(new Event("visibilitychange"));
+    for (const target of [document, window]) target.dispatchEvent(new Event("visibilitychange"));
   },
   leave: () => window.dispatchEvent(new Event("pagehide")),
   restore: () => window.dispatchEvent(new Event("pageshow")),
