@@ -3,10 +3,9 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
-import { request as forward } from "node:http";
 import { join } from "node:path";
 import { env, execPath } from "node:process";
-import { json } from "node:stream/consumers";
+import { buffer, json } from "node:stream/consumers";
 import { test } from "node:test";
 
 import { memory } from "tenure/memory";
@@ -32,6 +31,8 @@ async function type(tab, text) {
   await tab.send("Input.insertText", { text });
 }
 
+const warnsOnLeaving = (tab) => evaluate(tab, '!dispatchEvent(new Event("beforeunload", { cancelable: true }))');
+
 async function reload(tab) {
   await evaluate(tab, "(globalThis.isOld = true)");
   await tab.send("Page.reload");
@@ -45,20 +46,30 @@ async function screenshot(tab, name) {
   await writeFile(join(env.TENURE_SCREENSHOTS, `${name}.png`), data, "base64");
 }
 
-test("two users of the example lose no text in a reload, a hidden tab, an outage and a take-over", limit, async (t) => {
+/** Starts the example behind a proxy. `route(path, send)` returns the response, or nothing for a 502. */
+async function example(t, route) {
   const server = join(import.meta.dirname, "../examples/editing/server.mjs");
   const child = spawn(execPath, [server], { env: { PORT: "0" }, stdio: ["ignore", "pipe", "inherit"] });
   t.after(() => child.kill());
   const { origin } = new URL(`${await once(child.stdout, "data")}`.match(/http\S+/)[0]);
   const stored = async () => (await (await fetch(`${origin}/docs`)).json())[1].text;
-  let isDown = false;
-  const url = await listen(t, (req, res) => {
-    if (isDown) return res.writeHead(502).end();
-    const next = forward(origin + req.url, { method: req.method, headers: req.headers, agent: false });
-    next.on("response", (answer) => answer.pipe(res.writeHead(answer.statusCode, answer.headers)));
-    req.pipe(next.on("error", () => res.destroy()));
+  const url = await listen(t, async (req, res) => {
+    const init = { method: req.method, headers: req.headers };
+    try {
+      if (req.method === "POST") init.body = await buffer(req);
+      const answer = await route(req.url, () => fetch(origin + req.url, init));
+      const body = await answer.text();
+      res.writeHead(answer.status, { "Content-Type": answer.headers.get("Content-Type") }).end(body);
+    } catch {
+      res.writeHead(502).end();
+    }
   });
+  return [url, stored];
+}
 
+test("two users of the example lose no text in a reload, a hidden tab, an outage and a take-over", limit, async (t) => {
+  let isDown = false;
+  const [url, stored] = await example(t, (_, send) => !isDown && send());
   const alice = await open(t, `${url}/?user=Alice`);
   await click(alice, "Edit");
   await type(alice, " the office");
@@ -113,6 +124,95 @@ test("two users of the example lose no text in a reload, a hidden tab, an outage
   assert.equal(await stored(), `${first} Enjoy the weekend! We reopen on Monday.`);
 });
 
+test("the example", limit, async (t) => {
+  const faults = [];
+  const [url, stored] = await example(t, (path, send) =>
+    path === "/docs/1" && faults.length > 0 ? faults.shift()(send) : send(),
+  );
+  const tab = await open(t, url);
+  /** Holds back the request of a button, and returns a function that forwards it. */
+  async function hang(label) {
+    const held = deferred();
+    faults.push((send) => new Promise(() => held.resolve(send)));
+    await click(tab, label);
+    return held.promise;
+  }
+  async function finish(ending) {
+    await click(tab, "Done");
+    await tab.shows("Nobody is editing.");
+    assert.equal((await stored()).slice(-ending.length), ending);
+  }
+
+  await t.test("can end a turn that is loading", async () => {
+    await hang("Edit");
+    await finish("team,");
+  });
+
+  await t.test("recognises its own save after a lost reply", async () => {
+    await click(tab, "Edit");
+    await type(tab, " one");
+    await evaluate(tab, "void (AbortSignal.timeout = () => undefined)");
+    const arrive = await hang("Save");
+    await arrive();
+    await type(tab, " two");
+    await hang("Save");
+    await reload(tab);
+    await click(tab, "Take over");
+    await type(tab, " three");
+    await finish(" one two three");
+  });
+
+  await t.test("times a save out, which then cannot replace a later one", async () => {
+    await click(tab, "Edit");
+    await type(tab, " early");
+    await evaluate(
+      tab,
+      `{ const { timeout } = AbortSignal, stop = (globalThis.timer = new AbortController());
+      AbortSignal.timeout = () => ((AbortSignal.timeout = timeout), stop.signal); }`,
+    );
+    const arrive = await hang("Save");
+    await evaluate(tab, 'timer.abort(new Error("timed out"))');
+    await tab.shows("Unsaved draft: timed out");
+    await type(tab, " late");
+    await click(tab, "Save");
+    await tab.shows("Saved");
+    await arrive();
+    await finish(" early late");
+  });
+
+  await t.test("keeps text that does not fit into localStorage, also from the user's other tab", async () => {
+    await click(tab, "Edit");
+    await type(tab, " shared");
+    await evaluate(tab, 'void (Storage.prototype.setItem = () => { throw new Error("full"); })');
+    await type(tab, " private");
+    assert.equal(await warnsOnLeaving(tab), true);
+    const other = await tab.hide();
+    await other.send("Page.navigate", { url });
+    await click(other, "Take over");
+    await type(other, " other");
+    await tab.resume();
+    await tab.shows("You have lost your turn");
+    await click(tab, "Take over");
+    await type(tab, "!");
+    await finish(" shared private!");
+    await reload(tab);
+    await tab.shows("Done does not save");
+    assert.match(await text(tab), / shared other$/);
+    await click(tab, "Discard my draft");
+    assert.equal(await text(tab), await stored());
+    await becomes(other, 'document.querySelector("output").value === "Saved"');
+    await other.close();
+  });
+
+  await t.test("says that the document was busy", async () => {
+    const bob = await open(t, `${url}/?user=Bob`);
+    await click(bob, "Edit");
+    await bob.shows("It is your turn");
+    await evaluate(tab, 'document.querySelector("#edit").onclick()');
+    await tab.shows("Somebody else was faster");
+  });
+});
+
 /** Opens `code` as Alice. A save waits for `doc.gate` before it is verified. */
 async function application(t, code) {
   const locks = lockEndpoint(memory(), { authorize: () => ({ id: "7", value: "Alice" }) });
@@ -120,7 +220,7 @@ async function application(t, code) {
   const url = await site(t, code, async (req, res) => {
     const { kind, proof, text } = (req.body = await json(req).catch(() => ({})));
     if (req.url === "/locks") return serveLocks(locks, req, res).then(() => doc.kinds.push(kind));
-    if (text) await doc.gate;
+    if (text && (await doc.gate) === "fail") return res.writeHead(502).end();
     await locks.verify("7", "lock:doc:1", proof).then(
       () => res.end((doc.text = text ?? doc.text)),
       () => res.writeHead(409).end(),
@@ -129,11 +229,11 @@ async function application(t, code) {
   return [await open(t, url), doc];
 }
 
-test("the README's page edits, and only views after a return from the back/forward cache", limit, async (t) => {
+test("the README's page loses no text, and only views after the back/forward cache", limit, async (t) => {
   const html = "<h2></h2><textarea></textarea><button>Edit</button><button>Done</button>";
   const [tab, doc] = await application(t, `document.body.innerHTML = "${html}"; ${examples("Alice is editing")[0]}`);
   await click(tab, "Edit");
-  await type(tab, " and");
+  await type(tab, "");
   await tab.shows("Alice is editing this document");
   await evaluate(tab, '{ onpageshow = (event) => (globalThis.restored = event.persisted); location.assign("/away"); }');
   await until(() => doc.kinds.includes("release"));
@@ -141,20 +241,39 @@ test("the README's page edits, and only views after a return from the back/forwa
   await evaluate(tab, "void setTimeout(() => history.back())");
   await becomes(tab, 'globalThis.restored && document.querySelector("textarea").readOnly');
   await click(tab, "Edit");
+  await type(tab, " draft");
+  const gate = deferred();
+  doc.gate = gate.promise;
+  await click(tab, "Done");
+  assert.equal(await evaluate(tab, 'document.querySelector("textarea").readOnly'), true);
+  gate.resolve("fail");
+  await tab.shows("not saved");
+  assert.equal(await warnsOnLeaving(tab), true);
+  await click(tab, "Edit");
+  await type(tab, " kept");
+  await click(tab, "Done");
+  await tab.shows("not saved");
+  Object.assign(doc, { gate: undefined, text: "Bob's" });
+  await click(tab, "Edit");
   await type(tab, " changed");
   await click(tab, "Done");
-  await becomes(tab, 'location.pathname === "/documents"');
-  assert.equal(doc.text, "stored and changed");
+  await until(() => doc.text === "Bob's changed");
+  assert.equal(await evaluate(tab, 'document.querySelectorAll("textarea")[1].value'), "stored draft kept");
 });
 
 const [hook, setup] = examples("React, Vue and Svelte");
+const PRELUDE = `import { http } from "tenure/http";
+  const store = http("/locks");
+  const label = ({ status, editor, loaded }) => [status, editor?.value, loaded].join(" ").trim();
+  globalThis.post = async (body) => (await fetch("/doc", { method: "POST", body: JSON.stringify(body), keepalive: true })).text();`;
 const COMPONENTS = {
   "React in StrictMode": `${hook}
+    ${examples("The last save")[0]}
     import { StrictMode, createElement } from "react";
     import { createRoot } from "react-dom/client";
-    const load = (name, proof) => post({ proof });
     function Document() {
-      const [state, turn] = useEditor(store, "lock:doc:1", load);
+      const [state, turn] = useEditor(store, "lock:doc:1", (name, proof) => post({ proof }));
+      useLastSave(turn, globalThis.isDirty && ((proof) => post({ proof, text: "last" })));
       return createElement("button", { onClick: () => (globalThis.turn = turn).edit() }, label(state));
     }
     globalThis.root = createRoot(document.querySelector("main"));
@@ -172,14 +291,7 @@ const COMPONENTS = {
 
 for (const [framework, component] of Object.entries(COMPONENTS)) {
   test(`${framework} edits, and its unmounting does not overtake a save`, limit, async (t) => {
-    const [tab, doc] = await application(
-      t,
-      `import { http } from "tenure/http";
-      const store = http("/locks");
-      const label = ({ status, editor, loaded }) => [status, editor?.value, loaded].join(" ").trim();
-      globalThis.post = async (body) => (await fetch("/doc", { method: "POST", body: JSON.stringify(body) })).text();
-      ${component}`,
-    );
+    const [tab, doc] = await application(t, PRELUDE + component);
     await click(tab, "viewing");
     await tab.shows("editing Alice stored");
     const gate = deferred();
@@ -189,5 +301,34 @@ for (const [framework, component] of Object.entries(COMPONENTS)) {
     gate.resolve();
     await becomes(tab, 'turn.getSnapshot().status === "viewing"');
     await until(() => doc.text === "last");
+  });
+}
+
+const ON_HIDDEN = 'document.onvisibilitychange = () => turn.save((proof) => post({ proof, text: "last" }));';
+for (const [when, isDirty, leave] of [
+  ["in an effect's cleanup", true, "root.unmount()"],
+  ["at pagehide", true, "location.reload()"],
+  ["at a reload's visibilitychange", false, `${ON_HIDDEN} location.reload()`],
+  ["at a navigation's visibilitychange", false, `${ON_HIDDEN} location.assign("/away")`],
+]) {
+  test(`React saves ${when}`, limit, async (t) => {
+    const [tab, doc] = await application(
+      t,
+      `${PRELUDE} globalThis.isDirty = ${isDirty}; ${COMPONENTS["React in StrictMode"]}`,
+    );
+    await click(tab, "viewing");
+    await tab.shows("editing Alice stored");
+    await evaluate(tab, `void setTimeout(() => { ${leave} })`);
+    await until(() => doc.text === "last");
+  });
+}
+
+for (const [how, leave] of Object.entries({ reloading: reload, closing: (tab) => tab.close() })) {
+  test(`${how} a visible tab releases`, limit, async (t) => {
+    const [tab, doc] = await application(t, PRELUDE + COMPONENTS["React in StrictMode"]);
+    await click(tab, "viewing");
+    await tab.shows("editing Alice stored");
+    await leave(tab);
+    await until(() => doc.kinds.includes("release"));
   });
 }

@@ -29,56 +29,87 @@ const cells = Object.entries(docs).map(([id, { title }]) => {
 });
 
 function renderList() {
-  const { editors, error } = list.getSnapshot();
+  const { editors, pollError } = list.getSnapshot();
   const latest = { ...editors, [lockOf(id)]: turn.getSnapshot().editor }; // the turn learns of its own steps first
-  for (const [name, cell] of cells) cell.textContent = error ? "Unknown" : describe(latest[name]);
+  for (const [name, cell] of cells) cell.textContent = pollError ? "Unknown" : describe(latest[name]);
 }
 
-// The open document. Unsaved text is kept as a draft, with the version that it started from.
+// The open document. Unsaved text is a draft, with the version that it started from and the texts sent since.
 let saved = docs[id];
-let saves = Promise.resolve();
+let draft = null;
+let sequence = 0;
 let saveError;
-const draftKey = `draft:${user}:${id}`;
-const readDraft = () => JSON.parse(localStorage.getItem(draftKey));
-const writeDraft = (text, version) => localStorage.setItem(draftKey, JSON.stringify({ text, version }));
-const hasConflict = () => Boolean(readDraft()) && readDraft().version < saved.version;
+const hasConflict = () => draft?.version < saved.version;
 const turn = editingTurn(store, lockOf(id), { load: (proof, signal) => request(`/docs/${id}`, { proof }, { signal }) });
 
-function received(doc) {
-  if (doc.version >= saved.version) saved = doc;
-  if (readDraft()?.text === saved.text) localStorage.removeItem(draftKey);
-}
+// localStorage mirrors the draft for a reload and the user's other tabs. It may be full or unavailable.
+const draftKey = `draft:${user}:${id}`;
+let mirrored = "null";
+const isMirrored = () => JSON.stringify(draft) === mirrored;
 
-async function save() {
-  const text = ui.text.value;
-  // A browser refuses `keepalive` for a large body.
-  const send = (proof) => request(`/docs/${id}`, { proof, text }, { keepalive: text.length < 5_000 });
+function restoreDraft() {
   try {
-    // One at a time, so that an earlier save cannot replace a later one.
-    const doc = await turn.save((proof) => (saves = saves.catch(() => {}).then(() => send(proof))));
-    if (readDraft()) writeDraft(readDraft().text, doc.version); // the user may have typed on
-    received(doc);
-    saveError = undefined;
+    if (isMirrored()) draft = JSON.parse((mirrored = localStorage.getItem(draftKey) ?? "null"));
   } catch (error) {
-    saveError = error;
+    console.warn(error);
   }
   render();
 }
 
-function message({ status, editor, idle, reason, error }) {
+function setDraft(change) {
+  draft = change && { version: saved.version, sent: [], ...draft, ...change };
+  try {
+    if (![null, mirrored].includes(localStorage.getItem(draftKey))) return; // another tab has a different draft
+    if (draft) localStorage.setItem(draftKey, JSON.stringify(draft));
+    else localStorage.removeItem(draftKey);
+    mirrored = JSON.stringify(draft);
+  } catch (error) {
+    console.warn(error);
+  }
+}
+
+function received(doc) {
+  if (doc.version >= saved.version) saved = doc;
+  // The user's own save is no conflict, even if its reply was lost.
+  const at = hasConflict() ? draft.sent.indexOf(saved.text) : -1;
+  if (draft?.text === saved.text) setDraft(null);
+  else if (at >= 0) setDraft({ version: saved.version, sent: draft.sent.slice(at) });
+}
+
+async function save() {
+  const body = { text: ui.text.value, sequence: ++sequence };
+  setDraft({ text: body.text, sent: [...(draft?.sent ?? []), body.text] });
+  // A browser refuses `keepalive` for a large body.
+  const options = { keepalive: body.text.length < 5_000, signal: AbortSignal.timeout(8_000) };
+  try {
+    received(await turn.save((proof) => request(`/docs/${id}`, { proof, ...body }, options)));
+    saveError = undefined;
+  } catch (error) {
+    if (body.sequence === sequence) saveError = error;
+  }
+  render();
+}
+
+function message({ status, editor, idle, reason, error, pollError }) {
   if (status === "editing") return idle ? "Your turn ends soon unless you type." : "It is your turn.";
   if (status !== "viewing") return "One moment…";
-  const ended = { lost: "You have lost your turn.", idle: "Your turn has timed out." }[reason] ?? "";
-  return `${ended} ${error ? `Error: ${error.message}.` : editor === undefined ? "" : `${describe(editor)}.`}`;
+  const ended = {
+    lost: "You have lost your turn.",
+    idle: "Your turn has timed out.",
+    busy: "Somebody else was faster.",
+    failed: `Your last attempt failed: ${error?.message}.`,
+  }[reason];
+  return `${ended ?? ""} ${pollError ? `Error: ${pollError.message}.` : editor === undefined ? "" : `${describe(editor)}.`}`;
 }
 
 function render() {
-  const [state, draft] = [turn.getSnapshot(), readDraft()];
+  const state = turn.getSnapshot();
   const { text } = draft ?? saved;
   if (ui.text.value !== text) ui.text.value = text;
   ui.title.textContent = saved.title;
   ui.status.textContent = message(state);
-  ui.text.readOnly = ui.save.disabled = ui.done.disabled = state.status !== "editing";
+  ui.text.readOnly = ui.save.disabled = state.status !== "editing";
+  ui.done.disabled = state.status === "viewing" || state.status === "ending";
   ui.edit.disabled = state.status !== "viewing" || Boolean(state.editor);
   ui.takeOver.disabled = state.status !== "viewing" || !state.editor?.canTakeOver;
   ui.saving.value = draft ? `Unsaved draft${saveError ? `: ${saveError.message}` : ""}` : "Saved";
@@ -86,6 +117,8 @@ function render() {
   ui.theirs.textContent = saved.text;
 }
 
+restoreDraft();
+received(saved);
 let before = turn.getSnapshot();
 turn.subscribe((state) => {
   if (state.loaded !== before.loaded) {
@@ -99,7 +132,7 @@ turn.subscribe((state) => {
       .then(render, console.warn);
   // A page that is left keeps its draft instead, so that it can release the lock at once.
   const isEnding = state.status === "ending" && before.status !== "ending" && state.reason !== "hidden";
-  if (isEnding && readDraft() && !hasConflict()) save();
+  if (isEnding && draft && !hasConflict()) save();
   before = state;
   render();
 });
@@ -108,7 +141,7 @@ list.subscribe(renderList);
 turn.subscribe(renderList);
 
 ui.text.oninput = () => {
-  writeDraft(ui.text.value, (readDraft() ?? saved).version);
+  setDraft({ text: ui.text.value });
   turn.touch();
   render();
 };
@@ -116,3 +149,10 @@ ui.edit.onclick = turn.edit;
 ui.save.onclick = save;
 ui.done.onclick = turn.done;
 ui.takeOver.onclick = turn.takeOver;
+ui.discard.onclick = () => {
+  setDraft(null);
+  render();
+};
+addEventListener("storage", ({ key }) => key === draftKey && restoreDraft());
+addEventListener("pageshow", restoreDraft);
+addEventListener("beforeunload", (event) => draft && !isMirrored() && event.preventDefault());

@@ -15,6 +15,7 @@ const docs = {
   3: { title: "Meeting agenda", text: "1. Welcome", version },
 };
 const fences = new Map(Object.keys(docs).map((id) => [`lock:doc:${id}`, new Fence()]));
+const sequences = new Map(); // the number of each document's last save in the current turn
 
 function authorize(request, name) {
   const user = request.headers.get("X-User"); // anyone can send this: read your own session instead
@@ -39,7 +40,7 @@ app.all("/locks", (c) => locks(c.req.raw));
 app.get("/docs", (c) => c.json(docs));
 // Without `text`, this is the load: it raises the fence, and then reads.
 app.post("/docs/:id", async (c) => {
-  const [{ id }, { proof, text }] = [c.req.param(), await c.req.json()];
+  const [{ id }, { proof, text, sequence }] = [c.req.param(), await c.req.json()];
   const name = `lock:doc:${id}`;
   try {
     const token = await locks.verify(authorize(c.req.raw, name), name, proof);
@@ -48,7 +49,9 @@ app.post("/docs/:id", async (c) => {
     if (!(error instanceof LeaseLostError || error instanceof StaleTokenError)) throw error;
     return c.text("you are no longer the editor", 409);
   }
-  // In the same step as the fence's check.
+  // In the same step as the fence's check. The fence orders turns, and `sequence` the saves of one turn.
+  if (sequence <= sequences.get(id)) return c.json(docs[id]);
+  sequences.set(id, sequence ?? 0);
   if (typeof text === "string") docs[id] = { ...docs[id], text, version: docs[id].version + 1 };
   return c.json(docs[id]);
 });
