@@ -102,6 +102,8 @@ fn examples_in_other_languages_are_excerpts_of_tested_programs() -> Result<()> {
                 "cmake" if path.contains("firmware") => page("tests/firmware-c/CMakeLists.txt")?,
                 "cmake" => page("bindings-c/tests/find-package/CMakeLists.txt")?,
                 "python" => first_example("bindings-python/README.md", "python")?,
+                // `editing-browser.test.mjs` runs these blocks themselves.
+                "js" if path.contains("editing") => continue,
                 "js" => first_example("bindings-wasm/README.md", "js")?,
                 "go" => first_example("bindings-go/README.md", "go")?,
                 "csharp" => first_example("bindings-dotnet/README.md", "csharp")?,
