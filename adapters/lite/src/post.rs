@@ -7,7 +7,7 @@ use core::fmt;
 ///
 /// ```
 /// # use tenure_lite::{Locks, Response, Tokio};
-/// # async fn post(_: &str, _: String) -> std::io::Result<(u16, Vec<u8>)> { unimplemented!() }
+/// # async fn post(_: &str, _: String) -> std::io::Result<(u16, Vec<u8>)> { Ok((503, Vec::new())) }
 /// # let client = String::new();
 /// let locks = Locks::endpoint(Tokio, move |body| {
 ///     let client = client.clone();
