@@ -25,7 +25,7 @@ await run("npm", ["install", "--prefix", cwd, "--offline", "--no-audit", "--no-f
 test("the README's example for Node with ioredis", { timeout: 60_000 }, async () => {
   await symlink(join(import.meta.dirname, "../node_modules/ioredis"), join(cwd, "node_modules/ioredis"));
   await writeFile(join(cwd, "nightly.mjs"), examples("Node with ioredis")[0]);
-  const options = { cwd, env: { ...env, REDIS_URL: `redis://127.0.0.1:${env.TENURE_REDIS}` }, timeout: 50_000 };
+  const options = { cwd, env: { ...env, TENURE_STORE: `redis://127.0.0.1:${env.TENURE_REDIS}` }, timeout: 50_000 };
   const { stdout } = await run(execPath, ["nightly.mjs"], options);
   assert.match(stdout, /^holding the lock with token [1-9]\d*\n$/);
 });
