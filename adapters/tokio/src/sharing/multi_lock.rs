@@ -20,6 +20,9 @@ use crate::{
 /// whatever order callers give. While it waits for one member, a multi-lock holds the earlier ones.
 /// Members can have different modes, stores and settings. It is cheap to clone.
 ///
+/// After a refusal, a timeout or a cancellation, every member is released. If a member is lost
+/// during the wait, all are released and the wait starts again.
+///
 /// ```
 /// # async fn transfer(_: tenure::Token, _: tenure::Token) {}
 /// # async fn example(store: tenure::Client) -> Result<(), Box<dyn std::error::Error>> {
