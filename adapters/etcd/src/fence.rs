@@ -30,6 +30,7 @@ impl EtcdStore {
 
     /// Returns the value at `key`, or `None` if there is none, unless a writer after this reader was
     /// installed for `resource`. Call [`install_read`](Fences::install_read) once before.
+    /// With your own client, read first and call [`admit_read`](Fences::admit_read) afterwards.
     ///
     /// # Errors
     ///

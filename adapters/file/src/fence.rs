@@ -25,7 +25,10 @@ use crate::{
 /// For `orders.json`, the highest token is kept in `orders.json.fence`. A writer locks
 /// `orders.json.fence.guard` while it checks the token and renames, but not while the caller writes
 /// the content. The operating system releases that lock if the process is killed. A process that is
-/// *stopped* while it holds the lock blocks the other writers.
+/// *stopped* while it holds the lock blocks the other writers, and so does a damaged fence.
+///
+/// A crash leaves the old version, possibly with a raised fence and a file
+/// `orders.json.TOKEN-….new`, which the next holder removes.
 ///
 /// Readers that hold a shared lock leave a note in `orders.json.fence.read`.
 ///
@@ -43,7 +46,8 @@ impl FileFence {
     /// # Errors
     ///
     /// [`ConnectError::Invalid`] if `path` has no file name in UTF-8, or on Windows names a device,
-    /// a stream or an alias. [`ConnectError::Unreachable`] if its folder cannot be opened, and
+    /// a stream or an 8.3 alias, or ends with a dot or a space.
+    /// [`ConnectError::Unreachable`] if its folder cannot be opened, and
     /// [`ConnectError::Unsafe`] if the folder is on a network file system.
     pub fn beside(path: impl AsRef<Path>) -> Result<Self, ConnectError> {
         let path = path.as_ref();
@@ -94,6 +98,8 @@ impl FileFence {
     /// The file keeps its mode, group and owner as far as this process may set them. If the group
     /// cannot be kept, the new group gets the permissions of other users. A new file has mode 0600.
     /// On Windows, the file keeps its access control list, and a new file inherits the folder's.
+    /// The owner is not kept there, and a write fails while another program has the file open
+    /// without `FILE_SHARE_DELETE`, as Python's `open` does.
     ///
     /// # Errors
     ///

@@ -1,4 +1,7 @@
 //! Finds the cluster and the credentials, as `kubectl` does. These functions block.
+//!
+//! The files in `KUBECONFIG` that exist are merged, an empty setting counts as absent, and relative
+//! paths start at the kubeconfig's folder. A client keeps to the server that it connected with.
 
 use std::{env, path::PathBuf, time::Duration};
 

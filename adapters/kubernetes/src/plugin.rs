@@ -56,7 +56,8 @@ fn command(plugin: &ExecConfig, occasion: Occasion) -> Result<Command, String> {
         // Even without input, it may show a link at which to log in.
         command.stderr(Stdio::inherit());
     }
-    // A pipe or a file holds the program's own data.
+    // The plugin gets only a terminal, and never in a refresh. A pipe or a file holds the program's
+    // own data.
     let is_interactive = may_prompt && occasion == Occasion::Connect && stdin().is_terminal();
     command.stdin(if is_interactive { Stdio::inherit() } else { Stdio::null() });
     let mut spec = json!({ "interactive": is_interactive });

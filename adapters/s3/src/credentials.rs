@@ -1,4 +1,7 @@
 //! Finds the source of the credentials, and keeps to it.
+//!
+//! A configured source's error is reported. An outage or throttling of the token service is
+//! temporary, so a caller that waits outlasts it.
 
 use std::{error::Error, iter, sync::Arc, time::Duration};
 

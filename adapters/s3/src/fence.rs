@@ -30,6 +30,9 @@ impl S3Store {
     /// A new holder calls this before its first read, even with no change to make. From then on,
     /// older holders are refused. A throttled request is retried up to three times.
     ///
+    /// Write large data, or data that other programs read, under a new key that contains the token,
+    /// and keep that key in the fenced object.
+    ///
     /// # Errors
     ///
     /// [`FenceError::Stale`] if the object has a higher token; [`FenceError::Store`] if a request

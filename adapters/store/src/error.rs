@@ -84,6 +84,9 @@ impl StoreError {
     }
 
     /// Returns the server's own error code, such as `28P01` or `WRONGPASS`, if it gave one.
+    ///
+    /// It is the gRPC status on etcd, a number such as `-102` on ZooKeeper, and the `errno` number
+    /// for files. S3 and Azure give their own code or else the HTTP status, Kubernetes the status.
     #[must_use]
     pub fn code(&self) -> Option<&str> {
         self.code.as_deref()

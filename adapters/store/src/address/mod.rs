@@ -30,6 +30,9 @@ use crate::{AtAfterSlash, ConnectError, Rotating, Secret, StoreUrl};
 /// of other clients are translated if they matter and removed if they do not. Unknown schemes and
 /// options stay, so that the store can name them. `Display` and `Debug` show no credentials.
 ///
+/// The scheme may have any letter case. Surrounding spaces, quotes and line ends, a byte order
+/// mark, a leading `NAME=`, a trailing `# comment` and spaces in a list of hosts are removed.
+///
 /// ```
 /// use tenure_store::StoreAddress;
 ///

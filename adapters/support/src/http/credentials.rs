@@ -31,6 +31,9 @@ const LOAD_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A credential that is refreshed in a task of its own, because its source may be slower than a
 /// request's timeout. Requests use the old one until it expires. An idle client loads nothing.
+///
+/// The refresh starts 5 minutes before the expiry, or after a third of the lifetime if that is
+/// later. If the credential expires, a holder retries while its lease lasts.
 pub struct Credentials<T>(Arc<Shared<T>>);
 
 /// How long a credential can be used. One that the server rejects is always loaded again.

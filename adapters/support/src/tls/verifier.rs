@@ -1,4 +1,6 @@
 //! Decides whether a server's certificate is accepted, and checks that the server has its key.
+//!
+//! The client libraries of MySQL, etcd, ZooKeeper and Kubernetes have their own verifiers.
 
 use rustls::{
     CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
