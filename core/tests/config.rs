@@ -77,6 +77,7 @@ fn nothing_overflows() {
     }
 }
 
+/// D1, C3: Fractions of a microsecond round up, or a deadline would be late and a timeout zero.
 #[test]
 fn what_is_begun_of_a_microsecond_is_taken_off_whole() {
     let begun = Duration::from_nanos(1);

@@ -181,6 +181,8 @@ fn a_grant_to_another_nonce_under_our_op_is_released() {
     assert_eq!(said.request().kind, RequestKind::Release { nonce: stranger });
 }
 
+/// D1, S3: `Promise::Place` has no TTL, so in any other reply it must not count as the requested
+/// TTL.
 #[test]
 fn a_grant_without_a_term_answers_nothing_but_a_claim() {
     for waiting in [Waiting::Poll, Waiting::Queue] {
@@ -195,6 +197,7 @@ fn a_grant_without_a_term_answers_nothing_but_a_claim() {
     }
 }
 
+/// S12: A duplicate of the refused request may have run, so one nonce would identify two attempts.
 #[test]
 fn a_nonce_whose_request_was_refused_is_not_used_again() {
     for failure in [Failure::NotSent, refused(false)] {
@@ -210,6 +213,7 @@ fn a_nonce_whose_request_was_refused_is_not_used_again() {
     }
 }
 
+/// C1: A lease that is released before `Acquired` is polled does not report `Acquired`.
 #[test]
 fn a_release_before_acquired_was_polled_tells_the_release_alone() {
     let mut machine = Machine::new(config());
@@ -366,6 +370,7 @@ fn a_refused_release_is_retried_but_a_refused_acquire_is_not() {
     machine.fail(at, asked.op, refused(true)).events(&[denied, Event::Closed]);
 }
 
+/// L1, S7: A session lock never expires, so a refused or unanswered release closes the session.
 #[test]
 fn a_session_never_lapses_and_is_closed_instead() {
     let release = |machine: &mut Machine| {
@@ -407,6 +412,7 @@ fn a_session_never_lapses_and_is_closed_instead() {
     }
 }
 
+/// L7: An unbounded `retry_after` on a `Disconnect` would keep the generation open.
 #[test]
 fn a_release_is_not_retried_before_the_store_says_and_a_disconnect_does_not_wait() {
     let later = |permanent| Failure::Refused { permanent, retry_after: Some(span(3_000)) };
@@ -496,6 +502,7 @@ fn debts_are_bounded_and_each_is_paid() {
     panic!("never done");
 }
 
+/// L7: Two hanging releases must not starve a third.
 #[test]
 fn debts_that_nobody_acknowledges_take_turns() {
     let mut machine = Machine::new(config());

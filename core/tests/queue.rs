@@ -89,6 +89,7 @@ fn a_claim_counts_from_the_last_acknowledged_renewal_of_the_place() {
     assert!(machine.held(15_999) && !machine.held(16_000));
 }
 
+/// C2: A claim that is granted during its queue entry's renewal starts no second renewal.
 #[test]
 fn a_renewal_of_the_place_that_is_under_way_serves_the_lease() {
     let mut machine = Machine::new(queued());
@@ -101,6 +102,7 @@ fn a_renewal_of_the_place_that_is_under_way_serves_the_lease() {
     assert!(machine.held(15_999) && !machine.held(16_000));
 }
 
+/// S6: The next attempt's nonce has not been requested, so it must not be released.
 #[test]
 fn a_claim_that_comes_too_late_owes_nothing_but_its_own_nonce() {
     let mut machine = Machine::new(queued());
@@ -213,6 +215,7 @@ fn what_was_handed_on_for_a_moment_is_held_at_once_and_soon_renewed() {
     assert!(said.wait < Some(ms(600)), "{said:?}");
 }
 
+/// C3: The drift of the entry's long TTL must not be subtracted from the short, requested one.
 #[test]
 fn a_place_that_was_kept_for_very_long_is_renewed_in_time() {
     let mut machine = Machine::new(queued().drift(tenure_core::Drift::from_ppm(1_000)));
@@ -227,6 +230,7 @@ fn a_place_that_was_kept_for_very_long_is_renewed_in_time() {
     assert!(said.requests.iter().any(renews), "{said:?}");
 }
 
+/// S1, S2, S3: The send time of one renewal must not be combined with the longer TTL of another.
 #[test]
 fn a_place_is_kept_no_longer_than_one_answered_request_justifies() {
     let mut machine = Machine::new(queued());

@@ -377,6 +377,7 @@ fn a_cancelled_round_is_undone_everywhere() {
     assert_eq!(said.nodes(), [1]);
 }
 
+/// S8, S12: If the next round reused the nonce, a delayed release would free the held lock.
 #[test]
 fn an_attempt_that_was_given_back_is_not_asked_for_again() {
     let mut machine = Machine::<3>::new();
@@ -397,6 +398,7 @@ fn an_attempt_that_was_given_back_is_not_asked_for_again() {
     assert_ne!(nonce_of(&said.requests[0]), nonce_of(&first[0]));
 }
 
+/// S7: A node that answers "busy" to a repeated request may still receive the first one.
 #[test]
 fn a_node_is_owed_a_release_if_any_lock_of_the_nonce_was_not_answered() {
     let mut machine = Machine::<3>::new();
@@ -410,6 +412,7 @@ fn a_node_is_owed_a_release_if_any_lock_of_the_nonce_was_not_answered() {
     assert_eq!(said.nodes(), [0, 1, 2]);
 }
 
+/// S7: An unsent repeat does not undo the node's grant.
 #[test]
 fn a_node_that_gave_the_lock_is_owed_a_release_though_a_repeated_lock_was_not_sent() {
     let mut machine = Machine::<3>::new();
@@ -423,6 +426,7 @@ fn a_node_that_gave_the_lock_is_owed_a_release_though_a_repeated_lock_was_not_se
     assert_eq!(said.nodes(), [0, 1, 2]);
 }
 
+/// S7: The reply identifies its node, so the other nodes get no release.
 #[test]
 fn a_late_lock_is_released_on_its_node_alone() {
     let mut machine = Machine::<5>::new();
@@ -448,6 +452,7 @@ fn a_cancelled_acquire_does_not_go_on_to_phase_two() {
     assert!(said.requests.iter().all(|asked| matches!(asked.kind, NodeRequest::Release { .. })));
 }
 
+/// L8, S5: An abandoned attempt sends no lock request, even while an older release is in flight.
 #[test]
 fn locks_that_nobody_polled_are_withdrawn_with_the_wish_for_them() {
     let mut machine = Machine::<3>::new();
@@ -569,6 +574,8 @@ fn equal_futures_are_equal_states() {
     assert_eq!(states(1_000, 0), states(77_000, 2));
 }
 
+/// S30: Request numbers also encode the node. Unless `canonical` allows for that, a search never
+/// ends.
 #[test]
 fn states_are_equal_however_many_requests_came_before() {
     let mut machine = Machine::<3>::new();

@@ -86,6 +86,7 @@ fn a_renewal_without_a_majority_is_at_risk_at_once_and_stays_on_every_node() {
     assert_eq!(said.events, [Event::AtRisk], "two cannot save it");
 }
 
+/// S2: Once a majority is impossible, a later reply can still prove that the lock is lost.
 #[test]
 fn a_renewal_that_failed_may_still_turn_out_to_be_lost() {
     let mut machine = Machine::<3>::new();

@@ -346,6 +346,7 @@ fn a_session_that_stays_at_risk_ends() {
     said.events(&[Event::Lost { reason: LossReason::Expired }]);
 }
 
+/// L2: A deadline counted from the last successful probe would have passed during the idle period.
 #[test]
 fn a_probe_that_fails_long_after_the_last_one_is_still_retried() {
     let mut machine = Machine::new(session());
@@ -357,6 +358,7 @@ fn a_probe_that_fails_long_after_the_last_one_is_still_retried() {
     assert!(matches!(said.events[..], [Event::Recovered { .. }]));
 }
 
+/// S10: The session is closed, and gets no release, even if the expiry is noticed first.
 #[test]
 fn a_probe_s_silence_counts_even_if_the_machine_was_asleep_over_the_end() {
     for asleep_until in [9_900, 10_000, 11_000, 600_000] {

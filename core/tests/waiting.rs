@@ -233,6 +233,7 @@ fn blocking() -> tenure_core::LeaseConfigBuilder {
     config().waiting(Waiting::Block).assurance(Assurance::Session)
 }
 
+/// C5: A waiter that reaches its timeout on a blocking store gets `Busy`, not a failure.
 #[test]
 fn a_blocking_store_is_asked_once_for_as_long_as_the_caller_waits() {
     let mut machine = Machine::new(blocking());
@@ -303,6 +304,7 @@ fn the_end_of_its_session_starts_a_waiter_over_and_that_of_another_does_not() {
     assert!(at < 2_000, "{at}");
 }
 
+/// S12: A nonce whose release is in flight must not be requested.
 #[test]
 fn a_grant_of_a_nonce_that_only_a_watch_has_named_is_released_and_another_is_asked_for() {
     let mut machine = Machine::new(config().waiting(Waiting::PollAndWatch));

@@ -49,7 +49,7 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: the invariants' tests", invariants::are_tested_where_the_docs_say);
     report.step("check: the docs' links and page sizes", links::check);
     report.step("check: the site's sidebar has every page", docs::lists_every_page);
-    report.step("check: the page of figures", verification::page_is_current);
+    report.step("check: the verification logs", verification::check);
     report.step("check: the summary of the benchmarks", bench::page::summary_is_current);
     report.step("check: what survives cargo-mutants", mutants::every_survivor_is_explained);
     report.step("check: the places of the mutants", sabotage::finds_every_place);

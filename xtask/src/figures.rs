@@ -1,56 +1,27 @@
-//! What runs printed, kept as it came in docs/figures/: where the figures of `docs/verification`
-//! come from.
+//! The logs in `docs/figures`, each with the commit and the machine of its run.
 
-use std::{env, fmt, fs, path::PathBuf, process::Command, thread};
+use std::{env, fmt::Write as _, fs, path::PathBuf, thread};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 
 use crate::{
     report::now,
-    shell::{cargo, command, follow, output, root, success},
+    shell::{command, follow, output, root, success},
 };
 
 const FOLDER: &str = "docs/figures";
 
-/// The transcript of one or more commands.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Transcript {
-    /// At which commit, and on what machine.
-    pub(crate) origin: String,
-    pub(crate) runs: Vec<Run>,
-}
-
-/// One command and what it wrote to standard output.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Run {
-    pub(crate) command: String,
-    pub(crate) text: String,
-    /// How long it took.
-    pub(crate) seconds: u64,
-}
-
-/// Runs the commands, all of which must succeed, and keeps the lines that are wanted.
-pub(crate) fn measure(name: &str, commands: &[&str], keep: fn(&str) -> bool) -> Result<()> {
-    let (origin, mut runs) = (origin()?, Vec::new());
-    for line in commands {
-        let mut command = parse(line)?;
-        let (started, mut text) = (now(), String::new());
-        let status = follow(&mut command, |line| {
-            if keep(line) {
-                text.push_str(line);
-                text.push('\n');
-            }
-        })?;
-        success(&command, status)?;
-        runs.push(Run { command: (*line).into(), text, seconds: started.elapsed().as_secs() });
+/// Runs commands of xtask. If all succeed, their output and durations replace the log `name`.
+pub(crate) fn record(name: &str, commands: &[&str]) -> Result<()> {
+    let mut log = format!("# {}\n", origin()?);
+    for arguments in commands {
+        let (started, mut xtask) = (now(), command(env::current_exe()?));
+        writeln!(log, "\n$ cargo xtask {arguments}")?;
+        let status = follow(xtask.args(arguments.split(' ')), |line| log.extend([line, "\n"]))?;
+        success(&xtask, status)?;
+        writeln!(log, "# {} s", started.elapsed().as_secs())?;
     }
-    write(name, &Transcript { origin, runs }.to_string())
-}
-
-/// The transcript of that name.
-pub(crate) fn transcript(name: &str) -> Result<Transcript> {
-    let text = read(name)?;
-    Transcript::parse(&text).with_context(|| format!("{FOLDER}/{name}.txt is no transcript"))
+    write(name, &log)
 }
 
 pub(crate) fn read(name: &str) -> Result<String> {
@@ -79,70 +50,12 @@ pub(crate) fn origin() -> Result<String> {
     Ok(format!("at {}{changes}, on {processors} processors", commit.trim()))
 }
 
+/// Returns the commit of each [`origin`] in a log.
+pub(crate) fn commits(log: &str) -> impl Iterator<Item = &str> {
+    let origins = log.lines().filter(|line| line.contains(" processors"));
+    origins.filter_map(|line| line.split_once(" at ")?.1.split(' ').next())
+}
+
 fn path(name: &str) -> PathBuf {
     root().join(FOLDER).join(name).with_extension("txt")
-}
-
-/// `cargo xtask …` is ourselves.
-fn parse(line: &str) -> Result<Command> {
-    let words: Vec<&str> = line.split_whitespace().collect();
-    match words.as_slice() {
-        ["cargo", "xtask", args @ ..] => {
-            let mut xtask = command(env::current_exe()?);
-            xtask.args(args);
-            Ok(xtask)
-        }
-        ["cargo", args @ ..] => Ok(cargo(args.iter().copied())),
-        _ => bail!("{line} is none of cargo's commands"),
-    }
-}
-
-impl fmt::Display for Transcript {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "# {}", self.origin)?;
-        for Run { command, text, seconds } in &self.runs {
-            write!(f, "\n$ {command}\n{text}# {seconds} s\n")?;
-        }
-        Ok(())
-    }
-}
-
-impl Transcript {
-    fn parse(text: &str) -> Option<Self> {
-        let (first, rest) = text.split_once('\n')?;
-        let origin = first.strip_prefix("# ")?.to_owned();
-        let mut runs = Vec::new();
-        for run in rest.strip_prefix("\n$ ")?.split("\n\n$ ") {
-            let (command, rest) = run.split_once('\n')?;
-            let end = rest.rfind("# ")?;
-            let (text, seconds) = rest.split_at_checked(end)?;
-            let seconds = seconds.trim_end().strip_prefix("# ")?.strip_suffix(" s")?;
-            let seconds = seconds.parse().ok()?;
-            runs.push(Run { command: command.into(), text: text.into(), seconds });
-        }
-        Some(Self { origin, runs })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_transcript_is_read_as_it_was_written() {
-        let run = |command: &str, text: &str, seconds| Run {
-            command: command.into(),
-            text: text.into(),
-            seconds,
-        };
-        let runs =
-            vec![run("cargo xtask sim", "1 seed\n\n2 # steps\n", 3), run("cargo test", "", 0)];
-        let transcript = Transcript { origin: "at abc (2026-01-01), on 2 processors".into(), runs };
-        assert_eq!(Transcript::parse(&transcript.to_string()), Some(transcript));
-    }
-
-    #[test]
-    fn what_is_cut_off_is_no_transcript() {
-        assert_eq!(Transcript::parse("# at abc\n\n$ cargo xtask sim\n1 seed\n"), None);
-    }
 }

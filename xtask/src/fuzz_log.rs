@@ -23,11 +23,6 @@ pub(crate) struct Run {
     pub(crate) origin: String,
 }
 
-/// Returns the last run of each target.
-pub(crate) fn read() -> Result<BTreeMap<String, Run>> {
-    parse(&figures::read(LOG)?)
-}
-
 /// Replaces the recorded run of `target`.
 pub(crate) fn record(target: &str, run: Run) -> Result<()> {
     figures::write(LOG, &with_run(&figures::read(LOG).unwrap_or_default(), target, run)?)

@@ -7,10 +7,10 @@ use anyhow::{Result, bail};
 use crate::shell::root;
 
 /// The rules, from the root of the workspace.
-pub(crate) const DOCS: &str = "docs/invariants.md";
+const DOCS: &str = "docs/invariants.md";
 
 /// The table of each rule's tests.
-pub(crate) const TESTS: &str = "tests/invariants.md";
+const TESTS: &str = "tests/invariants.md";
 
 /// Every number has a row. In a row the files are there, and speak of the number, or hold the tests
 /// that are named after them.
@@ -51,7 +51,7 @@ fn fault(table: &str, number: &str) -> Option<String> {
 }
 
 /// The number of every rule.
-pub(crate) fn numbers() -> impl Iterator<Item = String> {
+fn numbers() -> impl Iterator<Item = String> {
     let series = [('S', 46), ('L', 19), ('D', 8), ('C', 7)];
     series.into_iter().flat_map(|(letter, last)| (1..=last).map(move |n| format!("{letter}{n}")))
 }

@@ -155,8 +155,8 @@ Other
                           start redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table,
                           cosmos or minio, and run COMMAND with its URL in TENURE_STORE
   bench [NAME…]           run the benchmarks and update docs/benchmarks.md
-  verification [PART…]    measure and write docs/verification; --page only writes the pages, and
-                          --check compares them with the recorded figures
+  verification [PART…]    record the logs in docs/figures; --check compares them with
+                          docs/verification
 ";
 
 fn main() -> ExitCode {

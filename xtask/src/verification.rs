@@ -1,0 +1,106 @@
+//! Records the logs in `docs/figures` on which the verification pages rest, and checks them.
+
+use std::{collections::BTreeSet, fs};
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::{figures, sabotage::mutant, shell::root};
+
+const PAGE: &str = "docs/verification/README.md";
+
+/// Each log's name and commands. `fuzz`, `model --deep` and `mutants` write their own logs.
+const PARTS: &[(&str, &[&str])] = &[
+    ("simulation", &["sim --seeds 100000"]),
+    ("sharing", &["sim-sharing --seeds 1000", "sim-sharing --waiting --seeds 10000"]),
+    (
+        "periods",
+        &[
+            "sim --periods --seeds 50000",
+            "sim --time-limits --seeds 50000",
+            "sim --hand-over --seeds 50000",
+            "sim --drivers --seeds 50000",
+        ],
+    ),
+    (
+        "assumptions",
+        &[
+            "sim --seeds 5000 --drift-at-bound",
+            "sim --seeds 5000 --drift-beyond --expect-failure",
+            "sim --seeds 5000 --no-install --expect-failure",
+            "sim --seeds 5000 --gate-forgets --expect-failure",
+            "sim --seeds 5000 --amnesia --expect-failure",
+            "sim --seeds 5000 --delayed-restart --expect-failure",
+        ],
+    ),
+    ("sabotage", &["sabotage"]),
+    ("model", &["model"]),
+    ("determinism", &["determinism"]),
+    ("takeover", &["model --deep --row takeover"]),
+];
+
+/// Each flag that removes an assumption, and the rules that depend on that assumption.
+const ASSUMPTIONS: [(&str, &[&str]); 5] = [
+    ("--drift-beyond", &["S1", "S2"]),
+    ("--no-install", &["S18"]),
+    ("--gate-forgets", &["S17", "S18"]),
+    ("--amnesia", &["S1", "S2", "S13"]),
+    ("--delayed-restart", &["S13"]),
+];
+
+/// Records the named logs, or all.
+pub(crate) fn run_with(names: &[&str]) -> Result<()> {
+    if let ["--check" | "--page"] = names {
+        return check();
+    }
+    let all: Vec<_> = PARTS.iter().map(|(name, _)| *name).collect();
+    ensure!(names.iter().all(|name| all.contains(name)), "the parts are {}", all.join(", "));
+    let mut chosen = PARTS.iter().filter(|(name, _)| names.is_empty() || names.contains(name));
+    chosen.try_for_each(|(name, commands)| figures::record(name, commands))?;
+    println!("Update the results and the commit in {PAGE}.");
+    Ok(())
+}
+
+/// Fails if the page does not name a log's commit, or a log does not show what the page claims.
+pub(crate) fn check() -> Result<()> {
+    let page = fs::read_to_string(root().join(PAGE))?;
+    for name in PARTS.iter().map(|(name, _)| *name).chain(["fuzz", "model-deep", "mutants"]) {
+        for commit in figures::commits(&figures::read(name)?) {
+            ensure!(page.contains(commit), "{PAGE} lacks {name}.txt's results, from {commit}");
+        }
+    }
+    assumptions_are_necessary()?;
+    every_mutant_was_detected(&page)
+}
+
+fn assumptions_are_necessary() -> Result<()> {
+    let log = figures::read("assumptions")?;
+    for (flag, rules) in ASSUMPTIONS {
+        let broke = |rule| log.contains(&format!("{flag} --expect-failure\n{rule} broken by"));
+        ensure!(rules.iter().any(broke), "assumptions.txt: {flag} broke none of {rules:?}");
+    }
+    Ok(())
+}
+
+fn every_mutant_was_detected(page: &str) -> Result<()> {
+    let (log, mutants) = (figures::read("sabotage")?, mutant::list()?);
+    let rows = log.lines().filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());
+    let detected: BTreeSet<_> = rows.filter(|name| *name != "mutant").collect();
+    let listed = mutants.iter().map(|mutant| mutant.name.as_str()).collect();
+    let changed: Vec<_> = detected.symmetric_difference(&listed).collect();
+    ensure!(changed.is_empty(), "run `cargo xtask verification sabotage` for {changed:?}");
+    let claim = format!("All {} detected", detected.len());
+    ensure!(page.contains(&claim), "{PAGE} must say \"{claim}\"");
+    mutants.iter().filter_map(|mutant| mutant.test.as_deref()).try_for_each(test_exists)
+}
+
+fn test_exists(test: &str) -> Result<()> {
+    let (file, name) = test.split_once("::").context("a test is `file::name`")?;
+    let name = name.rsplit("::").next().unwrap_or(name);
+    let path = match file {
+        "redis_client" => "adapters/dialects/tests/redis_client/mod.rs".to_owned(),
+        _ => format!("core/tests/{file}.rs"),
+    };
+    let text = fs::read_to_string(root().join(&path)).with_context(|| path.clone())?;
+    ensure!(text.contains(&format!("fn {name}()")), "{path} has no test {name}");
+    Ok(())
+}
