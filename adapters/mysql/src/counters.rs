@@ -2,6 +2,10 @@
 //!
 //! A `GET_LOCK` name is server-wide, but its counter is a row in one database. Clients that count
 //! one name in two databases exclude each other, and still get tokens that go back.
+//!
+//! The search finds only counters that existed when the acquire began, were not pruned, and that
+//! the user can read. Any other is noticed only while a Tenure client of its database holds the
+//! lock. The self-check warns of a second counter table.
 
 use tenure_core::Failure;
 use tenure_dialects::sql::Key;

@@ -28,7 +28,8 @@ pub struct MySqlStore(LeaseStore<Database>);
 delegate_sql_store!(MySqlStore);
 
 impl MySqlStore {
-    /// Connects and checks the server's settings.
+    /// Connects and checks the server's settings. Versions before MariaDB 10.11 and MySQL 8.4 get a
+    /// warning.
     ///
     /// The URL is `mysql://user:password@host:3306/database` or `mariadb://...`. Its options are
     /// `ssl-mode` (`disabled`, `required` or `verify-identity`), `ssl-ca`, `ssl-cert`, `ssl-key`

@@ -95,6 +95,7 @@ impl<'t> PgRowLock<'t> {
     /// # Errors
     ///
     /// [`StoreError`] if the lock may be lost, or if `store`'s schema has no token counter.
+    /// In a database without advisory locks, add one with `CREATE SEQUENCE tenure_v1_token`.
     pub async fn token(&self, store: &PostgresStore) -> Result<Token, StoreError> {
         self.0.token(store).await
     }

@@ -69,7 +69,7 @@ impl RedisStore {
     /// |---|---|
     /// | `queue=fair` | Waiters acquire a lock in FIFO order. Without it they race, which is cheaper when contention is rare. |
     /// | `prefix=TEXT` | Every key and channel starts with `TEXT`. The locks are separate from those under any other prefix, or none. |
-    /// | `tokens=clock` | A token is at least the server's time in microseconds, so tokens keep increasing after a loss of data, if every client uses the option and the server's clock is past the last token. |
+    /// | `tokens=clock` | A token is at least the server's time in microseconds, so tokens keep increasing after a loss of data, if every client uses the option and the server's clock is past the last token. They stay below 2^53 until the year 2255. |
     ///
     /// # Errors
     ///

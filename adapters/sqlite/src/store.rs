@@ -12,6 +12,13 @@ use tenure_support::record::RecordStore;
 use crate::{database::Database, self_check::self_check};
 
 /// A store that keeps each lock as a row of an SQLite database. Clones share one queue of requests.
+///
+/// It leaves the journal mode as it is. A request fails as `Overloaded` if the database stays
+/// locked for 2 s. An error's code is SQLite's extended result code.
+///
+/// A lease can end up to 30 ms late on Linux, and up to a minute late elsewhere or after a reboot.
+/// Each extension of a ticket can add as much. After a reboot, an expired lease can also count as
+/// held for one more TTL.
 #[derive(Clone, Debug)]
 pub struct SqliteStore(Arc<RecordStore<Database>>, Arc<TicketScope>);
 

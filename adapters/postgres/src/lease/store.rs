@@ -17,6 +17,7 @@ use crate::{
 /// Concurrent requests share statements and commits, and renewals go first. An acquire fails with
 /// [`ErrorKind::Overloaded`](tenure_store::ErrorKind::Overloaded) if the server cannot take it in
 /// time, or could not keep one more lease renewed. A caller that waits for the lock tries again.
+/// An acquire may be queued for three quarters of its timeout.
 #[derive(Clone)]
 pub struct PostgresStore(LeaseStore<Backend>);
 
