@@ -1,4 +1,4 @@
-"""Runs the README's examples."""
+"""Runs the examples of the README and of the reference page."""
 
 import asyncio
 import contextlib
@@ -13,7 +13,8 @@ import sqlalchemy
 import tenure
 
 README = (Path(__file__).parents[1] / "README.md").read_text()
-EXAMPLES = re.findall(r"^```python\n(.*?)^```", README, re.MULTILINE | re.DOTALL)
+REFERENCE = (Path(__file__).parents[2] / "docs/reference/python.md").read_text()
+EXAMPLES = re.findall(r"^```python\n(.*?)^```", README + REFERENCE, re.MULTILINE | re.DOTALL)
 RECIPES = [example for example in EXAMPLES if "tenure_admit" in example]
 # The functions that the examples leave to the reader.
 WORK = ["backup", "export", "read", "report", "send_batch", "serve", "transfer", "write"]

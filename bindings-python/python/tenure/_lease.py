@@ -82,7 +82,11 @@ class BaseLease(BlockManager):
             raise self._error(loss)
 
     def on_lost(self, function: Callback[LeaseLost]) -> None:
-        """Call `function` with the `LeaseLost` error, on a new thread, if the lease is lost."""
+        """Call `function` with the `LeaseLost` error, on a new thread, if the lease is lost.
+
+        Here and in `on_stopping`, the function is called once, and may take no argument, as
+        `_thread.interrupt_main` does. An exception from it goes to `threading.excepthook`.
+        """
         call = callback("on_lost", function)
         _call_after(self._native.lost(), lambda loss: call(self._error(loss)), self._native.loss)
 

@@ -56,6 +56,17 @@ class Lock(BlockManager, Generic[L]):
 
     Many threads and tasks can use one object at once. It is not re-entrant: two acquires in one
     process exclude each other as two processes do.
+
+    A block without a timeout raises `RuntimeError` if a `with` statement around it in the same call
+    stack, even in a `contextmanager`, holds a lease that excludes it. Nested readers work, as do
+    permits up to the limit. `acquire` makes no such check, and leases that only it or an
+    `ExitStack` holds are not seen. If something else ends the wait, such as another thread's
+    release or `asyncio.timeout`, give the inner lock a `timeout`.
+
+    A block releases its own lease, in any thread and order. If a helper calls `__enter__` and
+    `__exit__` itself, as in a thread pool, give it a lease or a lock that no other block uses. On a
+    shared lock, such an exit releases the newest lease that the same object, generator, task or
+    thread entered. If there is none, the release waits until every block it could mean has ended.
     """
 
     def __init__(
@@ -109,7 +120,7 @@ class Lock(BlockManager, Generic[L]):
         """Acquire the lock, or raise `Busy`. An argument replaces the lock's option of that name.
 
         The lease lasts until it is released, which `with lease:` also does. Ctrl-C interrupts the
-        wait.
+        wait. `blocking=True` keeps the lock's own `timeout`, and `timeout=math.inf` lifts it.
         """
         limit = self._settings.wait_limit(blocking, timeout)
         return self._hold(run(_begin(self._target.get(), limit)))
@@ -134,7 +145,10 @@ class Lock(BlockManager, Generic[L]):
         return None
 
     def release(self) -> bool:
-        """Release the lease that the calling thread or task holds."""
+        """Release the lease that the calling thread or task holds.
+
+        In callbacks from C, use `Lease.release`, because each call may count as a new thread.
+        """
         return self.lease.release()
 
     async def release_async(self) -> bool:

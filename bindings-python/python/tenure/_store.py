@@ -45,8 +45,12 @@ PerCall = Union[N, Callable[..., N]]
 def connect(address: Address, *, lazy: bool = False) -> Store:
     """Connect to the store at a URL, a connection string or a folder, and run its self-check.
 
-    With `lazy=True`, the first request does both, and raises their errors. Relative paths in the
-    address are resolved now in either case.
+    With `lazy=True`, the first request does both. It raises their errors, and those of options that
+    depend on the store; after a failure, the next request tries again. A lock's `timeout` starts
+    once the connection is made. `Store.guarantees` and `Lock.ttl` also connect, and block for that.
+
+    Relative paths in the address are resolved now in either case. Write `password_file=./NAME` for
+    a file that does not exist yet.
     """
     text = _text(address)
     if not lazy:
@@ -113,20 +117,25 @@ class Store:
         ttl: how long the lock outlasts a holder that has crashed. The default is 30 s.
         timeout: how long an acquire waits before it raises `Busy`. By default there is no limit.
         blocking: `False` raises `Busy` at once if the lock is held.
-        grace: how long before the deadline a holder that cannot renew is told to stop.
-        at_most: how long a lease may last, even if its holder hangs.
-        attempt_timeout: the timeout of one request to the store.
-        identify, label: record the host, the process ID and a label for `status`.
+        grace: how long before the deadline a holder that cannot renew is told to stop. The default
+            is a tenth of the TTL, from 0.1 to 5 s.
+        at_most: how long a lease may last, even if its holder hangs. By default there is no limit.
+        attempt_timeout: the timeout of one request to the store. The default is a sixth of the TTL,
+            and at most 5 s.
+        identify, label: record the host, the process ID and a label for `status`, with one more
+            request. They are off by default.
         on_lost, on_stopping: callbacks for each lease; see `Lease.on_lost`.
 
         With these, an acquire raises `AlreadyDone` if the job is not due, on any machine:
 
-        once_per: the job runs until it has succeeded once in each period, counted in UTC.
+        once_per: the job runs until it has succeeded once in each period of this length, in whole
+            seconds. Periods count from 1970 in UTC.
         offset: moves the boundaries of the periods.
         period: in place of `once_per`, the start and the end of one period of your own calendar, as
             datetimes or Unix seconds. A naive datetime is in the machine's zone, also in `due`.
+            The end should be the start of the next period.
         retry: `False` counts a failed run too.
-        at_least: the job starts at most once in this interval.
+        at_least: in place of `once_per`, the shortest time between two starts, successful or not.
         due: the scheduled time of this run, if it is not now.
         """
         settings = Settings(options)
