@@ -13,6 +13,7 @@ import (
 // release.
 //
 // It has the values of the context that acquired the lease. In [Store.With], it is the work's context.
+// It is cancelled even if a logger blocks or thousands of goroutines are busy.
 func (l *Lease) Context() context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,6 +10,8 @@ import "context"
 //
 // A method that returns early because its context has ended may still take effect in the store.
 // The exception is a wait for a lock, which leaves nothing behind.
+//
+// Requests other than acquires and releases occupy a thread, at most 16 at once for each store.
 type Store struct {
 	handle     C.tenure_client_store
 	guarantees Guarantees

@@ -18,7 +18,8 @@ import (
 // With returns the error of the acquire or of work. If the lease told the work to stop, or was lost,
 // the error matches ErrStopping or ErrLeaseLost, even if work returned nil. It then does not match
 // [context.Canceled] unless ctx has ended too, so that a loss is not mistaken for a shutdown. A
-// release that the store does not confirm is only logged.
+// release that the store does not confirm is only logged. Apart from context.Canceled, the work's
+// own error is kept for [errors.Is].
 //
 // A job with a period is recorded if work returns nil and its context was not cancelled. If work
 // calls [Lease.Release] itself, nothing is recorded.

@@ -28,6 +28,12 @@ public static class TenureServiceCollectionExtensions
         Add(services, url, abortOnConnectFail: null);
 
     /// <summary>Like <see cref="AddTenure(IServiceCollection, string)"/>, but can let the host start before its store.</summary>
+    /// <remarks>
+    /// Until the first connection, an acquire or a campaign that waits, and an observer, try twice a second while the store is
+    /// unreachable or overloaded. They throw that error after their timeout, but no sooner than 1 s, and other errors at once.
+    /// Disposing of the store ends them with <see cref="ObjectDisposedException"/> at their next attempt. Other calls try once
+    /// and throw the error; an acquire or a campaign that does not wait tries for at most <c>AttemptTimeout</c>, by default 5 s.
+    /// </remarks>
     /// <param name="services">The application's services.</param>
     /// <param name="url">The store's URL.</param>
     /// <param name="abortOnConnectFail">

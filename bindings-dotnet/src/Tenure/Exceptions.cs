@@ -1,6 +1,10 @@
 namespace Tenure;
 
 /// <summary>An error of a store or a lease. Each known kind has a subclass. The message contains no secret.</summary>
+/// <remarks>
+/// Bad input throws <see cref="ArgumentException"/> instead, and the use of a released lease or a disposed store
+/// <see cref="ObjectDisposedException"/>.
+/// </remarks>
 /// <param name="message">What failed.</param>
 /// <param name="code">The server's own code for the error.</param>
 public class TenureException(string message, string? code = null) : Exception(message)

@@ -5,7 +5,7 @@ namespace Tenure;
 /// <summary>An acquired lock, which is renewed in the background until it is released or lost. It is thread-safe.</summary>
 /// <remarks>
 /// Garbage collection never releases a lease, because work that has only its tokens may still be running. A lease that is not
-/// disposed of is held until the process ends.
+/// disposed of is held until the process ends, and then expires. An exit waits briefly for releases that have begun.
 /// </remarks>
 public class Lease : IAsyncDisposable, IDisposable
 {
@@ -60,11 +60,14 @@ public class Lease : IAsyncDisposable, IDisposable
     /// <summary>Is cancelled when the work must stop: in the grace period, at a loss, or before a release.</summary>
     /// <remarks>
     /// Its callbacks, and those of linked tokens, run one after another on a thread of their own, even if the thread pool is
-    /// starved. A release waits up to 5 s for them, so they should not block.
+    /// starved. A release waits up to 5 s for them, so they should not block. Code after an await that it cancelled can run as
+    /// one of them, but usually still needs the pool. A callback's exception goes to
+    /// <see cref="TaskScheduler.UnobservedTaskException"/>.
     /// </remarks>
     public CancellationToken Stopping => stopping.Token;
 
     /// <summary>Is cancelled when the lease is lost, and not by the grace period or a release.</summary>
+    /// <remarks>Its callbacks run like those of <see cref="Stopping"/>, on another thread, so neither delays the other.</remarks>
     public CancellationToken Lost => lost.Token;
 
     /// <summary>Whether the lease is valid now, which it is in its grace period. This only reads the clock.</summary>
@@ -96,7 +99,9 @@ public class Lease : IAsyncDisposable, IDisposable
     /// <exception cref="LeaseStoppingException">The grace period has begun.</exception>
     /// <exception cref="LeaseLostException">The lease was lost.</exception>
     /// <exception cref="ObjectDisposedException">The lease was released or detached.</exception>
-    /// <exception cref="OperationCanceledException">The token that was passed to <c>RunAsync</c> is cancelled.</exception>
+    /// <exception cref="OperationCanceledException">
+    /// The token that was passed to <c>RunAsync</c> is cancelled, or the host is stopping. The lease is still held.
+    /// </exception>
     public void ThrowIfStopping()
     {
         Exception? cause;

@@ -4,7 +4,11 @@ using Tenure.Interop;
 namespace Tenure;
 
 /// <summary>A connection to a store. Open one, and share it between all tasks and locks.</summary>
-/// <remarks>Cancelling a request other than an acquire ends its task at once, but the request may still take effect.</remarks>
+/// <remarks>
+/// Cancelling a request other than an acquire ends its task at once, but the request may still take effect. Tickets, fences,
+/// administration and reading a leader use at most 16 threads for each store, outside the thread pool. Names and values are
+/// stored as UTF-8.
+/// </remarks>
 public sealed class LockStore : IAsyncDisposable, IDisposable
 {
     private const int FirstAttemptMs = 2000;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use tenure_servers::{redis, zookeeper};
 
 use super::{
@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     servers,
-    shell::{command, output, root},
+    shell::{command, output},
 };
 
 pub(super) const BEHAVIOUR: &str = "bindings-c/client/tests/behaviour.c";
@@ -52,7 +52,7 @@ pub(super) fn shared() -> Result<Vec<Test>> {
             run_program(&program, &[&url])
         }));
     }
-    tests.push(test("the README's scheduled job", move || runs_once_a_day(&daily)));
+    tests.push(test("the example of a scheduled job", move || runs_once_a_day(&daily)));
     tests.extend(["redis", "postgres", "etcd"].map(|server| on_server(&behaviour, server, "")));
     tests.push(test("signals, fork and exit", move || as_a_guest(&process)));
     tests.push(test("the client exports only its header", exports_only_its_header));
@@ -135,11 +135,6 @@ fn on_server(behaviour: &Path, server: &'static str, variant: &'static str) -> T
 }
 
 fn runs_once_a_day(daily: &Path) -> Result<()> {
-    let readme = std::fs::read_to_string(root().join("bindings-c/client/README.md"))?;
-    let mut examples = readme.split("```c\n").filter_map(|text| text.split("```").next());
-    let example = examples.find(|code| code.contains("run_daily")).context("no example")?;
-    let source = std::fs::read_to_string(root().join(DAILY))?;
-    ensure!(source.contains(example), "the README's example differs from {DAILY}");
     let folder = tempfile::tempdir()?;
     let start = || output(command(daily).arg(folder.path()).arg("backup"));
     let (first, second) = (start()?, start()?);
