@@ -1,4 +1,8 @@
 // A clock that keeps counting while the host is suspended, and never goes backwards.
+//
+// In Cloudflare Workers it can lag. After a computation, the runtime may advance its clocks only as far as the next
+// timer, and a lease always has one within a second. They catch up a second at a time, and I/O that completes meanwhile
+// sees an early time.
 import type { Instant } from "./vocabulary.js";
 
 /** How far the readings of the two clocks may differ by chance, in milliseconds. */

@@ -64,7 +64,13 @@ export class LeaseDeniedError extends Error {
   }
 }
 
-/** What kind of problem a `StoreError` reports. More kinds may be added. */
+/**
+ * What kind of problem a `StoreError` reports. More kinds may be added.
+ *
+ * `unreachable` and `overloaded` are retried, unless your client is closed. `unsafe_settings` is retried only for a
+ * replica, and for `other`, see `failure`. The rest are permanent. A browser does not reveal why a request failed, so
+ * there an untrusted certificate is `unreachable`.
+ */
 export type StoreErrorKind =
   | "unreachable"
   | "tls"
@@ -80,7 +86,7 @@ export type StoreErrorKind =
 export class StoreError extends Error {
   override readonly name = "StoreError";
   readonly kind: StoreErrorKind;
-  /** The server's own error code, if it sent one. */
+  /** The server's own error code, such as `WRONGPASS` or `42P01`, or else the socket's. */
   readonly code: string | undefined;
 
   constructor(

@@ -1,6 +1,14 @@
 // Orders the requests that one manager makes for one name. Only the first, the head, competes at the store. If it gives
 // up, a later one continues its attempt, and otherwise the next starts when it is over. The store still decides who holds
 // the lock, so safety does not depend on this queue.
+//
+// The attempt, with any turnstile, passes to the first waiter with the same `ttl` and `grace`, and is cancelled if
+// there is none. So the requests per grant do not grow with the waiters, and an overloaded lock keeps serving. Permits,
+// candidates and entries in a store's queue do not pass on; there the next request starts once the head is enqueued. A
+// period or a multi-lock needs more round trips after its grant, during which its signal can abort.
+//
+// While the head's requests time out, the first waiter with another timing asks beside it. If a longer `ttl` gets
+// answers, the head yields until those who wait by then are served, except in Workers and in a store's queue.
 import { clock } from "./clock.js";
 import { PauseForOthers } from "./pause-for-others.js";
 import type { Instant } from "./vocabulary.js";

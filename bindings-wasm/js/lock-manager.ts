@@ -53,7 +53,10 @@ type MayExtend<Options> = [keyof Options & (keyof ModeOptions | keyof PeriodOpti
   ? never
   : unknown;
 
-/** What a request with these options gives. If their values are known only at run time, it is each possible lease. */
+/**
+ * What a request with these options gives. If their values are known only at run time, it is each possible lease. Check
+ * `lease?.mode` before you read its token.
+ */
 export type Granted<Options> = Options extends Periodic
   ? Turn | null
   : | (Options extends { limit: number } ? Permit : IfAny<Options, "limit", Permit> | ByMode<Option<Options, "mode">>)
@@ -198,7 +201,7 @@ export class LockManager implements AsyncDisposable {
 
   /**
    * Lists the locks that this manager holds and waits for. Other clients' locks are not included. If it has readers,
-   * call `query<"exclusive" | "shared">()`.
+   * call `query<"exclusive" | "shared">()`. A permit appears as its slot and as a reader.
    */
   async query<Modes extends Mode = "exclusive">(): Promise<LockManagerSnapshot<Modes>> {
     const clientId = { value: (this.#clientId ??= toHex(entropy())) };
@@ -219,7 +222,9 @@ export class LockManager implements AsyncDisposable {
   /**
    * Ends this manager's waits, and signals the loss of its held leases. Those are not released, because their work may
    * still be running: they expire at the store. Later requests reject with `LeaseDeniedError`. A store that the manager
-   * opened from a URL is closed too. It resolves when the waits are cleaned up at the store, or after 1 s.
+   * opened from a URL is closed too. It resolves when the waits are cleaned up at the store, or after 1 s. Within that
+   * time it also completes the releases and periods' records in progress. A lost lease has the reason `sessionLost`.
+   * Calling it again is harmless.
    */
   close(): Promise<void> {
     return this[LIFETIME].close();

@@ -21,7 +21,8 @@ export interface LeaseOptions {
   grace?: number | undefined;
   /**
    * Called for each request to the store that fails, including those that are retried. Without it, a wait that keeps
-   * failing is reported once with `console.warn`.
+   * failing is reported once with `console.warn`. So is a refused renewal. All of a manager's waiters for the lock
+   * receive the failure, except in Cloudflare Workers.
    */
   onError?: ((error: Error, context: ErrorContext) => void) | undefined;
 }
@@ -42,7 +43,11 @@ export interface LockOptions extends LeaseOptions {
    * store, or after 1 s. It has no effect once the lease is granted.
    */
   signal?: AbortSignal | undefined;
-  /** Does not wait for another holder: the lease is `null` if the lock is held. */
+  /**
+   * Does not wait for another holder: the lease is `null` if the lock is held. That means that the store refused, or
+   * that this manager has a valid lease. It does not queue or pause, but awaits the answer to a request that has only
+   * just asked.
+   */
   ifAvailable?: boolean | undefined;
   /** For `"shared"`, see `RequestOptions`. */
   mode?: "exclusive" | undefined;
@@ -52,7 +57,7 @@ export interface LockOptions extends LeaseOptions {
 
 /** How a name is held. The default is exclusively. */
 export interface ModeOptions {
-  /** `"shared"` lets in other readers, but no exclusive holder. */
+  /** `"shared"` lets in other readers, but no exclusive holder. A lock without readers stores nothing extra. */
   mode?: "exclusive" | "shared" | undefined;
   /** Makes the lock a semaphore with at most this many holders, from 1 to 128. */
   limit?: number | undefined;
@@ -76,7 +81,13 @@ export interface PeriodBounds {
   end: Date | number;
 }
 
-/** Limits how often a job runs on all machines together. Times are in milliseconds. */
+/**
+ * Limits how often a job runs on all machines together. Times are in milliseconds.
+ *
+ * The record is that of `tenure run --once-per`. One that is more than two periods ahead, and for `period` also more
+ * than a year, is a `RangeError`. A request for it is retried for the longer of 30 s and `ttl`. After the job, neither
+ * `signal` nor a lost lease ends those retries.
+ */
 export interface PeriodOptions {
   /** The lease is `null` if the job has succeeded in this period. Periods are whole seconds, from 1970 in UTC. */
   oncePer?: number | undefined;

@@ -42,7 +42,12 @@ function withUrls(): typeof Manager {
   return Manager;
 }
 
-/** Supplies the compiled `tenure/tenure.wasm` to `tenure/slim`. Call it once, before anything else. */
+/**
+ * Supplies the compiled `tenure/tenure.wasm` to `tenure/slim`. Call it once, before anything else.
+ *
+ * For example: `init(await WebAssembly.compileStreaming(fetch(url)))`. The much smaller `tenure/lease.wasm` supports
+ * `Lease`, `Fence`, `SharedFence`, and a `LockManager` on your own stores, or on Durable Objects without readers.
+ */
 export function init(compiled: WebAssembly.Module): void {
   if (!isInstance(compiled, WebAssembly.Module)) throw new TypeError("init() takes a compiled WebAssembly.Module");
   provide(createBindings, () => compiled, false);

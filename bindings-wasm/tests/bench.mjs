@@ -123,6 +123,6 @@ console.log(
 );
 console.log("|---|---|---|---|---|---|");
 for (const { name, rate, cpu, wakeUp, handOffs } of figures) {
-  const cells = [rate.toFixed(0), (rate / best("rate")).toFixed(2), `${cpu.toFixed(0)}µs`, `${wakeUp.toFixed(1)}ms`];
+  const cells = [rate.toFixed(0), (rate / best("rate")).toFixed(1), `${cpu.toFixed(0)}µs`, `${wakeUp.toFixed(1)}ms`];
   console.log(`| ${name} | ${cells.join(" | ")} | ${handOffs.toFixed(0)} |`);
 }

@@ -71,7 +71,7 @@ describe("a hundred clients wait, and most hang up", { concurrency: 2 }, () => {
     assert.deepEqual(finished, started);
   });
 
-  test("with the README's pattern, no lock stays taken while it goes round", limit, async (t) => {
+  test("with the manual's pattern, no lock stays taken while it goes round", limit, async (t) => {
     const { ask, client, crowd } = await start(t);
     const { holder, staying, leaving } = await crowd("signalled");
     holder.hangUp();

@@ -19,8 +19,14 @@ export const STORES = {
   redlock: "redlock",
 };
 
-/** The pages that have examples: the installed package's README, and two of the manual. */
-const PAGES = ["node_modules/tenure/README.md", "../../docs/stores/etcd.md", "../../docs/guide/editing.md"];
+/** The pages that have examples: the installed package's README, and some of the manual. */
+const PAGES = [
+  "node_modules/tenure/README.md",
+  "../../docs/reference/javascript.md",
+  "../../docs/stores/cloudflare.md",
+  "../../docs/stores/etcd.md",
+  "../../docs/guide/editing.md",
+];
 
 /** Returns the code blocks of a section of one of the `PAGES`. */
 export function examples(heading) {

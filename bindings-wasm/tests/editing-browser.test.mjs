@@ -229,7 +229,7 @@ async function application(t, code) {
   return [await open(t, url), doc];
 }
 
-test("the README's page loses no text, and only views after the back/forward cache", limit, async (t) => {
+test("the manual's page loses no text, and only views after the back/forward cache", limit, async (t) => {
   const html = "<h2></h2><textarea></textarea><button>Edit</button><button>Done</button>";
   const [tab, doc] = await application(t, `document.body.innerHTML = "${html}"; ${examples("Alice is editing")[0]}`);
   await click(tab, "Edit");

@@ -50,7 +50,7 @@ for (const store of Object.keys(STORES)) {
   });
 }
 
-test("the benchmarks have the download sizes of the README's examples", limit, async (t) => {
+test("the benchmarks have the download sizes of the manual's examples", limit, async (t) => {
   const page = readFileSync(new URL("../../docs/benchmarks.md", import.meta.url), "utf8");
   for (const [heading, target] of EXAMPLES) {
     const { size } = await bundle(examples(heading)[0], target);

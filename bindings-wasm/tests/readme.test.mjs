@@ -1,4 +1,4 @@
-// The README's first examples run as printed, in an empty folder with only the tarball installed.
+// The examples of the README and the manual run as printed, in an empty folder with only the tarball installed.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
@@ -30,13 +30,13 @@ test("the README's example for Node with ioredis", { timeout: 60_000 }, async ()
   assert.match(stdout, /^holding the lock with token [1-9]\d*\n$/);
 });
 
-test("the README's example of a test", { timeout: 60_000 }, async () => {
+test("the manual's example of a test", { timeout: 60_000 }, async () => {
   await writeFile(join(cwd, "lock.test.mjs"), examples("Testing your code")[0]);
   const { stdout } = await run(execPath, ["--test-reporter=tap", "lock.test.mjs"], { cwd, env: {}, timeout: 50_000 });
   assert.match(stdout, /^# pass 1$/m);
 });
 
-test("the README's example for a Worker with a Durable Object", { timeout: 60_000 }, async (t) => {
+test("the manual's example for a Worker with a Durable Object", { timeout: 60_000 }, async (t) => {
   const [worker, configuration] = examples("A Worker with a Durable Object");
   const {
     main,

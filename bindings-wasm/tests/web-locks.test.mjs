@@ -1,4 +1,4 @@
-// The Web Locks API: what is the same, and the differences that the README lists.
+// The Web Locks API: what is the same, and the differences that docs/reference/javascript.md lists.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 

@@ -26,7 +26,10 @@ export interface IdentifyOptions extends StoreOptions {
   label?: string | undefined;
 }
 
-/** Returns a copy of `store` whose holders record their host, process ID, start time and `label` for `status`. */
+/**
+ * Returns a copy of `store` whose holders record their host, process ID, start time and `label` for `status`. That
+ * takes up to four more requests. A grant waits at most 500 ms for its record, and a failure is only a warning.
+ */
 export function identify<Given extends Store>(store: Given, options: IdentifyOptions = {}): Given {
   const { label } = options;
   if (label !== undefined && typeof label !== "string") throw new TypeError("label must be a string");
@@ -58,7 +61,10 @@ export async function status(store: Store, name: string, options?: AdminOptions)
   return { ...found, waitingWriter: writer };
 }
 
-/** Yields the held locks whose names start with `prefix`, in no particular order. A lock may appear twice. */
+/**
+ * Yields the held locks whose names start with `prefix`, in no particular order. A lock may appear twice. A Redis
+ * Cluster needs your own cluster client.
+ */
 export function list(store: Store, prefix = "", options?: AdminOptions): AsyncIterable<LockStatus> {
   return backendOf(store, options?.signal).list(toName(prefix));
 }

@@ -17,7 +17,10 @@ export interface Editor {
 
 /** Options for `editorList`. */
 export interface EditorListOptions {
-  /** The pause between polls, in ms. It grows while they fail. Default: 5,000. */
+  /**
+   * The pause between polls, in ms. Default: 5,000. While polls fail, also with 401 or 429, it doubles, up to 30 s or
+   * two intervals. `Retry-After` is honoured up to 60 s.
+   */
   pollInterval?: number | undefined;
 }
 
@@ -33,12 +36,16 @@ export interface EditorListState {
 export interface EditingOptions<Loaded> extends EditorListOptions {
   /**
    * Loads the document at the start of each turn, from a route that verifies `proof` and raises the fence. If it throws,
-   * takes a minute, or returns a `Response` that is not `ok`, the turn ends. `signal` aborts if the turn ends first.
+   * takes a minute, or returns a `Response` that is not `ok`, the turn ends as `failed`. `signal` aborts if the turn
+   * ends first.
    */
   load: (proof: string, signal: AbortSignal) => Loaded | PromiseLike<Loaded>;
   /** The lease's TTL. Default: 30,000. */
   ttl?: number | undefined;
-  /** Ends the turn after this long without `touch()`. It may be `Infinity`. Default: 900,000, or 15 minutes. */
+  /**
+   * Ends the turn after this long without `touch()`. It may be `Infinity`. Default: 900,000, or 15 minutes. It also
+   * applies in a hidden tab.
+   */
   idleTimeout?: number | undefined;
   /** How long before that `idle` is set. Default: half of `idleTimeout`, at most 60,000. */
   idleWarning?: number | undefined;
@@ -73,7 +80,8 @@ export interface EditingTurn<Loaded = unknown> extends Subscribable<EditingState
   readonly edit: () => Promise<boolean>;
   /**
    * Like `edit`, but takes the lock from the editor that the user has seen, by default the state's. If that grant has
-   * ended, nothing changes, and `reason` is `busy`.
+   * ended, nothing changes, and `reason` is `busy`. Without `canTakeOver`, it is `edit`. After a refusal, `reason` is
+   * `failed`, and `error.cause.code` is `take_over_denied`.
    */
   readonly takeOver: { (seen: Editor): Promise<boolean>; (): Promise<boolean> };
   /**

@@ -38,7 +38,8 @@ export interface EndpointOptions {
   maxTtl?: number | undefined;
   /**
    * Other origins whose pages are served, such as `"https://app.example.com"`. They can act with the user's login. Route
-   * OPTIONS to the endpoint too, which answers their preflights. Default: none.
+   * OPTIONS to the endpoint too, which answers their preflights. Default: none. Chromium sends a preflight before every
+   * request.
    */
   origins?: readonly string[] | undefined;
   /**
@@ -54,7 +55,8 @@ export interface LockEndpoint {
   /**
    * Asks the store whether `user` holds the lock `name` now, with the grant that the page's `proof` names, and returns
    * its token for the fenced write. Otherwise it rejects with `LeaseLostError`, or with a `StoreError` if the store
-   * fails. It never acquires or extends a lease. `user` is what `authorize` returns; that is not called.
+   * fails. It never acquires or extends a lease. `user` is what `authorize` returns; that is not called. A missing user
+   * or a malformed proof also gives `LeaseLostError`. The store has 5 s to answer.
    */
   verify(user: EndpointUser, name: string, proof: unknown): Promise<Token>;
 }

@@ -23,7 +23,8 @@ interface WrappedResponse {
 /**
  * Answers a request of `node:http`, `node:http2`, Express or Fastify with `locks`, from `lockEndpoint()`. A body parser
  * may have run before. If `authorize` needs `req.session`, create the endpoint inside the route. No request makes it
- * reject: an error outside the endpoint goes to `console.error`, and the page gets status 500.
+ * reject: an error outside the endpoint goes to `console.error`, and the page gets status 500. `authorize` sees the
+ * request's whole URL.
  */
 export async function serveLocks(
   locks: (request: Request) => Response | PromiseLike<Response>,

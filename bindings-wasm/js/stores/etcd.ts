@@ -22,7 +22,8 @@ const NO_KEY = '{"header":{"revision":"1"}}';
 
 /**
  * Returns a store on the JSON gateway of etcd 3.4 or later: `etcd("http://127.0.0.1:2379")`. Its locks exclude those of
- * `etcdctl lock` and of Tenure's other clients. The member is checked before the first lock, and refused if unsafe.
+ * `etcdctl lock` and of Tenure's other clients. The member is checked before the first lock, and refused if unsafe. If
+ * only the watch is forbidden, waiters poll.
  */
 export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
   const { origin, pathname, searchParams } = httpAddress(url, options);

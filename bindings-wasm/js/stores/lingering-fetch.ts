@@ -10,7 +10,8 @@ const { setImmediate: nextTurn } = globalThis;
 /**
  * Returns a `fetch` that rejects at a timeout, but lets the request go on until `connectTimeout`, so that a later one
  * finds its connection. Only one request lingers at a time, or retries would keep the process alive. Any response ends
- * it, so that an acquire is not sent after its clean-up.
+ * it, so that an acquire is not sent after its clean-up. The request is reported as possibly executed. This is not used
+ * for `http()`, or with the application's own `fetch`.
  */
 export function lingeringFetch(connectTimeout: number): typeof fetch {
   if (!isNode() || !nextTurn) return (url, init) => fetch(url, init);

@@ -1,6 +1,9 @@
 // The timeouts that all network stores share. Times are in ms.
 
-/** The default limit for a connect, with its name look-up, handshake and self-check. It does not depend on the TTL. */
+/**
+ * The default limit for a connect, with its name look-up, handshake and self-check. It does not depend on the TTL. A
+ * connect outlasts the request that began it, for a later attempt to use, and keeps the process alive until it ends.
+ */
 export const CONNECT_TIMEOUT = 15_000;
 
 /** How long a connection is idle before TCP keepalives start. */

@@ -6,7 +6,10 @@ import type { ObjectStorage } from "./object.js";
 /** The last operation on each fence of a storage, while one is running. */
 const running = new WeakMap<object, Map<string, Promise<unknown>>>();
 
-/** Fences writes to the storage of your own Durable Object. The highest token is stored with the data. */
+/**
+ * Fences writes to the storage of your own Durable Object. The highest token is stored with the data. Its key is
+ * `__tenure:1:fence:RESOURCE`. The writes may also use SQL.
+ */
 export class DurableObjectFence {
   readonly #storage: ObjectStorage;
   readonly #key: string;

@@ -36,6 +36,11 @@ export interface ObjectBackend {
 /**
  * Returns a store on Cloudflare's Durable Objects. `namespace` must be bound to the class `LockObject`. The store keeps
  * no connection, so requests can share it.
+ *
+ * A lock has at most 128 readers. A full semaphore costs three to six requests for each slot at first. Then its first
+ * waiter polls twice a second, renews the queue, and reopens on average at most 8 watches in 30 s, with two requests
+ * each. During an outage, it retries each slot. A cancelled waiter keeps an object active for up to 30 s, or that of a
+ * held slot for 30 s for every 8 slots.
  */
 export function durableObject(namespace: ObjectNamespace): Store & Closable {
   if (typeof namespace?.idFromName !== "function") {

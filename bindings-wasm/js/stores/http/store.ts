@@ -28,7 +28,10 @@ export interface HttpStore extends Store {
   };
 }
 
-/** A tab that both waits and observes stays below two requests a second. In µs. */
+/**
+ * A tab that both waits and observes stays below two requests a second. In µs. `leaders()` polls faster only with a
+ * `ttl` below 3 s.
+ */
 const POLLING = { pollFloor: 1_000_000, pollCeiling: 1_250_000 };
 
 /** Stands in for the origin of a page while the options are checked. Nothing is sent to it. */

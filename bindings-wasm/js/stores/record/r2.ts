@@ -51,7 +51,11 @@ export function r2(bucket: R2Binding, { prefix = "" }: R2Options = {}): Store & 
   });
 }
 
-/** Fences one object in R2. The object is stored as the line `tenure-token: TOKEN` and then the data. */
+/**
+ * Fences one object in R2. The object is stored as the line `tenure-token: TOKEN` and then the data. It can have at
+ * most 4 MiB. Both methods write, so the second of two quick calls is throttled. It is retried three times, a second
+ * apart, and then throws R2's error.
+ */
 export class R2Fence {
   readonly #bucket: R2Binding;
   readonly #key: string;

@@ -40,7 +40,8 @@ export class RedisFence {
 
   /**
    * Sets `key` to `value`, atomically with the check of `token`. Throws `StaleTokenError`. In a cluster, `key` must be
-   * in the resource's hash slot, as `{orders}:total` is for `orders`. A client's `keyPrefix` applies to `key`.
+   * in the resource's hash slot, as `{orders}:total` is for `orders`. A client's `keyPrefix` applies to `key`. Over
+   * HTTP, `value` must be a string.
    */
   async write(token: Token, key: string, value: string | Uint8Array, signal?: AbortSignal): Promise<void> {
     if (typeof key !== "string" || (typeof value !== "string" && !isInstance(value, Uint8Array))) {

@@ -16,7 +16,7 @@ export type RedlockOptions = Omit<RedisOptions, "queue" | "tokens">;
 /**
  * Returns a store that holds each lock on a majority of 3 or 5 independent Redis servers, with fencing tokens. Each is
  * a URL or a client, as for `redis()`. The first lock forms the quorum and needs every server; later, a majority is
- * enough. Every client must name the same servers.
+ * enough. Every client must name the same servers. Waiters are woken as with `redis()`.
  */
 export function redlock(
   nodes: readonly (string | URL | RedisClient)[],

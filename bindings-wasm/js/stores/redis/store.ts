@@ -15,7 +15,11 @@ import type { Timeout } from "./transport.js";
  * - `redis://user:password@host:6379/0` for the built-in client, `rediss://…` for TLS, or `unix:///path`;
  * - `https://…` with a `token`, for the REST API of a hosted service.
  *
- * The server's settings are checked before the first lock, and an unsafe server is refused.
+ * The server's settings are checked before the first lock, and an unsafe server is refused. They are checked again
+ * after each reconnection. A gateway that ignores those queries delays the first lock by a second or two.
+ *
+ * Each store with the built-in client has its own connection, so share the store. Neither that connection when idle nor
+ * the one for wake-ups keeps the process alive. If the user may not subscribe, waiters poll, with a warning.
  */
 export function redis(target: string | URL | RedisClient, options: RedisOptions = {}): Store & Closable {
   const server = openRedis(target, options, false);
