@@ -48,12 +48,12 @@ fn the_demo_shows_the_three_scenes() {
     assert!(!told.contains('\x1b'), "no colours but on a terminal");
     let scenes: Vec<&str> = told.split("\n\n").collect();
     let [_, without, fenced, late, _] = scenes[..] else { panic!("{told}") };
-    assert!(without.contains("A writes 110, over 130"), "{without}");
+    assert!(without.contains("A writes 110, replacing 130"), "{without}");
     assert!(without.contains("The balance is 110"), "{without}");
-    assert!(fenced.contains("refused, stale token 33: 34 is installed"), "{fenced}");
+    assert!(fenced.contains("rejected (stale token 33: 34 is installed)"), "{fenced}");
     assert!(fenced.contains("The balance is 130"), "{fenced}");
-    assert!(late.contains("A writes 110 with token 33, over 100"), "{late}");
-    assert!(late.contains("B writes 130 with token 34, over 110"), "{late}");
+    assert!(late.contains("A writes 110 with token 33, replacing 100"), "{late}");
+    assert!(late.contains("B writes 130 with token 34, replacing 110"), "{late}");
     assert_eq!(told, stdout(&home.output(["demo"])), "the same at every run");
 }
 

@@ -5,7 +5,7 @@ use tenure_core::{Event, Input, Lease, Output, Wait};
 
 use super::store::Store;
 
-pub(super) const TERM: Duration = Duration::from_secs(10);
+pub(super) const TTL: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Who {
@@ -32,7 +32,7 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn new(who: Who) -> Result<Self, ConfigError> {
-        let config = LeaseConfig::builder().term(TERM).build()?;
+        let config = LeaseConfig::builder().term(TTL).build()?;
         let lease = Lease::new(config, who as u32);
         Ok(Self { who, paused: false, token: None, lease, alarm: None })
     }

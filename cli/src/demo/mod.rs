@@ -14,15 +14,16 @@ use client::Who::{A, B};
 use play::Play;
 
 const INTRODUCTION: &str = "\
-Two processes, A and B, add to an account that holds 100. A is to add 10 and B 30, so 140 is right.
-A lock makes them take turns. Its term is 10 s, and A is paused for longer than that, just after it
-has made sure that it holds the lock. Nothing that A looks at can prevent this: a pause may come
-between any two of its instructions.
+Two processes deposit into an account with a balance of 100. A adds 10 and B
+adds 30, so the result should be 140. They use a lock with a TTL of 10 s.
+A checks that it holds the lock, and is then paused for longer than the TTL.
+More checks would not help: a process can pause between any two instructions.
 ";
 
 const CONCLUSION: &str = "\
-So: let the resource refuse lower tokens than it has seen, and show it yours before you first read.
-`tenure run` passes the token to its command in TENURE_TOKEN.
+Have the resource reject any token lower than the highest that it has seen, and
+install your token before the first read. `tenure run` passes the token to its
+command in TENURE_TOKEN.
 ";
 
 /// Prints the three scenes: the same text at every run.
@@ -48,12 +49,12 @@ fn without_fence() -> Result<String, ConfigError> {
     play.write(B, 130);
     play.pass(Duration::from_millis(800));
     play.resume_writing(A, 110);
-    play.ends(140, "B's 30 are gone, and nobody was told")
+    play.ends(140, "B's deposit is lost, without an error")
 }
 
 fn with_fence() -> Result<String, ConfigError> {
     let mut play =
-        Play::new("2. With a fence, which B raises before it reads", Some(Fence::new()))?;
+        Play::new("2. With a fence: B installs its token before it reads", Some(Fence::new()))?;
     a_pauses_and_b_takes_over(&mut play);
     play.install(B);
     play.read(B);
@@ -61,19 +62,19 @@ fn with_fence() -> Result<String, ConfigError> {
     play.resume_writing(A, 110);
     play.pass(Duration::from_millis(800));
     play.write(B, 130);
-    play.ends(130, "A was told, and can add its 10 when it has the lock again")
+    play.ends(130, "A got an error, and can retry under a new lease")
 }
 
 fn with_late_fence() -> Result<String, ConfigError> {
     let mut play =
-        Play::new("3. With a fence that first hears of B when B writes", Some(Fence::new()))?;
+        Play::new("3. With a fence, but B reads without installing its token", Some(Fence::new()))?;
     a_pauses_and_b_takes_over(&mut play);
     play.read(B);
     play.pass(Duration::from_millis(400));
     play.resume_writing(A, 110);
     play.pass(Duration::from_millis(800));
     play.write(B, 130);
-    play.ends(140, "A's 10 are gone, and nobody was told: B read before A wrote")
+    play.ends(140, "A's deposit is lost, without an error")
 }
 
 fn a_pauses_and_b_takes_over(play: &mut Play) {

@@ -8,7 +8,7 @@ use tenure::{ConfigError, Fence, Instant, Token};
 use tenure_core::Event;
 
 use super::{
-    client::{Client, TERM, Who},
+    client::{Client, TTL, Who},
     store::Store,
 };
 
@@ -44,7 +44,7 @@ impl Play {
         let now = self.now;
         let events = self.clients[who as usize].acquire(now, &mut self.store);
         if events.is_empty() {
-            self.say(who, PLAIN, "wants the lock, and waits");
+            self.say(who, PLAIN, "waits for the lock");
         }
         self.tell(who, &events);
     }
@@ -59,9 +59,9 @@ impl Play {
         let token = self.token(who);
         match self.fence.as_mut().map(|fence| fence.install(token)) {
             Some(Ok(())) => {
-                self.say(who, PLAIN, format_args!("raises the account's fence to token {token}"));
+                self.say(who, PLAIN, format_args!("installs token {token} at the account's fence"));
             }
-            Some(Err(stale)) => self.say(who, GOOD, format_args!("is refused: {stale}")),
+            Some(Err(stale)) => self.say(who, GOOD, format_args!("is rejected: {stale}")),
             None => {}
         }
     }
@@ -70,7 +70,7 @@ impl Play {
         let token = self.token(who);
         match self.fence.as_mut().map(|fence| fence.admit(token)) {
             Some(Err(stale)) => {
-                let text = format!("writes {balance} with token {token}: refused, {stale}");
+                let text = format!("tries to write {balance}: rejected ({stale})");
                 self.say(who, GOOD, text);
             }
             fenced => {
@@ -82,7 +82,7 @@ impl Play {
                     None => String::new(),
                 };
                 let style = if stale { BAD } else { PLAIN };
-                self.say(who, style, format_args!("writes {balance}{with}, over {over}"));
+                self.say(who, style, format_args!("writes {balance}{with}, replacing {over}"));
             }
         }
     }
@@ -91,14 +91,14 @@ impl Play {
     pub(super) fn check_then_pause(&mut self, who: Who) {
         let held = self.clients[who as usize].holds(self.now);
         let answer = if held { "yes" } else { "no" };
-        self.say(who, PLAIN, format_args!("asks its lease whether it is held: {answer}"));
-        self.say(who, PLAIN, "is paused: a debugger, a collector, a closed laptop …");
+        self.say(who, PLAIN, format_args!("checks that it holds the lock: {answer}"));
+        self.say(who, PLAIN, "is paused, for example by garbage collection");
         self.clients[who as usize].paused = true;
     }
 
     /// Goes on where it was stopped: with a write. Only then its lease sees what time it is.
     pub(super) fn resume_writing(&mut self, who: Who, balance: i64) {
-        self.say(who, PLAIN, "… goes on, and has noticed nothing");
+        self.say(who, PLAIN, "resumes, unaware of the pause");
         self.write(who, balance);
         self.clients[who as usize].paused = false;
         self.tick(who);
@@ -143,15 +143,15 @@ impl Play {
         for event in events {
             match event {
                 Event::Acquired { token, .. } => {
-                    let term = TERM.as_secs();
+                    let ttl = TTL.as_secs();
                     self.say(
                         who,
                         PLAIN,
-                        format_args!("gets the lock for {term} s, with token {token}"),
+                        format_args!("acquires the lock for {ttl} s, with token {token}"),
                     );
                 }
                 Event::Lost { .. } => {
-                    self.say(who, PLAIN, "is told by its lease that it was lost long ago");
+                    self.say(who, PLAIN, "detects that its lease has expired");
                 }
                 Event::AtRisk | Event::Stopping { .. } | _ => {}
             }
