@@ -1,4 +1,7 @@
 //! `tenure break`.
+//!
+//! Unless the store has one token counter for all names, a permit needs `--slot`, and a reader that
+//! cannot be told from a permit is not freed. Both exit 64, with the command for each such permit.
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt as _, sync::Arc, time::Duration};
 

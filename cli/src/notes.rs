@@ -39,7 +39,7 @@ tenure run --limit 4 exports -- ./export
 tenure run --also account-7 account-3 -- ./transfer",
     ),
     (
-        "The command",
+        "The command's variables",
         "\
 TENURE_NAME        the lock's name
 TENURE_TOKEN       the fencing token, which is higher for each holder;
@@ -53,8 +53,11 @@ one that it has seen. The store's address is not passed on, because it
 may contain a password.
 
 With --schedule or --once-per, TENURE_PERIOD_START and TENURE_PERIOD_END
-are the bounds of the period, written as 2030-01-31T03:00:00Z.
-
+are the bounds of the period, written as 2030-01-31T03:00:00Z.",
+    ),
+    (
+        "Child processes",
+        "\
 As with flock(1), the lock is held until every process that the command
 started has ended, unless you give --close. Locks are not re-entrant: a
 nested run that needs the same lock fails at once.
@@ -93,15 +96,18 @@ Make it shorter than cron's interval, or every second run is skipped.",
         "Cron expressions",
         "\
 Five fields as in crontab(5): minute, hour, day of month, month and day
-of week, as in `30 6 * * mon-fri`. Or @hourly, @daily, @weekly, @monthly
-or @yearly. A period runs from one firing to the next.
+of week, as in `30 6 * * mon-fri`. Or @hourly, @daily, @midnight,
+@weekly, @monthly, @yearly or @annually. A period runs from one firing
+to the next.
 
-As in Kubernetes, ? means *, and 5/15 means every 15th value from 5.
+Sunday is 0 or 7. A day must match either day field if neither starts
+with *, and otherwise both. As in Kubernetes, ? means *, and 5/15 means
+every 15th value from 5. Seconds, years, L, W and # are refused.
 
-When clocks change, a fixed time that is skipped fires at the change,
-and a repeated one only the first time. If the minute or the hour starts
-with * or is N/STEP, the schedule follows the clock, as in cron: a
-skipped time does not fire, and a repeated one fires twice.",
+When clocks change, fixed times that are skipped fire once, at the
+change, and a repeated one only the first time. If the minute or the
+hour starts with * or is N/STEP, the schedule follows the clock, as in
+cron: a skipped time does not fire, and a repeated one fires twice.",
     ),
     (
         "Readers, limits and several locks",
@@ -178,10 +184,10 @@ tenure elect --store redis://redis.example --value $POD_IP:8080 \\
 tenure leader --store redis://redis.example scheduler",
     ),
     (
-        "The command",
+        "The command's variables",
         "\
-It runs on the leader, with the election's name in TENURE_NAME and the
-fencing token in TENURE_TOKEN. The token is higher for each new leader.
+The command gets the election's name in TENURE_NAME and the fencing
+token in TENURE_TOKEN. The token is higher for each new leader.
 Send it with every write, and have the resource reject a token lower
 than one that it has seen. The store's address is not passed on.",
     ),
@@ -305,7 +311,7 @@ ticket are two holders. Send the fencing token with every write;
 `tenure extend --json` prints it.
 
 If the store fails, extend and release retry for --release-timeout. An
-acquire whose reply was lost tries for as long to give the lock back.",
+acquire whose reply was lost tries for as long to release the lock.",
     ),
     (
         "Exit status",
@@ -315,7 +321,7 @@ acquire whose reply was lost tries for as long to give the lock back.",
      malformed or from another store
  69  the store is unreachable, or refused the request
  70  the lease has ended
- 71  acquire could not print the ticket, and gave the lock back
+ 71  acquire could not print the ticket, and released the lock
  75  acquire found the lock held, and the wait is over (see -E)",
     ),
 ];

@@ -20,6 +20,26 @@ const UPDATE: &str = "TENURE_UPDATE_DOCS";
 /// The IDs of the options that most commands have. They are described once.
 const COMMON: [&str; 3] = ["store", "store_file", "verbose"];
 
+/// The sections of the notes that the page's own tables replace.
+const IN_TABLES: [&str; 3] = ["The command's variables", "Environment", "Exit status"];
+
+/// For a command, the sections of its notes that a guide covers, and the text that replaces them.
+const IN_GUIDES: [(&str, &[&str], &str); 3] = [
+    ("run", &["Once per period"], "[Scheduled jobs](../guide/scheduled-jobs.md) explains periods."),
+    (
+        "acquire",
+        &["Examples", "Tickets"],
+        "**Nothing stops the work when the lease ends, and two processes with one ticket are two \
+         holders.** See [Hand-over](../guide/hand-over.md).",
+    ),
+    (
+        "break",
+        &["Examples", "Risk"],
+        "**The old holder can overlap with the next one.** Read \
+         [Breaking a lock](../guide/holders.md#breaking-a-lock) first.",
+    ),
+];
+
 #[test]
 fn the_page_matches_the_command_line() {
     let page = read(PAGE);
@@ -84,12 +104,10 @@ fn generate() -> String {
     let mut root = Cli::command();
     root.build();
     let commands = descendants(&root);
-    let mut page = "| Command | Purpose |\n|---|---|\n".to_owned();
-    for command in commands.iter().filter(|command| !command.has_subcommands()) {
-        page += &format!("| {} | {} |\n", link(command), escape(&about(command)));
-    }
-    page += "\n## Common options\n\nEvery command takes `--verbose`, `--help` and `--version`. Those \
-             that use a store take `--store` or `--store-file`.\n\n";
+    let top_level = commands.iter().filter(|it| full_name(it).split(' ').count() == 2);
+    let mut page = top_level.map(|command| link(command)).collect::<Vec<_>>().join(",\n");
+    page += "\n\n## Common options\n\nEvery command takes `--verbose`, `--help` and `--version`. \
+             Those that use a store take `--store` or `--store-file`.\n\n";
     let status = root.find_subcommand("status").unwrap();
     page += &arguments(status.get_arguments().filter(|arg| is_common(arg)));
     for (index, command) in commands.iter().enumerate() {
@@ -106,6 +124,9 @@ fn descendants(command: &Command) -> Vec<&Command> {
 fn describe(command: &Command, earlier: &[&Command]) -> String {
     let text = command.get_long_about().map_or_else(|| about(command), ToString::to_string);
     let mut page = format!("## {}\n\n{}\n\n", full_name(command), escape(&sentences(&text)));
+    if command.has_subcommands() {
+        return page;
+    }
     let usage = command.clone().render_usage().to_string();
     let usage: Vec<_> = usage.trim_start_matches("Usage:").lines().map(str::trim).collect();
     page += &format!("```text\n{}\n```\n\n", usage.join("\n"));
@@ -117,6 +138,7 @@ fn describe(command: &Command, earlier: &[&Command]) -> String {
     };
     let mut own: Vec<_> = command.get_arguments().filter(is_own).collect();
     own.sort_by_key(|arg| !arg.is_positional());
+    let repeated = take_repeated(&mut own, earlier);
     let mut headings = vec![None];
     for heading in own.iter().map(|arg| arg.get_help_heading()) {
         if !headings.contains(&heading) {
@@ -127,17 +149,39 @@ fn describe(command: &Command, earlier: &[&Command]) -> String {
         page.extend(heading.map(|heading| format!("### {heading}\n\n")));
         page += &arguments(own.iter().copied().filter(|arg| arg.get_help_heading() == heading));
     }
+    page + &repeated + &describe_notes(command, earlier)
+}
 
+/// Removes the arguments that an earlier command has too, and returns sentences that refer to it.
+fn take_repeated(own: &mut Vec<&Arg>, earlier: &[&Command]) -> String {
+    let mut text = String::new();
+    for other in earlier {
+        let rows: Vec<_> = other.get_arguments().filter(|it| !it.is_hide_set()).map(row).collect();
+        let (same, rest): (Vec<&Arg>, _) = own.iter().partition(|arg| rows.contains(&row(arg)));
+        // A few words are quicker to read than a link is to follow.
+        if same.iter().map(|arg| row(arg).len()).sum::<usize>() > 150 {
+            let names: Vec<_> = same.into_iter().map(name).collect();
+            text += &format!("As for {}: {}.\n\n", link(other), names.join(", "));
+            *own = rest;
+        }
+    }
+    text
+}
+
+/// Returns the notes that stand neither under an earlier command nor elsewhere in the manual.
+fn describe_notes(command: &Command, earlier: &[&Command]) -> String {
     let notes = |command: &Command| command.get_after_long_help().map(ToString::to_string);
-    if notes(command).is_none() {
+    let mut page = String::new();
+    if notes(command).is_none() || earlier.iter().any(|other| notes(other) == notes(command)) {
         return page;
     }
-    if let Some(first) = earlier.iter().find(|other| notes(other) == notes(command)) {
-        return page + &format!("See {} for examples and exit codes.\n\n", link(first));
+    let name = full_name(command).split(' ').nth(1).unwrap();
+    let mut omitted = IN_TABLES.to_vec();
+    if let Some((_, headings, text)) = IN_GUIDES.iter().find(|(it, ..)| *it == name) {
+        omitted.extend(*headings);
+        page += &format!("{text}\n\n");
     }
-    let sections = notes::of(full_name(command).split(' ').nth(1).unwrap());
-    // The page has a complete table of the variables.
-    for (heading, text) in sections.iter().filter(|(heading, _)| *heading != "Environment") {
+    for (heading, text) in notes::of(name).iter().filter(|(it, _)| !omitted.contains(it)) {
         page += &format!("### {heading}\n\n");
         page.extend(text.split("\n\n").map(paragraph));
     }
@@ -146,32 +190,36 @@ fn describe(command: &Command, earlier: &[&Command]) -> String {
 
 /// Returns a table of arguments, or nothing if there are none.
 fn arguments<'a>(arguments: impl Iterator<Item = &'a Arg>) -> String {
-    let row = |arg: &Arg| {
-        let short = arg.get_short().map(|short| format!("`-{short}`"));
-        let name = format!("`{}`", arg.to_string().replace(['<', '>'], ""));
-        let aliases = arg.get_visible_aliases().unwrap_or_default();
-        let aliases = aliases.iter().map(|alias| format!("`--{alias}`"));
-        let names: Vec<_> = short.into_iter().chain([name]).chain(aliases).collect();
-
-        let help = arg.get_long_help().or_else(|| arg.get_help()).unwrap().to_string();
-        let help = help.split("\n\n").map(|paragraph| match paragraph.split_once(" [default: ") {
-            Some((text, default)) => format!("{text}. Default: {}", default.trim_end_matches(']')),
-            None => paragraph.to_owned(),
-        });
-        let mut help = escape(&sentences(&help.collect::<Vec<_>>().join("\n\n")));
-        if arg.get_action().takes_values() {
-            let defaults = arg.get_default_values().iter();
-            help.extend(defaults.map(|value| format!(" Default: `{}`.", value.display())));
-            let values = arg.get_possible_values();
-            let values: Vec<_> = values.iter().map(|it| format!("`{}`", it.get_name())).collect();
-            if !values.is_empty() {
-                help += &format!(" One of {}.", values.join(", "));
-            }
-        }
-        format!("| {} | {} |\n", names.join(", "), help.replace("\n\n", "<br>"))
-    };
     let rows: String = arguments.map(row).collect();
     if rows.is_empty() { rows } else { format!("| Argument | Meaning |\n|---|---|\n{rows}\n") }
+}
+
+fn row(arg: &Arg) -> String {
+    let short = arg.get_short().map(|short| format!("`-{short}`"));
+    let aliases = arg.get_visible_aliases().unwrap_or_default();
+    let aliases = aliases.iter().map(|alias| format!("`--{alias}`"));
+    let names: Vec<_> = short.into_iter().chain([name(arg)]).chain(aliases).collect();
+
+    let help = arg.get_long_help().or_else(|| arg.get_help()).unwrap().to_string();
+    let help = help.split("\n\n").map(|paragraph| match paragraph.split_once(" [default: ") {
+        Some((text, default)) => format!("{text}. Default: {}", default.trim_end_matches(']')),
+        None => paragraph.to_owned(),
+    });
+    let mut help = escape(&sentences(&help.collect::<Vec<_>>().join("\n\n")));
+    if arg.get_action().takes_values() {
+        let defaults = arg.get_default_values().iter();
+        help.extend(defaults.map(|value| format!(" Default: `{}`.", value.display())));
+        let values = arg.get_possible_values();
+        let values: Vec<_> = values.iter().map(|it| format!("`{}`", it.get_name())).collect();
+        if !values.is_empty() {
+            help += &format!(" One of {}.", values.join(", "));
+        }
+    }
+    format!("| {} | {} |\n", names.join(", "), help.replace("\n\n", "<br>"))
+}
+
+fn name(arg: &Arg) -> String {
+    format!("`{}`", arg.to_string().replace(['<', '>'], ""))
 }
 
 /// Converts a paragraph of the notes. Sentences become text; commands and columns keep their lines.

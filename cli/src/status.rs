@@ -1,4 +1,9 @@
 //! `tenure status`.
+//!
+//! A semaphore's limit is not stored, so finding its permits takes a read of all 128 slots. That is
+//! done if the lock has readers, or is free in a store without shared locks. Unless the lock is
+//! held exclusively, the names that start with `NAME~` are listed too, to find the semaphore's
+//! queues and the slots that have no shared hold.
 
 use std::sync::Arc;
 

@@ -1,4 +1,7 @@
 //! `tenure extend` and `tenure release`.
+//!
+//! If `TENURE_TICKET` is set, a pipe on standard input is ignored, and a redirected file with
+//! another ticket is an error. `--release-timeout` includes the time to connect.
 
 use std::{
     env,
