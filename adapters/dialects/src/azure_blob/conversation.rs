@@ -12,6 +12,8 @@ pub const SHORTEST_TERM: Duration = Duration::from_secs(15);
 pub const LONGEST_TERM: Duration = Duration::from_secs(60);
 
 /// Starts the sequence of HTTP requests that executes `request`.
+///
+/// A `Renew` must have [the same TTL as its `Acquire`](crate::azure_blob#renewing-a-lease).
 #[must_use]
 pub fn start(request: RequestKind) -> (Conversation, Step) {
     let nonce = request.nonce();

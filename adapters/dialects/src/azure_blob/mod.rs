@@ -11,6 +11,13 @@
 //! The TTL is clamped to 15 to 60 s. Any client with write access can break a lease. Deleting the
 //! blob deletes its counter.
 //!
+//! # Renewing a lease
+//!
+//! **A renewal must request the same TTL as its acquire.** The HTTP request has no duration, so the
+//! service restarts the acquire's TTL, but the dialect reports the renewal's as granted. With a
+//! longer one, the holder's deadline would be after the lease's end, which can give two holders.
+//! A [`Lease`](tenure_core::Lease) requests its configured TTL in both.
+//!
 //! # Acquiring a lock
 //!
 //! The client acquires the lease, reads the counter, and increments it under the lease and with
