@@ -8,6 +8,8 @@
 #
 # Without --gc-sections, the firmware contains the whole library. The target does not add that
 # option, because it also drops a vector table that the linker script does not KEEP.
+# It defines only symbols that begin with tenure_, and takes memcmp, __aeabi_memcpy, 64-bit division
+# and the like from your toolchain, such as newlib and libgcc.
 # docs/guide/firmware-c.md has the details.
 
 include_guard(GLOBAL)

@@ -1092,7 +1092,7 @@ tenure_result tenure_time_limit_held(const tenure_time_limit *limit,
                                      tenure_held *held);
 
 // Stops counting, while the holder waits for another lease that its work needs. It does nothing once
-// a warning is due.
+// a warning is due. Do not filter the events of that lease: any loss or release ends the limit.
 tenure_result tenure_time_limit_pause(tenure_time_limit *limit,
                                       uint64_t now);
 
@@ -1358,6 +1358,9 @@ tenure_result tenure_settings_verdict(const tenure_settings *settings,
 // Sets the function that a firmware build calls after a panic, which means a bug in the library or
 // corrupted memory. NULL removes it. The hook should stop the protected work and reset the device,
 // and must not call the library. Without a hook, or if it returns, the failed call spins for ever.
+//
+// The hook runs on the stack of the failed call. It gets no message or source location, because
+// those would cost every program several KiB of flash.
 //
 // Other builds never call the hook: they return TENURE_ERROR_PANIC, or trap in WebAssembly.
 void tenure_set_panic_hook(void (*hook)(void));

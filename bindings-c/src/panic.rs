@@ -11,6 +11,9 @@ static HOOK: AtomicPtr<()> = AtomicPtr::new(ptr::null_mut());
 /// corrupted memory. NULL removes it. The hook should stop the protected work and reset the device,
 /// and must not call the library. Without a hook, or if it returns, the failed call spins for ever.
 ///
+/// The hook runs on the stack of the failed call. It gets no message or source location, because
+/// those would cost every program several KiB of flash.
+///
 /// Other builds never call the hook: they return TENURE_ERROR_PANIC, or trap in WebAssembly.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_set_panic_hook(hook: Option<unsafe extern "C" fn()>) {

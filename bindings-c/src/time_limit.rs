@@ -148,7 +148,7 @@ pub unsafe extern "C" fn tenure_time_limit_held(
 }
 
 /// Stops counting, while the holder waits for another lease that its work needs. It does nothing once
-/// a warning is due.
+/// a warning is due. Do not filter the events of that lease: any loss or release ends the limit.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_time_limit_pause(
     limit: *mut tenure_time_limit,

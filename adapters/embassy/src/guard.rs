@@ -13,6 +13,10 @@ use crate::{
 /// A guard can outlive its lease: check [`held`](Self::held), or pass the work to
 /// [`run`](Self::run). Send the [`token`](Self::token) with every command to the protected
 /// resource, where a [`Fence`](tenure_core::Fence) can reject older tokens.
+///
+/// A guard has its own alarm. If the runner is dropped, renewals stop, but `stopping`, `lost` and
+/// `run` still complete in time. Several tasks of one executor can wait on one guard. From the
+/// fifth on, they poll every 20 ms.
 #[must_use = "a guard that is dropped at once releases the lease"]
 pub struct Guard<'a> {
     attempt: Attempt<'a>,

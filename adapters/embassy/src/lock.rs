@@ -40,7 +40,8 @@ impl<'a> Lock<'a> {
         acquire(self.slot, entropy, Wait::Forever).await
     }
 
-    /// Like [`acquire`](Self::acquire), but does not wait for the current holder.
+    /// Like [`acquire`](Self::acquire), but does not wait for the current holder, and fails on a
+    /// replica.
     ///
     /// # Errors
     ///

@@ -14,7 +14,8 @@ use crate::{
 /// Sends the requests of `N` locks over one connection.
 ///
 /// It connects when it has a request. It connects again after an I/O error, a timeout, or an error
-/// that a new connection or login can cure, such as `READONLY` or `NOAUTH`.
+/// that a new connection or login can cure, such as `READONLY` or `NOAUTH` (for `NOPERM`, once in
+/// 30 s).
 ///
 /// With no lease and no release pending, it backs off to at most 30 s between connects that keep
 /// failing. Requests fail meanwhile with the last connect's error.

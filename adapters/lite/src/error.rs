@@ -9,7 +9,8 @@ use tenure_core::{DenyReason, Failure, LossReason};
 pub enum Error {
     /// Another client held the lock for as long as the caller waited.
     Busy,
-    /// The lock was not acquired for another reason.
+    /// The lock was not acquired for another reason, such as a store that refused, or did not
+    /// answer a limited wait.
     #[non_exhaustive]
     Denied {
         /// The reason.

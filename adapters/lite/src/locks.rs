@@ -17,6 +17,8 @@ use crate::{
 };
 
 /// A client of one store, which holds one lock at a time. Creating it does no I/O.
+///
+/// Its futures are `Send` if the host, the store and the work are, so they run in an axum handler.
 pub struct Locks<H, S> {
     client: Client<H, S>,
     settings: LeaseConfigBuilder,
@@ -24,6 +26,17 @@ pub struct Locks<H, S> {
 
 impl<H: Host, C: Connect> Locks<H, Redis<C>> {
     /// Creates a client of one Redis server.
+    ///
+    /// ```
+    /// use tenure_lite::{Locks, RedisOptions, Tokio, TokioIo};
+    ///
+    /// let options = RedisOptions::new().login("app".into(), "secret".into());
+    /// let locks = Locks::redis(Tokio, options, || async {
+    ///     let socket = tokio::net::TcpStream::connect("127.0.0.1:6379").await?;
+    ///     socket.set_nodelay(true)?;
+    ///     std::io::Result::Ok(TokioIo(socket))
+    /// });
+    /// ```
     pub fn redis(host: H, options: RedisOptions, connect: C) -> Self {
         let client = Client::new(host, Redis::new(options, connect));
         Self { client, settings: LeaseConfig::builder() }
@@ -63,6 +76,9 @@ impl<H: Host, S: Store> Locks<H, S> {
     /// Waits for the lock `name`, runs `work` while renewing the lease, and releases it. The wait
     /// continues while the store is unreachable.
     ///
+    /// Work that ends before the deadline gives its value, even if the release is not confirmed
+    /// within one attempt timeout (at most 5 s by default).
+    ///
     /// If an earlier call was dropped or could not release its lock, this one first releases that. For
     /// another name, it gives up after one attempt timeout or half of its own timeout.
     ///
@@ -96,7 +112,8 @@ impl<H: Host, S: Store> Locks<H, S> {
     }
 
     /// Like [`with`](Self::with), but does not wait for another holder. A request without a reply is
-    /// repeated for about half of the TTL, because the store may have granted it.
+    /// repeated for about half of the TTL, because the store may have granted it. Without
+    /// replies, the call can therefore take most of a TTL.
     ///
     /// # Errors
     ///

@@ -71,6 +71,30 @@ use crate::{
 ///
 /// An `Acquire` during a generation is rejected with [`DenyReason::InUse`]. That event does not end
 /// the generation.
+///
+/// A waiting `Lease` does not keep new readers out, so they can starve it;
+/// [`Access`](crate::Access) describes how to prevent that. It joins the store's queue only with
+/// `Waiting::Queue`, and the driver must then support `Enqueue` and `Claim`.
+///
+/// # Faults
+///
+/// A deadline counts from before the request was sent, and uses the TTL that the store granted,
+/// minus drift, clock resolution and a margin.
+///
+/// - **The reply to an acquire is lost.** The machine repeats the request with the same nonce, and
+///   counts a grant's deadline from the *first* send. If retries fail for about half of the TTL, or
+///   the wait ends, it releases that nonce.
+/// - **A grant arrives after its request timed out.** It never uses that reply. It releases the
+///   grant, unless it is still trying or holding that nonce, or has ever detached a lease.
+/// - **A grant has no time left before its grace period.** It never uses the grant, and normally
+///   releases it. A waiter then tries again, unless the TTL is too short for any grant to be
+///   usable. In a queue, it may keep the grant and ask for it again to get the full TTL; see
+///   [`Promise::Term`](crate::Promise::Term).
+/// - **A renewal fails.** It keeps the old deadline, and retries until the grace period (after a
+///   permanent refusal, only with `retry_refusals`). After `Stopping`, nothing saves the lease.
+///
+/// A session lock has no TTL to rely on, so a lost reply to an acquire, a renewal or a release
+/// closes its session.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[doc(alias("lock", "mutex"))]
 pub struct Lease {

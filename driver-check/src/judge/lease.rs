@@ -1,4 +1,8 @@
 //! One grant, and the rules for the steps that are taken with its token.
+//!
+//! A step is late only if the lease has more steps than fit into it, or if the check found the
+//! output empty after the lease had ended and read the step later. So a delay in reading cannot
+//! make a step late.
 
 use crate::{
     event::{Millis, ProcessId},
