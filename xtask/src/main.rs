@@ -81,6 +81,7 @@ Test tiers
                           default) or `soak` needs; may run `sudo apt-get install`. `dist` is for
                           that part of `long`, `dist-build` for `cargo xtask dist`,
                           `dist-tools` for `cargo xtask dist TARGET`, `docs` for the manual,
+                          `fuzz` for `cargo xtask fuzz`,
                           `proof` for the proofs and `long protocol`, and `linters` for
                           `check --quick`
   prepare                 the start of `.ci/run`: `check --quick` with every linter, and `setup ci`

@@ -190,7 +190,8 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             ],
             &[Npm(NpmTree::Interop), Cargo(CARGO_HACK)],
         )?,
-        "soak" => all(&["long"], &[Cargo(CARGO_DENY), Cargo(CARGO_FUZZ), Cargo(CARGO_MUTANTS)])?,
+        "fuzz" => vec![Cargo(CARGO_FUZZ)],
+        "soak" => all(&["long", "fuzz"], &[Cargo(CARGO_DENY), Cargo(CARGO_MUTANTS)])?,
         _ => bail!("unknown part `{part}`; `cargo xtask help` lists the parts"),
     })
 }
