@@ -100,9 +100,9 @@ async fn compare(runtime: &str, url: String, other_thread: Handle) -> Result<()>
         let [_, rate, _] = spread(rounds.map(|round| round[at].pairs_per_second));
         let [_, cpu, _] = spread(rounds.map(|round| round[at].cpu.as_secs_f64() * 1e6));
         let ([least, median, most], [_, of_raw, _]) = (ratio(at, RSLOCK), ratio(at, RAW));
-        let range = if at == RSLOCK { "–".into() } else { format!("{least:.2} to {most:.2}") };
+        let range = if at == RSLOCK { "–".into() } else { format!("{least:.1} to {most:.1}") };
         println!(
-            "| {runtime} | {name} | {rate:.0} | {cpu:.0} µs | {median:.2} | {range} | {of_raw:.2} |"
+            "| {runtime} | {name} | {rate:.0} | {cpu:.0} µs | {median:.1} | {range} | {of_raw:.1} |"
         );
     }
     Ok(())

@@ -102,6 +102,10 @@ def holders(contender, url, processes, seconds):
     return [who for _, who in sorted(grants)]
 
 
+def ratio(value):
+    return f"{value:.2f}" if value < 0.1 else f"{value:.1f}"
+
+
 def main(url, rounds="5", seconds="1"):
     rounds, seconds = int(rounds), float(seconds)
     samples = {contender: ([], []) for contender in CONTENDERS}
@@ -117,13 +121,13 @@ def main(url, rounds="5", seconds="1"):
     print(f"| {title} | pairs/s | of the faster peer | hand-offs/s | of the faster peer |")
     print("|---|---|---|---|---|")
     for name, figures in medians.items():
-        cells = [f"{figure:.0f} | {figure / peer:.2f}" for figure, peer in zip(figures, best)]
+        cells = [f"{figure:.0f} | {ratio(figure / peer)}" for figure, peer in zip(figures, best)]
         print(f"| {name} | {' | '.join(cells)} |")
     new = medians[OURS_NEW][0] / medians[PEER_NEW][0]
     in_asyncio = medians[OURS_ASYNC][0] / medians[PEER_ASYNC][0]
     print("\n| Tenure | measured |\n|---|---|")
-    print(f"| Pairs/s with a new lock for each block, of redis-py's | {new:.2f} |")
-    print(f"| Pairs/s in asyncio, of redis-py's | {in_asyncio:.2f} |")
+    print(f"| Pairs/s with a new lock for each block, of redis-py's | {new:.1f} |")
+    print(f"| Pairs/s in asyncio, of redis-py's | {in_asyncio:.1f} |")
 
 
 if __name__ == "__main__":

@@ -58,7 +58,7 @@ fn compare(name: &str, runtime: &Runtime, url: &str) -> Result<()> {
     rounds.sort_by(|one, other| ratio(*one).total_cmp(&ratio(*other)));
     let (ours, theirs) = rounds[ROUNDS / 2];
     let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|at| ratio(rounds[at]));
-    println!("| {name} | {theirs:.0} | {ours:.0} | {median:.2} | {least:.2} to {most:.2} |");
+    println!("| {name} | {theirs:.0} | {ours:.0} | {median:.1} | {least:.1} to {most:.1} |");
     Ok(())
 }
 

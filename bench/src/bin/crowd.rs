@@ -83,7 +83,7 @@ fn run(library: &str, program: &mut Command, port: u32, workload: Workload) -> R
     let bytes = figures.get(2).map(|bytes| bytes / f64::from(tasks));
     let shown = bytes.map_or_else(|| "–".to_owned(), |bytes| format!("{bytes:.0}"));
     println!(
-        "| {tasks} | {limit} | {library} | {rate:.0} | {requests:.2} | {turns_waited:.2} | {shown} |"
+        "| {tasks} | {limit} | {library} | {rate:.0} | {requests:.2} | {turns_waited:.1} | {shown} |"
     );
     Ok(())
 }

@@ -42,7 +42,7 @@ async fn compare(url: &str, tasks: u32) -> Result<()> {
     rounds.sort_by(|a, b| ratio(*a).total_cmp(&ratio(*b)));
     let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|at| ratio(rounds[at]));
     let [theirs, ours] = rounds[ROUNDS / 2];
-    println!("| {tasks} | {theirs:.0} | {ours:.0} | {median:.2} | {least:.2} to {most:.2} |");
+    println!("| {tasks} | {theirs:.0} | {ours:.0} | {median:.1} | {least:.1} to {most:.1} |");
     Ok(())
 }
 

@@ -51,7 +51,7 @@ fn main() -> Result<()> {
         }
     }
     if let Some(ratio) = of_curator {
-        println!("\nOn ZooKeeper, the median ratio of Tenure's rate to Curator's is {ratio:.2}.");
+        println!("\nOn ZooKeeper, the median ratio of Tenure's rate to Curator's is {ratio:.1}.");
     }
     Ok(())
 }
@@ -101,9 +101,9 @@ fn beside(clients: usize, limit: (&str, &str), lock: (&str, &str), url: &str) ->
         limits.push(at_best);
         locks.push(ours);
     }
-    row(limit.0, clients, limits, "1.00 | 1.00");
+    row(limit.0, clients, limits, "1.0 | 1.0");
     let ratios = [begun, settled].map(quartiles);
-    let shown = ratios.map(|[low, median, high]| format!("{median:.2} ({low:.2}–{high:.2})"));
+    let shown = ratios.map(|[low, median, high]| format!("{median:.1} ({low:.1}–{high:.1})"));
     row(lock.0, clients, locks, &shown.join(" | "));
     Ok(())
 }
@@ -134,7 +134,7 @@ fn row(name: &str, clients: usize, outcomes: Vec<Outcome>, ratios: &str) {
     let (Outcome { rate, p50, p99, spread, .. }, to_ideal) =
         (outcome, p99_in_turns(outcome, clients));
     println!(
-        "| {name} | {clients} | {ratios} | {rate:.0} | {p50:.1?} | {p99:.1?} | {to_ideal:.2} | {spread:.2} |"
+        "| {name} | {clients} | {ratios} | {rate:.0} | {p50:.1?} | {p99:.1?} | {to_ideal:.1} | {spread:.1} |"
     );
 }
 

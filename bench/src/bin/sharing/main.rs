@@ -71,7 +71,8 @@ fn main() -> Result<()> {
     }
     println!("\n| | measured |\n|---|---|");
     for (title, figure) in &figures {
-        println!("| {title} | {figure:.2} |");
+        let decimals = if *figure < 0.1 { 2 } else { 1 };
+        println!("| {title} | {figure:.decimals$} |");
     }
     ensure!(figures.iter().all(|(_, figure)| figure.is_finite()), "a run gave no figure");
     Ok(())
@@ -114,7 +115,7 @@ impl Server {
 fn row(workload: &str, library: &str, outcomes: &[Outcome]) {
     let (rate, spread) = (median(outcomes, |it| it.rate), median(outcomes, |it| it.spread));
     let (p50, p99) = (median(outcomes, |it| it.p50) * 1e3, median(outcomes, |it| it.p99) * 1e3);
-    println!("| {workload} | {library} | {rate:.0} | {p50:.1} ms | {p99:.1} ms | {spread:.2} |");
+    println!("| {workload} | {library} | {rate:.0} | {p50:.1} ms | {p99:.1} ms | {spread:.1} |");
 }
 
 fn median(outcomes: &[Outcome], figure: fn(&Outcome) -> f64) -> f64 {
