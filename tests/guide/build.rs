@@ -1,5 +1,5 @@
-//! Makes every page of the manual a doctest, and extracts the fencing recipes for the tests that
-//! run them.
+//! Makes every page of the manual a doctest, and extracts the fencing recipes and the README's
+//! first program for the tests that run them.
 
 use std::{env, error::Error, fmt::Write as _, fs, path::Path};
 
@@ -42,6 +42,10 @@ fn main() -> Result<(), Box<dyn Error>> {
             }
         }
     }
+    let readme = markdown::blocks(&fs::read_to_string(root.join("README.md"))?);
+    let first = readme.iter().find(|block| block.language == "rust").ok_or("no Rust example")?;
+    let (head, tail) = first.code.split_once("\"redis://127.0.0.1:6379\"").ok_or("no address")?;
+    fs::write(out.join("readme.rs"), format!("{head}URL.wait(){tail}"))?;
     Ok(())
 }
 

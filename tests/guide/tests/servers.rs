@@ -45,6 +45,32 @@ mod postgresql_from_rust {
     }
 }
 
+mod readme {
+    use tenure::Fences as _;
+
+    use super::{FenceError, RedisStore, Token, redis, url};
+
+    /// Replaces the program's address.
+    static URL: std::sync::OnceLock<String> = std::sync::OnceLock::new();
+
+    include!(concat!(env!("OUT_DIR"), "/readme.rs"));
+
+    #[test]
+    fn the_first_program_writes_with_the_current_token_only() -> anyhow::Result<()> {
+        let server = redis::start(&[])?;
+        let url = URL.get_or_init(|| url("redis", &[server.port()]));
+        main()?;
+        assert_eq!(redis::cli(&server, &["GETSET", "report", "newer"])?, "your work");
+
+        tokio::runtime::Runtime::new()?.block_on(async {
+            anyhow::Ok(RedisStore::connect(url).await?.install(b"nightly", Token::MAX).await?)
+        })?;
+        assert!(matches!(main().unwrap_err().downcast_ref(), Some(FenceError::Stale(_))));
+        assert_eq!(redis::cli(&server, &["GET", "report"])?, "newer");
+        Ok(())
+    }
+}
+
 mod redis_from_rust {
     include!(concat!(env!("OUT_DIR"), "/redis_from_rust.rs"));
 
