@@ -1,7 +1,8 @@
 //! `tenure break`.
 //!
-//! Unless the store has one token counter for all names, a permit needs `--slot`, and a reader that
-//! cannot be told from a permit is not freed. Both exit 64, with the command for each such permit.
+//! Unless the store has one token counter for all names, a permit needs `--slot`. Without it, this
+//! exits 64 and prints the command for each permit that has the token. On those stores, a reader
+//! that cannot be told from a permit's shared hold is never freed.
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt as _, sync::Arc, time::Duration};
 

@@ -1,4 +1,4 @@
-//! `tenure status`.
+//! `tenure status`. It names the store, because `free` from the wrong store means nothing.
 //!
 //! A semaphore's limit is not stored, so finding its permits takes a read of all 128 slots. That is
 //! done if the lock has readers, or is free in a store without shared locks. Unless the lock is
