@@ -4,8 +4,8 @@
 //
 // The attempt, with any turnstile, passes to the first waiter with the same `ttl` and `grace`, and is cancelled if
 // there is none. So the requests per grant do not grow with the waiters, and an overloaded lock keeps serving. Permits,
-// candidates and entries in a store's queue do not pass on; there the next request starts once the head is enqueued. A
-// period or a multi-lock needs more round trips after its grant, during which its signal can abort.
+// candidates and entries in a store's queue do not pass on. If the store has a queue, the next request starts once the
+// head is in it. A period or a multi-lock needs more round trips after its grant, during which its signal can abort.
 //
 // While the head's requests time out, the first waiter with another timing asks beside it. If a longer `ttl` gets
 // answers, the head yields until those who wait by then are served, except in Workers and in a store's queue.

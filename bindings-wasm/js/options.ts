@@ -21,8 +21,8 @@ export interface LeaseOptions {
   grace?: number | undefined;
   /**
    * Called for each request to the store that fails, including those that are retried. Without it, a wait that keeps
-   * failing is reported once with `console.warn`. So is a refused renewal. All of a manager's waiters for the lock
-   * receive the failure, except in Cloudflare Workers.
+   * failing is reported once with `console.warn`. So is a refused renewal. A failure goes to the `onError` of each of
+   * the manager's waiters for that lock, except in Cloudflare Workers.
    */
   onError?: ((error: Error, context: ErrorContext) => void) | undefined;
 }
@@ -44,9 +44,9 @@ export interface LockOptions extends LeaseOptions {
    */
   signal?: AbortSignal | undefined;
   /**
-   * Does not wait for another holder: the lease is `null` if the lock is held. That means that the store refused, or
-   * that this manager has a valid lease. It does not queue or pause, but awaits the answer to a request that has only
-   * just asked.
+   * Does not wait for another holder: the lease is `null` if the store says that the lock is held, or this manager
+   * holds it. The request skips the manager's queue and its pause for other processes, but if an earlier request has
+   * only just asked the store, it awaits that answer first.
    */
   ifAvailable?: boolean | undefined;
   /** For `"shared"`, see `RequestOptions`. */
@@ -84,9 +84,9 @@ export interface PeriodBounds {
 /**
  * Limits how often a job runs on all machines together. Times are in milliseconds.
  *
- * The record is that of `tenure run --once-per`. One that is more than two periods ahead, and for `period` also more
- * than a year, is a `RangeError`. A request for it is retried for the longer of 30 s and `ttl`. After the job, neither
- * `signal` nor a lost lease ends those retries.
+ * The store records until when the job is done, as for `tenure run --once-per`. A record more than two periods ahead,
+ * and for `period` also more than a year, gives a `RangeError`. Requests for the record are retried for the longer of
+ * 30 s and `ttl`. After the job, neither `signal` nor a lost lease ends those retries.
  */
 export interface PeriodOptions {
   /** The lease is `null` if the job has succeeded in this period. Periods are whole seconds, from 1970 in UTC. */

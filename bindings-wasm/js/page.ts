@@ -1,8 +1,8 @@
 // Reports when the user leaves the page, and when it returns from the back-forward cache.
 //
-// At `pagehide`, a wait or campaign is withdrawn with whatever it holds, and so is a new one. Its promise stays
-// pending. At `pageshow` it starts again, in its manager's order but without its place in the store's queue. A held
-// lease continues unless it has expired.
+// At `pagehide`, a wait or campaign is withdrawn with whatever it holds, and a later one does not start. Its promise
+// stays pending. At `pageshow` it starts again, in its manager's order but without its place in the store's queue. A
+// held lease continues unless it has expired.
 //
 // A lock can still stay taken for one TTL: if a withdrawal overtakes its acquire, if the browser ends the page without
 // `pagehide`, if a job was still reading its period's record, or if the request was made in a worker.

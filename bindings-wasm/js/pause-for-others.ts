@@ -2,7 +2,10 @@ import { clock } from "./clock.js";
 import type { Driver } from "./driver.js";
 import type { Instant } from "./vocabulary.js";
 
-/** Leaves a lock free at intervals while it passes among local waiters, so that other processes get a turn (L13). */
+/**
+ * Leaves a lock free at intervals while it passes among local waiters, so that other processes get a turn (L13). A
+ * signal does not reveal its deadline, so a waiter can time out during the pause.
+ */
 export class PauseForOthers {
   #wasReleased = false;
   /** The first hand-off since the last pause. */

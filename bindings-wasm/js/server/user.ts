@@ -2,7 +2,7 @@ import { toValue } from "../arguments.js";
 
 /**
  * A user's ID, which must stay the same while a lock is held. With `value`, other pages see that in place of the
- * page's value. `null`, `undefined`, `false` and an empty ID refuse the request. Anything else, such as `true` or a
+ * page's value. `null`, `undefined`, `false` and an empty ID refuse the request. Any other type, such as `true` or a
  * number, gives status 500.
  */
 export type EndpointUser = string | { id: string; value?: string | undefined } | null | undefined | false;

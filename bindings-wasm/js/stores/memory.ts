@@ -27,9 +27,9 @@ export interface MemoryBackend {
  * Returns a new, empty store in memory, for tests. Managers and elections exclude each other only if they are given the
  * same one. It has readers, periods and elections, and follows fake timers.
  *
- * Requests, releases and wake-ups work while fake timers stand still. Skipping time without running them expires
- * leases, but not those acquired after their removal. Real time counts too, unless the package was loaded under fake
- * timers.
+ * Requests, releases and wake-ups work while fake timers stand still. Skipping time without running the timers expires
+ * leases. It does not affect leases acquired after real timers are restored. Real time counts too, unless the package
+ * was loaded under fake timers.
  */
 export function memory(): Store & Closable {
   const locks = new Map<string, MemoryLock>();

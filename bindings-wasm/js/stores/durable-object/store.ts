@@ -39,8 +39,8 @@ export interface ObjectBackend {
  *
  * A lock has at most 128 readers. A full semaphore costs three to six requests for each slot at first. Then its first
  * waiter polls twice a second, renews the queue, and reopens on average at most 8 watches in 30 s, with two requests
- * each. During an outage, it retries each slot. A cancelled waiter keeps an object active for up to 30 s, or that of a
- * held slot for 30 s for every 8 slots.
+ * each. During an outage, it retries each slot. A cancelled waiter keeps an object active for up to 30 s. For a slot
+ * that stays held, that limit is 30 s for every 8 slots of the semaphore.
  */
 export function durableObject(namespace: ObjectNamespace): Store & Closable {
   if (typeof namespace?.idFromName !== "function") {

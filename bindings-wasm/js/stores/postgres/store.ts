@@ -23,8 +23,9 @@ export interface PostgresStore extends Store {
 /**
  * Returns a store that keeps leases in a PostgreSQL table, through your `pg` Pool, anything with its `query`, or the
  * `sql` of postgres.js. The tables must exist: see `init`. The server's settings are checked before the first lock, and
- * a standby is refused. So are the `sql` of `sql.begin`, postgres.js with `transform.row`, and `pg` with `binary:
- * true`.
+ * a standby is refused.
+ *
+ * These clients are refused: the `sql` of `sql.begin`, postgres.js with `transform.row`, and `pg` with `binary: true`.
  */
 export function postgres(client: PostgresClient | PostgresJs, options: StoreOptions = {}): PostgresStore & Closable {
   const database = databaseOf(client);
