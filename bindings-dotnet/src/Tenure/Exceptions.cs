@@ -30,7 +30,7 @@ public sealed class AlreadyDoneException(string message, string? code = null) : 
 
 /// <summary>
 /// The job is not due, but may not have run in this period: its record comes from a later period, another schedule or an
-/// operator.
+/// operator. Log it as a warning.
 /// </summary>
 public sealed class JobSkippedException(string message, string? code = null) : TenureException(message, code);
 

@@ -61,8 +61,8 @@ public class Lease : IAsyncDisposable, IDisposable
     /// <remarks>
     /// Its callbacks, and those of linked tokens, run one after another on a thread of their own, even if the thread pool is
     /// starved. A release waits up to 5 s for them, so they should not block. Code after an await that it cancelled can run as
-    /// one of them, but usually still needs the pool. A callback's exception goes to
-    /// <see cref="TaskScheduler.UnobservedTaskException"/>.
+    /// one of them and delay the others, so await there instead of blocking. Usually such code still needs the pool. A callback's
+    /// exception goes to <see cref="TaskScheduler.UnobservedTaskException"/>.
     /// </remarks>
     public CancellationToken Stopping => stopping.Token;
 

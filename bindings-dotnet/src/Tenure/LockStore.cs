@@ -31,7 +31,10 @@ public sealed class LockStore : IAsyncDisposable, IDisposable
     internal StoreHandle Handle => Connection.Handle;
 
     /// <summary>Connects to a store, and refuses one whose settings are unsafe. Broken connections are reopened.</summary>
-    /// <param name="url">For example "rediss://:password@host", "postgres://user@host/database" or the path of a folder.</param>
+    /// <param name="url">
+    /// For example "rediss://:password@host", "postgres://user@host/database" or the path of a folder. For tests, also with
+    /// <c>AddTenure</c>, "memory://NAME" is one store for each name and process.
+    /// </param>
     /// <param name="cancellationToken">Cancels the wait for the connection.</param>
     public static Task<LockStore> ConnectAsync(string url, CancellationToken cancellationToken = default)
     {

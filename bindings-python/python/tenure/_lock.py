@@ -64,8 +64,8 @@ class Lock(BlockManager, Generic[L]):
     release or `asyncio.timeout`, give the inner lock a `timeout`.
 
     A block releases its own lease, in any thread and order. If a helper calls `__enter__` and
-    `__exit__` itself, as in a thread pool, give it a lease or a lock that no other block uses. On a
-    shared lock, such an exit releases the newest lease that the same object, generator, task or
+    `__exit__` itself, as in a thread pool, give it a lease or a lock that no other block uses.
+    Otherwise, such an exit releases the newest lease that the same object, generator, task or
     thread entered. If there is none, the release waits until every block it could mean has ended.
     """
 

@@ -151,7 +151,11 @@ class Store:
         return Lock(_per_call(target, name), settings, Lease)
 
     def rwlock(self, name: PerCall[Name], **options: Unpack[Options]) -> RwLock:
-        """Return a reader-writer lock, or raise `Unsupported` if the store has no shared mode."""
+        """Return a reader-writer lock, or raise `Unsupported` if the store has no shared mode.
+
+        `lock` and `multi_lock` exclude the same holders as its `write`. New readers wait behind
+        them too, once they have seen a reader hold the lock.
+        """
         settings = Settings(options)
 
         def target(name: Name, shared: bool) -> Target:
