@@ -38,7 +38,7 @@ impl<'t> PgXactLock<'t> {
     ///
     /// The token is committed on `store`'s connection. The transaction's session is then checked to
     /// be alive, which proves that the lock was held throughout and that later holders get higher
-    /// tokens.
+    /// tokens. A rollback of the transaction cannot undo the token.
     ///
     /// # Errors
     ///

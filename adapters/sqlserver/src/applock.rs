@@ -16,6 +16,8 @@ use crate::{address::Address, client::Connection, database::Database};
 /// Any client that locks the same [`AppLock`](tenure_dialects::sqlserver::AppLock) name in the same
 /// database contends for the lock. A lock has no TTL: all clones hold their locks in one session,
 /// and lose them together when it ends.
+///
+/// These locks cannot be listed, because the server does not keep their full names.
 #[derive(Clone, Debug)]
 pub struct SqlServerAppLockStore(SessionLockStore<Database>);
 

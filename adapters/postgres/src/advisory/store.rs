@@ -23,6 +23,8 @@ use crate::{address::Address, self_check::Checked, tables::delegate_tables};
 /// Uncontended locks share up to four connections. Waiting takes one more connection for each lock;
 /// this store's waiters for that lock are served in FIFO order. Each reader of a lock needs a
 /// connection of its own.
+///
+/// These locks cannot be listed, because the server does not keep their names.
 #[derive(Clone)]
 pub struct PostgresAdvisoryStore(Arc<Shared>);
 
