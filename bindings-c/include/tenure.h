@@ -468,6 +468,7 @@ typedef struct {
 
 // The state machine of one client for one lock. You allocate it; its contents are private. It
 // holds no pointers and needs no destructor, so it can be discarded after TENURE_EVENT_CLOSED.
+// A language with a moving garbage collector can keep it in managed memory.
 typedef struct {
     uint64_t opaque[72];
 } tenure_lease;

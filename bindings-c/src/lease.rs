@@ -11,6 +11,7 @@ use crate::{
 
 /// The state machine of one client for one lock. You allocate it; its contents are private. It
 /// holds no pointers and needs no destructor, so it can be discarded after TENURE_EVENT_CLOSED.
+/// A language with a moving garbage collector can keep it in managed memory.
 #[repr(C)]
 #[derive(Debug)]
 pub struct tenure_lease {
