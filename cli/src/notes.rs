@@ -101,13 +101,13 @@ of week, as in `30 6 * * mon-fri`. Or @hourly, @daily, @midnight,
 to the next.
 
 Sunday is 0 or 7. A day must match either day field if neither starts
-with *, and otherwise both. As in Kubernetes, ? means *, and 5/15 means
-every 15th value from 5. Seconds, years, L, W and # are refused.
+with * or ?, and otherwise both. As in Kubernetes, ? means *, and 5/15
+means every 15th value from 5. Seconds, years, L, W and # are refused.
 
 When clocks change, fixed times that are skipped fire once, at the
-change, and a repeated one only the first time. If the minute or the
-hour starts with * or is N/STEP, the schedule follows the clock, as in
-cron: a skipped time does not fire, and a repeated one fires twice.",
+change, and repeated ones fire only the first time. If the minute or
+the hour starts with * or is N/STEP, the schedule follows the clock, as
+in cron: a skipped time does not fire, and a repeated one fires twice.",
     ),
     (
         "Readers, limits and several locks",

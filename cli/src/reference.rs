@@ -172,8 +172,11 @@ fn take_repeated(own: &mut Vec<&Arg>, earlier: &[&Command]) -> String {
 fn describe_notes(command: &Command, earlier: &[&Command]) -> String {
     let notes = |command: &Command| command.get_after_long_help().map(ToString::to_string);
     let mut page = String::new();
-    if notes(command).is_none() || earlier.iter().any(|other| notes(other) == notes(command)) {
+    if notes(command).is_none() {
         return page;
+    }
+    if let Some(first) = earlier.iter().find(|other| notes(other) == notes(command)) {
+        return format!("See also {}.\n\n", link(first));
     }
     let name = full_name(command).split(' ').nth(1).unwrap();
     let mut omitted = IN_TABLES.to_vec();

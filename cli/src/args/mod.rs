@@ -87,8 +87,8 @@ pub(crate) enum Command {
     /// List the locks that are held
     ///
     /// Prints a row for each holder. The store is read page by page, so a large server is never blocked,
-    /// and a lock that changes hands meanwhile may be missing or appear twice. Exits 64 if the store
-    /// cannot list its locks.
+    /// and a lock that changes hands meanwhile may be missing. Any lock may appear twice. Exits 64 if
+    /// the store cannot list its locks.
     #[command(after_long_help = notes::text(notes::LIST))]
     List(List),
     /// Take a lock away from its holder

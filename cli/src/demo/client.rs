@@ -32,7 +32,7 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn new(who: Who) -> Result<Self, ConfigError> {
-        let config = LeaseConfig::builder().term(TTL).build()?;
+        let config = LeaseConfig::builder().ttl(TTL).build()?;
         let lease = Lease::new(config, who as u32);
         Ok(Self { who, paused: false, token: None, lease, alarm: None })
     }
