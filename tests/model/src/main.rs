@@ -76,7 +76,7 @@ fn options(mut args: impl Iterator<Item = String>) -> Option<Options> {
     Some(options)
 }
 
-/// Prints one result, in the format that `xtask/src/verification/explored.rs` parses.
+/// Prints one result.
 fn report(row: &Row, found: &SearchResult, passed: bool, took: Duration, options: &Options) {
     let SearchResult { states, depth, outcome, .. } = found;
     println!("{states:>12} {depth:>6} {:>8.1}  {}", took.as_secs_f64(), row.name);
