@@ -27,7 +27,7 @@ pub(crate) async fn main(args: args::Leader) -> Result<u8, Failure> {
         if leader.is_some() || json {
             tell(leader.as_ref())?;
         } else {
-            say(&format!("{name:?} has no leader"));
+            say(&format!("nobody leads {name:?}"));
         }
         return Ok(if leader.is_some() { 0 } else { exit::NOBODY });
     }

@@ -55,7 +55,7 @@ fn who_has_no_command_any_more_resigns_and_exits_with_its_code() {
     assert_eq!((first.line(), first.code()), ("led".to_owned(), 7));
     let none = home.output(["leader", "office"]);
     assert_eq!((none.status.code(), stdout(&none)), (Some(1), String::new()));
-    assert_eq!(stderr(&none), "tenure: \"office\" has no leader\n");
+    assert_eq!(stderr(&none), "tenure: nobody leads \"office\"\n");
     let missing = home.output(["elect", "office", "--", "/no/such/command"]);
     assert_eq!(missing.status.code(), Some(127));
 }
