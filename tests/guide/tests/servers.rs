@@ -59,6 +59,8 @@ mod readme {
     fn the_first_program_writes_with_the_current_token_only() -> anyhow::Result<()> {
         let server = redis::start(&[])?;
         let url = URL.get_or_init(|| url("redis", &[server.port()]));
+        // With a constant token, the second run would be stale.
+        main()?;
         main()?;
         assert_eq!(redis::cli(&server, &["GETSET", "report", "newer"])?, "your work");
 
