@@ -48,7 +48,7 @@ mod postgresql_from_rust {
 mod readme {
     use tenure::Fences as _;
 
-    use super::{FenceError, RedisStore, Token, redis, url};
+    use super::{FenceError, Token, redis, url};
 
     /// Replaces the program's address.
     static URL: std::sync::OnceLock<String> = std::sync::OnceLock::new();
@@ -65,7 +65,8 @@ mod readme {
         assert_eq!(redis::cli(&server, &["GETSET", "report", "newer"])?, "your work");
 
         tokio::runtime::Runtime::new()?.block_on(async {
-            anyhow::Ok(RedisStore::connect(url).await?.install(b"nightly", Token::MAX).await?)
+            let store = super::RedisStore::connect(url).await?;
+            anyhow::Ok(store.install(b"nightly", Token::MAX).await?)
         })?;
         assert!(matches!(main().unwrap_err().downcast_ref(), Some(FenceError::Stale(_))));
         assert_eq!(redis::cli(&server, &["GET", "report"])?, "newer");
