@@ -11,6 +11,7 @@ import pg from "pg";
 import postgresJs from "postgres";
 import { createClient } from "redis";
 import { LockManager, RedisFence, azureBlob, etcd, postgres, redis, redlock } from "tenure";
+import { list } from "tenure/admin";
 import { Election } from "tenure/election";
 
 import { quiet, sleep, until } from "./behaviour/helpers.mjs";
@@ -116,6 +117,24 @@ describe("a slow connect", { concurrency: true }, () => {
       sleep(5_500).then(() => links.forEach((link) => link.resume())),
     ]);
   });
+
+  const singleAttempts = {
+    "a try": async ([url]) => assert.ok(await take(url, "a", { ifAvailable: true })),
+    "a try on RedLock": async (urls) => assert.ok(await take(redlock(urls, quiet), "a", { ifAvailable: true })),
+    "a fence": ([url]) => assert.doesNotReject(new RedisFence(redis(url, quiet), "a").install(1n)),
+    "a list": async ([url]) => assert.ok((await list(redis(url, quiet)).next()).done),
+  };
+  for (const [name, call] of Object.entries(singleAttempts)) {
+    test(`that is replaced during the server check does not fail ${name}`, limit, async (t) => {
+      const start = async () => Object.assign(await linkTo(t, (await startRedis()).port), { holding: true });
+      const links = await Promise.all(Array.from({ length: name.includes("RedLock") ? 3 : 1 }, start));
+      await Promise.all([
+        call(links.map(({ host }) => `redis://${host}?connect_timeout=80`)),
+        // Only each link's first connection hangs.
+        ...links.map((link) => until(() => link.held.length > 0).then(() => (link.holding = false))),
+      ]);
+    });
+  }
 
   test("that hangs does not keep Redis from making another", limit, async (t) => {
     const { port } = await startRedis({ requirepass: "password" });

@@ -118,7 +118,10 @@ export class RedisServer {
       const connecting = this.#connect(name, timeout);
       const connection = "then" in connecting ? await connecting : connecting;
       if (checked && !connection.refusal && !this.#check.hasPassed(connection)) {
-        await this.#ensure(connection, name, timeout);
+        await this.#ensure(connection, name, timeout).catch((error: unknown) => {
+          // A replaced connection is retired, so its replacement is checked next.
+          if (!connection.isReplaced || timeout.signal.aborted) throw error;
+        });
         // A proxy may close the connection when it gets a query that it does not know.
         if (connection.retired && redirections < MAX_REDIRECTIONS) continue;
       }

@@ -40,6 +40,7 @@ export class RedisSocket implements Connection {
   connectTime = 0;
   /** Set once no more commands should be sent. */
   retired = false;
+  isReplaced = false;
   refusal: Answer | undefined;
 
   readonly #created = performance.now();

@@ -97,7 +97,11 @@ export class TcpTransport implements Transport {
   }
 
   #keep(node: Node, socket: RedisSocket): void {
-    for (const other of [node.socket, node.spare]) if (other !== socket) other?.destroy();
+    for (const other of [node.socket, node.spare]) {
+      if (!other || other === socket) continue;
+      other.isReplaced = true;
+      other.destroy();
+    }
     [node.socket, node.spare] = [socket, undefined];
   }
 

@@ -30,6 +30,8 @@ export interface Connection {
   readonly refusal?: Answer | undefined;
   /** Set once no more commands should be sent. */
   readonly retired?: boolean;
+  /** Set if it was closed because another connection to its server answered first. */
+  readonly isReplaced?: boolean;
   /** How long it took to open, in ms. */
   readonly connectTime?: number;
   /** The nodes to check instead of the connection itself, if it leads to a whole cluster. */
