@@ -64,7 +64,9 @@ pub(crate) fn run_with(names: &[&str]) -> Result<()> {
 pub(crate) fn check() -> Result<()> {
     let page = fs::read_to_string(root().join(PAGE))?;
     for name in PARTS.iter().map(|(name, _)| *name).chain(["fuzz", "model-deep", "mutants"]) {
-        for commit in figures::commits(&figures::read(name)?) {
+        let log = figures::read(name)?;
+        ensure!(figures::commits(&log).next().is_some(), "{name}.txt names no commit");
+        for commit in figures::commits(&log) {
             ensure!(page.contains(commit), "{PAGE} lacks {name}.txt's results, from {commit}");
         }
     }
