@@ -26,6 +26,13 @@ const SHARING_MEMBERS: [&str; 6] = [
     "tests/sim-sharing",
 ];
 
+/// Mutants are chosen at run time, so the core's `const fn`s and their callers lose that keyword.
+const NOT_CONST: [&str; 3] = [
+    "core/src",
+    "adapters/dialects/src/endpoint/mod.rs",
+    "adapters/dialects/src/redis/client/lock.rs",
+];
+
 /// The packages whose tests can kill a mutant.
 pub(super) const CORE: &str = "tenure-core";
 pub(super) const DIALECTS: &str = "tenure-dialects";
@@ -107,7 +114,7 @@ impl Copy {
                 .with_context(|| file.display().to_string())?;
             let here: Vec<_> = mutants.iter().copied().filter(|one| one.file == *file).collect();
             let mut text = weave(&text, &here)?;
-            if machines && file.starts_with("core/src") {
+            if machines && NOT_CONST.iter().any(|path| file.starts_with(path)) {
                 text = at_run_time(&text);
             }
             if file == Path::new("adapters/tokio/Cargo.toml") {
