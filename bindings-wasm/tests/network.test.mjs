@@ -136,6 +136,27 @@ describe("a slow connect", { concurrency: true }, () => {
     });
   }
 
+  for (const fault of ["hangs", "is reset"]) {
+    test(`that is replaced by one that ${fault} does not hide unsafe settings`, limit, async (t) => {
+      const { port } = await startRedis({ "maxmemory-policy": "allkeys-lru" });
+      const sockets = [];
+      const proxy = createServer((client) => {
+        const server = connect(port, "127.0.0.1").on("error", ignore);
+        // The first connection hangs at once. The second answers the query with which it replaces the first.
+        let answers = [0, 1][sockets.length / 2] ?? Infinity;
+        sockets.push(server, server.pipe(client).on("error", ignore));
+        client.on("data", (data) => {
+          if (data.includes("INFO")) answers--;
+          if (answers >= 0) server.write(data);
+          else if (fault === "is reset" && client !== sockets[1]) client.destroy();
+        });
+      });
+      await once(proxy.listen(0, "127.0.0.1"), "listening");
+      t.after(() => (proxy.close(), sockets.forEach((socket) => socket.destroy())));
+      await assert.rejects(take(`redis://127.0.0.1:${proxy.address().port}?connect_timeout=80`, "a"), /allkeys-lru/);
+    });
+  }
+
   test("that hangs does not keep Redis from making another", limit, async (t) => {
     const { port } = await startRedis({ requirepass: "password" });
     const link = Object.assign(await linkTo(t, port), { holding: true });

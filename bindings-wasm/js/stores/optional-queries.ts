@@ -25,8 +25,15 @@ export class OptionalQueries {
   /**
    * Returns the answer, or `undefined` if the query fails both before and after a `probe`, which is a lock's
    * request that changes nothing. Throws if that fails too. `send` throws for anything but an answer of the store.
+   * It also throws if the client itself ended a `send` (`wasAbandoned`), which says nothing about the gateway.
    */
-  async ask<T>(name: string, signal: AbortSignal, send: Send<T>, probe: Send<unknown>): Promise<T | undefined> {
+  async ask<T>(
+    name: string,
+    signal: AbortSignal,
+    send: Send<T>,
+    probe: Send<unknown>,
+    wasAbandoned?: () => boolean,
+  ): Promise<T | undefined> {
     if (this.#unsupported.has(name)) return undefined;
     const first = await this.#attempt(send, signal, 0);
     if (first !== undefined) return first;
@@ -34,8 +41,10 @@ export class OptionalQueries {
     await probe(signal);
     // A slow network gets more time.
     const second = await this.#attempt(send, signal, 4 * (performance.now() - start));
-    if (second === undefined) this.#unsupported.add(name);
-    return second;
+    if (second !== undefined) return second;
+    if (wasAbandoned?.()) throw timedOut("the store", false);
+    this.#unsupported.add(name);
+    return undefined;
   }
 
   async #attempt<T>(send: Send<T>, signal: AbortSignal, extra: number): Promise<T | undefined> {

@@ -235,11 +235,15 @@ export class RedisServer {
 
   /** Returns `undefined` if a gateway does not support the query. */
   #query(connection: Connection, name: string, query: string[], signal: AbortSignal): Promise<Answer | undefined> {
-    const send = async (signal: AbortSignal) =>
-      sendQuery(connection.retired ? await this.#connect(name, { signal }) : connection, query, signal);
+    const used: Connection[] = [];
+    const send = async (signal: AbortSignal) => {
+      const current = connection.retired ? await this.#connect(name, { signal }) : connection;
+      used.push(current);
+      return sendQuery(current, query, signal);
+    };
     const probe = (signal: AbortSignal) =>
       this.run("redis_lock", { name, request: { kind: "release", nonce: entropy() } }, { signal }, { checked: false });
-    return this.#queries.ask(query[0]!, signal, send, probe);
+    return this.#queries.ask(query[0]!, signal, send, probe, () => used.some(({ isReplaced }) => isReplaced));
   }
 
   /** After a query that is not supported, the remaining settings count as hidden. */
