@@ -5,7 +5,7 @@ use tenure_store::{ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TlsFi
 use tenure_support::{connecting, tls};
 use zookeeper_client::{Acls, Client, Connector, Error, SaslOptions};
 
-use crate::certificates::Certificates;
+use crate::{certificates::Certificates, spawner::on_tokio};
 
 /// How long a server may be silent before another one is tried: short enough to connect there in
 /// time, and to keep a lease. For a session of less than 10/3 s the client takes 2/5 of that.
@@ -150,8 +150,8 @@ impl Address {
         };
         let cluster = format!("{}{}", self.servers, self.chroot);
         match &self.tls {
-            Some(tls) => tls.connect(connector, &cluster).await,
-            None => connector.connect(&cluster).await,
+            Some(tls) => on_tokio(tls.connect(connector, &cluster)).await,
+            None => on_tokio(connector.connect(&cluster)).await,
         }
     }
 

@@ -18,6 +18,7 @@ mod resume;
 mod self_check;
 mod session;
 mod sessions;
+mod spawner;
 mod store;
 mod survey;
 mod upkeep;

@@ -24,6 +24,9 @@ const WRAPPER: &str = "bindings-c/client/tests/wrapper.cpp";
 const DAILY: &str = "bindings-c/client/examples/daily.c";
 const PROCESS: &str = "bindings-c/client/tests/process.c";
 
+/// ZooKeeper's default limit is below the longest grace period of the cases.
+const LONG_SESSIONS: &str = "maxSessionTimeout=60000";
+
 /// Returns the shared library's tests. The sanitisers see the C code, and the library's heap and leaks.
 pub(super) fn shared() -> Result<Vec<Test>> {
     let libraries = pkg_config(&["--libs", "tenure", "tenure-client"])?;
@@ -81,7 +84,22 @@ pub(super) fn on_more_stores() -> Result<()> {
         ("azurite", ""),
         ("cosmos", ""),
     ];
-    parallel::all(stores.map(|(server, variant)| on_server(&behaviour, server, variant)))
+    let tests = stores.map(|(server, variant)| on_server(&behaviour, server, variant));
+    let sasl = test("the core cases on zookeeper with SASL", move || with_sasl(&behaviour));
+    parallel::all(tests.into_iter().chain([sasl]))
+}
+
+/// The client library finds the mechanism in a list that the linker collects.
+fn with_sasl(behaviour: &Path) -> Result<()> {
+    let provider = "authProvider.sasl=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
+    let users = "Server { org.apache.zookeeper.server.auth.DigestLoginModule required \
+                 user_app=\"secret\"; };";
+    let server = zookeeper::ZooKeeper::with(&[LONG_SESSIONS, provider])
+        .file("jaas.conf", users)
+        .option("-Djava.security.auth.login.config=jaas.conf")
+        .start()?;
+    let url = format!("zookeeper://app:secret@127.0.0.1:{}?auth=sasl", server.port());
+    run_program(behaviour, &[&url])
 }
 
 /// Returns the tests that need only the file store.
@@ -118,8 +136,7 @@ fn on_server(behaviour: &Path, server: &'static str, variant: &'static str) -> T
     let behaviour = behaviour.to_owned();
     test(format!("the core cases on {server}{variant}"), move || {
         let (_server, url) = if server == "zookeeper" {
-            // Its default limit is below the longest grace period of the cases.
-            let started = zookeeper::start(&["maxSessionTimeout=60000"])?;
+            let started = zookeeper::start(&[LONG_SESSIONS])?;
             let url = tenure_servers::url(server, &[started.port()]);
             (started, url)
         } else {
