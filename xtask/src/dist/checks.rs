@@ -40,8 +40,8 @@ pub(crate) fn steps(report: &mut Report) {
         Err(error) => return report.step("dist: the command unpacks", || Err(error)),
     };
     report.step("dist: the wheel, without Rust", || wheel_passes_its_tests(&tenure));
-    let mut tests = command::without_stores("test");
-    tests.args(["--features=sqlite", "--test=integration"]).env("TENURE", &tenure);
+    let mut tests = command::without_stores(cargo_test(&["--test=integration"]));
+    tests.arg("--features=sqlite").env("TENURE", &tenure);
     report.tests("dist: the command's tests, on the static executable", &mut tests);
 }
 

@@ -51,16 +51,16 @@ pub(super) fn build(platform: Platform) -> Result<()> {
     archive.finish()
 }
 
-/// Returns a cargo command for a debug build of the command without the stores.
-pub(super) fn without_stores(subcommand: &str) -> Command {
-    let mut cargo = cargo([subcommand, "--locked", "--package", PACKAGE, "--no-default-features"]);
+/// Selects a debug build of the command without the stores.
+pub(super) fn without_stores(mut cargo: Command) -> Command {
+    cargo.args(["--package", PACKAGE, "--no-default-features"]);
     cargo.env("CARGO_TARGET_DIR", folders::build());
     cargo
 }
 
 /// Builds a command that can print the pages here. They do not depend on its features.
 fn build_for_this_machine() -> Result<PathBuf> {
-    run(&mut without_stores("build"))?;
+    run(&mut without_stores(cargo(["build", "--locked"])))?;
     Ok(folders::build().join("debug/tenure"))
 }
 
