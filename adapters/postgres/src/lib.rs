@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod acquire_limit;
 mod address;
 mod advisory;
 mod announced_pid;

@@ -2,6 +2,7 @@
 
 mod address;
 mod admin;
+mod admission;
 mod clock;
 mod credential_file;
 mod error;
@@ -27,6 +28,8 @@ mod url;
 
 pub use address::StoreAddress;
 pub use admin::{Admin, AdminFuture, BreakOutcome, Page};
+#[doc(hidden)]
+pub use admission::Admission;
 pub use clock::{Clock, SystemClock};
 pub use credential_file::{CredentialFile, expand_home};
 pub use error::{ConnectError, StoreError};

@@ -2,6 +2,8 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Input, Nonce};
 
+use crate::admission::Admission;
+
 /// The channel through which a store tells a driver that a lock may be free or a session has ended.
 ///
 /// A driver creates one for each lock that it works on. It is cheap to clone, and safe to use after
@@ -10,12 +12,13 @@ use tenure_core::{Input, Nonce};
 pub struct Notices {
     deliver: Arc<dyn Fn(Input) + Send + Sync>,
     grace_ms: u32,
+    admission: Admission,
 }
 
 impl Notices {
     /// Creates a channel that passes every notice to `deliver`, which must not block.
     pub fn new(deliver: impl Fn(Input) + Send + Sync + 'static) -> Self {
-        Self { deliver: Arc::new(deliver), grace_ms: 0 }
+        Self { deliver: Arc::new(deliver), grace_ms: 0, admission: Admission::default() }
     }
 
     /// Sets how long the holder's work may go on after [`session_lost`](Self::session_lost).
@@ -30,6 +33,20 @@ impl Notices {
     #[must_use]
     pub fn grace(&self) -> Duration {
         Duration::from_millis(self.grace_ms.into())
+    }
+
+    /// Sets where the store records that it holds the request back.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_admission(self, admission: Admission) -> Self {
+        Self { admission, ..self }
+    }
+
+    /// Returns where to record that the request is held back.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn admission(&self) -> &Admission {
+        &self.admission
     }
 
     /// Wakes the waiter, because the lock may be free.

@@ -71,6 +71,11 @@ impl Request {
         }
     }
 
+    /// Returns whether a store's admission control may hold it back in favour of renewals.
+    pub(crate) const fn needs_admission(&self) -> bool {
+        matches!(self, Self::Store(RequestKind::Acquire { .. }))
+    }
+
     pub(crate) const fn acquires_or_renews(&self) -> bool {
         matches!(
             self,
@@ -179,6 +184,13 @@ impl Response {
 /// Returns the error of a request that timed out.
 pub(crate) fn timed_out() -> StoreError {
     StoreError::unknown("it did not answer in time")
+}
+
+/// Returns the error of a request that timed out in the store's admission queue.
+pub(crate) fn held_back() -> StoreError {
+    let text = "overloaded: requests arrive faster than the server answers them; send fewer at \
+                once, or use a longer timeout";
+    StoreError::not_sent(text).with_kind(ErrorKind::Overloaded)
 }
 
 /// Returns the error of a request that was not sent, because its store is closed.

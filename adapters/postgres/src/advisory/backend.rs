@@ -17,16 +17,13 @@ use tenure_support::{
     sql::{Datum, PrunedBatch, Rows, Tables, of_trouble, unknown_state},
     timeouts,
 };
-use tokio::{
-    sync::{Semaphore, SemaphorePermit},
-    time::{Instant, timeout},
-};
+use tokio::time::{Instant, timeout};
 
 use super::{
     gates::Gates,
     pool::{Attempt, Holding, LockConnection, Mode, PendingAttempt, Pool},
 };
-use crate::errors::overloaded;
+use crate::acquire_limit::AcquireLimit;
 
 /// The most non-blocking acquires in flight. Renewals share their sessions, and a renewal that times
 /// out behind them ends every lock of its session.
@@ -37,12 +34,12 @@ const MAX_TRIES: usize = 64;
 pub(super) struct Backend {
     pool: Arc<Pool>,
     gates: Gates,
-    tries: Semaphore,
+    tries: AcquireLimit,
 }
 
 impl Backend {
     pub(super) fn new(pool: Arc<Pool>) -> Self {
-        Self { pool, gates: Gates::default(), tries: Semaphore::new(MAX_TRIES) }
+        Self { pool, gates: Gates::default(), tries: AcquireLimit::new(MAX_TRIES) }
     }
 
     pub(super) async fn execute(&self, call: Call<'_>, shared: bool) -> Result<Reply, StoreError> {
@@ -110,7 +107,7 @@ impl Backend {
         mode: Mode,
     ) -> Result<Reply, StoreError> {
         let _permit = match mode {
-            Mode::Try => Some(self.admit(call.time_left).await?),
+            Mode::Try => Some(self.tries.admit(call, self).await?),
             Mode::Wait => None,
         };
         let Some(checkout) = pending.checkout(mode, call.notices.grace(), call.time_left).await?
@@ -213,19 +210,6 @@ impl Backend {
         operation: (C, Step<'a, C::Reply>),
     ) -> Result<C::Reply, StoreError> {
         self.pool.any_session().await?.connection.session.converse(operation).await
-    }
-
-    /// Waits until one more non-blocking acquire may be sent, for most of `time_left`.
-    async fn admit(&self, time_left: Option<Duration>) -> Result<SemaphorePermit<'_>, StoreError> {
-        if let Ok(permit) = self.tries.try_acquire() {
-            return Ok(permit);
-        }
-        let limit = time_left.unwrap_or(timeouts::DEFAULT).mul_f32(0.75);
-        timeout(limit, self.tries.acquire())
-            .await
-            .ok()
-            .and_then(Result::ok)
-            .ok_or_else(|| overloaded(self))
     }
 
     fn undone(&self, why: &str) -> StoreError {

@@ -22,10 +22,9 @@ use tenure_support::{
     sql::{LeaseBackend, PrunedBatch, Rows, Tables, admin::break_outcome},
     timeouts,
 };
-use tokio::{sync::Semaphore, time::timeout};
 
 use super::connection::{Connection, LeaseConnector, Waiter};
-use crate::{errors::overloaded, self_check::TokenCounter};
+use crate::{acquire_limit::AcquireLimit, self_check::TokenCounter};
 
 /// The most shared acquires in flight. Each takes a commit of its own, and renewals queue behind them
 /// on the same connection.
@@ -34,7 +33,7 @@ const MAX_JOINS: usize = 4;
 /// The lease table of one schema.
 pub(super) struct Backend {
     scheduler: Arc<Scheduler<LeaseConnector>>,
-    joins: Semaphore,
+    joins: AcquireLimit,
     pub(super) counter: TokenCounter,
 }
 
@@ -42,7 +41,7 @@ impl Backend {
     pub(super) fn new(connector: LeaseConnector, first: Connection, counter: TokenCounter) -> Self {
         let scheduler = Scheduler::new(connector);
         scheduler.connection().set(first);
-        Self { scheduler: Arc::new(scheduler), joins: Semaphore::new(MAX_JOINS), counter }
+        Self { scheduler: Arc::new(scheduler), joins: AcquireLimit::new(MAX_JOINS), counter }
     }
 
     /// Runs an operation that no state machine waits for.
@@ -82,8 +81,7 @@ impl Backend {
     ) -> Result<C::Reply, StoreError> {
         let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);
         let _permit = if let RequestKind::Acquire { .. } = call.request {
-            let permit = timeout(time_left.mul_f32(0.75), self.joins.acquire()).await;
-            Some(permit.map_err(|_| overloaded(self))?)
+            Some(self.joins.admit(&call, self).await?)
         } else {
             None
         };

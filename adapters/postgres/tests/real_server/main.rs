@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
 mod admin;
+mod admission;
 mod advisory;
 mod batches;
 mod connecting;

@@ -4,7 +4,7 @@ use std::{collections::VecDeque, time::Duration};
 
 use foldhash::HashSet;
 use tenure_core::{Reply, RequestKind};
-use tenure_store::{LockName, StoreError};
+use tenure_store::{Admission, LockName, StoreError};
 use tokio::{sync::oneshot, time::Instant};
 
 use super::{
@@ -45,6 +45,7 @@ pub(super) struct Pending {
     pub(super) deadline: Instant,
     /// This is the release of a lease that is not known to be held, so its acquire may be queued.
     pub(super) cancels: bool,
+    pub(super) admission: Admission,
     pub(super) reply: oneshot::Sender<Result<Reply, StoreError>>,
 }
 
@@ -159,6 +160,7 @@ impl Queue {
                 }
                 load += load_of(term);
             }
+            pending.admission.admit();
             members.push(pending);
         }
         if queue.is_empty() {

@@ -8,7 +8,7 @@ use std::{
 use futures_util::future::{Either, join_all, select};
 use tenure_core::{Failure, Reply, RequestKind};
 use tenure_store::{
-    Call, ErrorKind, LockName, Renewal, Renewals, Renewing, StoreError, Unanswered,
+    Admission, Call, ErrorKind, Renewal, Renewals, Renewing, StoreError, Unanswered,
 };
 use tokio::{
     runtime::Handle,
@@ -55,6 +55,13 @@ struct State {
     overdue: Option<Instant>,
 }
 
+/// What a request's caller passes along with it.
+#[derive(Clone, Copy)]
+struct Caller<'a> {
+    time_left: Duration,
+    admission: &'a Admission,
+}
+
 enum Route {
     Direct,
     Queued(oneshot::Receiver<Outcome>),
@@ -80,19 +87,20 @@ impl<C: Connector<Connection: LeaseConnection>> Scheduler<C> {
     ///
     /// The connection's error, or one of the kind [`ErrorKind::Overloaded`].
     pub async fn execute(&self, call: Call<'_>) -> Outcome {
-        self.send(call.lock, call.request, call.time_left.unwrap_or(timeouts::DEFAULT)).await
+        let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);
+        let caller = Caller { time_left, admission: call.notices.admission() };
+        self.send(Request { lock: call.lock, kind: call.request }, caller).await
     }
 
-    async fn send(&self, lock: &LockName, kind: RequestKind, time_left: Duration) -> Outcome {
-        let request = Request { lock, kind };
-        match self.route(request, time_left) {
-            Route::Direct => self.0.send_direct(request, time_left).await,
+    async fn send(&self, request: Request<'_>, caller: Caller<'_>) -> Outcome {
+        match self.route(request, caller) {
+            Route::Direct => self.0.send_direct(request, caller.time_left).await,
             Route::Queued(reply) => self.0.received(reply).await,
-            Route::Refused(refusal) => Err(self.0.refusal(refusal, kind)),
+            Route::Refused(refusal) => Err(self.0.refusal(refusal, request.kind)),
         }
     }
 
-    fn route(&self, request: Request<'_>, time_left: Duration) -> Route {
+    fn route(&self, request: Request<'_>, caller: Caller<'_>) -> Route {
         let (now, operation) = (Instant::now(), Operation::of(request.kind));
         let mut state = locked(&self.0.state);
         state.capacity.sweep(now);
@@ -110,7 +118,7 @@ impl<C: Connector<Connection: LeaseConnection>> Scheduler<C> {
             state.direct += 1;
             return Route::Direct;
         };
-        let reply = self.0.enqueue(&mut state, operation, request, cancels, time_left, now);
+        let reply = self.0.enqueue(&mut state, operation, request, cancels, caller, now);
         drop(state);
         self.start_draining();
         Route::Queued(reply)
@@ -134,13 +142,14 @@ impl<C: Connector<Connection: LeaseConnection>> Renewals for Scheduler<C> {
             kind: RequestKind::Renew { nonce, term },
         };
         Box::pin(async move {
+            let caller = Caller { time_left, admission: &Admission::default() };
             if let [only] = renewals {
-                return vec![self.send(only.lock, request(only).kind, time_left).await];
+                return vec![self.send(request(only), caller).await];
             }
             let replies: Vec<_> = {
                 let (now, mut state) = (Instant::now(), locked(&self.0.state));
                 let enqueue = |request| {
-                    self.0.enqueue(&mut state, Operation::Renew, request, false, time_left, now)
+                    self.0.enqueue(&mut state, Operation::Renew, request, false, caller, now)
                 };
                 renewals.iter().map(request).map(enqueue).collect()
             };
@@ -175,14 +184,17 @@ impl<C: Connector<Connection: LeaseConnection>> Shared<C> {
         operation: Operation,
         Request { lock, kind }: Request<'_>,
         cancels: bool,
-        time_left: Duration,
+        caller: Caller<'_>,
         now: Instant,
     ) -> oneshot::Receiver<Outcome> {
+        let admission = caller.admission.clone();
+        admission.hold_back();
+
         // Keeps the arithmetic on instants from overflowing.
-        let time_left = time_left.min(Duration::from_secs(86_400));
+        let time_left = caller.time_left.min(Duration::from_secs(86_400));
         let (reply, receiver) = oneshot::channel();
         let (lock, deadline) = (lock.clone(), now + time_left);
-        let pending = Pending { lock, kind, time_left, deadline, cancels, reply };
+        let pending = Pending { lock, kind, time_left, deadline, cancels, admission, reply };
         state.queue.push(Lane { operation, alone: false }, pending);
         let overdue = now + reply_timeout(time_left);
         if state.overdue.is_some_and(|known| overdue < known) {

@@ -4,7 +4,7 @@ use std::{
 };
 
 use tenure_core::{Instant, OpId, RequestKind};
-use tenure_store::StoreError;
+use tenure_store::{Admission, StoreError};
 
 use crate::{
     local_queue::Epoch,
@@ -24,6 +24,7 @@ pub(super) struct Entry {
     /// How long to wait for the response if the caller's timeout came first. The release may
     /// overtake the request, and then only this response reveals a grant to undo (S7).
     pub(super) listen_until: Option<Instant>,
+    pub(super) admission: Admission,
     /// `None` for a renewal that is sent in a batch.
     pub(super) future: Option<ResponseFuture>,
 }
@@ -54,6 +55,10 @@ impl InFlight {
         self.0
             .iter()
             .any(|entry| matches!(entry.request, Request::Store(RequestKind::Renew { .. })))
+    }
+
+    pub(super) fn latest_acquire(&self) -> Option<&Entry> {
+        self.0.iter().rfind(|entry| entry.request.needs_admission())
     }
 
     pub(super) fn first_timeout(&self) -> Option<Instant> {

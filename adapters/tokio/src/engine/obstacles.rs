@@ -26,7 +26,9 @@ impl Engine {
             let listen_until = entry.listen_until.filter(|until| *until > now);
             // A request that the caller's timeout cut short must not hide an overload.
             if listen_until.is_none() || !self.last_error().is_some_and(is_overload) {
-                self.note_failure(now, &entry, request::timed_out());
+                let is_held_back = entry.admission.is_held_back();
+                let error = if is_held_back { request::held_back() } else { request::timed_out() };
+                self.note_failure(now, &entry, error);
             }
             if let Some(respond_by) = listen_until {
                 self.in_flight.add(Entry { respond_by, ..entry });
@@ -60,11 +62,24 @@ impl Engine {
         }
     }
 
+    /// Lets the process's waiters see whether the acquire in flight has been sent. Their timeouts can
+    /// end before the request's.
+    pub(super) fn share_admission(&mut self) {
+        let Some(entry) = self.in_flight.latest_acquire() else { return };
+        let is_wanted = self.is_sharing() || entry.admission.is_held_back();
+        if self.has_ended() || !is_wanted {
+            return;
+        }
+
+        let began = entry.epoch;
+        let admission = entry.admission.clone();
+        self.outcomes().asked(began, admission);
+    }
+
     /// Tells the other waiters of the process of a reply.
     pub(super) fn share_reply(&mut self, now: Instant, entry: &Entry, response: &Response) {
         let refusal = response.contended();
-        let is_sharing = self.history.as_ref().is_some_and(|it| it.outcomes.is_some());
-        if !(is_sharing || refusal.is_some()) || !self.asks_store(entry) {
+        if !(self.is_sharing() || refusal.is_some()) || !self.asks_store(entry) {
             return;
         }
         self.outcomes().replied(&self.context, &entry.request, entry.epoch, refusal);
@@ -105,6 +120,10 @@ impl Engine {
         self.token.is_none()
             && (raises || entry.request.acquires_or_renews())
             && self.waiter().is_none_or(|it| it.is_active())
+    }
+
+    fn is_sharing(&self) -> bool {
+        self.history.as_ref().is_some_and(|it| it.outcomes.is_some())
     }
 
     /// Returns the process's outcomes for the lock.

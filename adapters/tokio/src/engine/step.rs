@@ -3,7 +3,7 @@
 use std::{future::ready, task::Context, time::Duration};
 
 use tenure_core::{Input, Instant, OpId, Reply, RequestKind};
-use tenure_store::{ErrorKind, StoreError};
+use tenure_store::{Admission, ErrorKind, StoreError};
 
 use super::{DueRenewal, Engine, Inbox, Phase, Step, in_flight::Entry, metrics, telemetry};
 use crate::{
@@ -55,6 +55,7 @@ impl Engine {
                 cx.waker().wake_by_ref();
             }
         }
+        self.share_admission();
         self.wake_detach();
         self.announce_end();
         step
@@ -94,6 +95,8 @@ impl Engine {
     fn entry(&self, now: Instant, op: OpId, request: Request, respond_by: Instant) -> Entry {
         let full_timeout = request.full_timeout(self.context.config.attempt_timeout());
         let listen_until = full_timeout.and_then(|timeout| now.checked_add(timeout));
+        let admission =
+            if request.needs_admission() { Admission::tracked() } else { Admission::default() };
         Entry {
             op,
             request,
@@ -101,6 +104,7 @@ impl Engine {
             epoch: Epoch::current(),
             respond_by,
             listen_until,
+            admission,
             future: None,
         }
     }
@@ -128,7 +132,8 @@ impl Engine {
         {
             *batch = Some(DueRenewal { op, nonce: *nonce, term: *term, time_left });
         } else {
-            let send = entry.request.send(&self.context, inbox.notices(), time_left);
+            let notices = inbox.notices().with_admission(entry.admission.clone());
+            let send = entry.request.send(&self.context, notices, time_left);
             entry.future = Some(match self.waiter() {
                 Some(waiter) => waiter.pace(&entry.request, send),
                 None => send,

@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use tenure_core::Access;
-use tenure_store::StoreError;
+use tenure_store::{Admission, StoreError};
 use tenure_support::locked;
 
 use super::registry::{Key, Registered, Registry};
@@ -56,12 +56,23 @@ struct State {
     failing_nodes: u16,
     /// Rises at each failure.
     failures: u64,
+    /// When the latest acquire was passed to the store.
+    asked_at: Epoch,
+    /// Whether the store has held that request back.
+    admission: Admission,
 }
 
 impl Outcomes {
     pub(crate) fn of(lock: &LockContext) -> Self {
         let key = Key::new(lock.parent().unwrap_or(lock), Access::Exclusive);
         Self(OUTCOMES.open(key, Mutex::default))
+    }
+
+    /// Records an acquire that the store has had since `began`, and has not answered yet.
+    pub(crate) fn asked(&self, began: Epoch, admission: Admission) {
+        let state = &mut *locked(&self.0);
+        state.asked_at = began;
+        state.admission = admission;
     }
 
     /// Records a reply. A refusal shows that the lock was held at some time after it was `sent`.
@@ -132,6 +143,14 @@ impl Outcomes {
         state.failure.clone().map(Err).or_else(|| holder.map(Ok))
     }
 
+    /// Returns an overload if the latest acquire `since` a call has not left the store's admission queue.
+    /// A short wait there is normal, so this only explains a wait that has ended without another obstacle.
+    pub(crate) fn held_back(&self, since: Epoch) -> Option<Obstacle> {
+        let state = locked(&self.0);
+        let is_held_back = state.asked_at >= since && state.admission.is_held_back();
+        is_held_back.then(|| Err(request::held_back()))
+    }
+
     /// Like [`obstacle`](Self::obstacle), for a cancelled call, which had no deadline by which to ask. If it has
     /// queued, an answer from before the call counts too.
     pub(crate) fn last_obstacle(&self, since: Epoch) -> Option<Obstacle> {
@@ -139,7 +158,8 @@ impl Outcomes {
             return None;
         }
         let has_queued = locked(&self.0).queued_at >= since;
-        self.obstacle(if has_queued { Epoch::default() } else { since })
+        let since = if has_queued { Epoch::default() } else { since };
+        self.obstacle(since).or_else(|| self.held_back(since))
     }
 }
 

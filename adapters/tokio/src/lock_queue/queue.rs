@@ -16,7 +16,7 @@ use crate::{
     engine::Report,
     error::AcquireError,
     local_queue::{
-        Epoch, Outcomes,
+        Epoch, Obstacle, Outcomes,
         holders::{self, Release, Releases},
         timeout_error,
     },
@@ -225,15 +225,22 @@ impl Queue {
                 && self.waiters.first().is_some_and(|it| it.since == caller.since);
             match used {
                 Used::Half => is_urgent |= doubts || !matches!(obstacle, Some(Ok(_))),
-                Used::All => {
-                    if obstacle.is_none() {
-                        caller.notify(&Err(request::timed_out()));
-                    }
-                    self.fail(&caller, timeout_error(obstacle));
-                }
+                Used::All => self.time_out(&caller, obstacle),
             }
         }
         is_urgent
+    }
+
+    /// Ends a wait. If it has met no obstacle, the caller is told why its request has no reply.
+    fn time_out(&mut self, caller: &Caller, mut obstacle: Option<Obstacle>) {
+        if obstacle.is_none() {
+            // The attempt may have begun before this call.
+            let held_back = self.outcomes.held_back(Epoch::default());
+            let cause = held_back.unwrap_or_else(|| Err(request::timed_out()));
+            caller.notify(&cause);
+            obstacle = Some(cause);
+        }
+        self.fail(caller, timeout_error(obstacle));
     }
 
     /// Starts an attempt if one is due, and otherwise returns when it will be.

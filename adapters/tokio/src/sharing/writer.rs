@@ -10,9 +10,8 @@ use crate::{
     error::AcquireError,
     guard::Guard,
     identify::identify,
-    local_queue::{Epoch, Mode, Outcomes, correct},
+    local_queue::{Epoch, Mode, Outcomes, correct, timeout_error},
     lock_queue::Acquire,
-    request,
 };
 
 /// The pauses between a writer's checks for readers.
@@ -35,9 +34,9 @@ pub(super) async fn acquire(
     // A request that blocks in the store is never refused, so one that does not block goes first.
     let blocks = lock.config.waiting() == Waiting::Block && !time_left.is_zero();
     let outcomes = blocks.then(|| (Outcomes::of(lock), Epoch::begin()));
-    if blocks {
+    if let Some((outcomes, since)) = &outcomes {
         let tried = timeout(time_left, lease::acquire(lock, Wait::Once)).await;
-        if let Ok(guard) = tried.map_err(|_| AcquireError::Failed(request::timed_out()))? {
+        if let Ok(guard) = tried.map_err(|_| timeout_error(outcomes.held_back(*since)))? {
             return Ok(guard);
         }
     }

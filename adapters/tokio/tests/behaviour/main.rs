@@ -7,6 +7,7 @@
 )]
 
 mod acquire;
+mod admission;
 mod background;
 mod blocking;
 mod closing;
