@@ -1,4 +1,5 @@
-//! The README's test command as an ordinary user runs it: under umask 002, without root or sudo.
+//! The README's test command as an ordinary user runs it: under umask 002, with 256 open files, and
+//! without root or sudo.
 
 use std::{fs, path::Path, process::Command};
 
@@ -16,7 +17,12 @@ pub(crate) fn quick_tests() -> Result<()> {
     let mut setpriv = if is_root { as_nobody(home.path())? } else { command("setpriv") };
     setpriv.env_remove(SHARED_BUILD);
     // Without new privileges, sudo fails.
-    run(setpriv.args(["--no-new-privs", "sh", "-c", "umask 002 && cargo xtask test"]))
+    run(setpriv.args([
+        "--no-new-privs",
+        "sh",
+        "-c",
+        "umask 002 && ulimit -Sn 256 && cargo xtask test",
+    ]))
 }
 
 /// Returns `setpriv` for `nobody`. That user may be unable to read root's folders, so `home` gets copies

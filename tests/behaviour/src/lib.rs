@@ -3,6 +3,7 @@
 mod case;
 mod cases;
 mod ground;
+mod open_files;
 mod other_process;
 mod rig;
 mod subject;

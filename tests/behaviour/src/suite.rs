@@ -12,7 +12,7 @@ use crate::{
     case::{Case, Need},
     cases::MODULES,
     ground::Ground,
-    other_process,
+    open_files, other_process,
     rig::Rig,
     subject::Subject,
 };
@@ -22,6 +22,9 @@ const LIMIT: Duration = Duration::from_secs(600);
 
 /// The default number of concurrent cases. They mostly wait for a TTL to pass.
 const CONCURRENCY: usize = 20;
+
+/// The open files that a case needs on average, for its runtime and its connections, with a margin.
+const FILES_PER_CASE: usize = 48;
 
 /// The number of concurrent cases on shared servers that are not made for crowds. On a busy machine,
 /// more would queue for so long that renewals time out.
@@ -36,6 +39,7 @@ static OWN_SERVERS: Semaphore = Semaphore::const_new(4);
 /// Runs the cases that apply to each subject, and takes the arguments of `cargo test`.
 ///
 /// Call it first in `main`: some cases start the program again as a second lock holder.
+/// It raises a low limit of open files, or else runs fewer cases at once.
 #[must_use]
 pub fn run(subjects: &[Subject]) -> ExitCode {
     if let Some(outcome) = other_process::hold(subjects) {
@@ -51,8 +55,10 @@ pub fn run(subjects: &[Subject]) -> ExitCode {
             }));
         }
     }
+
+    let files = open_files::reserve(CONCURRENCY * FILES_PER_CASE);
     let mut arguments = Arguments::from_args();
-    arguments.test_threads.get_or_insert(CONCURRENCY);
+    arguments.test_threads.get_or_insert((files / FILES_PER_CASE).max(1));
     libtest_mimic::run(&arguments, trials).exit_code()
 }
 

@@ -42,14 +42,16 @@ pub(crate) fn quick_selection(windows: bool) -> Vec<String> {
     packages.chain(["--no-default-features".into(), features.into()]).collect()
 }
 
-/// Builds the workspace, and runs the tests of [`QUICK_PACKAGES`].
+/// Builds the workspace, and runs the tests of [`QUICK_PACKAGES`] and the behaviour suite without servers.
 pub(crate) fn quick_steps(report: &mut Report, strict: bool) {
     let Some(binaries) = build(report) else { return };
     let mut queues = Queues::default();
-    binaries
-        .iter()
-        .filter(|binary| is_quick(binary))
-        .for_each(|binary| rust_tests::add(&mut queues, binary));
+    for binary in &binaries {
+        rust_tests::add_quick_behaviour(&mut queues, binary);
+        if is_quick(binary) {
+            rust_tests::add(&mut queues, binary);
+        }
+    }
     remove_logs();
     let finished = schedule::run(report, queues, &[], Options::default());
     let timed_out = flaky::report(report, finished, if strict { 0 } else { flaky::LIMIT });

@@ -38,6 +38,19 @@ pub(super) fn add(queues: &mut Queues, binary: &Binary) {
     }
 }
 
+/// If `binary` is the behaviour suite, adds its cases on the stores that need no server. The CI tier
+/// runs them too, but not under the quick tests' limit of open files.
+pub(super) fn add_quick_behaviour(queues: &mut Queues, binary: &Binary) {
+    if binary.package != BEHAVIOUR_SUITE || !binary.is_integration {
+        return;
+    }
+    for store in ["file", "memory"] {
+        let mut job = job(binary, false).select([&format!("{store}::"), "--skip", LOAD_CASE]);
+        job.name += &format!(", on {store}");
+        queues.waiting.push(job);
+    }
+}
+
 /// Adds the tests of `binary` whose names contain `text`.
 pub(super) fn add_matching(queues: &mut Queues, binary: &Binary, text: &str) -> Result<()> {
     let list = output(test_command(binary).args(["--list", text]))?;
