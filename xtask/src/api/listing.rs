@@ -7,7 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::signature::{elements, function, path, tagged, text, ty};
+use super::{
+    aliases,
+    signature::{elements, function, path, tagged, text, ty},
+};
 
 /// The auto traits that callers rely on.
 const AUTO_TRAITS: [&str; 3] = ["Send", "Sync", "Unpin"];
@@ -19,26 +22,7 @@ pub(super) fn of<'j>(json: &'j Value, crates: &'j Crates) -> BTreeSet<String> {
     let mut listing = Listing { json, crates, lines: BTreeSet::new() };
     let root = listing.get(&json["root"]);
     listing.members(&root["inner"]["module"]["items"], "");
-    // A signature shows a type by its own name, even if the crate exports it under another.
-    for id in elements(&root["inner"]["module"]["items"]) {
-        let import = &listing.get(id)["inner"]["use"];
-        let own = text(&import["source"]).rsplit("::").next().unwrap_or_default();
-        let exported = text(&import["name"]);
-        if own != exported {
-            let lines = listing.lines.iter().map(|line| renamed(line, own, exported));
-            listing.lines.extend(lines.collect::<Vec<_>>());
-        }
-    }
-    listing.lines
-}
-
-fn renamed(line: &str, from: &str, to: &str) -> String {
-    let is_separator = |c: char| !c.is_alphanumeric() && c != '_';
-    let rename = |piece: &str| {
-        let is_it = piece.trim_end_matches(is_separator) == from;
-        if is_it { piece.replacen(from, to, 1) } else { piece.to_owned() }
-    };
-    line.split_inclusive(is_separator).map(rename).collect()
+    listing.lines.iter().flat_map(|line| aliases::spellings(line)).collect()
 }
 
 struct Listing<'j> {

@@ -1,7 +1,11 @@
 //! Checks that the public Rust API still contains everything that was released.
 
+mod aliases;
 mod listing;
 mod signature;
+#[cfg(test)]
+#[cfg(unix)]
+mod tests;
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -13,9 +17,20 @@ use crate::{
     shell::{cargo, root, run, target},
 };
 
+const RUSTDOC: &str = "xtask/rustdoc-unstable.sh";
+
+/// What a listing is for. A release promises only its documented items, but a hidden item or an alias
+/// is enough to keep that promise.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Record,
+    Check,
+}
+
 /// Fails if rustdoc warns, or if a line of a release's listings is missing from the current ones.
 pub(crate) fn is_compatible() -> Result<()> {
-    let (crates, mut missing) = (document()?, Vec::new());
+    let crates = document(Purpose::Check)?;
+    let mut missing = Vec::new();
     for release in releases::all()? {
         let listings = releases::folder(&release).join("rust");
         // A release may have added nothing.
@@ -37,7 +52,7 @@ pub(crate) fn is_compatible() -> Result<()> {
 
 /// Writes one file for each crate into `folder`, with one line for each public item.
 pub(crate) fn record(folder: &Path) -> Result<()> {
-    let crates = document()?;
+    let crates = document(Purpose::Record)?;
     fs::create_dir_all(folder)?;
     for name in crates.keys() {
         let lines: String = list(&crates, name)?.into_iter().map(|line| line + "\n").collect();
@@ -46,13 +61,27 @@ pub(crate) fn record(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-fn document() -> Result<Crates> {
+impl Purpose {
+    fn rustdoc_flags(self) -> String {
+        let hidden = if self == Self::Check { " --document-hidden-items" } else { "" };
+        format!("-D warnings -Zunstable-options --output-format=json{hidden}")
+    }
+
+    fn prepare(self, mut crates: Crates) -> Crates {
+        if self == Self::Check {
+            aliases::annotate(&mut crates);
+        }
+        crates
+    }
+}
+
+fn document(purpose: Purpose) -> Result<Crates> {
     let mut doc = cargo(["doc", "--workspace", "--lib", "--all-features", "--no-deps", "--locked"]);
     // An example brings in the features that the tests enable, so clippy's build is reused.
     doc.args(["--example", "nightly"]);
-    doc.env("RUSTDOC", root().join("xtask/rustdoc-unstable.sh"));
-    run(doc.env("RUSTDOCFLAGS", "-D warnings -Zunstable-options --output-format=json"))?;
-    read(&target().join("doc"))
+    doc.env("RUSTDOC", root().join(RUSTDOC));
+    run(doc.env("RUSTDOCFLAGS", purpose.rustdoc_flags()))?;
+    Ok(purpose.prepare(read(&target().join("doc"))?))
 }
 
 /// Reads the rustdoc JSON of every published library.

@@ -1,0 +1,104 @@
+//! The check on two small crates, through the real rustdoc.
+
+use super::*;
+use crate::shell::command;
+
+const RELEASED: &str = "
+    pub mod sql {
+        pub struct Trouble;
+        pub struct Sight { pub cause: Trouble }
+        pub trait Look { fn look(&self) -> Result<Sight, Trouble>; }
+        impl Look for Trouble { fn look(&self) -> Result<Sight, Trouble> { Err(Trouble) } }
+        impl Trouble { pub fn code(&self) {} }
+        pub fn of_trouble(_: Trouble) {}
+        pub const TERM: u8 = 1;
+    }
+    pub mod other { pub struct Error; }";
+
+const RELEASED_USER: &str = "
+    pub use base::sql::Sight;
+    pub fn explain(_: base::sql::Trouble) {}";
+
+const RENAMED: &str = "
+    pub mod sql {
+        mod error { pub struct Error; }
+        pub use error::Error;
+        pub struct Observation { pub cause: Error }
+        pub trait Observe { fn look(&self) -> Result<Observation, Error>; }
+        impl Observe for Error { fn look(&self) -> Result<Observation, Error> { Err(Error) } }
+        impl Error { pub fn code(&self) {} }
+        #[doc(hidden)] pub use Error as Trouble;
+        #[doc(hidden)] pub use self::{Observation as Sight, Observe as Look};
+        #[doc(hidden)] pub fn of_trouble(_: Error) {}
+        #[doc(hidden)] pub const TERM: u8 = 1;
+    }
+    pub mod other { pub struct Error; }";
+
+const RENAMED_USER: &str = "
+    #[doc(hidden)] pub use base::sql::Sight;
+    pub fn explain(_: base::sql::Error) {}";
+
+/// Lists the crate `base`, and the crate `user` that depends on it.
+fn lines(base: &str, user: &str, purpose: Purpose) -> BTreeSet<String> {
+    let folder = tempfile::tempdir().unwrap();
+    let mut crates = Crates::new();
+    for (name, source) in [("base", base), ("user", user)] {
+        let file = folder.path().join(name).with_extension("rs");
+        fs::write(&file, source).unwrap();
+
+        let mut rustc = command("rustc");
+        rustc.arg("--emit=metadata");
+        let mut rustdoc = command(root().join(RUSTDOC));
+        rustdoc.args(purpose.rustdoc_flags().split(' '));
+        for mut tool in [rustc, rustdoc] {
+            tool.args([
+                "--edition=2024",
+                "--crate-type=lib",
+                "--extern=base",
+                "-L.",
+                "--out-dir=.",
+            ]);
+            run(tool.arg(&file).current_dir(&folder)).unwrap();
+        }
+
+        let json = fs::read(file.with_extension("json")).unwrap();
+        crates.insert(name.into(), serde_json::from_slice(&json).unwrap());
+    }
+    let crates = purpose.prepare(crates);
+    crates.keys().flat_map(|name| list(&crates, name).unwrap()).collect()
+}
+
+fn missing(base: &str, user: &str) -> Vec<String> {
+    let released = lines(RELEASED, RELEASED_USER, Purpose::Record);
+    released.difference(&lines(base, user, Purpose::Check)).cloned().collect()
+}
+
+#[test]
+fn hidden_old_names_keep_a_release() {
+    assert_eq!(missing(RENAMED, RENAMED_USER), [""; 0]);
+}
+
+#[test]
+fn a_private_old_name_does_not() {
+    let base = RENAMED.replace("pub use Error as", "#[allow(unused)] pub(crate) use Error as");
+    assert!(missing(&base, RENAMED_USER).contains(&"sql::Trouble: struct".into()));
+}
+
+#[test]
+fn a_renamed_type_must_keep_its_methods() {
+    let base = RENAMED.replace("pub fn code(&self) {}", "");
+    assert_eq!(missing(&base, RENAMED_USER), ["sql::Trouble::code: fn(&Self)"]);
+}
+
+#[test]
+fn another_type_with_the_new_name_is_a_change() {
+    let user = RENAMED_USER.replace("sql::Error", "other::Error");
+    assert_eq!(missing(RENAMED, &user), ["explain: fn(Trouble)"]);
+}
+
+#[test]
+fn a_release_records_no_hidden_name() {
+    let recorded = lines(RENAMED, RENAMED_USER, Purpose::Record);
+    assert!(recorded.contains("explain: fn(Error)"));
+    assert!(!recorded.iter().any(|line| line.contains("rouble")), "{recorded:?}");
+}
