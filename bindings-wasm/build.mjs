@@ -1,17 +1,21 @@
 // Builds dist/ from the folder in which `cargo xtask wasm` has put the modules and their glue:
-// node build.mjs FOLDER MODULE…
+// node build.mjs NODE_MODULES FOLDER MODULE…
 import { execFile } from "node:child_process";
 import { copyFile, mkdir, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { argv, execPath } from "node:process";
+import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 import { assertServes, bindingsType, factory } from "./bindgen/glue.mjs";
 import { declarations } from "./bindgen/types.mjs";
 
-const [folder, modules] = [resolve(argv[2]), argv.slice(3)];
+const nodeModules = resolve(argv[2]);
+const folder = resolve(argv[3]);
+const modules = argv.slice(4);
 const read = (name) => readFile(join(folder, name), "utf8");
-process.chdir(import.meta.dirname);
+// Debian 12 has Node 18, which lacks `import.meta.dirname`.
+process.chdir(fileURLToPath(new URL(".", import.meta.url)));
 
 /** The text of a file that provides the module `name` when it is imported. `load` evaluates to the compiled module. */
 const provider = (name, imports, load) => `import { createBindings } from "../glue/${name}.js";
@@ -47,8 +51,9 @@ for (const name of modules) {
 }
 
 async function compile(project) {
+  const tsc = join(nodeModules, "typescript/bin/tsc");
   try {
-    await promisify(execFile)(execPath, ["node_modules/typescript/bin/tsc", "--project", project]);
+    await promisify(execFile)(execPath, [tsc, "--project", project, "--typeRoots", join(nodeModules, "@types")]);
   } catch ({ stdout, stderr }) {
     throw new Error(`${project} does not compile:\n${stdout}${stderr}`);
   }

@@ -5,7 +5,9 @@ use std::{env, fs, path::PathBuf};
 use anyhow::{Result, bail};
 
 use crate::{
-    api, bench, docs, invariants, links, linters, lite, mutants, portable_command,
+    api, bench, docs,
+    install_table::missing_tools,
+    invariants, links, linters, lite, mutants, portable_command,
     report::Report,
     sabotage,
     setup::{CARGO_DENY, CARGO_HACK},
@@ -55,6 +57,9 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: the places of the mutants", sabotage::finds_every_place);
     report.step("check: the store mutants match their sources", store_mutants::match_their_sources);
     report.step("check: no file names a path of this machine", no_local_paths);
+    if cfg!(unix) {
+        report.step("check: the build commands name their missing tools", missing_tools::are_named);
+    }
     linters::steps(report);
 }
 

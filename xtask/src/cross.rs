@@ -1,6 +1,6 @@
 //! The crates without `std`, built for targets that have none.
 
-use std::{fs, path::Path, process::Command};
+use std::{env, fs, path::Path, process::Command};
 
 use anyhow::Result;
 
@@ -12,7 +12,9 @@ use crate::{
 /// The linker of Debian's compiler: a symbolic link, which may dangle.
 const LINKER: &str = "/usr/bin/rust-lld";
 
-pub(crate) const TARGETS: [&str; 2] = ["thumbv7m-none-eabi", "wasm32-unknown-unknown"];
+const WASM: &str = "wasm32-unknown-unknown";
+
+pub(crate) const TARGETS: [&str; 2] = ["thumbv7m-none-eabi", WASM];
 pub(crate) const CRATES: [&str; 6] =
     ["-p", "tenure-core", "-p", "tenure-dialects", "-p", "tenure-embassy"];
 
@@ -26,15 +28,18 @@ pub(crate) enum Compiler {
 }
 
 impl Compiler {
-    /// rustup's if it has the targets; there may be no rustup, or no network for it.
+    /// Returns the compiler in use if it has all [`TARGETS`], and otherwise Debian's.
     pub(crate) fn find() -> Self {
-        let list = command("rustup").args(["target", "list", "--installed"]).output();
-        let list = list.map(|list| String::from_utf8_lossy(&list.stdout).into_owned());
-        if list.is_ok_and(|list| TARGETS.iter().all(|target| list.contains(target))) {
-            Self::Rustup
-        } else {
-            Self::Distribution
-        }
+        if TARGETS.into_iter().all(has_target) { Self::Rustup } else { Self::Distribution }
+    }
+
+    /// Like [`find`](Self::find), for WebAssembly alone.
+    pub(crate) fn for_wasm() -> Self {
+        if has_target(WASM) { Self::Rustup } else { Self::Distribution }
+    }
+
+    pub(crate) fn is_installed(self) -> bool {
+        self == Self::Rustup || distribution_has_compiler()
     }
 
     pub(crate) fn cargo(self) -> Command {
@@ -58,7 +63,7 @@ impl Compiler {
 
 /// Whether some compiler can build for the targets.
 pub(crate) fn is_installed() -> bool {
-    Compiler::find() == Compiler::Rustup || distribution_has_compiler()
+    Compiler::find().is_installed()
 }
 
 /// Adds the targets with rustup. If that fails, returns the Debian packages to install instead.
@@ -74,6 +79,13 @@ pub(crate) fn add_targets() -> Vec<&'static str> {
 pub(crate) fn missing_linker() -> Option<String> {
     let package = fs::read_link(LINKER).ok().filter(|_| !is_installed())?;
     Some(package.file_name()?.to_str()?.to_owned())
+}
+
+/// Asks the compiler in use, because it may not be one of rustup's.
+fn has_target(target: &str) -> bool {
+    let mut rustc = command(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
+    let printed = rustc.args(["--print=target-libdir", "--target", target]).output();
+    printed.is_ok_and(|it| Path::new(String::from_utf8_lossy(&it.stdout).trim()).is_dir())
 }
 
 /// Whether the distribution's compiler, its linker and the source of its `core` are installed.

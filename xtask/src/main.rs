@@ -4,6 +4,7 @@ mod api;
 mod behaviour;
 mod bench;
 mod bindings;
+mod build_tools;
 mod c;
 mod chaos;
 mod check;
@@ -23,6 +24,7 @@ mod figures;
 mod firmware;
 mod fuzz;
 mod fuzz_log;
+mod install_table;
 mod interop;
 mod invariants;
 mod jobs;
@@ -62,6 +64,13 @@ use std::{env, process::ExitCode};
 const USAGE: &str = "\
 cargo xtask COMMAND
 
+Building; each names the build tools that it is missing, and needs no `setup`
+  c install PREFIX [--features STORES] [--debug] [--no-client]
+                          install the C client and the sans-IO C library
+  dotnet pack [--features STORES] [--debug]
+                          build the NuGet packages for this machine into target/nuget
+  wasm pack               build the npm package into target/wasm
+
 Test tiers
   test                    the quick tests; needs only Rust
   test PART               one store (file, memory, redis, postgres, mysql, sqlserver, etcd,
@@ -74,8 +83,8 @@ Test tiers
                           run those tests N times, K jobs at once, to find races
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, embedded,
                           load, store-mutants, interop, chaos, crowd, elections, failover, network,
-                          command, compat, package, wheel, forks, examples, lite, c, dotnet, go,
-                          drivers, dist, portability
+                          command, compat, package, install, wheel, forks, examples, lite, c,
+                          dotnet, go, drivers, dist, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`. `dist` is for
@@ -134,14 +143,9 @@ Single steps
   c [PART]                test the C libraries as CI does; or only `examples` (with the client's
                           tests), `hostile N` (N random call sequences), or the long suite's
                           `installed [--debug]` or `sanitisers`
-  c install PREFIX [--features STORES] [--debug] [--no-client]
-                          install the C client and the sans-IO C library
   c firmware              build the C firmware with CMake, measure it, and run it in QEMU
   c wasm                  build the sans-IO C library as a WebAssembly module
-  dotnet pack [--features STORES] [--debug]
-                          build the NuGet packages for this machine into target/nuget
   wasm [--docs]           build, pack and test the npm package; --docs then builds the manual
-  wasm pack               only build the npm package, into target/wasm
   site                    build and test only the page that demonstrates fencing
 
 Other

@@ -7,7 +7,8 @@ use anyhow::{Context as _, Result};
 use crate::{
     behaviour, bench, bindings, c, chaos, check, ci, compat,
     cross::{self, Compiler},
-    crowd, determinism, dist, drivers, elections, examples, failover, firmware, fuzz, interop,
+    crowd, determinism, dist, drivers, elections, examples, failover, firmware, fuzz,
+    install_table, interop,
     languages::go,
     lite, model, network, ordinary_user, package, portability, proof, python, readme,
     report::{self, Report},
@@ -154,7 +155,7 @@ pub(crate) fn ci(args: &[&str]) -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 27] = [
+const LONG: [(&str, Steps); 28] = [
     ("quick", |report, _| report.step("quick: as an ordinary user", ordinary_user::quick_tests)),
     ("ci", |report, length| {
         let options = ci::Options { strict: true, ..ci::Options::default() };
@@ -185,6 +186,7 @@ const LONG: [(&str, Steps); 27] = [
     ("command", |report, _| command(report)),
     ("compat", |report, _| compat::steps(report)),
     ("package", |report, _| package::steps(report)),
+    ("install", |report, _| install_table::steps(report)),
     ("wheel", |report, _| python::install_steps(report)),
     ("forks", |report, _| python::fork_steps(report)),
     ("examples", |report, _| examples::steps(report)),
@@ -225,7 +227,7 @@ fn setup_for(part: &str) -> Option<&str> {
         "quick" => None,
         "protocol" => Some("proof"),
         "ci" | "embedded" | "failover" | "network" | "dist" | "portability" | "dotnet" | "go"
-        | "drivers" | "lite" => Some(part),
+        | "drivers" | "lite" | "install" => Some(part),
         _ => Some("long"),
     }
 }

@@ -11,6 +11,7 @@ use anyhow::{Result, anyhow};
 use tenure_servers::{etcd, redis};
 
 use crate::{
+    build_tools::{self, C_COMPILER, NODE, NPM, WASM_OPT, WASM_TARGET},
     cross::Compiler,
     jobs::{Harness, Job, Queues, virtual_time},
     report::Report,
@@ -58,9 +59,10 @@ const TRACES: &str = "wasm/traces.json";
 /// The page that shows a pause with and without a fence.
 pub(crate) const PAGE: &str = "site/index.html";
 
-/// Builds the package without testing it, and prints the path of its tarball.
+/// Builds the package with nothing that only its tests need, and prints the path of its tarball.
 pub(crate) fn pack() -> Result<()> {
-    package()?;
+    build_tools::require(&[C_COMPILER, NODE, NPM, WASM_OPT, WASM_TARGET])?;
+    build_tarball(&setup::install_typescript()?)?;
     println!("{}", target().join(TARBALL).display());
     Ok(())
 }
@@ -132,13 +134,11 @@ fn traces() -> Result<()> {
     run(command(target().join("debug/examples/traces")).arg(target().join(TRACES)))
 }
 
+/// Builds the package, and installs it for its tests.
 pub(crate) fn package() -> Result<()> {
     setup::npm(&folder())?;
-    compile()?;
-    let built = target().join("wasm");
-    MODULES.iter().try_for_each(|name| bind(name))?;
-    run(command("node").arg(folder().join("build.mjs")).arg(&built).args(MODULES))?;
-    run(command("npm").current_dir(folder()).arg("pack").arg("--pack-destination").arg(&built))?;
+    build_tarball(&folder().join("node_modules"))?;
+
     let mut install = command("npm");
     install.current_dir(folder().join("tests"));
     install.args(["install", "--no-save", "--no-package-lock", "--offline", "--no-audit"]);
@@ -151,6 +151,28 @@ pub(crate) fn page() -> Result<()> {
     let mut tsc = command("node");
     run(tsc.current_dir(folder()).args(["node_modules/typescript/bin/tsc", "-p", "site"]))?;
     run(command("node").arg(folder().join("site/build.mjs")).arg(target().join(PAGE)))
+}
+
+/// Builds [`TARBALL`] with the TypeScript compiler in `node_modules`.
+fn build_tarball(node_modules: &Path) -> Result<()> {
+    compile()?;
+    let built = target().join("wasm");
+    MODULES.iter().try_for_each(|name| bind(name))?;
+    let mut node = command("node");
+    run(node.arg(folder().join("build.mjs")).arg(node_modules).arg(&built).args(MODULES))?;
+
+    // The README installs `*.tgz`, which must not match an earlier version.
+    for entry in fs::read_dir(&built)? {
+        let file = entry?.path();
+        if file.extension().is_some_and(|extension| extension == "tgz") {
+            fs::remove_file(file)?;
+        }
+    }
+    let mut npm = command("npm");
+    run(npm
+        .current_dir(folder())
+        .args(["pack", "--loglevel=warn", "--pack-destination"])
+        .arg(built))
 }
 
 /// Compiles the modules, and the tool that generates their glue.
@@ -173,12 +195,13 @@ fn compile_bindgen() -> Result<()> {
 
 fn compile_module(name: &str) -> Result<()> {
     let features = if name == "tenure" { "full" } else { name };
-    let mut cargo = Compiler::find().cargo();
+    let compiler = Compiler::for_wasm();
+    let mut cargo = compiler.cargo();
     cargo.args(["--package", "tenure-wasm", "--target", "wasm32-unknown-unknown", "--locked"]);
     cargo.args(["--profile", "wasm", "--no-default-features", "--features", features]);
     let rustflags = format!("target.wasm32-unknown-unknown.rustflags = {RUSTFLAGS:?}");
     cargo.args(["--config", &rustflags, "--config", KEEP_NAMES]);
-    if Compiler::find() == Compiler::Distribution {
+    if compiler == Compiler::Distribution {
         cargo.arg("-Zbuild-std=core,alloc");
     }
     run(cargo.env("CARGO_TARGET_DIR", target().join("cross")))?;

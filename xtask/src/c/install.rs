@@ -17,7 +17,10 @@ use super::{
     format::Format,
     library::{CLIENT, Library, SANS_IO},
 };
-use crate::shell::{cargo, run, run_build, selection, target};
+use crate::{
+    build_tools::{self, ARCHIVER, C_COMPILER, OPENSSL, Tool},
+    shell::{cargo, run, run_build, selection, target},
+};
 
 /// What a program must link besides a static library: the output of `--print native-static-libs`.
 pub(super) const STATIC: &str = "-lgcc_s -lutil -lrt -lpthread -lm -ldl -lc";
@@ -29,41 +32,69 @@ pub(super) enum Profile {
     Release,
 }
 
-/// Installs below `prefix` what the command-line `options` select: by default, both libraries.
+/// What the command line selects: by default, both libraries, with the default stores.
+pub(crate) struct Options<'a> {
+    profile: Profile,
+    has_client: bool,
+    features: Option<&'a str>,
+}
+
+/// Runs `cargo xtask c install`.
 pub(super) fn with_options(prefix: &Path, options: &[&str]) -> Result<()> {
-    let (profile, client, features) = parse(options)?;
-    SANS_IO.install(prefix, profile, &[])?;
-    if client {
-        CLIENT.install(prefix, profile, &features)?;
+    let options = Options::parse(options)?;
+    build_tools::require(&options.tools())?;
+
+    SANS_IO.install(prefix, options.profile, &[])?;
+    if options.has_client {
+        client(prefix, &options)?;
     }
     Ok(())
 }
 
-/// Like [`with_options`], for the client alone.
-/// Returns the cargo options for its features.
-pub(crate) fn client<'a>(prefix: &Path, options: &[&'a str]) -> Result<Vec<&'a str>> {
-    let (profile, client, features) = parse(options)?;
-    ensure!(client, "this needs the client: leave out --no-client");
-    CLIENT.install(prefix, profile, &features)?;
-    Ok(features)
+/// Installs only the client.
+pub(crate) fn client(prefix: &Path, options: &Options<'_>) -> Result<()> {
+    ensure!(options.has_client, "this needs the client: leave out --no-client");
+    CLIENT.install(prefix, options.profile, &options.cargo_features())
 }
 
-/// Returns the profile, whether the client is wanted, and the cargo options for its features.
-fn parse<'a>(mut options: &[&'a str]) -> Result<(Profile, bool, Vec<&'a str>)> {
-    let (mut profile, mut client, mut features) = (Profile::Release, true, Vec::new());
-    while let [option, rest @ ..] = options {
-        options = rest;
-        match (*option, rest) {
-            ("--debug", _) => profile = Profile::Debug,
-            ("--no-client", _) => client = false,
-            ("--features", [list, rest @ ..]) => {
-                features = vec!["--no-default-features", "--features", *list];
-                options = rest;
+impl<'a> Options<'a> {
+    pub(crate) fn parse(mut arguments: &[&'a str]) -> Result<Self> {
+        let mut options = Self { profile: Profile::Release, has_client: true, features: None };
+        while let [option, rest @ ..] = arguments {
+            arguments = rest;
+            match (*option, rest) {
+                ("--debug", _) => options.profile = Profile::Debug,
+                ("--no-client", _) => options.has_client = false,
+                ("--features", [list, rest @ ..]) => {
+                    options.features = Some(list);
+                    arguments = rest;
+                }
+                _ => {
+                    bail!("invalid option `{option}`: use --debug, --no-client or --features LIST")
+                }
             }
-            _ => bail!("invalid option `{option}`: use --debug, --no-client or --features LIST"),
         }
+        Ok(options)
     }
-    Ok((profile, client, features))
+
+    /// Returns what the build needs besides Rust.
+    pub(crate) fn tools(&self) -> Vec<Tool> {
+        let mut tools = vec![C_COMPILER];
+        if self.has_client {
+            // TLS and SQLite have C code.
+            tools.push(ARCHIVER);
+            if self.features.is_some_and(|list| list.contains("sqlserver")) {
+                tools.push(OPENSSL);
+            }
+        }
+        tools
+    }
+
+    /// Returns the cargo options for the client's features.
+    pub(crate) fn cargo_features(&self) -> Vec<&'a str> {
+        self.features
+            .map_or_else(Vec::new, |list| vec!["--no-default-features", "--features", list])
+    }
 }
 
 /// Installs the shared library that cargo builds for the client's tests. In a suite that has run the

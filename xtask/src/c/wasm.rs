@@ -13,7 +13,7 @@ pub(crate) const TARGET: &str = "wasm32-unknown-unknown";
 
 /// Builds the module, and returns its [`path`].
 pub(crate) fn build() -> Result<PathBuf> {
-    let mut cargo = Compiler::find().subcommand("rustc");
+    let mut cargo = Compiler::for_wasm().subcommand("rustc");
     cargo.args(["--package", "tenure-c", "--lib", "--crate-type=cdylib", "--no-default-features"]);
     cargo.args(["--target", TARGET, "--profile", "wasm", "--locked"]);
     run(cargo.env("CARGO_TARGET_DIR", target().join("cross")))?;

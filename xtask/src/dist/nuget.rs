@@ -1,7 +1,6 @@
 //! The NuGet packages, which contain the C client for each platform.
 
 use std::{
-    env::consts::ARCH,
     fs::{self, File},
     path::Path,
 };
@@ -15,6 +14,7 @@ use super::{
     platform::{KNOWN, Platform, System},
 };
 use crate::{
+    build_tools,
     c::{install, library::CLIENT},
     languages::dotnet,
     report::Report,
@@ -39,7 +39,10 @@ pub(super) fn build() -> Result<()> {
 
 /// Runs `cargo xtask dotnet pack`. The `options` are those of `cargo xtask c install`.
 pub(crate) fn pack(options: &[&str]) -> Result<()> {
-    pack_for_this_machine(&target().join("nuget"), options)
+    let folder = target().join("nuget");
+    pack_for_this_machine(&folder, options)?;
+    println!("{}", folder.display());
+    Ok(())
 }
 
 /// Runs the long suite's part `dotnet`.
@@ -52,13 +55,17 @@ pub(crate) fn install_step(report: &mut Report) {
 }
 
 fn pack_for_this_machine(folder: &Path, options: &[&str]) -> Result<()> {
-    let platform = Platform::named(&format!("{ARCH}-unknown-linux-gnu"))
-        .ok()
-        .filter(|platform| platform.runs_here())
-        .context("this needs 64-bit Linux; see TenureRuntimes in bindings-dotnet/README.md")?;
+    let platform = Platform::unix_host().context(
+        "this needs 64-bit Linux or macOS; see TenureRuntimes in bindings-dotnet/README.md",
+    )?;
+    let options = install::Options::parse(options)?;
+    let mut tools = options.tools();
+    tools.push(build_tools::DOTNET);
+    build_tools::require(&tools)?;
+
     let (prefix, runtimes) = (tempdir()?, tempdir()?);
-    let features = install::client(prefix.path(), options)?;
-    add_runtime(runtimes.path(), platform, prefix.path(), &features)?;
+    install::client(prefix.path(), &options)?;
+    add_runtime(runtimes.path(), platform, prefix.path(), &options.cargo_features())?;
     dotnet::pack(runtimes.path(), folder)
 }
 

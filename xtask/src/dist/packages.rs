@@ -44,7 +44,7 @@ pub(super) fn crates() -> Result<()> {
 }
 
 pub(super) fn npm() -> Result<()> {
-    wasm::package()?;
+    wasm::pack()?;
     copy(&target().join(wasm::TARBALL))
 }
 

@@ -42,6 +42,13 @@ impl Platform {
         })
     }
 
+    /// Returns this machine's platform, if it is a known Linux or macOS.
+    pub(super) fn unix_host() -> Option<Self> {
+        KNOWN
+            .into_iter()
+            .find(|it| it.runs_here() && matches!(it.system, System::Glibc | System::MacOs))
+    }
+
     pub(super) fn triple(self) -> String {
         let rest = match self.system {
             System::Musl => "unknown-linux-musl",

@@ -16,6 +16,19 @@ use crate::{
 const SOURCE: &str = "bindings-dotnet";
 const PLACE: Workplace = Workplace("dotnet");
 
+/// With these variables, the SDK sends its makers no requests, creates no certificate and needs no ICU.
+pub(crate) const SETTINGS: [(&str, &str); 5] = [
+    ("DOTNET_CLI_TELEMETRY_OPTOUT", "true"),
+    ("DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE", "true"),
+    ("DOTNET_GENERATE_ASPNET_CERTIFICATE", "false"),
+    ("DOTNET_NOLOGO", "true"),
+    ("DOTNET_SYSTEM_GLOBALIZATION_INVARIANT", "true"),
+];
+
+/// A `global.json` that prefers SDK 8 to later ones. The analyser refers to the SDK's own compiler,
+/// which must not need a later .NET than the analyser does.
+const PREFER_SDK_8: &str = r#"{ "sdk": { "version": "8.0.100", "rollForward": "major" } }"#;
+
 const MISSING_AWAIT: &str =
     "class Slip { void Run(Tenure.DistributedLock job) { using (job.AcquireAsync()) { } } }";
 
@@ -92,7 +105,11 @@ fn of_the_solution(subcommand: &str) -> Result<Command> {
 
 fn of_project(subcommand: &str, folder: &Path) -> Result<Command> {
     let mut dotnet = dotnet()?;
-    dotnet.arg(subcommand).arg(folder).args(["--disable-build-servers", "--artifacts-path"]);
+    fs::write(PLACE.path("global.json"), PREFER_SDK_8)?;
+    dotnet.current_dir(PLACE.path(""));
+
+    dotnet.arg(subcommand).arg(root().join(folder));
+    dotnet.args(["--disable-build-servers", "--artifacts-path"]);
     dotnet.arg(PLACE.path("artifacts"));
     Ok(dotnet)
 }
@@ -108,13 +125,6 @@ fn built(name: &str) -> Result<Command> {
 fn dotnet() -> Result<Command> {
     let (mut dotnet, home) = (PLACE.command(setup::DOTNET.program()?), PLACE.path("home"));
     fs::create_dir_all(&home)?;
-    dotnet.env("DOTNET_CLI_HOME", home).env("DOTNET_GENERATE_ASPNET_CERTIFICATE", "false");
-    let switches = [
-        "DOTNET_CLI_TELEMETRY_OPTOUT",
-        "DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE",
-        "DOTNET_NOLOGO",
-        "DOTNET_SYSTEM_GLOBALIZATION_INVARIANT",
-    ];
-    dotnet.envs(switches.map(|name| (name, "true")));
+    dotnet.env("DOTNET_CLI_HOME", home).envs(SETTINGS);
     Ok(dotnet)
 }

@@ -100,7 +100,7 @@ fn static_executable() -> Result<()> {
         readme.lines().find(|line| line.starts_with("go build") && line.contains("-static"));
     let recipe = recipe.context("the README has no static build")?;
     let (outside, prefix) = (new_module()?, PLACE.emptied("static")?);
-    c::install::client(&prefix, &[])?;
+    c::install::client(&prefix, &c::install::Options::parse(&[])?)?;
     let mut build = in_module(Path::new("sh"));
     build.args(["-c", &recipe.replacen("go", "\"$0\"", 1)]).arg(setup::GO.program()?);
     // Go's cache would keep what pkg-config said about the other prefix.

@@ -2,5 +2,5 @@
 
 pub(crate) mod dotnet;
 pub(crate) mod go;
-mod newcomer;
+pub(crate) mod newcomer;
 mod workplace;

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Returns the first code block in `language` of the README in `folder`.
-pub(super) fn example(folder: &str, language: &str) -> Result<String> {
+pub(crate) fn example(folder: &str, language: &str) -> Result<String> {
     let readme = fs::read_to_string(root().join(folder).join("README.md"))?;
     let (_, rest) = readme.split_once(&format!("```{language}\n")).context("no example")?;
     Ok(rest.split("```").next().unwrap_or_default().to_owned())
@@ -23,29 +23,37 @@ pub(super) fn example(folder: &str, language: &str) -> Result<String> {
 
 /// Checks that the example, which takes a store's URL, waits for a job that holds "nightly".
 pub(super) fn waits_for_the_command(example: impl Fn() -> Result<Command>) -> Result<()> {
-    shell::build(&["tenure"])?;
     let (folder, (_server, redis)) = (tempfile::tempdir()?, servers::start("redis")?);
     for url in [folder.path().join("locks").display().to_string(), redis] {
-        // A run without the job shows how long the example takes on this machine.
-        let started = report::now();
-        shell::run(example()?.arg(&url))?;
-        let hold_time = 3 * started.elapsed();
-
-        let mut job = command(target().join("debug/tenure"));
-        job.args(["run", "--store", &url, "nightly", "--", "sh", "-c", "echo $TENURE_TOKEN; cat"]);
-        let mut job = job.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-        let mut first = String::new();
-        BufReader::new(job.stdout.as_mut().context("no output")?).read_line(&mut first)?;
-
-        let mut waiter = example()?.arg(&url).stdout(Stdio::piped()).spawn()?;
-        thread::sleep(hold_time);
-        let waited = waiter.try_wait()?.is_none();
-        // This closes the job's input, which ends it.
-        let (job, output) = (job.wait()?, waiter.wait_with_output()?);
-        let said = String::from_utf8(output.stdout)?;
-        ensure!(waited && job.success() && output.status.success(), "on {url}: {said}");
-        let second = said.split_whitespace().last().context("the example printed no token")?;
-        ensure!(second.parse::<u64>()? > first.trim().parse()?, "token {second} after {first}");
+        waits_on(&url, example()?.arg(&url))?;
     }
+    Ok(())
+}
+
+/// Checks that `example` waits for a job that holds "nightly" at `url`, and prints a higher token.
+pub(crate) fn waits_on(url: &str, example: &mut Command) -> Result<()> {
+    shell::build(&["tenure"])?;
+    // A run without the job shows how long the example takes on this machine.
+    let started = report::now();
+    shell::run(example)?;
+    let hold_time = 3 * started.elapsed();
+
+    let mut job = command(target().join("debug/tenure"));
+    job.args(["run", "--store", url, "nightly", "--", "sh", "-c", "echo $TENURE_TOKEN; cat"]);
+    let mut job = job.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    let mut first = String::new();
+    BufReader::new(job.stdout.as_mut().context("no output")?).read_line(&mut first)?;
+
+    let mut waiter = example.stdout(Stdio::piped()).spawn()?;
+    thread::sleep(hold_time);
+    let waited = waiter.try_wait()?.is_none();
+    // This closes the job's input, which ends it.
+    let (job, output) = (job.wait()?, waiter.wait_with_output()?);
+    let said = String::from_utf8(output.stdout)?;
+    ensure!(waited && job.success() && output.status.success(), "on {url}: {said}");
+
+    let second = said.split_whitespace().rev().find_map(|word| word.parse::<u64>().ok());
+    let second = second.context("the example printed no token")?;
+    ensure!(second > first.trim().parse()?, "token {second} after {first}");
     Ok(())
 }

@@ -5,7 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
 
 use crate::shell::{self, cargo, command, root, succeeds, tools};
 
@@ -56,7 +57,7 @@ fn is_stamped(stamp: &Path, wanted: &[u8]) -> bool {
 }
 
 /// The packages of one `package-lock.json`.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum NpmTree {
     /// The emulators, where `tenure-servers` looks for them.
     Servers,
@@ -64,6 +65,8 @@ pub(super) enum NpmTree {
     Interop,
     /// What builds and tests the npm package.
     Package,
+    /// Only what builds it. The tests add several runtimes, with nearly a gigabyte.
+    TypeScript,
 }
 
 impl NpmTree {
@@ -72,7 +75,7 @@ impl NpmTree {
         match self {
             Self::Servers => "tests/servers",
             Self::Interop => "tests/interop",
-            Self::Package => "bindings-wasm",
+            Self::Package | Self::TypeScript => "bindings-wasm",
         }
     }
 
@@ -80,6 +83,7 @@ impl NpmTree {
         match self {
             Self::Servers => tools().join("servers"),
             Self::Interop => tools().join("node"),
+            Self::TypeScript => tools().join("typescript"),
             Self::Package => root().join(self.list()),
         }
     }
@@ -97,8 +101,12 @@ impl NpmTree {
                 fs::copy(list.join(file), folder.join(file))?;
             }
         }
+        if self == Self::TypeScript {
+            keep_only_typescript(&folder.join("package.json"))?;
+        }
+
         let mut install = command("npm");
-        install.args(["ci", "--silent", "--no-audit", "--no-fund", "--ignore-scripts"]);
+        install.args(["ci", "--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts"]);
         shell::run(install.current_dir(&folder))?;
         fs::copy(list.join("package-lock.json"), folder.join(NPM_STAMP))?;
         Ok(())
@@ -106,6 +114,23 @@ impl NpmTree {
 }
 
 const NPM_STAMP: &str = "node_modules/.installed";
+
+/// Installs the TypeScript compiler into the target folder, and returns its `node_modules`.
+pub(crate) fn install_typescript() -> Result<PathBuf> {
+    let tree = NpmTree::TypeScript;
+    if !tree.is_installed() {
+        tree.install()?;
+    }
+    Ok(tree.folder().join("node_modules"))
+}
+
+/// `npm ci` then takes the versions from the whole lock file, and skips its other packages.
+fn keep_only_typescript(manifest: &Path) -> Result<()> {
+    let mut json: Value = serde_json::from_slice(&fs::read(manifest)?)?;
+    let packages = json["devDependencies"].as_object_mut().context("no devDependencies")?;
+    packages.retain(|name, _| name == "typescript" || name == "@types/node");
+    Ok(fs::write(manifest, json.to_string())?)
+}
 
 /// Checks that the packages of the `package-lock.json` in `folder` are installed there.
 pub(crate) fn npm(folder: &Path) -> Result<()> {

@@ -1,4 +1,5 @@
-//! What each suite needs. Only `cargo xtask setup` and `prepare` install; other commands name what is missing.
+//! What each suite needs. Only `cargo xtask setup` and `prepare` install that; other commands name what
+//! is missing.
 
 mod actionlint;
 mod conda;
@@ -18,8 +19,8 @@ pub(crate) use self::{
     actionlint::actionlint_folder,
     conda::{CURRENT_SERVERS, CurrentServer, MYSQL},
     local::{
-        CARGO_DENY, CARGO_FUZZ, CARGO_HACK, CARGO_MUTANTS, WASM_BINDGEN, node_packages, npm,
-        python, python_program,
+        CARGO_DENY, CARGO_FUZZ, CARGO_HACK, CARGO_MUTANTS, WASM_BINDGEN, install_typescript,
+        node_packages, npm, python, python_program,
     },
     proof_rust::proof_rustc,
     sdk::{DOTNET, GO, MDBOOK},
@@ -142,7 +143,13 @@ fn needs(part: &str) -> Result<Vec<Need>> {
                 Npm(NpmTree::Package),
             ],
         )?,
-        "portability" => vec![System(REDIS), System(system::WINE), Need::PortableRust],
+        "install" => all(
+            &["dotnet"],
+            &[System(system::CGO), System(NODE), System(system::BINARYEN), CrossTargets],
+        )?,
+        "portability" => {
+            all(&["redis", "dist-tools"], &[System(system::WINE), Need::PortableRust])?
+        }
         "failover" => {
             all(&["redis", "postgres", "etcd"], &[System(ZOOKEEPER), System(system::HAPROXY)])?
         }
@@ -161,13 +168,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "dist-tools" => vec![Need::DistTools],
         "dist-build" => all(
             &["dist-tools"],
-            &[
-                System(NODE),
-                System(system::BINARYEN),
-                CrossTargets,
-                Npm(NpmTree::Package),
-                Need::Sdk(DOTNET),
-            ],
+            &[System(NODE), System(system::BINARYEN), CrossTargets, Need::Sdk(DOTNET)],
         )?,
         "dist" => all(
             &["dist-build", "python", "kubernetes"],

@@ -18,6 +18,8 @@ pub(crate) struct Sdk {
     folder: &'static str,
     /// A path that shows that all packages are installed.
     last: &'static str,
+    /// Returns whether the program on the `PATH` can be used instead.
+    is_on_path: fn() -> bool,
 }
 
 pub(crate) const DOTNET: Sdk = Sdk {
@@ -26,6 +28,7 @@ pub(crate) const DOTNET: Sdk = Sdk {
     packages: &["dotnet-sdk=8", "dotnet-aspnetcore=8"],
     folder: "lib/dotnet",
     last: "lib/dotnet/shared/Microsoft.AspNetCore.App",
+    is_on_path: has_dotnet_8,
 };
 
 pub(crate) const GO: Sdk = Sdk {
@@ -35,6 +38,7 @@ pub(crate) const GO: Sdk = Sdk {
     packages: &["go-nocgo=1.26"],
     folder: "bin",
     last: "bin/go",
+    is_on_path: || false,
 };
 
 pub(crate) const MDBOOK: Sdk = Sdk {
@@ -43,6 +47,7 @@ pub(crate) const MDBOOK: Sdk = Sdk {
     packages: &["mdbook=0.5"],
     folder: "bin",
     last: "bin/mdbook",
+    is_on_path: || false,
 };
 
 impl Sdk {
@@ -54,11 +59,14 @@ impl Sdk {
             return Ok(program);
         }
         let own = tools().join(name);
+        if own.join(self.last).exists() {
+            return Ok(own.join(self.folder).join(name));
+        }
         ensure!(
-            own.join(self.last).exists(),
+            (self.is_on_path)(),
             "{name} is missing: run `cargo xtask setup {name}`, or set {installation} to its path"
         );
-        Ok(own.join(self.folder).join(name))
+        Ok(name.into())
     }
 
     pub(super) fn install(&self) -> Result<()> {
@@ -71,4 +79,10 @@ impl Sdk {
         );
         conda::create(name, self.packages)
     }
+}
+
+/// A later SDK alone lacks the reference assemblies of .NET 8, for which the packages are built.
+fn has_dotnet_8() -> bool {
+    let Ok(sdks) = command("dotnet").arg("--list-sdks").output() else { return false };
+    String::from_utf8_lossy(&sdks.stdout).lines().any(|sdk| sdk.starts_with("8."))
 }
