@@ -13,16 +13,24 @@
 #include <string.h>
 #include <sys/random.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <libpq-fe.h>
 #include <tenure.h>
 
 #define COLUMNS 16
 
+/* The clock must keep counting while the machine is suspended. */
+#ifdef __APPLE__
+#define LEASE_CLOCK CLOCK_MONOTONIC_RAW
+#else
+#define LEASE_CLOCK CLOCK_BOOTTIME
+#endif
+
 static uint64_t now(void)
 {
     struct timespec time;
-    clock_gettime(CLOCK_BOOTTIME, &time);
+    clock_gettime(LEASE_CLOCK, &time);
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
 }
 
@@ -250,7 +258,7 @@ int main(int argc, char **argv)
     memset(&input, 0, sizeof input);
     input.kind = TENURE_INPUT_ACQUIRE;
     input.until = TENURE_NEVER;
-    if (getrandom(input.entropy, sizeof input.entropy, 0) != sizeof input.entropy)
+    if (getentropy(input.entropy, sizeof input.entropy) != 0)
         return 2;
     tenure_lease_handle(&lease, now(), &input);
 

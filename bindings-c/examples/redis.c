@@ -21,10 +21,17 @@
 
 #include <tenure.h>
 
+/* The clock must keep counting while the machine is suspended. */
+#ifdef __APPLE__
+#define LEASE_CLOCK CLOCK_MONOTONIC_RAW
+#else
+#define LEASE_CLOCK CLOCK_BOOTTIME
+#endif
+
 static uint64_t now(void)
 {
     struct timespec time;
-    clock_gettime(CLOCK_BOOTTIME, &time);
+    clock_gettime(LEASE_CLOCK, &time);
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
 }
 
@@ -82,7 +89,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "usage: redis PORT LOCK SECONDS\n");
         return 2;
     }
-    if (getrandom(entropy, sizeof entropy, 0) != sizeof entropy)
+    if (getentropy(entropy, sizeof entropy) != 0)
         return 2;
     /* The last arguments are the user, the password, the database, the key prefix and clock tokens. */
     error = tenure_redis_lock_init(&lock, argv[2], strlen(argv[2]), ttl, grace, "", 0, "", 0, 0, "", 0, 0);

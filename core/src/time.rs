@@ -8,8 +8,8 @@ use crate::micros::Micros;
 ///
 /// - never go backwards (if it does, a [`Lease`](crate::Lease) ends with
 ///   [`LossReason::ClockWentBack`](crate::LossReason::ClockWentBack); see S23);
-/// - keep counting while the host is suspended (on Linux, use `CLOCK_BOOTTIME`, not
-///   `std::time::Instant`);
+/// - keep counting while the host is suspended (use `CLOCK_BOOTTIME` on Linux and
+///   `CLOCK_MONOTONIC_RAW` on macOS, not `std::time::Instant`);
 /// - keep the same origin for the lifetime of a state machine.
 ///
 /// The clock does not need to be synchronised with other hosts. Only its *rate* matters; see

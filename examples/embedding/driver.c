@@ -2,21 +2,30 @@
 #define _DEFAULT_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
 
 #include <tenure.h>
 
-// In microseconds. Unlike CLOCK_MONOTONIC, this clock keeps counting while Linux is suspended.
+// The clock must keep counting while the machine is suspended. On Linux, CLOCK_MONOTONIC stops.
+#ifdef __APPLE__
+#define LEASE_CLOCK CLOCK_MONOTONIC_RAW
+#else
+#define LEASE_CLOCK CLOCK_BOOTTIME
+#endif
+
+// In microseconds.
 static uint64_t now(void) {
     struct timespec time;
-    clock_gettime(CLOCK_BOOTTIME, &time);
+    clock_gettime(LEASE_CLOCK, &time);
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
 }
 
@@ -37,7 +46,8 @@ static int run(uint16_t port, uint64_t ttl, int steps, const char *name) {
         // If Redis is down, the cleanup takes a TTL. Leave earlier: close the socket and discard the lock.
         if (action == TENURE_ACTION_WAIT && now() >= leave_by) action = TENURE_ACTION_FINISHED;
         if (action == TENURE_ACTION_CONNECT) {
-            sock = (struct pollfd){socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0), POLLOUT, 0};
+            sock = (struct pollfd){socket(AF_INET, SOCK_STREAM, 0), POLLOUT, 0};
+            fcntl(sock.fd, F_SETFL, O_NONBLOCK);
             number = (uint32_t)value;
             setsockopt(sock.fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
             if (connect(sock.fd, (struct sockaddr *)&server, sizeof server) != 0 && errno != EINPROGRESS)

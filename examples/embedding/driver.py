@@ -25,7 +25,9 @@ BUFFER = RESULTS + 24
 
 
 def now() -> int:
-    """Return microseconds. Unlike time.monotonic(), this counts while Linux is suspended."""
+    """Return microseconds. Unlike time.monotonic(), this counts during a suspend."""
+    if sys.platform == "darwin":
+        return time.clock_gettime_ns(time.CLOCK_MONOTONIC_RAW) // 1000
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1000
 
 

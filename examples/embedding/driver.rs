@@ -4,15 +4,22 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::{env, error::Error, thread::sleep, time::Duration};
 
-use rustix::time::{ClockId, clock_gettime};
 use tenure_core::{Event, Instant, LeaseConfig, Token, Wait};
 use tenure_dialects::redis::client::{Action, Lock, Options};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Unlike `std::time::Instant`, this clock keeps counting while Linux is suspended.
+#[cfg(target_vendor = "apple")]
+const CLOCK: libc::clockid_t = libc::CLOCK_MONOTONIC_RAW;
+#[cfg(not(target_vendor = "apple"))]
+const CLOCK: libc::clockid_t = libc::CLOCK_BOOTTIME;
+
+/// Unlike `std::time::Instant`, this clock keeps counting while the machine is suspended.
 fn now() -> Instant {
-    let time = clock_gettime(ClockId::Boottime);
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the pointer is valid for one write of a `timespec`.
+    let status = unsafe { libc::clock_gettime(CLOCK, &raw mut time) };
+    assert_eq!(status, 0, "cannot read the clock");
     Instant::from_micros(time.tv_sec as u64 * 1_000_000 + time.tv_nsec as u64 / 1_000)
 }
 

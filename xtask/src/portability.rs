@@ -10,7 +10,8 @@ use crate::{
     cross::CRATES,
     oldest_rust::{MACOS, SYSTEMS, WINDOWS, cargo},
     report::Report,
-    shell::{output, root, run},
+    setup::DIST_TOOLS,
+    shell::{command, output, root, run},
 };
 
 const COMMAND: &str = "--package=tenure-cli";
@@ -32,6 +33,7 @@ pub(crate) fn steps(report: &mut Report) {
         });
     }
     report.step("portability: the command for macOS", || run(check(MACOS)?.arg(COMMAND)));
+    report.step("portability: the embedding examples for macOS", embedding_examples);
     report.step("portability: the command for Windows is refused", refuses_the_command);
     for name in MICROCONTROLLERS {
         report.step(&format!("portability: {name}"), || {
@@ -96,4 +98,18 @@ fn native_libraries() -> Result<Vec<String>> {
         .filter_map(|it| it["links"].as_str())
         .map(From::from)
         .collect())
+}
+
+/// zig has the C headers of macOS.
+fn embedding_examples() -> Result<()> {
+    run(check(MACOS)?.args(["--package=tenure-drivers", "--bin=embedding-driver"]))?;
+
+    let folder = tempfile::tempdir()?;
+    for source in ["examples/embedding/driver.c", "bindings-c/examples/redis.c"] {
+        let mut zig = command(DIST_TOOLS.program("python"));
+        zig.args(["-m", "ziglang", "cc", "-target", "aarch64-macos", "-Wall", "-Werror"]);
+        zig.args(["-Ibindings-c/include", "-c", source, "-o"]);
+        run(zig.arg(folder.path().join("example.o")))?;
+    }
+    Ok(())
 }

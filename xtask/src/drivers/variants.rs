@@ -87,7 +87,7 @@ pub(super) const OTHERS: &[Variant] = &[
     ]),
     variant("a grace period of 0", EXAMPLE, Some("no grace period"), &[("1000, TENURE_NEVER", "1000, 0")]),
     variant("a connect in a loop", EXAMPLE, Some("a connect that blocks or is retried in a loop"), &[
-        (" | SOCK_NONBLOCK", ""),
+        ("fcntl(sock.fd, F_SETFL, O_NONBLOCK);", ""),
         ("if (connect(", "while (connect("),
         (" && errno != EINPROGRESS)", ") usleep(100000); if (0)"),
     ]),
