@@ -309,6 +309,18 @@ test("page record 1 is read, and its grant can be taken over", limit, async () =
   }
 });
 
+test("page record 1 is written, so that a released endpoint can read it", limit, async () => {
+  const { store, stored } = objectStore((body) => body);
+  const app = site(store, "doc", {
+    authorize: ({ headers }) => ({ id: `id-${headers.get("User")}`, value: "Zoë & Co" }),
+  });
+  await app.takeOver("Zoe", await app.edit("Alice"));
+  await app.recorded("Zoe");
+
+  const shape = (record) => record.replaceAll(/[\da-f]{32}/g, "NONCE").replace(/since=\d{13}/, "since=MS");
+  assert.equal(shape(stored.get("__tenure:1:lock").holder), shape(PAGE_RECORD_1).replace(/\.6$/, ".1"));
+});
+
 const withoutRecords = {
   "an older LockObject": [objectStore((body) => body.replace(/"(read|record|takeOver)"/, '"new"')).store, /deploy/],
   "a PostgreSQL user without their table": [postgres(poolAt(login(database, "bare")), quiet), /tenure_v1_holder/],

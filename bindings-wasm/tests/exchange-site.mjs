@@ -9,7 +9,15 @@ function authorize(request, name) {
   return name !== "private" && userOf(request);
 }
 
-/** Returns a request handler with a new store. `/locks` is the endpoint, and `/save` verifies a proof. */
+function authorizeEditor(request, name) {
+  const id = authorize(request, name);
+  return id && { id, value: `${id} & Zoë` };
+}
+
+/**
+ * Returns a request handler with a new store. `/locks` is the endpoint, `/editing` is one with take-overs, and `/save`
+ * verifies a proof.
+ */
 export async function exchangeSite() {
   const store = memory();
   // A token below 10 would look the same in hexadecimal.
@@ -19,7 +27,10 @@ export async function exchangeSite() {
   const outage = () => Promise.reject(new StoreError({ kind: "unknown" }, "no reply"));
   const ask = (call) => (call.lock === "outage" ? outage() : store.ask(call));
   const locks = lockEndpoint({ ...store, ask }, { authorize, onError() {} });
+  const allowTakeOver = (user) => user.id !== "guest";
+  const editing = lockEndpoint(store, { authorize: authorizeEditor, allowTakeOver, onError() {} });
   return async (request) => {
+    if (new URL(request.url).pathname === "/editing") return editing(request);
     if (new URL(request.url).pathname === "/locks") return locks(request);
     const { name, proof } = await request.json();
     return Response.json({ token: `${await locks.verify(userOf(request), name, proof)}` });

@@ -1,6 +1,6 @@
-// The page of record-exchange.mjs. It sends every kind of request, and gets every kind of reply. The only error
-// that it leaves out is `too_large`.
-import { Election, LockManager, http } from "tenure/http";
+// The page of record-exchange.mjs. It sends every kind of request, and gets every kind of reply. The only errors
+// that it leaves out are `too_large` and `not_takeable`.
+import { Election, LockManager, editingTurn, editorList, http } from "tenure/http";
 
 const replies = new EventTarget();
 const replyTo = (kind) => new Promise((resolve) => replies.addEventListener(kind, resolve, { once: true }));
@@ -61,6 +61,38 @@ async function fail() {
   for (const name of ["private", "__tenure:1:token", "no sessions", "outage"]) await tryOnce(name).catch(ignore);
 }
 
+const editing = http("/editing");
+const turnAt = (name) => editingTurn(editing, name, { ttl: options.ttl, load: ignore });
+
+/** Polls once. */
+function editorsOf(...names) {
+  return new Promise((resolve) => {
+    const stop = editorList(editing, names).subscribe(({ editors }) => {
+      if (editors[names[0]] === undefined) return;
+      stop();
+      resolve(editors);
+    });
+  });
+}
+
+async function listAndTakeOver() {
+  logIn("alice");
+  await new LockManager(editing, options).acquire("doc:1");
+  // The other endpoint does not mark its grants, and `doc:3` still has its leader.
+  const { "doc:1": alice } = await editorsOf("doc:1", "doc:3", "doc:6", "private");
+
+  logIn("guest");
+  await turnAt("doc:1").takeOver(alice);
+
+  logIn("bob");
+  await editorsOf("doc:1");
+  const turn = turnAt("doc:1");
+  await turn.takeOver(alice);
+  await turn.done();
+  // That grant has ended.
+  await turnAt("doc:1").takeOver(alice);
+}
+
 /** The requests that the page's store never sends, for the remaining error codes. */
 async function misuse() {
   const valid = { tenure: 1, id: "0123456789abcdef".repeat(2), name: "doc:5", kind: "observe" };
@@ -76,5 +108,5 @@ async function misuse() {
 
 globalThis.exchange = async () => {
   logIn("alice");
-  for (const part of [holdAndSave, lead, lose, fail, misuse]) await part();
+  for (const part of [holdAndSave, lead, lose, fail, misuse, listAndTakeOver]) await part();
 };
