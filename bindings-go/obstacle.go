@@ -9,7 +9,8 @@ import (
 
 // LastObstacle returns what was in the way of a call when its context ended it. The result matches
 // [ErrBusy] if the lock was held, and otherwise the store's error, which is [ErrUnreachable] if the
-// store had not answered yet. err itself matches only the context's error and its cause.
+// store had not answered yet, or [ErrOverloaded] if the request was still queued in this client.
+// err itself matches only the context's error and its cause.
 //
 // It returns nil for any other error, and if the context had ended before the call. [Observer.Next]
 // and [Lease.WaitLost] wait for an event, and have no obstacle.

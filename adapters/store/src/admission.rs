@@ -33,6 +33,12 @@ impl Admission {
         self.0.as_ref().is_some_and(|flag| flag.load(Ordering::Relaxed))
     }
 
+    /// Returns whether this is the only clone left, so that the request has ended.
+    #[must_use]
+    pub fn is_last(&self) -> bool {
+        self.0.as_ref().is_none_or(|flag| Arc::strong_count(flag) == 1)
+    }
+
     fn set_held_back(&self, is_held_back: bool) {
         if let Some(flag) = &self.0 {
             flag.store(is_held_back, Ordering::Relaxed);

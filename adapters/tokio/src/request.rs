@@ -186,11 +186,12 @@ pub(crate) fn timed_out() -> StoreError {
     StoreError::unknown("it did not answer in time")
 }
 
-/// Returns the error of a request that timed out in the store's admission queue.
+/// Returns the error of a wait that timed out in the store's admission queue. Like any timeout it is
+/// `Unknown`, because the request may leave that queue a moment later.
 pub(crate) fn held_back() -> StoreError {
     let text = "overloaded: requests arrive faster than the server answers them; send fewer at \
-                once, or use a longer timeout";
-    StoreError::not_sent(text).with_kind(ErrorKind::Overloaded)
+                once, use a longer timeout, or check that the server still answers";
+    StoreError::unknown(text).with_kind(ErrorKind::Overloaded)
 }
 
 /// Returns the error of a request that was not sent, because its store is closed.

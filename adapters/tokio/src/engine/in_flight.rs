@@ -25,6 +25,8 @@ pub(super) struct Entry {
     /// overtake the request, and then only this response reveals a grant to undo (S7).
     pub(super) listen_until: Option<Instant>,
     pub(super) admission: Admission,
+    /// Whether the process's other waiters can see `admission`.
+    pub(super) is_shared: bool,
     /// `None` for a renewal that is sent in a batch.
     pub(super) future: Option<ResponseFuture>,
 }
@@ -57,8 +59,8 @@ impl InFlight {
             .any(|entry| matches!(entry.request, Request::Store(RequestKind::Renew { .. })))
     }
 
-    pub(super) fn latest_acquire(&self) -> Option<&Entry> {
-        self.0.iter().rfind(|entry| entry.request.needs_admission())
+    pub(super) fn latest_acquire(&mut self) -> Option<&mut Entry> {
+        self.0.iter_mut().rfind(|entry| entry.request.needs_admission())
     }
 
     pub(super) fn first_timeout(&self) -> Option<Instant> {

@@ -65,12 +65,18 @@ impl Engine {
     /// Lets the process's waiters see whether the acquire in flight has been sent. Their timeouts can
     /// end before the request's.
     pub(super) fn share_admission(&mut self) {
+        if self.has_ended() {
+            return;
+        }
+        let is_sharing = self.is_sharing();
         let Some(entry) = self.in_flight.latest_acquire() else { return };
-        let is_wanted = self.is_sharing() || entry.admission.is_held_back();
-        if self.has_ended() || !is_wanted {
+        let is_wanted = is_sharing || entry.admission.is_held_back();
+        // Only once, or it could replace a later request.
+        if entry.is_shared || !is_wanted {
             return;
         }
 
+        entry.is_shared = true;
         let began = entry.epoch;
         let admission = entry.admission.clone();
         self.outcomes().asked(began, admission);

@@ -105,6 +105,7 @@ impl Engine {
             respond_by,
             listen_until,
             admission,
+            is_shared: false,
             future: None,
         }
     }

@@ -58,7 +58,7 @@ struct State {
     failures: u64,
     /// When the latest acquire was passed to the store.
     asked_at: Epoch,
-    /// Whether the store has held that request back.
+    /// Whether the store has held that request back. Admission is FIFO, so it stands for the earlier ones.
     admission: Admission,
 }
 
@@ -143,11 +143,13 @@ impl Outcomes {
         state.failure.clone().map(Err).or_else(|| holder.map(Ok))
     }
 
-    /// Returns an overload if the latest acquire `since` a call has not left the store's admission queue.
+    /// Returns an overload if the latest acquire has not left the store's admission queue.
     /// A short wait there is normal, so this only explains a wait that has ended without another obstacle.
     pub(crate) fn held_back(&self, since: Epoch) -> Option<Obstacle> {
         let state = locked(&self.0);
-        let is_held_back = state.asked_at >= since && state.admission.is_held_back();
+        // A request from before the call counts only while it is still waiting.
+        let is_current = state.asked_at >= since || !state.admission.is_last();
+        let is_held_back = is_current && state.admission.is_held_back();
         is_held_back.then(|| Err(request::held_back()))
     }
 

@@ -234,8 +234,7 @@ impl Queue {
     /// Ends a wait. If it has met no obstacle, the caller is told why its request has no reply.
     fn time_out(&mut self, caller: &Caller, mut obstacle: Option<Obstacle>) {
         if obstacle.is_none() {
-            // The attempt may have begun before this call.
-            let held_back = self.outcomes.held_back(Epoch::default());
+            let held_back = self.outcomes.held_back(caller.since);
             let cause = held_back.unwrap_or_else(|| Err(request::timed_out()));
             caller.notify(&cause);
             obstacle = Some(cause);

@@ -145,7 +145,8 @@ impl Place {
     pub(super) fn obstacle(&self) -> Option<Obstacle> {
         // Behind others, it relies on the first one's latest answer.
         let since = if self.waited() { Epoch::default() } else { self.since };
-        let obstacle = self.outcomes.obstacle(since).or_else(|| self.outcomes.held_back(since))?;
+        let obstacle =
+            self.outcomes.obstacle(since).or_else(|| self.outcomes.held_back(self.since))?;
         Some(obstacle.map(|_| Contended::default()))
     }
 

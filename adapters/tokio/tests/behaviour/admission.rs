@@ -10,7 +10,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use tenure::{ErrorKind, Guarantees, Lock, LockName, Semaphore, Store, StoreError};
+use tenure::{ErrorKind, Guarantees, Lock, LockName, RwLock, Semaphore, Store, StoreError};
 use tenure_core::{Reply, Waiting};
 use tenure_memory::MemoryStore;
 use tenure_store::{Call, Executing, Inspecting, Notices, Profile};
@@ -109,6 +109,7 @@ impl LeaseConnection for Server {
 struct Scheduled {
     store: MemoryStore,
     scheduler: Arc<Scheduler<Server>>,
+    readers: Arc<Readers>,
 }
 
 impl Store for Scheduled {
@@ -122,6 +123,42 @@ impl Store for Scheduled {
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move { Ok(self.scheduler.execute(call).await?.into()) })
+    }
+
+    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
+        self.store.inspect(lock)
+    }
+
+    fn shared(&self) -> Option<Arc<dyn Store>> {
+        Some(Arc::<Readers>::clone(&self.readers))
+    }
+}
+
+/// Readers are not batched. Each waits for its turn in its own future.
+#[derive(Debug)]
+struct Readers {
+    store: Arc<dyn Store>,
+    row_time: Duration,
+    turn: tokio::sync::Mutex<()>,
+}
+
+impl Store for Readers {
+    fn profile(&self) -> Profile {
+        self.store.profile()
+    }
+
+    fn guarantees(&self) -> &Guarantees {
+        self.store.guarantees()
+    }
+
+    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
+        Box::pin(async move {
+            call.notices.admission().hold_back();
+            let _turn = self.turn.lock().await;
+            call.notices.admission().admit();
+            sleep(self.row_time).await;
+            self.store.execute(call).await
+        })
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
@@ -158,7 +195,8 @@ impl Process {
             runtime: Handle::current(),
         };
         let scheduler = Arc::new(Scheduler::new(server.clone()));
-        let store = Scheduled { store: world.store.clone(), scheduler };
+        let readers = Readers { store: world.store.shared().unwrap(), row_time, turn: ().into() };
+        let store = Scheduled { store: world.store.clone(), scheduler, readers: readers.into() };
         let store: Arc<dyn Store> = if caller == Caller::Direct {
             Arc::new(store)
         } else {
@@ -287,4 +325,29 @@ async fn a_waiter_that_has_met_a_holder_stays_busy() {
         let (result, _) = tokio::join!(process.acquire(&lock, 2 * SECOND), later_burst);
         assert_eq!(result, Err(ErrorKind::Busy), "{caller:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_is_sent_does_not_hide_later_ones_for_its_name() {
+    tenure::simulate_thread();
+    let process = Process::start(Caller::Cancelled, 300 * MS).await;
+    let lock = RwLock::from_lock(process.lock(0)).unwrap();
+    let obstacle = lock.lock().track_obstacle();
+
+    let readers = join_all((0..20).map(|_| lock.read()));
+    assert!(timeout(SECOND, readers).await.is_err());
+    assert_eq!(obstacle().unwrap().unwrap_err().kind(), ErrorKind::Overloaded);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_later_waiter_is_overloaded_by_the_request_of_the_first() {
+    tenure::simulate_thread();
+    let process = Process::start(Caller::Queued, 100 * MS).await;
+    let later = async {
+        sleep(SECOND).await;
+        process.acquire(&process.lock(CALLERS - 1), SECOND).await
+    };
+
+    let (_, result) = tokio::join!(process.burst(3 * SECOND), later);
+    assert_eq!(result, Err(ErrorKind::Overloaded));
 }
