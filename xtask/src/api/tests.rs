@@ -4,6 +4,8 @@ use super::*;
 use crate::shell::command;
 
 const RELEASED: &str = "
+    pub enum Seat { Free }
+    pub type Asking = Option<Seat>;
     pub mod sql {
         pub struct Trouble;
         pub struct Sight { pub cause: Trouble }
@@ -16,10 +18,15 @@ const RELEASED: &str = "
     pub mod other { pub struct Error; }";
 
 const RELEASED_USER: &str = "
+    pub mod all { pub use base::*; }
+    pub fn ask(_: base::Asking) {}
     pub use base::sql::Sight;
     pub fn explain(_: base::sql::Trouble) {}";
 
 const RENAMED: &str = "
+    pub enum Slot { Free }
+    pub type Answer = Option<Slot>;
+    #[doc(hidden)] pub use {Answer as Asking, Slot as Seat};
     pub mod sql {
         mod error { pub struct Error; }
         pub use error::Error;
@@ -35,6 +42,8 @@ const RENAMED: &str = "
     pub mod other { pub struct Error; }";
 
 const RENAMED_USER: &str = "
+    pub mod all { pub use base::*; }
+    pub fn ask(_: base::Answer) {}
     #[doc(hidden)] pub use base::sql::Sight;
     pub fn explain(_: base::sql::Error) {}";
 
