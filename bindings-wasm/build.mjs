@@ -51,7 +51,7 @@ for (const name of modules) {
 }
 
 async function compile(project) {
-  const tsc = join(nodeModules, "typescript/bin/tsc");
+  const tsc = join(nodeModules, "typescript/lib/tsc.js");
   try {
     await promisify(execFile)(execPath, [tsc, "--project", project, "--typeRoots", join(nodeModules, "@types")]);
   } catch ({ stdout, stderr }) {

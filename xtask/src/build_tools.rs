@@ -42,9 +42,11 @@ pub(crate) const DOTNET: Tool = Tool {
     macos: "brew install dotnet@8, and add its bin folder to the PATH",
 };
 
+const NODE_IS_RECENT: &str = "process.exit(parseInt(process.versions.node) >= 18 ? 0 : 1)";
+
 pub(crate) const NODE: Tool = Tool {
-    name: "node",
-    is_present: || runs("node"),
+    name: "node, version 18 or later",
+    is_present: || succeeds(command("node").args(["-e", NODE_IS_RECENT])),
     debian: "apt-get install nodejs",
     macos: "brew install node",
 };

@@ -54,7 +54,6 @@ fn c(machine: &Machine) -> Result<()> {
     machine.ensure_only_created(&[".local"])?;
 
     let project = machine.project();
-    machine.add_tools(&["pkg-config"])?;
     fs::copy(machine.checkout().join("bindings-c/client/examples/hold.c"), project.join("app.c"))?;
     run(&mut machine.shell(&project, &row.add)?)?;
     takes_a_lock(machine, "./a.out $TENURE_STORE nightly 1")

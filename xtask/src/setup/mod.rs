@@ -143,10 +143,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
                 Npm(NpmTree::Package),
             ],
         )?,
-        "install" => all(
-            &["dotnet"],
-            &[System(system::CGO), System(NODE), System(system::BINARYEN), CrossTargets],
-        )?,
+        "install" => all(&["dotnet"], &[System(NODE), System(system::BINARYEN), CrossTargets])?,
         "portability" => {
             all(&["redis", "dist-tools"], &[System(system::WINE), Need::PortableRust])?
         }
