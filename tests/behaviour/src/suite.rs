@@ -57,8 +57,9 @@ pub fn run(subjects: &[Subject]) -> ExitCode {
     }
 
     let files = open_files::reserve(CONCURRENCY * FILES_PER_CASE);
+    let concurrency = (files / FILES_PER_CASE).max(1);
     let mut arguments = Arguments::from_args();
-    arguments.test_threads.get_or_insert((files / FILES_PER_CASE).max(1));
+    arguments.test_threads.get_or_insert(concurrency);
     libtest_mimic::run(&arguments, trials).exit_code()
 }
 
