@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
 use crate::{
+    cross::Compiler,
     setup,
     shell::{self, command, output, root, run},
 };
@@ -64,6 +65,10 @@ impl Machine {
             let stub = self.path("bin").join(name);
             fs::write(&stub, &script)?;
             run(command("chmod").arg("+x").arg(stub))?;
+        }
+
+        if Compiler::for_wasm() == Compiler::Distribution {
+            self.add_tools(&["rust-lld"])?;
         }
         self.add_tools(&RUST_TOOLS)
     }
