@@ -15,8 +15,8 @@ use crate::{
     shell::{self, command, output, root, run},
 };
 
-/// What any Rust build needs.
-const RUST_TOOLS: [&str; 5] = ["cargo", "rustc", "cc", "as", "ld"];
+/// Rust and a C toolchain, which the build of xtask itself needs.
+const RUST_TOOLS: [&str; 6] = ["cargo", "rustc", "cc", "ar", "as", "ld"];
 
 /// These fail, and record that they were called.
 const FORBIDDEN: [&str; 3] = ["sudo", "apt-get", "micromamba"];

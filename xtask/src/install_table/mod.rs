@@ -50,7 +50,7 @@ fn javascript(machine: &Machine) -> Result<()> {
 }
 
 fn c(machine: &Machine) -> Result<()> {
-    let row = build(machine, "C, C++", &["ar"])?;
+    let row = build(machine, "C, C++", &[])?;
     machine.ensure_only_created(&[".local"])?;
 
     let project = machine.project();
@@ -60,7 +60,7 @@ fn c(machine: &Machine) -> Result<()> {
 }
 
 fn dotnet(machine: &Machine) -> Result<()> {
-    let row = build(machine, ".NET", &["ar", "dotnet"])?;
+    let row = build(machine, ".NET", &["dotnet"])?;
     machine.ensure_only_created(&[])?;
 
     let project = machine.project();
