@@ -23,6 +23,9 @@ const LIMIT: Duration = Duration::from_secs(600);
 /// The default number of concurrent cases. They mostly wait for a TTL to pass.
 const CONCURRENCY: usize = 20;
 
+/// The most open files that every macOS allows. On the file store, one case holds a thousand.
+const OPEN_FILES: usize = 10_240;
+
 /// The open files that a case needs on average, for its runtime and its connections, with a margin.
 const FILES_PER_CASE: usize = 48;
 
@@ -56,8 +59,8 @@ pub fn run(subjects: &[Subject]) -> ExitCode {
         }
     }
 
-    let files = open_files::reserve(CONCURRENCY * FILES_PER_CASE);
-    let concurrency = (files / FILES_PER_CASE).max(1);
+    let files = open_files::reserve(OPEN_FILES);
+    let concurrency = (files / FILES_PER_CASE).clamp(1, CONCURRENCY);
     let mut arguments = Arguments::from_args();
     arguments.test_threads.get_or_insert(concurrency);
     libtest_mimic::run(&arguments, trials).exit_code()
