@@ -125,6 +125,8 @@ fn built(name: &str) -> Result<Command> {
 fn dotnet() -> Result<Command> {
     let (mut dotnet, home) = (PLACE.command(setup::DOTNET.program()?), PLACE.path("home"));
     fs::create_dir_all(&home)?;
-    dotnet.env("DOTNET_CLI_HOME", home).envs(SETTINGS);
+    dotnet.env("DOTNET_CLI_HOME", &home).envs(SETTINGS);
+    // NuGet keeps its own state there.
+    dotnet.env("XDG_DATA_HOME", home);
     Ok(dotnet)
 }
