@@ -167,6 +167,12 @@ impl Server {
             family.signal(signal);
             // One that stands still takes no signal but SIGKILL.
             family.signal(Signal::CONT);
+
+            // A child of Pgpool-II can deadlock while it exits, and its parent then waits for it.
+            let has_ended = || Ok(self.process.try_wait()?.is_some());
+            if until("the server has ended", has_ended).is_err() {
+                Family::of(self.process.id()).signal(Signal::KILL);
+            }
             let _ = self.process.wait();
             family.wait();
         }
