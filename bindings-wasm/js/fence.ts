@@ -13,9 +13,19 @@ export class StaleTokenError extends Error {
   constructor(
     readonly offered: Token,
     readonly highest: Token,
+    /** @internal */
+    advice = "",
   ) {
-    super(`stale token ${offered}: ${highest} is installed`);
+    super(`stale token ${offered}: ${highest} is installed${advice}`);
   }
+}
+
+/** Returns the error of a fence in a store, which also names the cause that is not another holder. @internal */
+export function staleToken(offered: Token, highest: Token): StaleTokenError {
+  const advice =
+    "; either a newer holder has the lock, or its store lost data and its tokens went back: in that case, raise the " +
+    `store's token counter above ${highest}, and on Redis add ?tokens=clock to the address`;
+  return new StaleTokenError(offered, highest, advice);
 }
 
 /** The same holder has already made this write or a later one. Do not apply the write. */

@@ -166,7 +166,13 @@ impl From<StoreError> for FenceError {
 impl fmt::Display for FenceError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Stale(stale) => stale.fmt(f),
+            Self::Stale(stale) => write!(
+                f,
+                "{stale}; either a newer holder has the lock, or its store lost data and its tokens \
+                 went back: in that case, raise the store's token counter above {}, and on Redis \
+                 add ?tokens=clock to the address",
+                stale.highest
+            ),
             Self::Store(error) => error.fmt(f),
         }
     }

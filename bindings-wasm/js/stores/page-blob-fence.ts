@@ -1,4 +1,4 @@
-import { StaleTokenError } from "../fence.js";
+import { staleToken } from "../fence.js";
 import type { PageOffer } from "../generated/types.js";
 import type { Token } from "../vocabulary.js";
 import { overHttp, readError, readSettings } from "./azure-blob.js";
@@ -50,6 +50,6 @@ export class PageBlobFence {
       await this.#check.ensure(signal, (timeout) => readSettings(this.#blob, false, http, timeout));
       return ask("azure_fence", offered, overHttp(this.#blob, http, signal, pages));
     });
-    if (stale) throw new StaleTokenError(stale.offered, stale.highest);
+    if (stale) throw staleToken(stale.offered, stale.highest);
   }
 }

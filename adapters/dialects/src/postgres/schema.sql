@@ -156,7 +156,8 @@ BEGIN
         SELECT fence.token INTO highest FROM tenure_v1_fence AS fence
         WHERE fence.key = sha256(written);
         RAISE EXCEPTION 'stale token %: % is installed', tenure_admit.token, highest
-            USING ERRCODE = 'TN001', HINT = 'A newer holder has the lease. Roll back.';
+            USING ERRCODE = 'TN001', HINT = 'Roll back. Either a newer holder has the lock, or its store '
+                || 'lost data and its tokens went back: in that case, raise its token counter.';
     END IF;
 END
 $$;

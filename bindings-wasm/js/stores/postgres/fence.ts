@@ -1,4 +1,4 @@
-import { type ReadToken, StaleTokenError } from "../../fence.js";
+import { type ReadToken, staleToken } from "../../fence.js";
 import type { Token } from "../../vocabulary.js";
 import { checkResource } from "../resource.js";
 import { type PostgresClient, databaseOf } from "./database.js";
@@ -28,7 +28,7 @@ export class PostgresFence {
     const question = { resource: this.#resource, token };
     const database = databaseOf(client);
     const highest = await database.run("postgres_fence", question, database.query);
-    if (highest !== undefined) throw new StaleTokenError(token, highest);
+    if (highest !== undefined) throw staleToken(token, highest);
   }
 
   /** Checks that the writes of the client's open transaction are allowed. After `StaleTokenError`, roll it back. */
@@ -61,6 +61,6 @@ export class PostgresFence {
     const question = { resource: this.#resource, token, install };
     const database = databaseOf(client);
     const writer = await database.run("postgres_read", question, database.query);
-    if (writer !== undefined) throw new StaleTokenError(token, writer);
+    if (writer !== undefined) throw staleToken(token, writer);
   }
 }

@@ -1,5 +1,5 @@
 // Cloudflare D1. The table is that of Tenure's SQLite store.
-import { StaleTokenError } from "../../fence.js";
+import { staleToken } from "../../fence.js";
 import type { Closable } from "../../lifetime.js";
 import type { Store } from "../../store.js";
 import { wasm } from "../../module.js";
@@ -68,7 +68,7 @@ export class D1Fence<Statement extends D1Statement = D1Statement, Result = unkno
   /** Raises the fence to a new holder's token. Call it before the first read. Throws `StaleTokenError`. */
   async install(token: Token): Promise<void> {
     const [highest] = Object.values((await first(this.#database, sql().admit, this.#id, toText(token)))!);
-    if (BigInt(`${highest}`) > token) throw new StaleTokenError(token, BigInt(`${highest}`));
+    if (BigInt(`${highest}`) > token) throw staleToken(token, BigInt(`${highest}`));
   }
 
   /** Runs `statements` in one transaction with the check of `token`, and returns their results. Throws `StaleTokenError`. */

@@ -1,5 +1,5 @@
 import { askDirectly } from "../../direct-request.js";
-import { type ReadToken, StaleTokenError } from "../../fence.js";
+import { type ReadToken, staleToken } from "../../fence.js";
 import { isInstance } from "../../realms.js";
 import type { Store } from "../../store.js";
 import type { Token } from "../../vocabulary.js";
@@ -80,7 +80,7 @@ export class RedisFence {
     const writer = await within(given, (signal) =>
       this.#server.run("redis_read", question, { signal }, { checked: true, filter }),
     );
-    if (writer !== undefined) throw new StaleTokenError(token, writer);
+    if (writer !== undefined) throw staleToken(token, writer);
     return value;
   }
 
@@ -89,7 +89,7 @@ export class RedisFence {
     const highest = await within(given, (signal) =>
       this.#server.run("redis_fence", question, { signal }, { checked: true, value }),
     );
-    if (highest !== undefined) throw new StaleTokenError(token, highest);
+    if (highest !== undefined) throw staleToken(token, highest);
   }
 }
 
