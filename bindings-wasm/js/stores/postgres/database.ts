@@ -213,7 +213,7 @@ export class Database {
       throw permanent("other", "the PostgreSQL client's query() must resolve to { rows }, as that of `pg` does");
     }
     // Behind a wrapper, or with `pg.defaults`, only a result shows it. The next attempt is refused.
-    if (result.fields?.[0]?.format !== "binary") return result.rows[0];
+    if (result.fields?.[0]?.format !== "binary") return withoutCount(result.rows)[0];
     this.#isBinary = true;
     throw new StoreError({ kind: "unknown" }, BINARY);
   }
@@ -221,6 +221,12 @@ export class Database {
   #secrets(): string[] {
     return [this.#client.password, this.#client.options?.password].filter((one) => typeof one === "string");
   }
+}
+
+/** TypeORM answers an `UPDATE` or a `DELETE` with `[rows, count]`, and a wrapper passes that on as the rows. */
+function withoutCount(rows: object[]): object[] {
+  const [first, count] = rows as unknown[];
+  return Array.isArray(first) && typeof count === "number" ? first : rows;
 }
 
 function isServerError(error: unknown): error is { code: string; message?: string } {
