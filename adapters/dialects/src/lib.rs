@@ -10,6 +10,8 @@ pub mod azure_blob;
 mod compact;
 pub mod endpoint;
 pub mod etcd;
+#[doc(hidden)]
+pub mod fenced;
 mod http;
 mod json;
 #[cfg(test)]

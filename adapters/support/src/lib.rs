@@ -11,6 +11,8 @@ mod connect_gate;
 pub mod connecting;
 #[cfg(feature = "events")]
 pub mod events;
+#[doc(hidden)]
+pub mod fenced_queue;
 mod fork;
 #[cfg(feature = "http")]
 pub mod http;

@@ -2,3 +2,4 @@
 
 mod admission;
 mod connecting;
+mod fenced_queue;

@@ -1,0 +1,266 @@
+//! The steps of one transaction.
+
+use core::time::Duration;
+
+use tenure_core::{Fence, Token};
+
+use super::{
+    Answer, Blocker, Call, Claim, Error, Isolation, Progress, Server, Stage, Statement, Step,
+    TransactionId, WAIT_SLICE,
+    error::{Cause, cause},
+    statements,
+};
+
+/// One transaction of a fenced call.
+#[derive(Clone, Copy, Debug)]
+pub struct Attempt {
+    progress: Progress,
+    /// How long each statement may wait for a fence's row.
+    wait: Duration,
+    /// The statement that is in flight.
+    state: State,
+    transaction: TransactionId,
+    /// SQLite's `busy_timeout` as the application has set it, in milliseconds.
+    own_wait: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum State {
+    FindBlocker,
+    SetIsolation,
+    ReadWait,
+    LimitWait,
+    /// With the index of the claim.
+    Raise(usize),
+    /// With the result of the check.
+    RestoreWait(Result<(), Setback>),
+    SetSavepoint,
+    Verify,
+}
+
+/// Why a transaction ends before the block.
+#[derive(Clone, Copy, Debug)]
+enum Setback {
+    Retry(Progress),
+    Fail(Error),
+}
+
+impl Attempt {
+    /// Returns an attempt and its first step. Begin a transaction unless that is [`Step::Fail`].
+    ///
+    /// `remaining` is how much longer the call may wait. Its first attempt is made even if that is zero.
+    #[must_use]
+    pub fn start<'a>(call: &Call<'a>, progress: Progress, remaining: Duration) -> (Self, Step<'a>) {
+        let wait = remaining.min(WAIT_SLICE);
+        let mut attempt =
+            Self { progress, wait, state: State::FindBlocker, transaction: 0, own_wait: 0 };
+
+        let has_timed_out = progress.blocked_at.is_some() && remaining.is_zero();
+        let step = if has_timed_out || progress.stage == Stage::Probe {
+            attempt.find_blocker(call)
+        } else {
+            attempt.set_isolation(call)
+        };
+        (attempt, step)
+    }
+
+    /// Handles the response to the last statement.
+    #[must_use]
+    pub fn next<'a>(&mut self, call: &Call<'a>, answer: Answer<'_>) -> Step<'a> {
+        let (row, is_autocommit) = match answer {
+            Answer::Done { row, is_autocommit } => (row, is_autocommit),
+            Answer::Error(code) => return self.failed(call, cause(call.server, code)),
+        };
+
+        match self.state {
+            State::FindBlocker => self.found_blocker(call, statements::read_blocker(row)),
+            State::SetIsolation => self.prepare_wait(call),
+            State::ReadWait => self.limit_sqlite_wait(row),
+            State::LimitWait => self.raise(call, 0),
+            State::Raise(_) if is_autocommit => {
+                self.restore_wait(call, Err(Setback::Fail(Error::NoTransaction)))
+            }
+            State::Raise(index) => match self.judge(call, index, row) {
+                Ok(()) => self.raise(call, index.saturating_add(1)),
+                Err(setback) => self.restore_wait(call, Err(setback)),
+            },
+            State::RestoreWait(checked) => self.after_check(call, checked),
+            State::SetSavepoint => self.admitted(call),
+            State::Verify => self.verified(call, row),
+        }
+    }
+
+    /// Returns the step after the block has ended without an error.
+    #[must_use]
+    pub fn after_block<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
+        self.send(State::Verify, statements::verify(call.server))
+    }
+
+    fn find_blocker<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
+        let claim = call.claims.get(self.progress.blocked_at.unwrap_or(0));
+        match (call.server, claim) {
+            (Server::Postgres, Some(claim)) => {
+                self.send(State::FindBlocker, statements::find_blocker(claim.name))
+            }
+            _ => self.found_blocker(call, None),
+        }
+    }
+
+    fn found_blocker<'a>(&self, call: &Call<'a>, blocker: Option<Blocker>) -> Step<'a> {
+        if let Some(claim) = self.progress.blocked_at {
+            return Step::Fail(Error::Blocked { claim, server: call.server, blocker });
+        }
+
+        let holder = blocker.and_then(|blocker| blocker.transaction);
+        if holder.is_some_and(|holder| call.enclosing.contains(&holder)) {
+            Step::Fail(Error::Nested)
+        } else {
+            Step::RollBackAndContinue(Stage::Install.into())
+        }
+    }
+
+    fn set_isolation<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
+        let level = match (call.server, self.is_install()) {
+            _ if call.is_in_test_transaction => None,
+            // At a higher level, it would fail whenever it had to wait for a commit.
+            (Server::Postgres, true) => Some(Isolation::ReadCommitted),
+            (Server::Postgres | Server::Mysql, false) => call.isolation,
+            (Server::Mysql, true) | (Server::Sqlite, _) => None,
+        };
+
+        match level {
+            Some(level) => self.send(State::SetIsolation, statements::set_isolation(level)),
+            None => self.prepare_wait(call),
+        }
+    }
+
+    /// PostgreSQL's check sets and restores its own timeout. The other servers need statements for that.
+    fn prepare_wait<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
+        match call.server {
+            Server::Postgres => self.raise(call, 0),
+            Server::Mysql => self.send(State::LimitWait, statements::LIMIT_MYSQL_WAIT),
+            Server::Sqlite => self.send(State::ReadWait, statements::READ_SQLITE_WAIT),
+        }
+    }
+
+    fn limit_sqlite_wait<'a>(&mut self, row: &[&str]) -> Step<'a> {
+        let Some(own_wait) = statements::read_number(row) else {
+            return Step::Fail(Error::Garbled);
+        };
+        self.own_wait = own_wait;
+        self.send(State::LimitWait, statements::set_sqlite_wait(statements::millis(self.wait)))
+    }
+
+    /// Locks the row of the claim at `index`, or ends the check if there are no more.
+    fn raise<'a>(&mut self, call: &Call<'a>, index: usize) -> Step<'a> {
+        let Some(&Claim { name, token }) = call.claims.get(index) else {
+            return self.restore_wait(call, Ok(()));
+        };
+
+        // With the lowest token, the statement returns what is installed, and installs nothing.
+        let token = if self.is_install() { token } else { Token::MIN };
+        let statement = statements::raise(call, Claim { name, token }, self.wait);
+        self.send(State::Raise(index), statement)
+    }
+
+    fn judge(&mut self, call: &Call<'_>, index: usize, row: &[&str]) -> Result<(), Setback> {
+        let found = statements::read_raised(call.server, row).zip(call.claims.get(index));
+        let (raised, claim) = found.ok_or(Setback::Fail(Error::Garbled))?;
+        self.transaction = raised.transaction;
+
+        let is_first_statement = index == 0;
+        let was_open = raised.is_in_savepoint || (is_first_statement && raised.had_written);
+        if was_open && !call.is_in_test_transaction {
+            return Err(Setback::Fail(Error::AlreadyOpen));
+        }
+
+        if let Err(stale) = Fence::restored(raised.highest).admit(claim.token) {
+            return Err(Setback::Fail(Error::Stale { claim: index, stale }));
+        }
+        if raised.highest == claim.token {
+            Ok(())
+        } else if self.progress.stage == Stage::Work {
+            Err(Setback::Retry(Stage::Install.into()))
+        } else {
+            Err(Setback::Fail(Error::InstallUndone))
+        }
+    }
+
+    fn restore_wait<'a>(&mut self, call: &Call<'a>, checked: Result<(), Setback>) -> Step<'a> {
+        let statement = match call.server {
+            Server::Postgres => return self.after_check(call, checked),
+            Server::Mysql => statements::RESTORE_MYSQL_WAIT,
+            Server::Sqlite => statements::set_sqlite_wait(self.own_wait),
+        };
+        self.send(State::RestoreWait(checked), statement)
+    }
+
+    fn after_check<'a>(&mut self, call: &Call<'a>, checked: Result<(), Setback>) -> Step<'a> {
+        match checked {
+            Err(Setback::Retry(progress)) => Step::RollBackAndContinue(progress),
+            Err(Setback::Fail(error)) => Step::Fail(error),
+            Ok(()) if call.server == Server::Postgres => self.admitted(call),
+            // These servers have no ID for a transaction, but a savepoint ends with it.
+            Ok(()) => self.send(State::SetSavepoint, statements::SET_SAVEPOINT),
+        }
+    }
+
+    /// An install is verified too, which exposes a client that opens no transaction.
+    fn admitted<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
+        if self.is_install() { self.after_block(call) } else { Step::RunBlock(self.transaction) }
+    }
+
+    fn verified<'a>(&self, call: &Call<'a>, row: &[&str]) -> Step<'a> {
+        let is_same = call.server != Server::Postgres
+            || statements::read_number(row) == Some(self.transaction.into());
+
+        if !is_same {
+            Step::Fail(self.ended_early())
+        } else if self.is_install() {
+            Step::CommitAndContinue(Stage::WorkAfterInstall.into())
+        } else {
+            Step::Commit
+        }
+    }
+
+    fn failed<'a>(&mut self, call: &Call<'a>, cause: Cause) -> Step<'a> {
+        match (self.state, cause) {
+            (State::FindBlocker, _) if self.progress.blocked_at.is_some() => {
+                self.found_blocker(call, None)
+            }
+            (State::Verify, Cause::Aborted) => Step::Fail(Error::Aborted),
+            (State::Verify, Cause::NoSavepoint) => Step::Fail(self.ended_early()),
+            (State::Verify | State::RestoreWait(_) | State::SetSavepoint, _)
+            | (_, Cause::Disconnected) => Step::Fail(Error::Client),
+            (State::Raise(index), _) => self.restore_wait(call, Err(self.setback(index, cause))),
+            (State::FindBlocker | State::SetIsolation | State::ReadWait | State::LimitWait, _) => {
+                self.after_check(call, Err(self.setback(0, cause)))
+            }
+        }
+    }
+
+    /// Interprets an error of a statement before the block.
+    const fn setback(&self, index: usize, cause: Cause) -> Setback {
+        match cause {
+            Cause::Contention => {
+                Setback::Retry(Progress { stage: self.progress.stage, blocked_at: Some(index) })
+            }
+            Cause::InTransaction | Cause::Aborted => Setback::Fail(Error::AlreadyOpen),
+            Cause::NoTable => Setback::Fail(Error::NotInitialised),
+            Cause::NoSavepoint | Cause::Disconnected | Cause::Other => Setback::Fail(Error::Client),
+        }
+    }
+
+    fn ended_early(&self) -> Error {
+        if self.is_install() { Error::NoTransaction } else { Error::Ended }
+    }
+
+    fn is_install(&self) -> bool {
+        self.progress.stage == Stage::Install
+    }
+
+    const fn send<'a>(&mut self, state: State, statement: Statement<'a>) -> Step<'a> {
+        self.state = state;
+        Step::Send(statement)
+    }
+}

@@ -1,0 +1,1 @@
+SET SESSION innodb_lock_wait_timeout = @tenure_own_wait

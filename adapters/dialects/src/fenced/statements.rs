@@ -1,0 +1,190 @@
+//! The statements of a fenced transaction, and how to read their rows.
+
+use core::{fmt, time::Duration};
+
+use tenure_core::Token;
+
+use super::{Blocker, Call, Claim, Isolation, Server, TransactionId};
+use crate::{
+    record::{Id, sqlite},
+    sql::Key,
+};
+
+const MAX_VALUES: usize = 5;
+
+/// The highest value of a timeout setting.
+const MAX_MILLIS: u64 = i32::MAX as u64;
+
+/// A statement. `Display` gives its text.
+///
+/// Every client must be able to send it, so each value and each cell is text, and each placeholder
+/// (`$1`, or `?1` in SQLite) occurs once and in order. A statement for PostgreSQL has no `?`, `%` or `:`,
+/// which some clients would take for a placeholder.
+#[derive(Clone, Copy, Debug)]
+pub struct Statement<'a> {
+    text: &'static str,
+    /// Follows the text, for a setting that takes no placeholder.
+    argument: Option<u64>,
+    values: [Option<Value<'a>>; MAX_VALUES],
+}
+
+impl<'a> Statement<'a> {
+    /// Returns the values of the placeholders, in order.
+    pub fn values(&self) -> impl Iterator<Item = Value<'a>> + use<'a> {
+        self.values.into_iter().flatten()
+    }
+
+    const fn plain(text: &'static str) -> Self {
+        Self { text, argument: None, values: [None; MAX_VALUES] }
+    }
+
+    fn new(text: &'static str, values: &[Value<'a>]) -> Self {
+        let mut statement = Self::plain(text);
+        for (place, value) in statement.values.iter_mut().zip(values) {
+            *place = Some(*value);
+        }
+        statement
+    }
+}
+
+impl fmt::Display for Statement<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.text)?;
+        self.argument.map_or(Ok(()), |number| write!(f, "{number}"))
+    }
+}
+
+/// The value of a placeholder. `Display` gives the text to send.
+#[derive(Clone, Copy, Debug)]
+pub enum Value<'a> {
+    /// A number, in decimal.
+    Number(u64),
+    /// A fence's name, in hexadecimal.
+    Name(&'a [u8]),
+    /// The key of the fence with this name, in hexadecimal.
+    Key(&'a [u8]),
+    /// The ID of SQLite's record for the fence with this name.
+    Record(&'a [u8]),
+}
+
+impl fmt::Display for Value<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Number(number) => write!(f, "{number}"),
+            Self::Name(name) => name.iter().try_for_each(|byte| write!(f, "{byte:02x}")),
+            Self::Key(name) => write!(f, "{}", Key::of(name)),
+            Self::Record(name) => write!(f, "{}", Id::of_fence(name)),
+        }
+    }
+}
+
+/// What [`raise`] returns. Only PostgreSQL reports more than the token.
+pub(super) struct Raised {
+    pub(super) highest: Token,
+    pub(super) transaction: TransactionId,
+    pub(super) is_in_savepoint: bool,
+    /// Whether the transaction had changed or locked a row before this statement.
+    pub(super) had_written: bool,
+}
+
+/// One second is MySQL's shortest wait.
+pub(super) const LIMIT_MYSQL_WAIT: Statement<'_> =
+    Statement::plain(include_str!("mysql_limit_wait.sql"));
+
+pub(super) const RESTORE_MYSQL_WAIT: Statement<'_> =
+    Statement::plain(include_str!("mysql_restore_wait.sql"));
+
+pub(super) const READ_SQLITE_WAIT: Statement<'_> = Statement::plain("PRAGMA busy_timeout");
+
+pub(super) const SET_SAVEPOINT: Statement<'_> = Statement::plain("SAVEPOINT tenure_fenced");
+
+pub(super) const fn set_sqlite_wait(millis: u64) -> Statement<'static> {
+    Statement { argument: Some(millis), ..Statement::plain("PRAGMA busy_timeout = ") }
+}
+
+pub(super) const fn set_isolation(level: Isolation) -> Statement<'static> {
+    Statement::plain(match level {
+        Isolation::ReadUncommitted => "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED",
+        Isolation::ReadCommitted => "SET TRANSACTION ISOLATION LEVEL READ COMMITTED",
+        Isolation::RepeatableRead => "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ",
+        Isolation::Serializable => "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE",
+    })
+}
+
+/// Locks a fence's row, raises it to the claim's token, and returns the highest token.
+///
+/// It is an upsert even when the row exists. In PostgreSQL, an `UPDATE` might scan the table, and
+/// serializable transactions under different locks would then conflict.
+pub(super) fn raise<'a>(call: &Call<'_>, claim: Claim<'a>, wait: Duration) -> Statement<'a> {
+    let key = Value::Key(claim.name);
+    let name = Value::Name(claim.name);
+    let token = Value::Number(claim.token.get());
+
+    match call.server {
+        Server::Postgres => {
+            // In a savepoint, the setting would last for the rest of the test.
+            let idle_timeout = call.idle_timeout.filter(|_| !call.is_in_test_transaction);
+            let idle_timeout = Value::Number(idle_timeout.map_or(0, millis));
+            let values = [Value::Number(millis(wait)), idle_timeout, key, name, token];
+            Statement::new(include_str!("postgres_raise.sql"), &values)
+        }
+        Server::Mysql => {
+            Statement::new(include_str!("mysql_raise.sql"), &[key, name, token, token])
+        }
+        Server::Sqlite => Statement::new(sqlite::ADMIT, &[Value::Record(claim.name), token]),
+    }
+}
+
+pub(super) fn read_raised(server: Server, row: &[&str]) -> Option<Raised> {
+    let highest = Token::new(read_number(row)?)?;
+    if server != Server::Postgres {
+        return Some(Raised {
+            highest,
+            transaction: 0,
+            is_in_savepoint: false,
+            had_written: false,
+        });
+    }
+
+    let [_, transaction, row_writer, had_written, _] = row else { return None };
+    Some(Raised {
+        highest,
+        transaction: transaction.parse().ok()?,
+        is_in_savepoint: row_writer != transaction,
+        had_written: *had_written == "true",
+    })
+}
+
+/// Fails, or returns another ID, unless the transaction that was checked is still open.
+pub(super) const fn verify(server: Server) -> Statement<'static> {
+    Statement::plain(match server {
+        Server::Postgres => include_str!("postgres_verify.sql"),
+        Server::Mysql | Server::Sqlite => "RELEASE SAVEPOINT tenure_fenced",
+    })
+}
+
+/// Returns the backend that has changed a fence's row.
+///
+/// A row that is not committed yet, or was changed in a savepoint, does not show its writer. The oldest
+/// transaction that has locked any fence is then the best guess.
+pub(super) fn find_blocker(name: &[u8]) -> Statement<'_> {
+    Statement::new(include_str!("postgres_blocker.sql"), &[Value::Key(name)])
+}
+
+pub(super) fn read_blocker(row: &[&str]) -> Option<Blocker> {
+    let [pid, transaction, state] = row else { return None };
+    Some(Blocker {
+        pid: pid.parse().ok()?,
+        transaction: transaction.parse().ok(),
+        is_idle: state.starts_with("idle"),
+    })
+}
+
+pub(super) fn read_number(row: &[&str]) -> Option<u64> {
+    row.first()?.parse().ok()
+}
+
+/// Converts a timeout. To PostgreSQL, 0 would mean no limit.
+pub(super) fn millis(timeout: Duration) -> u64 {
+    u64::try_from(timeout.as_millis()).unwrap_or(MAX_MILLIS).clamp(1, MAX_MILLIS)
+}

@@ -1,0 +1,297 @@
+//! Simulates fenced calls on a model of PostgreSQL, with pauses, failing blocks and every isolation.
+//!
+//! Each holder increments a counter by reading and then writing it, so only the fence keeps updates
+//! from being lost.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use tenure_core::Token;
+use tenure_dialects::fenced::{
+    Answer, Attempt, Call, Claim, Error, Progress, Server, Stage, Statement, Step, WAIT_SLICE,
+};
+
+const SEEDS: u64 = 2_000;
+const HOLDERS: u64 = 4;
+const TICK: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_secs(4);
+
+/// A call that is not paused ends this long after its timeout at the latest.
+const SLACK: Duration = Duration::from_secs(2);
+
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, bound: u64) -> u64 {
+        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (self.0 >> 33).checked_rem(bound).unwrap_or(0)
+    }
+
+    fn ticks(&mut self, bound: u64) -> Duration {
+        TICK.saturating_mul(self.below(bound) as u32)
+    }
+}
+
+#[derive(Default)]
+struct Database {
+    now: Duration,
+    fence: u64,
+    /// How often the fence's row has been committed.
+    version: u64,
+    locked_by: Option<Token>,
+    counter: u64,
+    transactions: u32,
+}
+
+#[derive(Default)]
+struct Transaction {
+    id: u32,
+    is_read_committed: bool,
+    snapshot: Option<u64>,
+    waits_until: Option<Duration>,
+    fence: Option<u64>,
+    counter: Option<u64>,
+    has_failed: bool,
+}
+
+struct Holder<'a> {
+    call: Call<'a>,
+    token: Token,
+    is_read_committed: bool,
+    began: Duration,
+    paused_until: Duration,
+    paused_for: Duration,
+    progress: Progress,
+    current: Option<(Attempt, Step<'a>, Transaction)>,
+    blocks: u32,
+    outcome: Option<Result<(), Option<Error>>>,
+}
+
+impl Database {
+    /// Returns the row or the SQLSTATE, or `None` while the statement waits.
+    fn execute(
+        &mut self,
+        holder: Token,
+        transaction: &mut Transaction,
+        statement: &Statement<'_>,
+    ) -> Option<Result<Vec<String>, &'static str>> {
+        let text = statement.to_string();
+        assert!(!text.contains(['?', '%', ':']), "some clients take these for placeholders");
+        let id = transaction.id.to_string();
+
+        if transaction.has_failed {
+            Some(Err("25P02"))
+        } else if text.ends_with("READ COMMITTED") {
+            transaction.is_read_committed = true;
+            Some(Ok(Vec::new()))
+        } else if text.contains("pg_stat_activity") {
+            Some(Ok(Vec::new()))
+        } else if text.contains("INSERT") {
+            let highest = self.raise(holder, transaction, statement)?;
+            let row =
+                |highest: u64| [&highest.to_string(), &id, &id, "false", "0"].map(String::from);
+            Some(highest.map(|highest| row(highest).to_vec()))
+        } else {
+            Some(Ok(vec![id]))
+        }
+    }
+
+    fn raise(
+        &mut self,
+        holder: Token,
+        transaction: &mut Transaction,
+        statement: &Statement<'_>,
+    ) -> Option<Result<u64, &'static str>> {
+        let number = |index| statement.values().nth(index)?.to_string().parse::<u64>().ok();
+        let wait = Duration::from_millis(number(0)?);
+        assert!(!wait.is_zero() && wait <= WAIT_SLICE);
+
+        let snapshot = *transaction.snapshot.get_or_insert(self.version);
+        let deadline = *transaction.waits_until.get_or_insert(self.now.saturating_add(wait));
+        if self.locked_by.is_some_and(|other| other != holder) {
+            return (self.now >= deadline).then_some(Err("55P03"));
+        }
+        if snapshot != self.version && !transaction.is_read_committed {
+            return Some(Err("40001"));
+        }
+
+        self.locked_by = Some(holder);
+        Some(Ok(*transaction.fence.insert(self.fence.max(number(4)?))))
+    }
+
+    fn begin(&mut self, is_read_committed: bool) -> Transaction {
+        self.transactions = self.transactions.saturating_add(1);
+        Transaction { id: self.transactions, is_read_committed, ..Transaction::default() }
+    }
+
+    fn commit(&mut self, holder: Token, transaction: &Transaction) {
+        if !transaction.has_failed {
+            self.fence = transaction.fence.unwrap_or(self.fence);
+            self.counter = transaction.counter.unwrap_or(self.counter);
+            self.version = self.version.saturating_add(1);
+        }
+        self.roll_back(holder);
+    }
+
+    fn roll_back(&mut self, holder: Token) {
+        if self.locked_by == Some(holder) {
+            self.locked_by = None;
+        }
+    }
+}
+
+impl<'a> Holder<'a> {
+    fn advance(&mut self, database: &mut Database, random: &mut Random) {
+        let elapsed = database.now.saturating_sub(self.began);
+        assert!(elapsed.saturating_sub(self.paused_for) < TIMEOUT.saturating_add(SLACK));
+
+        let Some((mut attempt, step, mut transaction)) = self.current.take() else {
+            let remaining = TIMEOUT.saturating_sub(elapsed);
+            let (attempt, step) = Attempt::start(&self.call, self.progress, remaining);
+            self.current = Some((attempt, step, database.begin(self.is_read_committed)));
+            return;
+        };
+
+        let next = match step {
+            Step::Send(statement) => {
+                let answer = database.execute(self.token, &mut transaction, &statement);
+                Some(answer.map_or(step, |answer| self.answer(&mut attempt, answer)))
+            }
+            Step::RunBlock(_) => {
+                let returns = self.run_block(database, &mut transaction, random);
+                returns.then(|| attempt.after_block(&self.call))
+            }
+            Step::Commit
+            | Step::CommitAndContinue(_)
+            | Step::RollBackAndContinue(_)
+            | Step::Fail(_) => {
+                self.end(database, &transaction, step);
+                None
+            }
+        };
+        self.current = next.map(|step| (attempt, step, transaction));
+    }
+
+    fn answer(&self, attempt: &mut Attempt, answer: Result<Vec<String>, &str>) -> Step<'a> {
+        match answer {
+            Ok(cells) => {
+                let row: Vec<_> = cells.iter().map(String::as_str).collect();
+                attempt.next(&self.call, Answer::Done { row: &row, is_autocommit: false })
+            }
+            Err(state) => attempt.next(&self.call, Answer::Error(state)),
+        }
+    }
+
+    /// Returns whether the block ends without an error.
+    fn run_block(
+        &mut self,
+        database: &mut Database,
+        transaction: &mut Transaction,
+        random: &mut Random,
+    ) -> bool {
+        assert_eq!(self.blocks, 0, "the block runs twice");
+        assert_eq!(database.fence, self.token.get(), "the token is not committed");
+        self.blocks = 1;
+        transaction.counter = Some(database.counter.saturating_add(1));
+
+        match random.below(8) {
+            0 => {
+                database.roll_back(self.token);
+                self.outcome = Some(Err(None));
+            }
+            1 => transaction.has_failed = true,
+            2 => {
+                database.roll_back(self.token);
+                *transaction = database.begin(true);
+            }
+            _ => {}
+        }
+        self.outcome.is_none()
+    }
+
+    fn end(&mut self, database: &mut Database, transaction: &Transaction, step: Step<'_>) {
+        if matches!(step, Step::Commit | Step::CommitAndContinue(_)) {
+            database.commit(self.token, transaction);
+        } else {
+            database.roll_back(self.token);
+        }
+
+        match step {
+            Step::CommitAndContinue(next) | Step::RollBackAndContinue(next) => self.progress = next,
+            Step::Fail(error) => {
+                let is_early = database.now.saturating_sub(self.began) < TIMEOUT;
+                assert!(!(is_early && matches!(error, Error::Blocked { .. })), "gives up early");
+                self.outcome = Some(Err(Some(error)));
+            }
+            Step::Commit | Step::Send(_) | Step::RunBlock(_) => self.outcome = Some(Ok(())),
+        }
+    }
+}
+
+fn holder<'a>(claim: &'a Claim<'a>, random: &mut Random) -> Holder<'a> {
+    let began = random.ticks(30);
+    let call = Call {
+        server: Server::Postgres,
+        claims: std::slice::from_ref(claim),
+        isolation: None,
+        idle_timeout: None,
+        enclosing: &[],
+        is_in_test_transaction: false,
+    };
+    // A lease that has used another database begins with the work.
+    let stage = if random.below(2) == 0 { Stage::Install } else { Stage::Work };
+
+    Holder {
+        call,
+        token: claim.token,
+        is_read_committed: random.below(2) == 0,
+        began,
+        paused_until: began,
+        paused_for: Duration::ZERO,
+        progress: stage.into(),
+        current: None,
+        blocks: 0,
+        outcome: None,
+    }
+}
+
+fn simulate(seed: u64) -> Vec<Result<(), Option<Error>>> {
+    let mut random = Random(seed);
+    let mut database = Database::default();
+    let tokens = (0..HOLDERS).filter_map(|index| Token::new(index.saturating_add(2)));
+    let claims: Vec<_> = tokens.map(|token| Claim { name: b"orders", token }).collect();
+    let mut holders: Vec<_> = claims.iter().map(|claim| holder(claim, &mut random)).collect();
+
+    while holders.iter().any(|holder| holder.outcome.is_none()) {
+        database.now = database.now.saturating_add(TICK);
+        for holder in &mut holders {
+            if holder.outcome.is_some() || database.now < holder.paused_until {
+                continue;
+            }
+            holder.advance(&mut database, &mut random);
+
+            if random.below(12) == 0 {
+                let pause = random.ticks(80);
+                holder.paused_until = database.now.saturating_add(pause);
+                holder.paused_for = holder.paused_for.saturating_add(pause);
+            }
+        }
+    }
+
+    let outcomes: Vec<_> = holders.iter().filter_map(|holder| holder.outcome).collect();
+    let successes = outcomes.iter().filter(|outcome| outcome.is_ok()).count();
+    assert_eq!(database.counter, successes as u64, "seed {seed}: an update is lost or unreported");
+    outcomes
+}
+
+#[test]
+fn calls_succeed_exactly_if_they_commit_and_end_in_time() {
+    let kind = |outcome: Result<(), Option<Error>>| match outcome {
+        Ok(()) => "committed".to_owned(),
+        Err(None) => "block failed".to_owned(),
+        Err(Some(error)) => format!("{error:?}").split(' ').take(1).collect(),
+    };
+
+    let seen: BTreeSet<String> = (0..SEEDS).flat_map(simulate).map(kind).collect();
+    let expected = ["Aborted", "Blocked", "Ended", "Stale", "block failed", "committed"];
+    assert_eq!(seen, expected.map(String::from).into());
+}

@@ -1,0 +1,103 @@
+//! Simulates the fenced calls of one lease in virtual time.
+
+use std::{cell::RefCell, pin::pin, time::Duration};
+
+use futures_util::future::join_all;
+use tenure_support::fenced_queue::FencedQueue;
+use tokio::time::{Instant, sleep, timeout};
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+const SEEDS: u64 = 300;
+const CALLS: u64 = 30;
+
+/// What a call does once it has its turn.
+#[derive(Clone, Copy)]
+enum Work {
+    Block(Duration),
+    /// Another holder's transaction blocks it until it gives up.
+    Blocked,
+}
+
+#[derive(Default)]
+struct History {
+    turns: Vec<u64>,
+    is_busy: bool,
+    /// When a block last began or ended.
+    changed_at: Option<Instant>,
+    timeouts: u32,
+    longest_successful_wait: Duration,
+}
+
+impl History {
+    /// Checks that a call gives up exactly one timeout after it last saw progress.
+    fn gave_up(&mut self, joined_at: Instant) {
+        let since = self.changed_at.map_or(joined_at, |at| at.max(joined_at));
+        assert_eq!(since.elapsed(), TIMEOUT);
+        self.timeouts += 1;
+    }
+}
+
+async fn call(queue: &FencedQueue, history: &RefCell<History>, index: u64, work: Work) {
+    sleep(Duration::from_millis(index * 700)).await;
+    let joined_at = Instant::now();
+    let place = queue.join(TIMEOUT);
+
+    let mut waiting = pin!(place.wait());
+    let turn = loop {
+        if let Ok(turn) = timeout(place.remaining(), &mut waiting).await {
+            break turn;
+        }
+        if place.remaining().is_zero() {
+            return history.borrow_mut().gave_up(joined_at);
+        }
+    };
+    assert!(!history.borrow().is_busy, "two calls have the turn");
+    history.borrow_mut().is_busy = true;
+    history.borrow_mut().turns.push(index);
+
+    match work {
+        Work::Block(length) => {
+            let longest = history.borrow().longest_successful_wait.max(joined_at.elapsed());
+            history.borrow_mut().longest_successful_wait = longest;
+
+            turn.begin_block();
+            history.borrow_mut().changed_at = Some(Instant::now());
+            sleep(length).await;
+            history.borrow_mut().changed_at = Some(Instant::now());
+        }
+        Work::Blocked => {
+            sleep(place.remaining()).await;
+            history.borrow_mut().gave_up(joined_at);
+        }
+    }
+    history.borrow_mut().is_busy = false;
+}
+
+fn work(seed: u64, index: u64) -> Work {
+    let random = (seed * CALLS + index + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
+    match random % 20 {
+        0 => Work::Blocked,
+        1 => Work::Block(TIMEOUT * 2),
+        _ => Work::Block(Duration::from_millis(random % 4_000)),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_run_in_order_and_time_out_only_behind_one_transaction() {
+    let mut timeouts = 0;
+    let mut longest_successful_wait = Duration::ZERO;
+
+    for seed in 0..SEEDS {
+        let queue = FencedQueue::default();
+        let history = RefCell::default();
+        join_all((0..CALLS).map(|index| call(&queue, &history, index, work(seed, index)))).await;
+
+        let history = history.into_inner();
+        assert!(history.turns.is_sorted(), "seed {seed}: {:?}", history.turns);
+        timeouts += history.timeouts;
+        longest_successful_wait = longest_successful_wait.max(history.longest_successful_wait);
+    }
+
+    assert!(timeouts > 0);
+    assert!(longest_successful_wait > TIMEOUT, "a queue that moves has no limit");
+}
