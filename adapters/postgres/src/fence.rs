@@ -1,5 +1,7 @@
 //! Fencing for data stored in PostgreSQL, within the caller's transaction.
 //!
+//! A guard's `fenced` does all of the following in one call: see [`Fenced`](crate::Fenced).
+//!
 //! A new holder calls [`install_for`] before its first read, and [`admit_for`] in each transaction
 //! that writes. The fence's row stays locked until the transaction ends, so no newer holder can be
 //! installed between the check and the commit (S17).

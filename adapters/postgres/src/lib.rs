@@ -9,6 +9,7 @@ mod converse;
 mod environment;
 mod errors;
 pub mod fence;
+mod fenced;
 mod hosts;
 mod init;
 mod lease;
@@ -27,6 +28,9 @@ mod tls_options;
 mod transaction;
 
 pub use advisory::PostgresAdvisoryStore;
+#[doc(hidden)]
+pub use fenced::FencedLease;
+pub use fenced::{Fenced, FencedError};
 pub use init::{init, schema};
 pub use lease::PostgresStore;
 /// The client library, whose types appear in this crate's API.

@@ -32,11 +32,18 @@ use crate::{
 pub struct Guard {
     token: Token,
     driver: Driver,
+    #[cfg(feature = "postgres")]
+    pub(crate) fenced_queue: std::sync::OnceLock<tenure_support::fenced_queue::FencedQueue>,
 }
 
 impl Guard {
     pub(crate) const fn new(driver: Driver, token: Token) -> Self {
-        Self { token, driver }
+        Self {
+            token,
+            driver,
+            #[cfg(feature = "postgres")]
+            fenced_queue: std::sync::OnceLock::new(),
+        }
     }
 
     /// Returns the name of the lock.
@@ -182,6 +189,9 @@ impl Guard {
     /// Raises this lock's fence in the lock's own store to this guard's token, so that the fence
     /// rejects every earlier holder. Call it once, before reading the protected data.
     ///
+    /// **It protects only data in that store.** A fence of the same name in another database does not
+    /// see it.
+    ///
     /// The fence is named after the lock, because tokens of different locks are not comparable.
     ///
     /// # Errors
@@ -195,7 +205,7 @@ impl Guard {
     /// Checks that this lock's fence has seen no later holder, and raises it to this guard's token.
     ///
     /// A later holder can still get in between this check and a write. A fence in the write's own
-    /// transaction, such as `tenure::postgres::fence::admit_for`, closes that gap.
+    /// transaction, such as that of `fenced` in PostgreSQL, closes that gap.
     ///
     /// # Errors
     ///

@@ -12,6 +12,8 @@ mod driver;
 mod election;
 mod engine;
 mod error;
+#[cfg(feature = "postgres")]
+mod fenced;
 mod guard;
 mod identify;
 mod local_queue;

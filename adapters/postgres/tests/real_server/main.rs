@@ -10,6 +10,7 @@ mod connecting;
 mod database;
 mod errors;
 mod fence;
+mod fenced;
 mod leaders;
 mod lease;
 mod migrations;

@@ -1,0 +1,106 @@
+//! The error of a fenced transaction.
+
+use std::{error::Error, fmt};
+
+use tenure_core::{LossReason, StaleToken};
+use tenure_dialects::fenced::{self as dialect, Claim};
+use tenure_store::{ErrorKind, FenceError};
+
+/// The error of a [`Fenced`](super::Fenced) transaction.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum FencedError {
+    /// The lease was lost, so the block did not run.
+    Lost(LossReason),
+    /// The fence has seen a higher token, so the block did not run.
+    Stale(StaleToken),
+    /// Another transaction kept the fence locked, so the block did not run. The text says which.
+    Timeout(String),
+    /// The database has no table for fences: run `tenure store init` on it.
+    NotInitialised,
+    /// The call cannot fence this lease on this client, so the block did not run. The text says why.
+    Refused(String),
+    /// The block returned `Ok`, but its transaction had failed or ended. The text says which.
+    NotCommitted(String),
+    /// A statement or the commit failed, and nothing was committed.
+    Database(tokio_postgres::Error),
+    /// The connection failed during the commit, which may have taken effect.
+    CommitUnknown(tokio_postgres::Error),
+}
+
+impl FencedError {
+    /// Returns the cause of the error.
+    #[must_use]
+    pub const fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Lost(_) => ErrorKind::LeaseLost,
+            Self::Stale(_) => ErrorKind::StaleToken,
+            Self::NotInitialised => ErrorKind::NotInitialised,
+            Self::Refused(_) => ErrorKind::InvalidArgument,
+            Self::Timeout(_)
+            | Self::NotCommitted(_)
+            | Self::Database(_)
+            | Self::CommitUnknown(_) => ErrorKind::Other,
+        }
+    }
+
+    /// Converts an error of the dialect. `client_error` is that of the last statement, if it failed.
+    pub(super) fn new(
+        error: dialect::Error,
+        claims: &[Claim<'_>],
+        client_error: Option<tokio_postgres::Error>,
+    ) -> Self {
+        let text = about(claims.get(error.claim()), error);
+        match error {
+            dialect::Error::Stale { stale, .. } => Self::Stale(stale),
+            dialect::Error::Blocked { .. } => Self::Timeout(text),
+            dialect::Error::NotInitialised => Self::NotInitialised,
+            dialect::Error::Aborted | dialect::Error::Ended => Self::NotCommitted(text),
+            dialect::Error::Client => client_error.map_or(Self::Refused(text), Self::Database),
+            dialect::Error::Nested
+            | dialect::Error::AlreadyOpen
+            | dialect::Error::NoTransaction
+            | dialect::Error::InstallUndone
+            | dialect::Error::Garbled => Self::Refused(text),
+        }
+    }
+}
+
+/// Names the lock in a message.
+pub(super) fn about(claim: Option<&Claim<'_>>, message: impl fmt::Display) -> String {
+    let name = claim.and_then(|claim| tenure_store::LockName::new(claim.name).ok());
+    name.map_or_else(|| message.to_string(), |name| format!("lock \"{name}\": {message}"))
+}
+
+impl From<tokio_postgres::Error> for FencedError {
+    fn from(error: tokio_postgres::Error) -> Self {
+        Self::Database(error)
+    }
+}
+
+impl fmt::Display for FencedError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Lost(reason) => {
+                write!(f, "the lease was lost ({reason:?}), so the block did not run")
+            }
+            Self::Stale(stale) => FenceError::Stale(*stale).fmt(f),
+            Self::NotInitialised => dialect::Error::NotInitialised.fmt(f),
+            Self::Timeout(text) | Self::Refused(text) | Self::NotCommitted(text) => {
+                f.write_str(text)
+            }
+            Self::Database(_) => f.write_str("the fenced transaction failed, and did not commit"),
+            Self::CommitUnknown(_) => f.write_str(dialect::COMMIT_UNKNOWN),
+        }
+    }
+}
+
+impl Error for FencedError {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        if let Self::Database(error) | Self::CommitUnknown(error) = self {
+            Some(error)
+        } else {
+            None
+        }
+    }
+}

@@ -1,0 +1,450 @@
+//! Fenced transactions on `tokio-postgres`. The guide's tests run them with real guards.
+
+use std::{
+    future::pending,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use futures_util::future::join_all;
+use tenure_core::LossReason;
+use tenure_dialects::fenced::{Answer, Attempt, Call, Claim, Error, Server, Stage, Step};
+use tenure_postgres::{
+    Fenced, FencedError, FencedLease,
+    tokio_postgres::{Client, IsolationLevel, Transaction, error::SqlState},
+};
+use tenure_servers::postgres;
+use tenure_support::fenced_queue::FencedQueue;
+use tokio::sync::Notify;
+
+use crate::{
+    asking::{soon, token},
+    database::{self, Database},
+};
+
+const SHORT: Duration = Duration::from_millis(200);
+const FENCE: &str = "SELECT token FROM tenure_v1_fence WHERE name = 'orders'";
+const TOTAL: &str = "SELECT total FROM orders";
+
+struct Lease {
+    claims: Vec<Claim<'static>>,
+    ttl: Duration,
+    queue: FencedQueue,
+    loss: OnceLock<LossReason>,
+}
+
+impl Lease {
+    fn new(number: u64) -> Self {
+        Self::of(&["orders"], number)
+    }
+
+    fn of(names: &[&'static str], number: u64) -> Self {
+        let claim = |name: &&'static str| Claim { name: name.as_bytes(), token: token(number) };
+        let claims = names.iter().map(claim).collect();
+        let ttl = Duration::from_secs(60);
+        Self { claims, ttl, queue: FencedQueue::default(), loss: OnceLock::new() }
+    }
+
+    fn fenced(&self) -> Fenced<'_> {
+        Fenced::new(self)
+    }
+}
+
+impl FencedLease for Lease {
+    fn claims(&self) -> Option<Vec<Claim<'_>>> {
+        Some(self.claims.clone())
+    }
+
+    fn ttl(&self) -> Duration {
+        self.ttl
+    }
+
+    fn queue(&self) -> FencedQueue {
+        self.queue.clone()
+    }
+
+    fn loss(&self) -> Option<LossReason> {
+        self.loss.get().copied()
+    }
+}
+
+async fn orders() -> (Database, Client) {
+    let database = Database::new().await;
+    database.run("CREATE TABLE orders AS SELECT 0::bigint AS total").await;
+    let client = database.client().await;
+    (database, client)
+}
+
+/// Reads and then writes, so that only the fence prevents a lost update.
+async fn increment(transaction: &mut Transaction<'_>) -> Result<(), FencedError> {
+    let total: i64 = transaction.query_typed_one(TOTAL, &[]).await?.get(0);
+    Ok(transaction.batch_execute(&format!("UPDATE orders SET total = {}", total + 1)).await?)
+}
+
+async fn never(_: &mut Transaction<'_>) -> Result<(), FencedError> {
+    panic!("the block has run")
+}
+
+async fn setting(transaction: &Transaction<'_>, name: &str) -> Result<String, FencedError> {
+    Ok(transaction.query_one("SELECT current_setting($1)", &[&name]).await?.get(0))
+}
+
+/// Returns a client whose open transaction has locked the fence of `name`, and its backend.
+async fn paused_holder(database: &Database, name: &str) -> (Client, i32) {
+    let client = database.client().await;
+    let admit = format!("SELECT tenure_admit('{name}', 33)");
+    client.batch_execute(&admit).await.unwrap();
+    client.batch_execute(&format!("BEGIN; {admit}")).await.unwrap();
+    let pid = client.query_one("SELECT pg_backend_pid()", &[]).await.unwrap().get(0);
+    (client, pid)
+}
+
+#[tokio::test]
+async fn a_holder_that_was_paused_before_or_between_its_transactions_is_rejected() {
+    let (database, mut client) = orders().await;
+    let (late, between, newest) = (Lease::new(32), Lease::new(33), Lease::new(34));
+    between.fenced().run(&mut client, increment).await.unwrap();
+    newest.fenced().run(&mut client, increment).await.unwrap();
+
+    for old in [late, between] {
+        let error = old.fenced().run(&mut client, never).await.unwrap_err();
+        assert!(
+            matches!(error, FencedError::Stale(stale) if stale.highest == token(34)),
+            "{error}"
+        );
+        assert!(error.to_string().contains("tokens went back"), "{error}");
+    }
+    assert_eq!(database.number(TOTAL).await, 2);
+
+    let error = client.execute("SELECT tenure_admit('orders', 33)", &[]).await.unwrap_err();
+    assert_eq!(error.code().map(SqlState::code), Some("TN001"));
+}
+
+#[tokio::test]
+async fn a_successor_waits_for_a_holder_that_is_paused_inside_at_each_isolation_level() {
+    use IsolationLevel::{ReadCommitted, RepeatableRead, Serializable};
+    let levels = [
+        (ReadCommitted, "read committed"),
+        (RepeatableRead, "repeatable read"),
+        (Serializable, "serializable"),
+    ];
+
+    for (level, name) in levels {
+        let (database, mut client) = orders().await;
+        let (old, _) = paused_holder(&database, "orders").await;
+        old.batch_execute("UPDATE orders SET total = 10").await.unwrap();
+
+        let lease = Lease::new(34);
+        let successor = lease.fenced().isolation_level(level).run(&mut client, async |tx| {
+            increment(tx).await?;
+            setting(tx, "transaction_isolation").await
+        });
+        let resume = async {
+            database.waits_for_row().await;
+            old.batch_execute("COMMIT").await.unwrap();
+        };
+        assert_eq!(tokio::join!(successor, resume).0.unwrap(), name);
+        assert_eq!(database.number(TOTAL).await, 11);
+    }
+}
+
+#[tokio::test]
+async fn a_check_that_conflicts_is_repeated_and_its_block_runs_once() {
+    let (database, mut client) = orders().await;
+    let lease = Lease::new(33);
+    lease.fenced().run(&mut client, increment).await.unwrap();
+    let (other, _) = paused_holder(&database, "orders").await;
+    other.batch_execute("UPDATE orders SET total = 10").await.unwrap();
+
+    let call = lease.fenced().isolation_level(IsolationLevel::RepeatableRead);
+    let resume = async {
+        database.waits_for_row().await;
+        other.batch_execute("COMMIT").await.unwrap();
+    };
+    tokio::join!(call.run(&mut client, increment), resume).0.unwrap();
+    assert_eq!(database.number(TOTAL).await, 11);
+}
+
+#[tokio::test]
+async fn a_wait_ends_after_two_ttls_and_names_the_backend() {
+    let (database, mut client) = orders().await;
+    let _older = paused_holder(&database, "another lock").await;
+    let (_old, pid) = paused_holder(&database, "orders").await;
+
+    let lease = Lease { ttl: SHORT, ..Lease::new(34) };
+    let began = tokio::time::Instant::now();
+    let error = soon(lease.fenced().run(&mut client, never)).await.unwrap_err();
+
+    assert!(began.elapsed() >= SHORT * 2);
+    assert!(matches!(error, FencedError::Timeout(_)), "{error}");
+    let expected = format!("another transaction, that of backend {pid}, which is idle");
+    assert!(error.to_string().contains(&expected), "{error}");
+}
+
+#[tokio::test]
+async fn a_blocker_whose_row_is_not_committed_is_a_guess() {
+    let (database, mut client) = orders().await;
+    let (bystander, old) = (database.client().await, database.client().await);
+    bystander.batch_execute("BEGIN; UPDATE orders SET total = 1").await.unwrap();
+    bystander.batch_execute("SELECT FROM tenure_v1_fence").await.unwrap();
+    let elsewhere = Database::new().await;
+    let _in_another_database = paused_holder(&elsewhere, "orders").await;
+    old.batch_execute("BEGIN; SELECT tenure_admit('orders', 33)").await.unwrap();
+    let pid: i32 = old.query_one("SELECT pg_backend_pid()", &[]).await.unwrap().get(0);
+    let _younger = paused_holder(&database, "another lock").await;
+
+    let lease = Lease::new(34);
+    let error = lease.fenced().timeout(SHORT).run(&mut client, never).await.unwrap_err();
+    assert!(error.to_string().contains(&format!("probably that of backend {pid},")), "{error}");
+}
+
+#[tokio::test]
+async fn the_block_keeps_the_timeouts_of_its_session() {
+    let (_database, mut client) = orders().await;
+    let own = "SET lock_timeout = '7s'; SET idle_in_transaction_session_timeout = '9min'";
+    client.batch_execute(own).await.unwrap();
+
+    let lease = Lease::new(34);
+    let read = async |tx: &mut Transaction<'_>| {
+        let idle = setting(tx, "idle_in_transaction_session_timeout").await?;
+        Ok::<_, FencedError>([setting(tx, "lock_timeout").await?, idle])
+    };
+    let limited = lease.fenced().idle_timeout(Duration::from_secs(120));
+    assert_eq!(limited.run(&mut client, read).await.unwrap(), ["7s", "2min"]);
+    assert_eq!(lease.fenced().run(&mut client, read).await.unwrap(), ["7s", "9min"]);
+}
+
+#[tokio::test]
+async fn an_idle_timeout_lets_the_successor_in() {
+    let (database, mut client) = orders().await;
+    let (old, mut other) = (Lease::new(33), database.client().await);
+    old.fenced().run(&mut client, increment).await.unwrap();
+
+    let paused = old.fenced().idle_timeout(Duration::from_secs(3));
+    let outcome = paused.run(&mut client, async |tx| {
+        increment(tx).await?;
+        Lease::new(34).fenced().run(&mut other, increment).await
+    });
+    assert!(matches!(outcome.await, Err(FencedError::Database(_))));
+    assert_eq!(database.number(TOTAL).await, 2);
+}
+
+#[tokio::test]
+async fn a_lost_lease_runs_no_block_and_ends_a_wait() {
+    let (database, mut client) = orders().await;
+    let _old = paused_holder(&database, "orders").await;
+    let lease = Lease::new(34);
+
+    let lose = async {
+        database.waits_for_row().await;
+        lease.loss.set(LossReason::Gone).unwrap();
+    };
+    let (waited, ()) = tokio::join!(lease.fenced().run(&mut client, never), lose);
+    assert!(matches!(waited, Err(FencedError::Lost(LossReason::Gone))));
+    assert!(matches!(lease.fenced().run(&mut client, never).await, Err(FencedError::Lost(_))));
+}
+
+#[tokio::test]
+async fn an_open_transaction_is_refused_and_kept() {
+    let (database, mut client) = orders().await;
+    let lease = Lease::new(34);
+    for opening in ["BEGIN", "BEGIN; UPDATE orders SET total = 5"] {
+        client.batch_execute(opening).await.unwrap();
+        let error = lease.fenced().run(&mut client, never).await.unwrap_err();
+        assert!(error.to_string().contains("already open"), "{error}");
+        client.batch_execute("COMMIT").await.unwrap();
+    }
+    assert_eq!(database.number(TOTAL).await, 5);
+}
+
+/// JavaScript relies on this for a client that does not tell whether it is in a transaction.
+#[tokio::test]
+async fn the_check_notices_a_savepoint_and_an_earlier_write() {
+    let (_database, client) = orders().await;
+    let call = Call {
+        server: Server::Postgres,
+        claims: &Lease::new(34).claims,
+        isolation: None,
+        idle_timeout: None,
+        enclosing: &[],
+        is_in_test_transaction: false,
+    };
+
+    for opening in ["BEGIN; SAVEPOINT own", "BEGIN; UPDATE orders SET total = 5"] {
+        client.batch_execute(opening).await.unwrap();
+        let (mut attempt, step) = Attempt::start(&call, Stage::Work.into(), SHORT);
+        let Step::Send(check) = step else { panic!("{step:?}") };
+
+        let values: Vec<_> = check.values().map(|value| value.to_string()).collect();
+        let values: Vec<_> = values.iter().map(|value| value as _).collect();
+        let row = client.query_one(&check.to_string(), &values).await.unwrap();
+        let row: Vec<&str> = (0..row.len()).map(|column| row.get(column)).collect();
+
+        let step = attempt.next(&call, Answer::Done { row: &row, is_autocommit: false });
+        assert!(matches!(step, Step::Fail(Error::AlreadyOpen)), "{opening}: {step:?}");
+        client.batch_execute("ROLLBACK").await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_block_that_fails_rolls_back_and_the_token_stays_installed() {
+    let (database, mut client) = orders().await;
+    let lease = Lease::new(34);
+    let failed = lease.fenced().run(&mut client, async |tx| -> anyhow::Result<()> {
+        increment(tx).await?;
+        anyhow::bail!("the block's own error")
+    });
+
+    assert_eq!(failed.await.unwrap_err().to_string(), "the block's own error");
+    assert_eq!((database.number(TOTAL).await, database.number(FENCE).await), (0, 34));
+}
+
+#[tokio::test]
+async fn a_block_that_swallows_an_error_or_ends_its_transaction_is_no_success() {
+    let (database, mut client) = orders().await;
+    let lease = Lease::new(34);
+    for statement in ["SELECT 1 / 0", "ROLLBACK", "ROLLBACK; BEGIN; UPDATE orders SET total = 9"] {
+        let outcome = lease.fenced().run(&mut client, async |tx| {
+            increment(tx).await?;
+            let _ = tx.batch_execute(statement).await;
+            Ok(())
+        });
+        assert!(matches!(outcome.await, Err(FencedError::NotCommitted(_))), "{statement}");
+    }
+    assert_eq!(database.number(TOTAL).await, 0);
+
+    let in_savepoint = lease.fenced().run(&mut client, async |tx| {
+        tx.transaction().await?.batch_execute("SELECT 1 / 0").await.unwrap_err();
+        increment(tx).await
+    });
+    in_savepoint.await.unwrap();
+    assert_eq!(database.number(TOTAL).await, 1);
+}
+
+#[tokio::test]
+async fn a_disconnect_during_the_commit_leaves_the_outcome_unknown() {
+    let (database, mut client) = orders().await;
+    database
+        .run(
+            "CREATE FUNCTION hang_up() RETURNS trigger LANGUAGE plpgsql AS
+                 $$ BEGIN PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60); END $$;
+             CREATE CONSTRAINT TRIGGER hang_up AFTER UPDATE ON orders INITIALLY DEFERRED
+                 FOR EACH ROW EXECUTE FUNCTION hang_up()",
+        )
+        .await;
+
+    let outcome = Lease::new(34).fenced().run(&mut client, increment).await;
+    assert!(matches!(outcome, Err(FencedError::CommitUnknown(_))), "{outcome:?}");
+}
+
+#[tokio::test]
+async fn sixty_calls_take_one_connection_at_a_time() {
+    let (database, client) = orders().await;
+    let (lease, pool) = (Lease::new(34), tokio::sync::Mutex::new(client));
+
+    let call = async |_| {
+        let fenced = lease.fenced().wait_for_turn().await?;
+        let mut client = pool.try_lock().expect("another call has the connection");
+        fenced.run(&mut client, increment).await
+    };
+    for outcome in join_all((0..60).map(call)).await {
+        outcome.unwrap();
+    }
+    assert_eq!(database.number(TOTAL).await, 60);
+}
+
+#[tokio::test]
+async fn a_nested_call_is_refused_on_the_same_database_only() {
+    let (database, mut client) = orders().await;
+    let (other_database, mut elsewhere) = orders().await;
+    let (lease, mut second) = (Lease::new(34), database.client().await);
+
+    let outer = lease.fenced().run(&mut client, async |tx| {
+        let error = lease.fenced().run(&mut second, never).await.unwrap_err();
+        assert!(error.to_string().contains("cannot be nested"), "{error}");
+        lease.fenced().run(&mut elsewhere, increment).await?;
+        increment(tx).await
+    });
+    outer.await.unwrap();
+    assert_eq!((database.number(TOTAL).await, other_database.number(TOTAL).await), (1, 1));
+}
+
+#[tokio::test]
+async fn a_nested_call_in_another_task_times_out() {
+    let (database, mut client) = orders().await;
+    let (lease, mut second) = (Arc::new(Lease::new(34)), database.client().await);
+
+    let inner_lease = Arc::clone(&lease);
+    let inner = async move { inner_lease.fenced().timeout(SHORT).run(&mut second, never).await };
+    let outer = lease.fenced().run(&mut client, async |_| tokio::spawn(inner).await.unwrap());
+
+    let error = outer.await.unwrap_err();
+    assert!(error.to_string().contains("earlier fenced transaction of this lease"), "{error}");
+}
+
+#[tokio::test]
+async fn a_cancelled_call_rolls_back_and_frees_the_queue() {
+    let (database, mut client) = orders().await;
+    let (lease, has_written) = (Lease::new(34), Notify::new());
+
+    let cancelled = lease.fenced().run(&mut client, async |tx| {
+        increment(tx).await?;
+        has_written.notify_one();
+        pending::<Result<(), FencedError>>().await
+    });
+    tokio::select! {
+        outcome = cancelled => panic!("{outcome:?}"),
+        () = has_written.notified() => {}
+    }
+
+    lease.fenced().run(&mut client, increment).await.unwrap();
+    assert_eq!(database.number(TOTAL).await, 1);
+}
+
+#[tokio::test]
+async fn every_name_is_fenced_in_sorted_order() {
+    let (database, mut client) = orders().await;
+    let (_first, _) = paused_holder(&database, "a").await;
+    let (_second, _) = paused_holder(&database, "b").await;
+
+    let lease = Lease::of(&["b", "a"], 34);
+    let error = lease.fenced().timeout(SHORT).run(&mut client, never).await.unwrap_err();
+    assert!(error.to_string().starts_with("lock \"a\""), "{error}");
+
+    let lease = Lease::of(&["d", "c"], 35);
+    lease.fenced().run(&mut client, increment).await.unwrap();
+    assert_eq!(database.number("SELECT count(*) FROM tenure_v1_fence WHERE token = 35").await, 2);
+}
+
+#[tokio::test]
+async fn each_database_gets_its_own_install_and_needs_the_table() {
+    let lease = Lease::new(34);
+    for _ in 0..2 {
+        let (database, mut client) = orders().await;
+        let committed = lease
+            .fenced()
+            .run(&mut client, async |_| Ok::<_, FencedError>(database.number(FENCE).await));
+        assert_eq!(committed.await.unwrap(), 34);
+    }
+
+    let bare = Database::bare().await;
+    let outcome = lease.fenced().run(&mut bare.client().await, never).await;
+    assert!(matches!(outcome, Err(FencedError::NotInitialised)));
+}
+
+#[tokio::test]
+async fn calls_work_behind_pgbouncer() {
+    let (database, _) = orders().await;
+    let settings = [("pool_mode", "transaction"), ("default_pool_size", "2")];
+    let pooler = postgres::pool(database.port(), &settings).unwrap();
+    let lease = Lease::new(34);
+
+    let call = async |_| {
+        let mut client = database::client(&database.url_at(pooler.port())).await;
+        lease.fenced().run(&mut client, increment).await
+    };
+    for outcome in join_all((0..20).map(call)).await {
+        outcome.unwrap();
+    }
+    assert_eq!(database.number(TOTAL).await, 20);
+}
