@@ -43,6 +43,8 @@ pub(crate) struct Lease {
     #[pyo3(get)]
     read_token: Option<u64>,
     #[pyo3(get)]
+    ttl: f64,
+    #[pyo3(get)]
     attempt_timeout: f64,
     /// The start and the end of the period, in Unix seconds.
     #[pyo3(get)]
@@ -50,7 +52,7 @@ pub(crate) struct Lease {
 }
 
 impl Lease {
-    pub(crate) fn new(grant: Grant, attempt_timeout: f64) -> Self {
+    pub(crate) fn new(grant: Grant, ttl: f64, attempt_timeout: f64) -> Self {
         let (watch, mut tokens, first) = match &grant {
             Grant::Locks(guard, _) => {
                 let tokens = guard.holdings().iter().filter_map(|holding| {
@@ -74,6 +76,7 @@ impl Lease {
             kept: AtomicBool::new(false),
             watch,
             tokens,
+            ttl,
             attempt_timeout,
         }
     }

@@ -9,6 +9,7 @@ mod convert;
 mod election;
 mod error;
 mod events;
+mod fenced;
 mod lease;
 mod lock;
 mod mailbox;
@@ -29,6 +30,7 @@ mod _native {
         connector::Connector,
         election::{Election, Observer},
         events::{EventQueue, log_debug_events},
+        fenced::{FencedCall, FencedPlace, FencedQueue, FencedTurn},
         lease::Lease,
         lock::Lock,
         mailbox::Mailbox,

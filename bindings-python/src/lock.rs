@@ -53,14 +53,14 @@ impl Lock {
 impl Lock {
     fn acquire(&self, timeout: Option<f64>) -> Operation {
         let (timeout, name) = (timeout.map(duration), self.name.clone());
-        let attempt_timeout = self.attempt_timeout;
+        let Self { ttl, attempt_timeout, .. } = *self;
         match &self.target {
             Target::Locks(request) => {
                 let acquire = request.acquire(timeout);
                 Operation::new(async move {
                     match acquire.await.map_err(|error| Error::from(error).about(&name))? {
                         Outcome::Granted(guard, due) => {
-                            Ok(Lease::new(Grant::Locks(guard, due), attempt_timeout))
+                            Ok(Lease::new(Grant::Locks(guard, due), ttl, attempt_timeout))
                         }
                         Outcome::Skipped(skip) => Err(skip.into()),
                     }
@@ -71,7 +71,7 @@ impl Lock {
                 Operation::new(async move {
                     let won = election.campaign_timeout(&value, timeout.unwrap_or(Duration::MAX));
                     let leader = won.await.map_err(|error| Error::from(error).about(&name))?;
-                    Ok(Lease::new(Grant::Leader(leader), attempt_timeout))
+                    Ok(Lease::new(Grant::Leader(leader), ttl, attempt_timeout))
                 })
             }
         }

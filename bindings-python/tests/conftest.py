@@ -1,14 +1,14 @@
-"""`cargo xtask test python` runs these tests, and provides the command and PostgreSQL."""
+"""`cargo xtask test python` runs these tests, and provides the command and the databases."""
 
 import contextlib
-import os
 import uuid
 
 import pytest
 import redis
 
 import tenure
-from support import PASSWORD, Redis
+from databases import bank, databases, django_account, holder, postgres  # noqa: F401 - fixtures
+from support import PASSWORD, Redis, provided
 
 
 def pytest_terminal_summary(terminalreporter):
@@ -24,11 +24,6 @@ def pytest_terminal_summary(terminalreporter):
             write(f"Error: {crash.message if crash else 'unknown'}")
     result, passed = "FAILED" if failures else "ok", len(stats.get("passed", []))
     write(f"\ntest result: {result}. {passed} passed; {len(failures)} failed;")
-
-
-def provided(variable):
-    assert variable in os.environ, f"{variable} is not set: run `cargo xtask test python`"
-    return os.environ[variable]
 
 
 @pytest.fixture(scope="session")

@@ -2,17 +2,35 @@
 
 import contextlib
 import os
+import re
 import signal
 import socket
 import subprocess
 import sys
 import textwrap
 import time
+from pathlib import Path
 
 # Long enough for anything that must happen, even on an overloaded machine.
 TIMEOUT = 60
 PASSWORD = "correct-horse"
 ENDS_WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"] if sys.platform == "linux" else []
+
+
+def provided(variable):
+    assert variable in os.environ, f"{variable} is not set: run `cargo xtask test python`"
+    return os.environ[variable]
+
+
+def guide_example(page, heading, **names):
+    """Run the Python blocks under a heading of the guide with `names`, and return their names."""
+    text = (Path(__file__).parents[2] / f"docs/guide/{page}.md").read_text()
+    (section,) = [
+        part for part in re.split(r"\n\n#+ |^# ", text) if part.startswith(heading + "\n")
+    ]
+    for block in re.findall(r"^```python\n(.*?)^```", section, re.MULTILINE | re.DOTALL):
+        exec(block, names)
+    return names
 
 
 def eventually(condition):

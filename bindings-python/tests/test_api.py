@@ -169,7 +169,7 @@ def test_each_documented_error_kind_has_an_exception():
     documented = set(re.findall(r"^\| `[A-Z]\w+` \| `([a-z_]+)` \|", page, re.MULTILINE))
     exported = [getattr(tenure, name) for name in tenure.__all__]
     kinds = {each.kind for each in exported if hasattr(each, "kind")}
-    assert kinds == documented | {"already_done"}
+    assert kinds == documented | {"already_done", "commit_unknown", "fence_timeout"}
 
 
 def test_a_failed_connect_says_why_and_hides_the_password(redis_server, redis_client):

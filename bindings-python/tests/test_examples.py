@@ -26,17 +26,30 @@ def load(monkeypatch):
     return load
 
 
-def test_fastapi_refuses_only_the_order_that_is_locked(load, redis_url, redis_store):
-    transport = httpx.ASGITransport(load("fastapi_orders.py", redis_url)["app"])
+def test_fastapi_keeps_every_update_and_refuses_only_the_order_that_is_locked(
+    load, monkeypatch, bank, redis_url, redis_store
+):
+    bank.sql("DROP TABLE IF EXISTS orders; CREATE TABLE orders AS SELECT 7 id, 0 items")
+    monkeypatch.setenv("DATABASE_URL", str(bank.url_for("psycopg")))
+    example = load("fastapi_orders.py", redis_url)
+    settings = example["add_item"].__globals__
+    transport = httpx.ASGITransport(example["app"])
 
-    async def ship(order):
+    async def add_items(order, count):
         async with httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1") as client:
-            return await client.post(f"/orders/{order}/ship")
+            requests = [client.post(f"/orders/{order}/items") for _ in range(count)]
+            responses = await asyncio.gather(*requests)
+        await example["engine"].dispose()
+        return [response.status_code for response in responses]
 
-    with redis_store.lock("order:7") as lease:
-        assert asyncio.run(ship(7)).status_code == 409
-        assert asyncio.run(ship(8)).json()["order"] == 8
-    assert asyncio.run(ship(7)).json()["token"] > lease.token
+    settings["WAIT_SECONDS"] = TIMEOUT
+    assert asyncio.run(add_items(7, 20)) == [200] * 20
+    assert bank.sql("SELECT items FROM orders") == 20
+
+    settings["WAIT_SECONDS"] = 0
+    with redis_store.lock("order:7"):
+        assert asyncio.run(add_items(7, 1)) == [409]
+        assert asyncio.run(add_items(8, 1)) == [404]
 
 
 def test_the_django_command_runs_once_a_day_and_loads_without_a_server(load, redis_url):

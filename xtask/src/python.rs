@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use tenure_servers::Server;
+use tenure_servers::{Server, postgres, url};
 
 use crate::{
     jobs::{Harness, Job, Queues},
@@ -32,8 +32,8 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
     let job = Job::with_servers("tests: python", || {
         let mut python = module(&setup::python()?);
         python.env("PYTHONPATH", target().join(DEBUG_PACKAGE));
-        let postgres = prepare_pytest(&mut python, &target().join("debug/tenure"))?;
-        Ok((python, vec![postgres]))
+        let servers = prepare_pytest(&mut python, &target().join("debug/tenure"))?;
+        Ok((python, servers))
     });
     queues.waiting.push(job.repeatable(Harness::Pytest, |_| true).limit(2_400));
     Ok(())
@@ -139,16 +139,20 @@ pub(crate) fn install_and_lock(
 }
 
 fn pytest(python: &mut Command, tenure: &Path) -> Result<()> {
-    let _postgres = prepare_pytest(python, tenure)?;
+    let _servers = prepare_pytest(python, tenure)?;
     run(python)
 }
 
-/// Makes `python` run the tests, and returns the server that they need.
-fn prepare_pytest(python: &mut Command, tenure: &Path) -> Result<Server> {
-    let (postgres, url) = servers::start("postgres")?;
-    python.env("TENURE_TEST_POSTGRES_URL", url).env("TENURE_TEST_COMMAND", tenure);
-    python.args(["pytest", "--quiet"]);
-    Ok(postgres)
+/// Makes `python` run the tests, and returns the servers that they need.
+fn prepare_pytest(python: &mut Command, tenure: &Path) -> Result<Vec<Server>> {
+    let (postgres, postgres_url) = servers::start("postgres")?;
+    let (mariadb, mysql_url) = servers::start("mariadb")?;
+    let pgbouncer = postgres::pool(postgres.port(), &[("pool_mode", "transaction")])?;
+
+    python.env("TENURE_TEST_POSTGRES_URL", postgres_url).env("TENURE_TEST_MYSQL_URL", mysql_url);
+    python.env("TENURE_TEST_PGBOUNCER_URL", url("postgres", &[pgbouncer.port()]));
+    python.env("TENURE_TEST_COMMAND", tenure).args(["pytest", "--quiet"]);
+    Ok(vec![pgbouncer, postgres, mariadb])
 }
 
 pub(crate) fn debug_command() -> Result<PathBuf> {

@@ -103,9 +103,21 @@ class AlreadyDone(TenureError):
 
 
 class StaleToken(TenureError):
-    """A fence has seen a later holder. Stop, and do not retry with the same token."""
+    """A fence has seen a higher token. Stop, and do not retry with the same token."""
 
     kind = "stale_token"
+
+
+class FenceTimeout(TenureError):
+    """Another transaction kept the fence locked, so the block of `fenced` did not run."""
+
+    kind = "fence_timeout"
+
+
+class CommitUnknown(TenureError):
+    """The connection failed during the commit of `fenced`, which may have taken effect."""
+
+    kind = "commit_unknown"
 
 
 class LeaseLost(TenureError):

@@ -16,6 +16,7 @@ from ._arguments import Callback, Duration, Name, callback, decode, encode, seco
 from ._blocks import Block, BlockManager
 from ._cancelling import Canceller
 from ._errors import LeaseLost, lease_lost
+from ._fenced import FencedBlock, Holder, Queues
 from ._frames import Place, current_task, iterated_generator
 from ._nesting import Claim, forget, note_block
 from ._process import completing, expect_callback, flush_events, log, report_failure
@@ -51,6 +52,7 @@ class BaseLease(BlockManager):
         self._has_block = False
         self._places: list[Place] = []
         self._canceller: Canceller | None = None
+        self._fenced_queues: Queues = {}
 
     @property
     def name(self) -> str:
@@ -106,8 +108,39 @@ class BaseLease(BlockManager):
         """Like `wait_stopping`, for asyncio."""
         return await wait_async(self._native.stopping(), seconds("timeout", timeout))
 
+    def fenced(
+        self,
+        database: object,
+        *,
+        isolation_level: Optional[str] = None,
+        timeout: Optional[Duration] = None,
+        idle_timeout: Optional[Duration] = None,
+    ) -> FencedBlock:
+        """Return a transaction that commits only if no later holder of the lock has written.
+
+        Use it in `with`, or in `async with` if the client is asynchronous. `database` is
+        `django.db.connection`; a session, session factory, connection or engine of SQLAlchemy; or a
+        connection or pool of psycopg 3. `as` gives the session or connection, and only that is
+        fenced. Read the data again inside the block.
+
+        isolation_level: such as `"serializable"`. The default is the client's.
+        timeout: how long to wait behind one other transaction. The default is two TTLs.
+        idle_timeout: PostgreSQL ends the session if the transaction sends nothing for this long, so
+            that a paused holder does not block its successor.
+
+        Before the block, it raises `LeaseLost`, `StaleToken` or `FenceTimeout`, and `RuntimeError`
+        if a transaction is already open. The block runs at most once, and the statement ends
+        without an exception only if it has committed. After `CommitUnknown`, or a cancellation
+        during the commit, it may have committed. A later `LeaseLost` undoes nothing.
+        """
+        holder = Holder(self._claims(), self._native.ttl, self.check, self._fenced_queues)
+        return FencedBlock(holder, database, isolation_level, timeout, idle_timeout)
+
     def install_fence(self) -> None:
-        """Make this lock's fence in the store reject earlier holders, or raise `StaleToken`."""
+        """Make this lock's fence in the store reject earlier holders, or raise `StaleToken`.
+
+        That protects only data in the lock's own store. For a database, use `fenced`.
+        """
         run(self._native.fence(install=True))
 
     async def install_fence_async(self) -> None:
@@ -167,6 +200,10 @@ class BaseLease(BlockManager):
     @property
     def _released(self) -> bool:
         return self._native.released
+
+    def _claims(self) -> list[tuple[bytes, int]]:
+        """Return the name and the token of each fence for writes, sorted by name."""
+        return self._native.tokens
 
     def _enter(self, block: Block, frame: FrameType | None, *, is_async: bool = False) -> Self:
         if self._has_block and not self._released:
@@ -371,6 +408,9 @@ class ReadLease(BaseLease):
         """The reader's own token, for `Fence.install_read` and `Fence.admit_read`."""
         return self._native.tokens[0][1]
 
+    def _claims(self) -> list[tuple[bytes, int]]:
+        raise TypeError(f"lock {self.name!r}: {_native.FencedCall.READER}")
+
 
 class Permit(BaseLease):
     """One slot of a semaphore."""
@@ -389,6 +429,10 @@ class Permit(BaseLease):
     def read_token(self) -> Optional[int]:
         """The token against exclusive holders of the name, or `None` with `slots_only`."""
         return self._native.read_token
+
+    def _claims(self) -> list[tuple[bytes, int]]:
+        name, token = self._native.tokens[0]
+        return [(_native.slot_name(name, self.slot), token)]
 
 
 class MultiLease(JobLease):

@@ -11,6 +11,8 @@ RawGrant: TypeAlias = tuple[
     int | None, float | None, str | None, tuple[str, int | None, str | None, float] | None
 ]
 RawStatus: TypeAlias = tuple[bytes, bool, list[RawGrant], list[str], RawGrant | None]
+# The action, a statement or a message, and the statement's values.
+RawStep: TypeAlias = tuple[str, str, list[str]]
 
 VERSION: str
 
@@ -94,6 +96,7 @@ class Lease:
     tokens: list[tuple[bytes, int]]
     slot: int
     read_token: int | None
+    ttl: float
     attempt_timeout: float
     period: tuple[float, float] | None
     released: bool
@@ -109,6 +112,46 @@ class Lease:
     def proclaim(self, value: bytes) -> None: ...
     def keep(self) -> None: ...
     def release(self) -> Operation[tuple[bool, tuple[str, str] | None]] | None: ...
+
+@final
+class FencedQueue:
+    has_installed: bool
+    def join(self, timeout: float) -> FencedPlace: ...
+
+@final
+class FencedPlace:
+    def wait(self) -> Operation[FencedTurn]: ...
+    def remaining(self) -> float: ...
+    def timeout_message(self) -> str: ...
+
+@final
+class FencedTurn:
+    has_ended: bool
+    def begin_block(self) -> None: ...
+    def end(self) -> None: ...
+
+@final
+class FencedCall:
+    DEFAULT_TIMEOUT_IN_TTLS: int
+    WAIT_SLICE: float
+    COMMIT_UNKNOWN: str
+    READER: str
+    def __new__(
+        cls,
+        server: str,
+        tokens: list[tuple[bytes, int]],
+        isolation: str | None,
+        idle_timeout: float | None,
+        is_in_test_transaction: bool,
+        has_installed: bool,
+    ) -> FencedCall: ...
+    @staticmethod
+    def message(error: str) -> str: ...
+    def start(self, remaining: float) -> RawStep: ...
+    def answered(self, cells: list[str], is_autocommit: bool) -> RawStep: ...
+    def failed(self, code: str) -> RawStep: ...
+    def after_block(self) -> RawStep: ...
+    def leaves_commit_unknown(self, code: str) -> bool: ...
 
 @final
 class Ticket:

@@ -1,0 +1,128 @@
+"""What a fenced transaction needs from a database client."""
+
+from __future__ import annotations
+
+import inspect
+import re
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from contextlib import AsyncExitStack
+from typing import Any, NamedTuple
+
+from .._errors import Unsupported
+
+# The dialect's placeholders, which occur once each and in order.
+PLACEHOLDER = re.compile(r"[$?](\d)")
+
+_SERVERS = {"postgresql": "postgresql", "mysql": "mysql", "mariadb": "mysql", "sqlite": "sqlite"}
+
+# The flag in the status of MySQL's replies.
+_SERVER_STATUS_IN_TRANS = 1
+
+
+class Address(NamedTuple):
+    """Identifies a database, as far as its client can tell."""
+
+    host: str
+    port: str
+    name: str
+
+    @classmethod
+    def of(cls, host: object, port: object, name: object) -> Address:
+        return cls(str(host or ""), str(port or ""), str(name or ""))
+
+
+class Database(ABC):
+    """The application's client, for the length of one call."""
+
+    server: str
+    address: Address
+    is_async = False
+    # Whether a test framework turns each transaction into a savepoint of its own.
+    is_in_test_transaction = False
+
+    @abstractmethod
+    async def begin(self, stack: AsyncExitStack) -> object:
+        """Begin a transaction that ends with `stack`, and return what the block gets.
+
+        Raises `RuntimeError` if the client is in a transaction, or has pending changes.
+        """
+
+    @abstractmethod
+    async def execute(self, text: str, values: Sequence[str]) -> Sequence[object]:
+        """Return the statement's first row, or else its last insert ID as a row."""
+
+    @abstractmethod
+    def driver_connection(self) -> object:
+        """Return the driver's own connection of the open transaction."""
+
+    @abstractmethod
+    def driver_error(self, error: Exception) -> BaseException | None:
+        """Return the driver's exception that `error` is or wraps, if any."""
+
+    def before_block(self, on_commit: Callable[[], None]) -> None:  # noqa: B027
+        """Prepare the client for the block. Call `on_commit` before any hook that follows it."""
+
+    async def after_block(self) -> None:  # noqa: B027
+        """Send pending changes. Raises `RuntimeError` if the client is going to roll back."""
+
+    def error_code(self, error: Exception) -> str | None:
+        """Return the code of `error` for the dialect, or `None` if it is not the database's."""
+        cause = self.driver_error(error)
+        if cause is None:
+            return None
+        if self.server == "postgresql":
+            return getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None) or ""
+        if self.server == "mysql":
+            number = cause.args[0] if cause.args else None
+            return str(number) if isinstance(number, int) else ""
+        return str(cause)
+
+
+def server_of(vendor: str) -> str:
+    """Convert an ORM's name for a database to the dialect's."""
+    if vendor not in _SERVERS:
+        raise Unsupported(f"fenced transactions need PostgreSQL, MySQL or SQLite, not {vendor}")
+    return _SERVERS[vendor]
+
+
+def is_in_transaction(driver: Any) -> bool | None:  # noqa: ANN401 - any driver's connection
+    """Ask a driver's connection, because an ORM misses what was done behind its back."""
+    if hasattr(getattr(driver, "info", None), "transaction_status"):  # psycopg 2 and 3
+        active, in_transaction, in_error = 1, 2, 3
+        return driver.info.transaction_status in (active, in_transaction, in_error)
+    if hasattr(driver, "is_in_transaction"):  # asyncpg
+        return bool(driver.is_in_transaction())
+    if hasattr(driver, "in_transaction"):  # sqlite3 and aiosqlite
+        return bool(driver.in_transaction)
+    if hasattr(driver, "server_status"):  # PyMySQL and aiomysql
+        return bool(driver.server_status & _SERVER_STATUS_IN_TRANS)
+    return None
+
+
+def is_autocommit(driver: Any) -> bool:  # noqa: ANN401
+    """Return whether a connection that has just written is in no transaction."""
+    is_open = is_in_transaction(driver)
+    if is_open is not None:
+        return not is_open
+    if hasattr(driver, "get_autocommit"):  # mysqlclient
+        return bool(driver.get_autocommit())
+    return getattr(driver, "autocommit", None) is True
+
+
+def class_names(client: object, package: str) -> set[str]:
+    """Return the names of the client's class and its bases that `package` defines."""
+    classes = type(client).__mro__
+    return {kind.__name__ for kind in classes if kind.__module__.partition(".")[0] == package}
+
+
+async def enter(stack: AsyncExitStack, manager: Any) -> Any:  # noqa: ANN401
+    """Enter a blocking or an asynchronous context manager."""
+    if hasattr(manager, "__aenter__"):
+        return await stack.enter_async_context(manager)
+    return stack.enter_context(manager)
+
+
+async def result_of(call: Any) -> Any:  # noqa: ANN401
+    """Return the result of a blocking or an asynchronous call."""
+    return await call if inspect.isawaitable(call) else call

@@ -1,0 +1,77 @@
+"""Fenced transactions on a connection or pool of psycopg 3."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import AsyncExitStack
+from typing import Any
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+from psycopg.rows import tuple_row
+
+from .database import (
+    PLACEHOLDER,
+    Address,
+    Database,
+    class_names,
+    enter,
+    is_in_transaction,
+    result_of,
+)
+
+_ALREADY_OPEN = (
+    "a transaction is already open on this connection, so the fenced one would be only a "
+    "savepoint: commit or roll back first; without autocommit=True, any statement begins one"
+)
+
+
+class Psycopg(Database):
+    server = "postgresql"
+
+    def __init__(self, client: Any) -> None:  # noqa: ANN401 - psycopg_pool may not be installed
+        pool_classes = class_names(client, "psycopg_pool")
+        self._pool = client if pool_classes else None
+        self._connection = client
+        self.is_async = "AsyncConnectionPool" in pool_classes or isinstance(
+            client, psycopg.AsyncConnection
+        )
+        self.address = _address_of_pool(client) if pool_classes else _address_of(client)
+
+    async def begin(self, stack: AsyncExitStack) -> object:
+        if self._pool is not None:
+            self._connection = await enter(stack, self._pool.connection())
+        if is_in_transaction(self._connection):
+            raise RuntimeError(_ALREADY_OPEN)
+
+        await enter(stack, self._connection.transaction())
+        return self._connection
+
+    async def execute(self, text: str, values: Sequence[str]) -> Sequence[object]:
+        # The application's factories may use other placeholders, and other types of row.
+        cursor_class: Any = psycopg.AsyncCursor if self.is_async else psycopg.Cursor
+        async with AsyncExitStack() as stack:
+            cursor = await enter(stack, cursor_class(self._connection, row_factory=tuple_row))
+            await result_of(cursor.execute(PLACEHOLDER.sub("%s", text), values))
+            row = await result_of(cursor.fetchone()) if cursor.description else None
+        return row or ()
+
+    def driver_connection(self) -> object:
+        return self._connection
+
+    def driver_error(self, error: Exception) -> BaseException | None:
+        return error if isinstance(error, psycopg.Error) else None
+
+
+def _address_of(connection: psycopg.BaseConnection[Any]) -> Address:
+    info = connection.info
+    return Address.of(info.host, info.port, info.dbname)
+
+
+def _address_of_pool(pool: Any) -> Address:  # noqa: ANN401
+    settings = pool.kwargs or {}
+    if callable(pool.conninfo) or callable(settings):
+        return Address.of(None, None, f"pool {id(pool)}")
+
+    settings = {**conninfo_to_dict(pool.conninfo), **settings}
+    return Address.of(settings.get("host"), settings.get("port"), settings.get("dbname"))

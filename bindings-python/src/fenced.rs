@@ -1,0 +1,268 @@
+//! The queue and the dialect of fenced transactions. `tenure._fenced` does the I/O.
+
+use std::{sync::Mutex, time::Duration};
+
+use pyo3::{
+    exceptions::{PyRuntimeError, PyValueError},
+    prelude::*,
+    pybacked::{PyBackedBytes, PyBackedStr},
+};
+use tenure::{FenceError, Token};
+use tenure_dialects::fenced::{
+    self as dialect, Answer, Attempt, Call, Claim, Error, Isolation, Progress, Server, Stage, Step,
+};
+use tenure_support::{fenced_queue, locked};
+
+use crate::{convert::duration, operation::Operation};
+
+/// The name of a step, and for a statement its text and values. A failure has its message as the text,
+/// and its kind and the index of its claim as the values.
+type RawStep = (&'static str, String, Vec<String>);
+
+/// The fenced transactions of one lease on one database.
+#[pyclass(frozen, module = "tenure._native")]
+#[derive(Default)]
+pub(crate) struct FencedQueue(fenced_queue::FencedQueue);
+
+#[pymethods]
+impl FencedQueue {
+    #[new]
+    fn new() -> Self {
+        Self::default()
+    }
+
+    #[getter]
+    fn has_installed(&self) -> bool {
+        self.0.has_installed()
+    }
+
+    fn join(&self, timeout: f64) -> FencedPlace {
+        FencedPlace(self.0.join(duration(timeout)))
+    }
+}
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(crate) struct FencedPlace(fenced_queue::Place);
+
+#[pymethods]
+impl FencedPlace {
+    fn wait(&self) -> Operation {
+        let waiting = self.0.wait();
+        Operation::new(async move { Ok(FencedTurn(Mutex::new(Some(waiting.await)))) })
+    }
+
+    fn remaining(&self) -> f64 {
+        self.0.remaining().as_secs_f64()
+    }
+
+    fn timeout_message(&self) -> &'static str {
+        self.0.timeout_message()
+    }
+}
+
+#[pyclass(frozen, module = "tenure._native")]
+pub(crate) struct FencedTurn(Mutex<Option<fenced_queue::Turn>>);
+
+#[pymethods]
+impl FencedTurn {
+    #[getter]
+    fn has_ended(&self) -> bool {
+        locked(&self.0).is_none()
+    }
+
+    fn begin_block(&self) {
+        if let Some(turn) = &*locked(&self.0) {
+            turn.begin_block();
+        }
+    }
+
+    fn end(&self) {
+        *locked(&self.0) = None;
+    }
+}
+
+/// One call, which takes one or more transactions.
+#[pyclass(module = "tenure._native")]
+pub(crate) struct FencedCall {
+    settings: Settings,
+    progress: Progress,
+    attempt: Option<Attempt>,
+}
+
+/// What a [`Call`] borrows.
+struct Settings {
+    server: Server,
+    tokens: Vec<(PyBackedBytes, Token)>,
+    isolation: Option<Isolation>,
+    idle_timeout: Option<Duration>,
+    is_in_test_transaction: bool,
+}
+
+#[pymethods]
+impl FencedCall {
+    #[classattr]
+    const DEFAULT_TIMEOUT_IN_TTLS: u32 = dialect::DEFAULT_TIMEOUT_IN_TTLS;
+
+    #[classattr]
+    const WAIT_SLICE: f64 = dialect::WAIT_SLICE.as_secs_f64();
+
+    #[classattr]
+    const COMMIT_UNKNOWN: &'static str = dialect::COMMIT_UNKNOWN;
+
+    #[classattr]
+    const READER: &'static str = dialect::READER;
+
+    /// Returns the message of an error that the client can detect without a statement.
+    #[staticmethod]
+    fn message(error: &str) -> PyResult<String> {
+        let error = match error {
+            "nested" => Error::Nested,
+            "aborted" => Error::Aborted,
+            "ended" => Error::Ended,
+            _ => return Err(PyValueError::new_err("unknown error")),
+        };
+        Ok(error.to_string())
+    }
+
+    #[new]
+    fn new(
+        server: &str,
+        tokens: Vec<(PyBackedBytes, u64)>,
+        isolation: Option<&str>,
+        idle_timeout: Option<f64>,
+        is_in_test_transaction: bool,
+        has_installed: bool,
+    ) -> PyResult<Self> {
+        let to_token = |(name, number)| Some((name, Token::new(number)?));
+        let tokens = tokens.into_iter().map(to_token).collect::<Option<_>>();
+        let settings = Settings {
+            server: to_server(server)?,
+            tokens: tokens.ok_or_else(|| PyValueError::new_err("a token is out of range"))?,
+            isolation: isolation.map(to_isolation).transpose()?,
+            idle_timeout: idle_timeout.map(duration),
+            is_in_test_transaction,
+        };
+
+        let stage = if has_installed { Stage::Work } else { Stage::Install };
+        Ok(Self { settings, progress: stage.into(), attempt: None })
+    }
+
+    /// Returns the first step of the next transaction.
+    fn start(&mut self, remaining: f64) -> RawStep {
+        let claims = self.settings.claims();
+        let call = self.settings.call(&claims);
+        let (attempt, step) = Attempt::start(&call, self.progress, duration(remaining));
+        self.attempt = Some(attempt);
+        to_raw(step, &mut self.progress)
+    }
+
+    fn answered(&mut self, cells: Vec<PyBackedStr>, is_autocommit: bool) -> PyResult<RawStep> {
+        let row: Vec<&str> = cells.iter().map(|cell| &**cell).collect();
+        self.advance(|attempt, call| attempt.next(call, Answer::Done { row: &row, is_autocommit }))
+    }
+
+    fn failed(&mut self, code: &str) -> PyResult<RawStep> {
+        self.advance(|attempt, call| attempt.next(call, Answer::Error(code)))
+    }
+
+    fn after_block(&mut self) -> PyResult<RawStep> {
+        self.advance(Attempt::after_block)
+    }
+
+    fn leaves_commit_unknown(&self, code: &str) -> bool {
+        dialect::leaves_commit_unknown(self.settings.server, code)
+    }
+}
+
+impl FencedCall {
+    fn advance(
+        &mut self,
+        next: impl for<'a> FnOnce(&mut Attempt, &Call<'a>) -> Step<'a>,
+    ) -> PyResult<RawStep> {
+        let attempt = self.attempt.as_mut();
+        let attempt = attempt.ok_or_else(|| PyRuntimeError::new_err("no attempt has started"))?;
+        let claims = self.settings.claims();
+        let step = next(attempt, &self.settings.call(&claims));
+        Ok(to_raw(step, &mut self.progress))
+    }
+}
+
+impl Settings {
+    fn claims(&self) -> Vec<Claim<'_>> {
+        self.tokens.iter().map(|(name, token)| Claim { name, token: *token }).collect()
+    }
+
+    const fn call<'a>(&self, claims: &'a [Claim<'a>]) -> Call<'a> {
+        Call {
+            server: self.server,
+            claims,
+            isolation: self.isolation,
+            idle_timeout: self.idle_timeout,
+            enclosing: &[],
+            is_in_test_transaction: self.is_in_test_transaction,
+        }
+    }
+}
+
+/// Converts a step, and keeps its progress for the next transaction.
+fn to_raw(step: Step<'_>, progress: &mut Progress) -> RawStep {
+    let name = match step {
+        Step::Send(statement) => {
+            let values = statement.values().map(|value| value.to_string()).collect();
+            return ("send", statement.to_string(), values);
+        }
+        Step::Fail(error) => return failure(error),
+        Step::RunBlock(_) => "run_block",
+        Step::Commit => "commit",
+        Step::CommitAndContinue(next) => {
+            *progress = next;
+            "commit_and_continue"
+        }
+        Step::RollBackAndContinue(next) => {
+            *progress = next;
+            "roll_back_and_continue"
+        }
+    };
+    (name, String::new(), Vec::new())
+}
+
+fn failure(error: Error) -> RawStep {
+    let kind = match error {
+        Error::Stale { .. } => "stale",
+        Error::Blocked { .. } => "timeout",
+        Error::NotInitialised => "not_initialised",
+        Error::Client => "client",
+        Error::Nested
+        | Error::AlreadyOpen
+        | Error::NoTransaction
+        | Error::InstallUndone
+        | Error::Aborted
+        | Error::Ended
+        | Error::Garbled => "misuse",
+    };
+    let message = if let Error::Stale { stale, .. } = error {
+        FenceError::Stale(stale).to_string()
+    } else {
+        error.to_string()
+    };
+    ("fail", message, vec![kind.to_owned(), error.claim().to_string()])
+}
+
+fn to_server(name: &str) -> PyResult<Server> {
+    match name {
+        "postgresql" => Ok(Server::Postgres),
+        "mysql" => Ok(Server::Mysql),
+        "sqlite" => Ok(Server::Sqlite),
+        _ => Err(PyValueError::new_err("unknown server")),
+    }
+}
+
+fn to_isolation(name: &str) -> PyResult<Isolation> {
+    match name {
+        "READ UNCOMMITTED" => Ok(Isolation::ReadUncommitted),
+        "READ COMMITTED" => Ok(Isolation::ReadCommitted),
+        "REPEATABLE READ" => Ok(Isolation::RepeatableRead),
+        "SERIALIZABLE" => Ok(Isolation::Serializable),
+        _ => Err(PyValueError::new_err("unknown isolation level")),
+    }
+}
