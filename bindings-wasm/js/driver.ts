@@ -112,6 +112,11 @@ export class Driver implements Caller {
     return this.#protocol.store;
   }
 
+  /** Read it only while the driver runs. */
+  get ttl(): Micros {
+    return this.#machine.term();
+  }
+
   /** The latest error, unless the store has replied since. */
   get lastError(): unknown {
     return this.#errors && [...this.#errors.values()].at(-1);

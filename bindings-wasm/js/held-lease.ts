@@ -2,6 +2,8 @@
 import { Alarm } from "./alarm.js";
 import type { Driver, DriverEvent } from "./driver.js";
 import { LeaseLostError, TimeLimitError, abandonedError } from "./errors.js";
+import { runFenced } from "./fenced/hook.js";
+import type { FencedBlock, FencedOptions } from "./fenced/types.js";
 import type { DetachStep } from "./generated/types.js";
 import { forgetReleased, stopWithPage } from "./released-leases.js";
 import type { Store } from "./store.js";
@@ -76,6 +78,25 @@ export class HeldLease implements AsyncDisposable {
     if (this.#state !== "held") throw (this.#error ??= new LeaseLostError(this.name, "released"));
   }
 
+  /**
+   * Runs `block` in a PostgreSQL transaction that commits only if no later holder of the lock has written. `database`
+   * is a client of pg, postgres.js, Prisma, Drizzle, Knex or Kysely, or `TransactionFunctions`. Only the transaction that
+   * the block gets is fenced, so read the data again in it.
+   *
+   * Before the block, it rejects with `LeaseLostError`, `StaleTokenError` or `FenceTimeoutError`, and with a `TypeError`
+   * if a transaction is already open. The block runs at most once, and the call resolves only if it has committed. After
+   * `CommitUnknownError` it may have committed. A later loss of the lease undoes nothing.
+   */
+  fenced<Database extends object, T>(database: Database, block: FencedBlock<Database, T>): Promise<T>;
+  fenced<Database extends object, T>(
+    database: Database,
+    options: FencedOptions,
+    block: FencedBlock<Database, T>,
+  ): Promise<T>;
+  fenced(...args: unknown[]): Promise<unknown> {
+    return runFenced(this, [{ name: this.name, exclusive: this }], args);
+  }
+
   /** Returns a promise that rejects with `LeaseLostError` when the lease is lost, and never resolves. */
   lost(): Promise<never> {
     return this.#loss().promise;
@@ -111,6 +132,11 @@ export class HeldLease implements AsyncDisposable {
   /** The token, also after a loss. @internal */
   get grantedToken(): Token {
     return this.#token;
+  }
+
+  /** In µs. Read it only while the lease is held. @internal */
+  get ttl(): number {
+    return this.#driver.ttl;
   }
 
   /** Resolves when the lease is lost, or its release has ended. @internal */

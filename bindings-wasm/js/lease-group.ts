@@ -3,6 +3,8 @@
 import { whenAborted } from "./abort.js";
 import { printable } from "./errors.js";
 import type { ReadToken } from "./fence.js";
+import { runFenced } from "./fenced/hook.js";
+import type { FencedBlock, FencedOptions } from "./fenced/types.js";
 import type { HeldLease } from "./held-lease.js";
 import type { Token } from "./vocabulary.js";
 
@@ -19,12 +21,14 @@ export interface Parts {
 
 /** Leases that are valid only while all of them are. */
 export abstract class LeaseGroup implements AsyncDisposable {
+  readonly #members: readonly Parts[];
   readonly #leases: readonly HeldLease[];
   #signal: AbortSignal | undefined;
   #lost: Promise<never> | undefined;
 
   /** @internal */
   constructor(members: readonly Parts[]) {
+    this.#members = members;
     this.#leases = leasesOf(members);
   }
 
@@ -46,6 +50,17 @@ export abstract class LeaseGroup implements AsyncDisposable {
   /** Throws `LeaseLostError` unless everything is held right now. */
   check(): void {
     for (const lease of this.#leases) lease.check();
+  }
+
+  /** Like `HeldLease.fenced`, with the fence of every name. That of a permit is its slot's. It refuses a reader. */
+  fenced<Database extends object, T>(database: Database, block: FencedBlock<Database, T>): Promise<T>;
+  fenced<Database extends object, T>(
+    database: Database,
+    options: FencedOptions,
+    block: FencedBlock<Database, T>,
+  ): Promise<T>;
+  fenced(...args: unknown[]): Promise<unknown> {
+    return runFenced(this, this.#members, args);
   }
 
   /** Returns a promise that rejects with `LeaseLostError` when anything is lost, and never resolves. */

@@ -66,6 +66,11 @@ export abstract class Machine<Input, Output> {
   }
 
   /** @internal */
+  term(): Micros {
+    return this.#raw.term();
+  }
+
+  /** @internal */
   grace(): Micros {
     return this.#raw.grace();
   }

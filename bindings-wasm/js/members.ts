@@ -109,7 +109,7 @@ function toAccess({ mode = "exclusive", limit, slotsOnly }: LockMember): Access 
 }
 
 /** UTF-8 sorts as code points do, and JavaScript's own comparison does not. */
-function compareUtf8(a: string, b: string): number {
+export function compareUtf8(a: string, b: string): number {
   let at = 0;
   while (at < a.length && a[at] === b[at]) at++;
   return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);

@@ -1,5 +1,7 @@
 // Everything, without the WebAssembly module: `init` says where that is.
 import { acceptUrls } from "./arguments.js";
+import { fenced } from "./fenced/call.js";
+import { provideFenced } from "./fenced/hook.js";
 import { createBindings } from "./generated/glue/tenure.js";
 import { LockManager as Manager } from "./lock-manager.js";
 import { provide } from "./module.js";
@@ -7,6 +9,7 @@ import { isInstance } from "./realms.js";
 import { storeFromUrl } from "./stores/url.js";
 
 export * from "./common.js";
+export { CommitUnknownError, FenceTimeoutError } from "./fenced/errors.js";
 export { Lease } from "./lease.js";
 export { fromFunction } from "./store.js";
 export type { Call } from "./store.js";
@@ -33,12 +36,13 @@ export { redis } from "./stores/redis/store.js";
 export type * from "./vocabulary.js";
 
 /** Acquires distributed locks, with an interface modelled on the Web Locks API. */
-export const LockManager = /* @__PURE__ */ withUrls();
+export const LockManager = /* @__PURE__ */ withAllStores();
 export type LockManager = Manager;
 
-/** URLs need every store. A bundler drops this call, and so the stores, if `LockManager` is not imported. */
-function withUrls(): typeof Manager {
+/** Enables URLs and `fenced`. A bundler drops this call, and so the stores, if `LockManager` is not imported. */
+function withAllStores(): typeof Manager {
   acceptUrls(storeFromUrl);
+  provideFenced(fenced);
   return Manager;
 }
 

@@ -28,6 +28,8 @@ mod election;
 mod etcd;
 #[cfg(feature = "lease")]
 mod fence;
+#[cfg(feature = "postgres")]
+mod fenced;
 mod js;
 mod leaders;
 #[cfg(feature = "lease")]

@@ -124,6 +124,11 @@ impl RawMachine {
         step.to_js()
     }
 
+    /// Returns the TTL.
+    pub fn term(&self) -> JsValue {
+        self.config.term().to_js()
+    }
+
     /// Returns the grace period.
     pub fn grace(&self) -> JsValue {
         self.config.grace().to_js()

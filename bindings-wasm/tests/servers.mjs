@@ -127,6 +127,13 @@ async function startEtcdAt(port, peerPort) {
   return { host, etcdctl: (...words) => run("etcdctl", ["--endpoints", host, "--command-timeout=30s", ...words]) };
 }
 
+/** PostgreSQL and PgBouncer refuse to run as root. Resolves to the words that start a program as the owner of `cwd`. */
+async function unprivileged(cwd) {
+  if (process.getuid() !== 0) return [];
+  await run("chown", ["postgres", cwd]);
+  return ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--"];
+}
+
 /** The superuser is `postgres`, without a password. Other users need theirs. */
 /** `extra` are settings, such as `"work_mem=1MB"`. With the port of a `primary`, it is a standby of that server. */
 export async function startPostgres(extra = [], primary = undefined) {
@@ -135,9 +142,7 @@ export async function startPostgres(extra = [], primary = undefined) {
   const installed = () =>
     readdirSync(versions).filter((version) => existsSync(join(versions, version, "bin/postgres")));
   const bin = process.env.TENURE_TEST_POSTGRES ?? join(versions, `${Math.max(...installed())}`, "bin");
-  // PostgreSQL refuses to run as root.
-  const user = process.getuid() === 0 ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--"] : [];
-  if (user.length > 0) await run("chown", ["postgres", cwd]);
+  const user = await unprivileged(cwd);
   const create = primary
     ? [join(bin, "pg_basebackup"), "-R", "-c", "fast", "-h", "127.0.0.1", "-p", `${primary}`]
     : [join(bin, "initdb"), "-E", "UTF8"];
@@ -158,6 +163,29 @@ export async function startPostgres(extra = [], primary = undefined) {
       "SIGQUIT",
     );
     return { port, url: `postgres://postgres@127.0.0.1:${port}/postgres`, stop };
+  });
+}
+
+/** Starts PgBouncer in transaction mode in front of one server, and resolves to its URL. */
+export async function startPgbouncer(backendPort) {
+  const cwd = folder();
+  const user = await unprivileged(cwd);
+  return onFreePorts(async (port) => {
+    const lines = [
+      "[databases]",
+      `* = host=127.0.0.1 port=${backendPort} user=postgres`,
+      "[pgbouncer]",
+      "listen_addr = 127.0.0.1",
+      `listen_port = ${port}`,
+      "unix_socket_dir =",
+      "auth_type = any",
+      "pool_mode = transaction",
+    ];
+    const file = join(cwd, "pgbouncer.ini");
+    writeFileSync(file, `${lines.join("\n")}\n`);
+    chmodSync(file, 0o644);
+    await start([...user, "/usr/sbin/pgbouncer", file], cwd, /process up/, "SIGKILL");
+    return `postgres://postgres@127.0.0.1:${port}/postgres`;
   });
 }
 

@@ -30,6 +30,10 @@ test("the types compile in a browser project with older libraries and without No
   run("typescript/bin/tsc", "--project", path("types/browser")),
 );
 
+test("a fenced block gets the transaction type of its client", patience, () =>
+  run("typescript/bin/tsc", "--project", path("types/orms")),
+);
+
 test("publint has nothing to say", patience, () => run("publint/src/cli.js", path("node_modules/tenure"), "--strict"));
 
 test("every way to import the package finds its types", patience, () =>

@@ -15,7 +15,7 @@ use crate::{
     sabotage,
     setup::{self, CURRENT_SERVERS},
     shell::{self, cargo, cargo_test},
-    sim, store_mutants, timing, wine,
+    sim, store_mutants, timing, wasm, wine,
 };
 
 /// How long the randomised tests run.
@@ -155,7 +155,7 @@ pub(crate) fn ci(args: &[&str]) -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 28] = [
+const LONG: [(&str, Steps); 29] = [
     ("quick", |report, _| report.step("quick: as an ordinary user", ordinary_user::quick_tests)),
     ("ci", |report, length| {
         let options = ci::Options { strict: true, ..ci::Options::default() };
@@ -191,6 +191,7 @@ const LONG: [(&str, Steps); 28] = [
     ("forks", |report, _| python::fork_steps(report)),
     ("examples", |report, _| examples::steps(report)),
     ("lite", |report, _| lite::steps(report)),
+    ("orms", |report, _| wasm::orm_steps(report)),
     ("c", |report, length| c::long_steps(report, length.c_calls)),
     ("dotnet", |report, _| dist::nuget::install_step(report)),
     ("go", |report, _| go::install_step(report)),
@@ -227,7 +228,7 @@ fn setup_for(part: &str) -> Option<&str> {
         "quick" => None,
         "protocol" => Some("proof"),
         "ci" | "embedded" | "failover" | "network" | "dist" | "portability" | "dotnet" | "go"
-        | "drivers" | "lite" | "install" => Some(part),
+        | "drivers" | "lite" | "orms" | "install" => Some(part),
         _ => Some("long"),
     }
 }

@@ -97,6 +97,12 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
     Ok(())
 }
 
+/// Runs the fenced transactions on the ORMs that are too large for CI.
+pub(crate) fn orm_steps(report: &mut Report) {
+    report.step("wasm: the npm package", package);
+    report.tests("tests: Prisma, TypeORM and Sequelize", node_tests().arg("orms/long.mjs"));
+}
+
 /// Builds the package, and returns the command that runs `script` where it is installed.
 pub(crate) fn program(script: &Path) -> Result<Command> {
     package()?;

@@ -34,6 +34,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
         as_text(figures, |text| on_server("postgres", "overload", text))
     }),
     ("javascript", &["redis"], in_node),
+    ("fenced", &["postgres"], fenced),
     ("downloads", &[], downloads),
     ("rust-worker", &[], lite::sizes),
     ("flash", &[], firmware::flash),
@@ -105,6 +106,14 @@ fn in_node(printed: &mut String) -> Result<()> {
     wasm::package()?;
     let (_redis, url) = servers::start("redis")?;
     record(command("node").arg(root().join("bindings-wasm/tests/bench.mjs")).arg(url), printed)
+}
+
+/// A fenced transaction beside a plain one, on several clients.
+fn fenced(printed: &mut String) -> Result<()> {
+    wasm::package()?;
+    let (_postgres, url) = servers::start("postgres")?;
+    let script = root().join("bindings-wasm/tests/bench-fenced.mjs");
+    record(command("node").arg(script).arg(url), printed)
 }
 
 /// What a bundler emits for the npm package's examples and entry points.

@@ -65,7 +65,9 @@ pub(super) enum NpmTree {
     Interop,
     /// What builds and tests the npm package.
     Package,
-    /// Only what builds it. The tests add several runtimes, with nearly a gigabyte.
+    /// The larger ORMs, on which the long suite runs fenced transactions.
+    Orms,
+    /// Only what builds the npm package. The tests add several runtimes, with nearly a gigabyte.
     TypeScript,
 }
 
@@ -75,6 +77,7 @@ impl NpmTree {
         match self {
             Self::Servers => "tests/servers",
             Self::Interop => "tests/interop",
+            Self::Orms => "bindings-wasm/tests/orms",
             Self::Package | Self::TypeScript => "bindings-wasm",
         }
     }
@@ -84,7 +87,7 @@ impl NpmTree {
             Self::Servers => tools().join("servers"),
             Self::Interop => tools().join("node"),
             Self::TypeScript => tools().join("typescript"),
-            Self::Package => root().join(self.list()),
+            Self::Package | Self::Orms => root().join(self.list()),
         }
     }
 

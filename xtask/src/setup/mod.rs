@@ -105,13 +105,15 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &[System(system::CURL), System(system::OPENSSL_COMMAND), Server(conda::KUBERNETES)],
         )?,
         "c" => all(&["python", "mysql", "etcd"], &[System(C_TOOLS), System(CMAKE), CrossTargets])?,
-        "python" => {
-            all(&["redis", "postgres"], &[System(system::OPENSSL_COMMAND), System(PYTHON), Python])?
-        }
+        "python" => all(
+            &["redis", "postgres", "mysql"],
+            &[System(system::OPENSSL_COMMAND), System(PYTHON), Python],
+        )?,
         "wasm" => all(
             &["redis", "postgres", "etcd", "azure-blob"],
             &[System(BROWSER), System(OPENSSL), CrossTargets, Npm(NpmTree::Package)],
         )?,
+        "orms" => all(&["wasm"], &[Npm(NpmTree::Orms)])?,
         "lite" => all(&["wasm"], &[Cargo(WASM_BINDGEN)])?,
         "embedded" => vec![
             System(REDIS),
@@ -179,6 +181,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
                 "network",
                 "embedded",
                 "lite",
+                "orms",
                 "etcd-3.5",
                 "kvrocks",
                 "postgres-18",

@@ -1,0 +1,156 @@
+// One transaction of a fenced call. The dialect decides what to send, and whether to commit.
+import { StoreError } from "../errors.js";
+import { staleToken } from "../fence.js";
+import type { FencedMessage, FencedOutcome, FencedQuestion, FencedResponse } from "../generated/types.js";
+import { wasm } from "../module.js";
+import { run } from "../stores/converse.js";
+import { type Client, sqlStateOf } from "./clients.js";
+import { CommitUnknownError, FenceTimeoutError, about } from "./errors.js";
+
+/** The outcomes that are no failure. @internal */
+export type Continuation = Extract<FencedOutcome, { kind: "commit" | "commitAndContinue" | "rollBackAndContinue" }>;
+
+/** Runs the user's block. `id` is PostgreSQL's ID of the transaction. @internal */
+export type RunBlock = (transaction: unknown, id: number) => Promise<void>;
+
+/** Anything can be thrown, even `undefined`. */
+interface Thrown {
+  readonly error: unknown;
+}
+
+const COMMIT_UNKNOWN =
+  "the connection failed during the commit, so the outcome of the fenced transaction is unknown: read the data " +
+  "before you repeat the work";
+
+const ENDED_EARLY =
+  "the client ended the fenced transaction before its block did, and later statements were not fenced: let the " +
+  "call commit or roll back";
+
+const NOT_ONCE = "runTransaction must call its work exactly once, and wait for it";
+
+/** @internal */
+export class Attempt {
+  readonly #client: Client;
+  readonly #question: FencedQuestion;
+  readonly #runBlock: RunBlock;
+  /** The statements and the block, once the client has begun the transaction. */
+  #conversation: Promise<Continuation> | undefined;
+  #isCommitting = false;
+  /** Whether the client has ended the transaction. After a disconnect, some do that while the block runs. */
+  #hasEnded = false;
+  #transactionError: Thrown | undefined;
+  #statementError: Thrown | undefined;
+
+  constructor(client: Client, question: FencedQuestion, runBlock: RunBlock) {
+    this.#client = client;
+    this.#question = question;
+    this.#runBlock = runBlock;
+  }
+
+  /** Resolves once the transaction has ended as the result says. */
+  async run(): Promise<Continuation> {
+    try {
+      await this.#client.transaction((transaction) => this.#work(transaction));
+    } catch (error) {
+      this.#transactionError = { error };
+    }
+    this.#hasEnded = true;
+
+    // The conversation's error comes first, because a failed rollback may have replaced it.
+    const next = await this.#conversation;
+    if (next?.kind === "rollBackAndContinue") return next;
+
+    if (next && this.#isCommitting && !this.#transactionError) return next;
+    throw next?.kind === "commit" && this.#isCommitting ? this.#commitError() : this.#earlyEnd();
+  }
+
+  /** Rejects to make the client roll back. */
+  async #work(transaction: unknown): Promise<void> {
+    if (this.#conversation || this.#hasEnded) {
+      this.#isCommitting = false;
+      throw new TypeError(NOT_ONCE);
+    }
+
+    this.#conversation = this.#converse(transaction);
+    const next = await this.#conversation;
+    if (next.kind === "rollBackAndContinue") throw new Error("the fence's check is repeated in a new transaction");
+    this.#isCommitting = !this.#hasEnded;
+  }
+
+  async #converse(transaction: unknown): Promise<Continuation> {
+    // `run` would turn it into a `StoreError`.
+    let thrown: Thrown | undefined;
+    const send = (message: FencedMessage) =>
+      this.#send(transaction, message).catch((error: unknown) => {
+        thrown = { error };
+        throw error;
+      });
+
+    const outcome = await run("fenced_attempt", this.#question, send).catch((error: unknown) => {
+      throw thrown ? thrown.error : error;
+    });
+    return this.#unlessFailed(outcome);
+  }
+
+  async #send(transaction: unknown, message: FencedMessage): Promise<FencedResponse> {
+    if (this.#hasEnded) throw this.#earlyEnd();
+
+    if (message.kind === "block") {
+      await this.#runBlock(transaction, message.transaction);
+      return { row: [] };
+    }
+
+    try {
+      return { row: firstRow(await this.#client.query(transaction, message.text, message.values)) };
+    } catch (error) {
+      this.#statementError = { error };
+      return { row: [], error: sqlStateOf(error) };
+    }
+  }
+
+  #unlessFailed(outcome: FencedOutcome): Continuation {
+    const cause = this.#statementError && { cause: this.#statementError.error };
+    switch (outcome.kind) {
+      case "stale":
+        throw staleToken(outcome.offered, outcome.highest);
+      case "timeout":
+        throw new FenceTimeoutError(this.#about(outcome.message, outcome.claim));
+      case "misuse":
+        throw new TypeError(this.#about(outcome.message), cause);
+      case "notCommitted":
+        throw new Error(this.#about(outcome.message), cause);
+      case "notInitialised":
+        throw new StoreError({ kind: "refused", permanent: true }, this.#about(outcome.message), {
+          ...cause,
+          kind: "not_initialised",
+          code: sqlStateOf(cause?.cause),
+        });
+      case "clientError":
+        throw cause?.cause;
+      default:
+        return outcome;
+    }
+  }
+
+  #commitError(): unknown {
+    const error = this.#transactionError?.error;
+    if (!wasm().fenced_commit_is_unknown(sqlStateOf(error))) return error;
+    return new CommitUnknownError(this.#about(COMMIT_UNKNOWN), { cause: error });
+  }
+
+  /** Returns the error for a transaction that the client has ended before the dialect asked for that. */
+  #earlyEnd(): unknown {
+    if (this.#transactionError) return this.#transactionError.error;
+    return this.#conversation ? new Error(this.#about(ENDED_EARLY)) : new TypeError(NOT_ONCE);
+  }
+
+  #about(message: string, claim = 0): string {
+    return about(this.#question.claims[claim]!.resource, message);
+  }
+}
+
+function firstRow(result: unknown): string[] {
+  const rows: unknown = Array.isArray(result) ? result : (result as { rows?: unknown } | undefined)?.rows;
+  const row: unknown = Array.isArray(rows) ? rows[0] : undefined;
+  return Object.values(row ?? {}).map(String);
+}

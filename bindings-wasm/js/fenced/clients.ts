@@ -1,0 +1,205 @@
+// Recognises the user's database client, and gives each kind the same two operations.
+import { hasQuery } from "../stores/postgres/database.js";
+import { isPgPool } from "../stores/postgres/pool.js";
+import { asPg, isPostgresJs } from "../stores/postgres/postgres-js.js";
+import { type PgClient, alreadyOpen, catchErrorsBehind, listenToErrors, onIdleClient, pgTransaction } from "./pg.js";
+import type { FencedOptions } from "./types.js";
+
+/** @internal */
+export interface Client {
+  /** The same object for clients that are known to share their connections. */
+  readonly pool: object;
+  /** Runs `work` in a new transaction, and commits unless it rejects. */
+  transaction(work: (transaction: any) => Promise<void>): PromiseLike<unknown>;
+  /** Resolves to the rows, or to an object that has them as `rows`. */
+  query(transaction: any, text: string, values: string[]): PromiseLike<unknown>;
+  /** Awaits what a block has returned, if the client has its own convention for that. */
+  settle?(returned: unknown): unknown;
+}
+
+const PLACEHOLDER = /\$\d/g;
+
+/** Where the ORMs keep the driver's error. */
+const WRAPPERS = ["cause", "meta", "driverAdapterError", "driverError", "parent"];
+
+/** How many wrappers there can be around a driver's error. */
+const MAX_WRAPPERS = 4;
+
+/** Throws a `TypeError` for an unknown client, and for one that stands for a transaction. @internal */
+export function clientOf(database: any, options: FencedOptions): Client {
+  const has = (method: string) => typeof database?.[method] === "function";
+
+  if (has("runTransaction") && has("runQuery")) return custom(database, options);
+  if (has("$queryRawUnsafe")) return prisma(database, options);
+  if (isPostgresJs(database)) return postgresJs(database, options);
+  if (has("selectFrom") && has("executeQuery")) return kysely(database, options);
+  if (has("queryBuilder") && has("raw")) return knex(database, options);
+  if (has("selectDistinctOn") && has("execute")) return drizzle(database, options);
+
+  // TypeORM and Sequelize have a `query` too, with other arguments.
+  if (hasQuery(database) && !has("transaction")) {
+    if (isPgPool(database)) return pgPool(database, options);
+    if (has("connect") && has("end")) return pgClient(database, options);
+  }
+
+  throw new TypeError(
+    "fenced() takes a Pool or Client of pg, the `sql` of postgres.js, a client of Prisma, Drizzle, Knex or Kysely, " +
+      "or for any other client { runTransaction(work), runQuery(transaction, text, values) }",
+  );
+}
+
+/** Returns the SQLSTATE in a client's error, or an empty string if the server sent none. @internal */
+export function sqlStateOf(error: unknown, depth = 0): string {
+  if (Object(error) !== error || depth > MAX_WRAPPERS) return "";
+  const fields = error as Record<string, unknown>;
+
+  // Prisma's own codes look like SQLSTATEs, so the innermost error counts.
+  for (const wrapper of WRAPPERS) {
+    const state = sqlStateOf(fields[wrapper], depth + 1);
+    if (state) return state;
+  }
+
+  // Prisma's code for a serialization failure or a deadlock.
+  if (fields.code === "P2034") return "40001";
+  const code = `${fields.originalCode ?? fields.code}`;
+  return /^(\d[\dA-Z]|P0|XX|TN)[\dP][\dA-Z]{2}$/.test(code) ? code : "";
+}
+
+function custom(functions: any, options: FencedOptions): Client {
+  return {
+    pool: functions,
+    transaction: (work) => functions.runTransaction(work, options.transaction),
+    query: (transaction, text, values) => functions.runQuery(transaction, text, values),
+  };
+}
+
+function pgPool(pool: any, options: FencedOptions): Client {
+  const begin = `BEGIN ${modesOf(options)}`.trim();
+  return {
+    pool,
+    async transaction(work) {
+      const client: PgClient = await pool.connect();
+      let isBroken = false;
+      try {
+        await onIdleClient(client, () => pgTransaction(client, begin, work, () => (isBroken = true)));
+      } finally {
+        client.release!(isBroken);
+      }
+    },
+    query: (client, text, values) => client.query(text, values),
+  };
+}
+
+function pgClient(client: any, options: FencedOptions): Client {
+  const begin = `BEGIN ${modesOf(options)}`.trim();
+  return {
+    pool: client,
+    transaction: (work) => onIdleClient(client, () => pgTransaction(client, begin, work)),
+    query: (_, text, values) => client.query(text, values),
+  };
+}
+
+function postgresJs(sql: any, options: FencedOptions): Client {
+  if (sql.savepoint || !sql.begin) throw alreadyOpen();
+
+  const modes = modesOf(options);
+  return {
+    pool: sql,
+    transaction: (work) => sql.begin(modes, work),
+    query: (transaction, text, values) => asPg(transaction).query(text, values),
+    // Its queries are sent only when they are awaited, and `sql.begin` awaits those in an array.
+    settle: (returned) => (Array.isArray(returned) ? Promise.all(returned) : returned),
+  };
+}
+
+function prisma(client: any, options: FencedOptions): Client {
+  if (!client.$connect) throw alreadyOpen();
+
+  const settings = settingsOf(options);
+  return {
+    pool: client,
+    transaction: (work) => client.$transaction(work, settings),
+    query: (transaction, text, values) => transaction.$queryRawUnsafe(text, ...values),
+  };
+}
+
+function drizzle(db: any, options: FencedOptions): Client {
+  if (db.rollback) throw alreadyOpen();
+
+  const settings = settingsOf(options);
+  const transaction = async (work: (transaction: any) => Promise<void>) => {
+    let stopListening = () => {};
+    try {
+      await db.transaction((opened: any) => {
+        stopListening = listenToErrors(opened.session?.client);
+        return work(opened);
+      }, settings);
+    } finally {
+      stopListening();
+    }
+  };
+
+  const driver = db.$client;
+  const isSingleClient = hasQuery(driver) && "connection" in driver;
+  return {
+    pool: driver ?? db,
+    transaction: (work) => (isSingleClient ? onIdleClient(driver, () => transaction(work)) : transaction(work)),
+    // This stands in for the result of Drizzle's `sql` tag, which cannot be imported.
+    query: (opened, sql, params) => opened.execute({ getSQL: () => ({ toQuery: () => ({ sql, params }) }) }),
+  };
+}
+
+function knex(db: any, options: FencedOptions): Client {
+  if (db.isTransaction) throw alreadyOpen();
+
+  const settings = settingsOf(options);
+  return {
+    pool: db,
+    transaction: (work) => db.transaction(work, settings && { ...settings }),
+    query: (transaction, text, values) => transaction.raw(text.replaceAll(PLACEHOLDER, "?"), values),
+  };
+}
+
+function kysely(db: any, options: FencedOptions): Client {
+  if (db.isTransaction) throw alreadyOpen();
+
+  const { isolationLevel, accessMode, ...others } = settingsOf(options) ?? {};
+  const [unknown] = Object.keys(others);
+  if (unknown) throw new TypeError(`Kysely's transactions have an isolationLevel and an accessMode, but no ${unknown}`);
+
+  let builder = db.transaction();
+  if (isolationLevel) builder = builder.setIsolationLevel(isolationLevel);
+  if (accessMode) builder = builder.setAccessMode(accessMode);
+
+  return {
+    pool: db,
+    async transaction(work) {
+      let stopCatching = () => {};
+      try {
+        await builder.execute(async (transaction: any) => {
+          if (options.idleTimeout !== undefined) {
+            stopCatching = await transaction.getExecutor().provideConnection(catchErrorsBehind);
+          }
+          await work(transaction);
+        });
+      } finally {
+        stopCatching();
+      }
+    },
+    query(transaction, sql, parameters) {
+      const query = { kind: "RawNode", sqlFragments: [sql], parameters: [] };
+      return transaction.executeQuery({ sql, parameters, query, queryId: { queryId: "tenure" } });
+    },
+  };
+}
+
+/** Returns the words that follow `BEGIN`. */
+function modesOf({ transaction = "" }: FencedOptions): string {
+  if (typeof transaction === "string" && /^[a-z ,]*$/i.test(transaction)) return transaction;
+  throw new TypeError('for this client, the option `transaction` is text such as "isolation level serializable"');
+}
+
+function settingsOf({ transaction }: FencedOptions): Record<string, unknown> | undefined {
+  if (typeof transaction !== "string") return transaction as Record<string, unknown> | undefined;
+  throw new TypeError("for this client, the option `transaction` is the object that its own transactions take");
+}

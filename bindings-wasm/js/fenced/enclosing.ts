@@ -1,0 +1,47 @@
+// Tells which fenced blocks a call is inside. A runtime without `AsyncLocalStorage` reports none.
+import type { AsyncLocalStorage } from "node:async_hooks";
+
+import type { FencedLease } from "./hook.js";
+import type { FencedQueue } from "./queue.js";
+
+/** A block that is running. @internal */
+export interface OpenBlock {
+  readonly lease: FencedLease;
+  readonly pool: object;
+  /** PostgreSQL's ID of its transaction. */
+  readonly transaction: number;
+  /** The queue of the calls inside it, which may be on other databases. */
+  readonly inner: FencedQueue;
+}
+
+/** From the outermost block to the innermost. It is created on first use, because it slows every promise down. */
+let context: AsyncLocalStorage<OpenBlock[]> | undefined;
+
+/** A timer or task that a block has started keeps its context after the block's end. */
+const running = new WeakSet<OpenBlock>();
+
+/** @internal */
+export function openBlocksOf(lease: FencedLease): OpenBlock[] {
+  return openBlocks().filter((block) => block.lease === lease);
+}
+
+/** @internal */
+export async function runInside<T>(block: OpenBlock, work: () => Promise<T>): Promise<T> {
+  context ??= createContext();
+
+  running.add(block);
+  try {
+    return await (context ? context.run([...openBlocks(), block], work) : work());
+  } finally {
+    running.delete(block);
+  }
+}
+
+function openBlocks(): OpenBlock[] {
+  return context?.getStore()?.filter((block) => running.has(block)) ?? [];
+}
+
+function createContext(): AsyncLocalStorage<OpenBlock[]> | undefined {
+  const hooks = globalThis.process?.getBuiltinModule?.("node:async_hooks");
+  return hooks && new hooks.AsyncLocalStorage();
+}

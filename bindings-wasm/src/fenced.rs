@@ -1,0 +1,145 @@
+//! One transaction of a fenced call on PostgreSQL. JavaScript begins and ends it on the user's client.
+
+use alloc::{
+    string::{String, ToString as _},
+    vec::Vec,
+};
+use core::time::Duration;
+
+use tenure_core::Token;
+use tenure_dialects::fenced::{
+    self, Answer, Attempt, Call, Claim, Error, Progress, Server, Stage, Step,
+};
+use wasm_bindgen::prelude::wasm_bindgen;
+
+use crate::{
+    conversation::{Exchange, FenceOffer, Stop, dialect},
+    js::declare::{js_enum, js_struct},
+};
+
+js_enum!(Stage: FromJs, ToJs { Probe, Install, Work, WorkAfterInstall });
+
+js_struct! {
+    /// What one transaction of a call passes on to the next.
+    struct FencedProgress: FromJs, ToJs { stage: Stage, blocked_at: Option<u32> }
+}
+
+js_struct! {
+    struct FencedQuestion: FromJs {
+        claims: Vec<FenceOffer>,
+        progress: FencedProgress,
+        remaining: Micros,
+        idle_timeout: Option<Micros>,
+        enclosing: Vec<u32>,
+    }
+}
+
+js_enum! {
+    enum FencedMessage: ToJs {
+        Statement { text: String, values: Vec<String> },
+        Block { transaction: u32 },
+    }
+}
+
+js_struct! {
+    /// The first row, or else an SQLSTATE, which is empty if the server sent none.
+    struct FencedResponse: FromJs { row: Vec<String>, error: Option<String> }
+}
+
+js_enum! {
+    enum FencedOutcome: ToJs {
+        Commit,
+        CommitAndContinue { progress: FencedProgress },
+        RollBackAndContinue { progress: FencedProgress },
+        Stale { offered: Token, highest: Token },
+        Timeout { claim: u32, message: String },
+        Misuse { message: String },
+        NotCommitted { message: String },
+        NotInitialised { message: String },
+        ClientError,
+    }
+}
+
+type Micros = Duration;
+
+dialect! {
+    fn fenced_attempt(question: FencedQuestion, exchange: Exchange<FencedMessage, FencedResponse>) -> Result<FencedOutcome, Stop> {
+        run(&question, exchange)
+    }
+}
+
+/// Returns whether a `COMMIT` that failed with this SQLSTATE may have taken effect.
+#[wasm_bindgen]
+pub fn fenced_commit_is_unknown(state: &str) -> bool {
+    fenced::leaves_commit_unknown(Server::Postgres, state)
+}
+
+fn run(
+    question: &FencedQuestion,
+    exchange: &mut Exchange<FencedMessage, FencedResponse>,
+) -> Result<FencedOutcome, Stop> {
+    let claims: Vec<_> = question.claims.iter().map(to_claim).collect();
+    let call = Call {
+        server: Server::Postgres,
+        claims: &claims,
+        isolation: None,
+        idle_timeout: question.idle_timeout,
+        enclosing: &question.enclosing,
+        is_in_test_transaction: false,
+    };
+    let FencedProgress { stage, blocked_at } = question.progress;
+    let progress = Progress { stage, blocked_at: blocked_at.map(|index| index as usize) };
+
+    let (mut attempt, mut step) = Attempt::start(&call, progress, question.remaining);
+    loop {
+        step = match step {
+            Step::Send(statement) => {
+                let response = exchange.send(|| FencedMessage::Statement {
+                    text: statement.to_string(),
+                    values: statement.values().map(|value| value.to_string()).collect(),
+                })?;
+                let row: Vec<&str> = response.row.iter().map(String::as_str).collect();
+                let done = Answer::Done { row: &row, is_autocommit: false };
+                attempt.next(&call, response.error.as_deref().map_or(done, Answer::Error))
+            }
+            Step::RunBlock(transaction) => {
+                exchange.send(|| FencedMessage::Block { transaction })?;
+                attempt.after_block(&call)
+            }
+            Step::Commit => return Ok(FencedOutcome::Commit),
+            Step::CommitAndContinue(next) => {
+                return Ok(FencedOutcome::CommitAndContinue { progress: to_js_progress(next) });
+            }
+            Step::RollBackAndContinue(next) => {
+                return Ok(FencedOutcome::RollBackAndContinue { progress: to_js_progress(next) });
+            }
+            Step::Fail(error) => return Ok(failure(error)),
+        };
+    }
+}
+
+fn to_claim(offer: &FenceOffer) -> Claim<'_> {
+    Claim { name: offer.resource.as_bytes(), token: offer.token }
+}
+
+fn to_js_progress(Progress { stage, blocked_at }: Progress) -> FencedProgress {
+    FencedProgress { stage, blocked_at: blocked_at.map(|index| index as u32) }
+}
+
+fn failure(error: Error) -> FencedOutcome {
+    let message = error.to_string();
+    match error {
+        Error::Stale { stale, .. } => {
+            FencedOutcome::Stale { offered: stale.offered, highest: stale.highest }
+        }
+        Error::Blocked { claim, .. } => FencedOutcome::Timeout { claim: claim as u32, message },
+        Error::Aborted | Error::Ended => FencedOutcome::NotCommitted { message },
+        Error::NotInitialised => FencedOutcome::NotInitialised { message },
+        Error::Client => FencedOutcome::ClientError,
+        Error::Nested
+        | Error::AlreadyOpen
+        | Error::NoTransaction
+        | Error::InstallUndone
+        | Error::Garbled => FencedOutcome::Misuse { message },
+    }
+}

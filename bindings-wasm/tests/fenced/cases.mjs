@@ -1,0 +1,328 @@
+// One table of cases for `lease.fenced`, which runs on every client.
+import assert from "node:assert/strict";
+import { AsyncResource } from "node:async_hooks";
+import { describe, test } from "node:test";
+
+import pg from "pg";
+import { LockManager, memory, postgres } from "tenure";
+
+import { deferred, quiet, until } from "../behaviour/helpers.mjs";
+import { startPgbouncer, startPostgres } from "../servers.mjs";
+
+const limit = { timeout: 120_000 };
+const SHORT = 200;
+
+const SCHEMA = `
+  CREATE TABLE counters (name text PRIMARY KEY, total integer NOT NULL);
+  CREATE TABLE at_commit (statement text);
+  CREATE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN EXECUTE NEW.statement; RETURN NULL; END $$;
+  CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON at_commit INITIALLY DEFERRED
+    FOR EACH ROW EXECUTE FUNCTION at_commit()`;
+
+const server = await startPostgres();
+export const { url } = server;
+export const otherUrl = url.replace(/postgres$/, "other");
+const pooledUrl = await startPgbouncer(server.port);
+
+/** Runs a statement on a connection of its own, and resolves to its first value. */
+export async function admin(text, address = url) {
+  const client = new pg.Client(address);
+  await client.connect();
+  try {
+    return Object.values((await client.query(text)).rows?.[0] ?? {})[0];
+  } finally {
+    await client.end();
+  }
+}
+
+await admin("CREATE DATABASE other");
+for (const address of [url, otherUrl]) {
+  const pool = new pg.Pool({ connectionString: address });
+  await postgres(pool).init();
+  await pool.query(SCHEMA);
+  await pool.end();
+}
+
+export const never = () => assert.fail("the block has run");
+
+let counters = 0;
+
+/** Creates a counter, and functions for the leases of the lock of the same name. */
+export async function counter(t) {
+  const name = `counter ${counters++}`;
+  await admin(`INSERT INTO counters VALUES ('${name}', 0)`);
+
+  /** Resolves to a held lease with this token, in a store of its own. */
+  const holder = async (token, ttl = 600_000) => {
+    const locks = new LockManager(memory(), { ttl });
+    t.after(() => locks.close());
+    for (let earlier = 1; earlier < token; earlier++) await locks.request(name, () => {});
+    return locks.acquire(name);
+  };
+  return { name, holder, total: () => admin(`SELECT total FROM counters WHERE name = '${name}'`) };
+}
+
+const hasWaiter = () => admin("SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event_type = 'Lock'");
+
+/**
+ * `open(address, size)` resolves to a client with a pool of that size:
+ *
+ * - `db` is what the application passes to `fenced`, and `lockClient` what it passes to `postgres`, if anything.
+ * - `sql(transaction, text)` resolves to rows, and `savepoint(transaction, work)` runs `work` in a savepoint.
+ * - `inTransaction(work)` passes `work` what stands for `db` inside a plain transaction, and that transaction.
+ * - `isolation(level)` returns the option `transaction`, and `close()` ends the pool.
+ */
+export function describeFenced(title, open) {
+  const each = (name, body, address = url, size = 3) =>
+    test(name, limit, async (t) => {
+      const client = await open(address, size);
+      t.after(() => client.close());
+      await body(new Scene(client, await counter(t)), t);
+    });
+
+  describe(title, () => {
+    for (const [name, body] of Object.entries(CASES)) each(name, body);
+    each("a nested call on a pool of one connection fails", nestedOnFullPool, url, 1);
+    each("behind PgBouncer, a successor waits for a holder that is paused inside", pausedInside, pooledUrl);
+    each("behind PgBouncer, sixty calls leave the pool free", sixtyCalls, pooledUrl);
+  });
+}
+
+/** One client and one counter. */
+class Scene {
+  constructor(client, { name, holder, total }) {
+    Object.assign(this, { client, db: client.db, name, holder, total });
+  }
+
+  /** Reads and then writes, so that only the fence prevents a lost update. */
+  increment = async (transaction) => {
+    const where = `WHERE name = '${this.name}'`;
+    const [{ total }] = await this.client.sql(transaction, `SELECT total FROM counters ${where}`);
+    await this.client.sql(transaction, `UPDATE counters SET total = ${total + 1} ${where}`);
+    return total + 1;
+  };
+
+  duplicate = (transaction) => this.client.sql(transaction, `INSERT INTO counters VALUES ('${this.name}', 0)`);
+
+  /** Runs `meanwhile` while `lease` is paused in its block, after its write. Rejects if either fails. */
+  async paused(lease, options, meanwhile) {
+    const [written, resumed] = [deferred(), deferred()];
+    const call = lease.fenced(this.db, options, async (transaction) => {
+      await this.increment(transaction);
+      written.resolve();
+      await resumed.promise;
+    });
+
+    await Promise.race([written.promise, call]);
+    try {
+      await meanwhile();
+    } finally {
+      resumed.resolve();
+    }
+    await call;
+  }
+}
+
+async function pausedInside(scene) {
+  const { db, holder, increment, total } = scene;
+  const [old, next] = [await holder(1), await holder(2)];
+  let successor;
+
+  await scene.paused(old, {}, async () => {
+    const timedOut = { name: "FenceTimeoutError", message: /that of backend \d+, which is idle/ };
+    await assert.rejects(next.fenced(db, { timeout: SHORT }, never), timedOut);
+    successor = next.fenced(db, increment);
+    await until(hasWaiter);
+  });
+  assert.deepEqual([await successor, await total()], [2, 2]);
+}
+
+async function sixtyCalls(scene, t) {
+  const { client, db, name, increment, total } = scene;
+  const locks = new LockManager(client.lockClient ? postgres(client.lockClient, quiet) : memory(), { ttl: 600_000 });
+  t.after(() => locks.close());
+
+  await locks.request(name, async (lease) => {
+    let calls;
+    await scene.paused(lease, {}, async () => {
+      calls = Array.from({ length: 60 }, () => lease.fenced(db, increment));
+      // Both need a connection of the same pool, as a renewal does.
+      await locks.request(`${name} too`, () => client.inTransaction(async () => {}));
+    });
+
+    const inOrder = Array.from({ length: 60 }, (_, index) => index + 2);
+    assert.deepEqual(await Promise.all(calls), inOrder);
+  });
+  assert.equal(await total(), 61);
+}
+
+async function nestedOnFullPool({ db, holder }) {
+  const lease = await holder(1);
+  // An application may create its two functions again for each call.
+  const inner = db.runTransaction ? { ...db } : db;
+  await lease.fenced(db, () => assert.rejects(lease.fenced(inner, { timeout: SHORT }, never), /cannot be nested/));
+}
+
+const CASES = {
+  async "a holder that is paused before or between its transactions is rejected"({ db, holder, increment, total }) {
+    const [late, between, newest] = [await holder(1), await holder(2), await holder(3)];
+    assert.equal(await between.fenced(db, increment), 1);
+    assert.equal(await newest.fenced(db, increment), 2);
+
+    for (const old of [late, between]) {
+      const stale = { name: "StaleTokenError", offered: old.token, highest: 3n, message: /tokens went back/ };
+      await assert.rejects(old.fenced(db, never), stale);
+    }
+    assert.equal(await total(), 2);
+  },
+
+  "a successor waits for a holder that is paused inside": pausedInside,
+
+  async "a loss after the commit undoes nothing"({ db, holder, increment, total }) {
+    const lease = await holder(1);
+    await lease.fenced(db, increment);
+    await lease.release();
+
+    await assert.rejects(lease.fenced(db, never), { name: "LeaseLostError" });
+    assert.equal(await total(), 1);
+  },
+
+  async "no update is lost at any isolation level, and a check that conflicts is repeated"(scene) {
+    const { client, db, holder, increment, total } = scene;
+    const levels = ["read committed", "repeatable read", "serializable"];
+    const seen = [];
+
+    for (const [index, level] of levels.entries()) {
+      const options = { transaction: client.isolation(level) };
+      const block = async (transaction) => {
+        seen.push((await client.sql(transaction, "SELECT current_setting('transaction_isolation') AS level"))[0].level);
+        await increment(transaction);
+      };
+      const [old, next] = [await holder(2 * index + 1), await holder(2 * index + 2)];
+
+      // The first wait is that of the install, and the second that of the check.
+      for (const ahead of [old, await holder(2 * index + 2)]) {
+        let waiting;
+        await scene.paused(ahead, options, async () => {
+          waiting = next.fenced(db, options, block);
+          await until(hasWaiter);
+        });
+        await waiting;
+      }
+    }
+
+    const twiceEach = levels.flatMap((level) => [level, level]);
+    assert.deepEqual([await total(), seen], [12, twiceEach]);
+  },
+
+  async "an open transaction is refused and kept"({ client, db, holder, increment, total }) {
+    const lease = await holder(1);
+    await lease.fenced(db, increment);
+
+    await client.inTransaction(async (inner, transaction) => {
+      await increment(transaction);
+      await assert.rejects(lease.fenced(inner, never), { name: "TypeError", message: /already open/ });
+    });
+    assert.equal(await total(), 2);
+  },
+
+  async "an exception rolls back, and the token stays installed"({ db, holder, increment, total }) {
+    const own = new Error("the block's own");
+    const failing = (await holder(2)).fenced(db, async (transaction) => {
+      await increment(transaction);
+      throw own;
+    });
+
+    await assert.rejects(failing, (error) => error === own);
+    await assert.rejects((await holder(1)).fenced(db, never), { name: "StaleTokenError" });
+    assert.equal(await total(), 0);
+  },
+
+  async "a swallowed error is no success, unless it was in a savepoint"(scene) {
+    const { client, db, holder, increment, duplicate, total } = scene;
+    const lease = await holder(1);
+    const swallowing = (attempt) => async (transaction) => {
+      await increment(transaction);
+      await assert.rejects(attempt(transaction));
+    };
+
+    await assert.rejects(lease.fenced(db, swallowing(duplicate)), /was rolled back/);
+    await lease.fenced(
+      db,
+      swallowing((transaction) => client.savepoint(transaction, duplicate)),
+    );
+    assert.equal(await total(), 1);
+  },
+
+  async "a block that ends its transaction is no success"({ client, db, holder, increment, total }) {
+    const ending = (await holder(1)).fenced(db, async (transaction) => {
+      await increment(transaction);
+      await client.sql(transaction, "ROLLBACK");
+    });
+
+    await assert.rejects(ending, /ended/);
+    assert.equal(await total(), 0);
+  },
+
+  "sixty calls run in order, and leave the lock's own pool free": sixtyCalls,
+
+  async "a nested call is refused at once, or times out if its context is lost"({ db, holder, increment, total }) {
+    const lease = await holder(1);
+    const withoutContext = AsyncResource.bind(() => lease.fenced(db, { timeout: SHORT }, never));
+    const ended = deferred();
+    let later;
+
+    await lease.fenced(db, async (transaction) => {
+      await assert.rejects(lease.fenced(db, never), { name: "TypeError", message: /cannot be nested/ });
+      await assert.rejects(withoutContext(), { name: "FenceTimeoutError", message: /earlier fenced transaction/ });
+      later = ended.promise.then(() => lease.fenced(db, increment));
+      await increment(transaction);
+    });
+    ended.resolve();
+    assert.deepEqual([await later, await total()], [2, 2]);
+  },
+
+  async "a cancelled block rolls back, and ends the calls that wait"({ db, name, increment, total }) {
+    const locks = new LockManager(memory());
+    const lease = await locks.acquire(name);
+    const cancelled = lease.fenced(db, async (transaction) => {
+      await increment(transaction);
+      await locks.close();
+      lease.signal.throwIfAborted();
+    });
+
+    const calls = [cancelled, lease.fenced(db, never)];
+    await Promise.all(calls.map((call) => assert.rejects(call, { name: "LeaseLostError" })));
+    assert.equal(await total(), 0);
+  },
+
+  async "the block keeps the timeouts of its session"({ client, db, holder }) {
+    const settings = "current_setting('lock_timeout') || current_setting('idle_in_transaction_session_timeout')";
+    const read = (transaction) => client.sql(transaction, `SELECT ${settings} AS both`);
+    assert.equal((await (await holder(1)).fenced(db, read))[0].both, "00");
+  },
+
+  async "an idle timeout lets the successor in, and the process survives it"(scene) {
+    const { db, holder, increment, total } = scene;
+    const [old, next] = [await holder(1), await holder(2)];
+    await old.fenced(db, increment);
+
+    const idle = scene.paused(old, { idleTimeout: 1_000 }, () => next.fenced(db, increment));
+    await assert.rejects(idle, (error) => error.name !== "CommitUnknownError");
+    assert.deepEqual([await next.fenced(db, increment), await total()], [3, 3]);
+  },
+
+  async "a failed commit says whether it may have taken effect"({ client, db, holder }) {
+    const lease = await holder(1);
+    const commitWith = (statement) =>
+      lease.fenced(db, { idleTimeout: 600_000 }, (transaction) =>
+        client.sql(transaction, `INSERT INTO at_commit VALUES ('${statement}')`),
+      );
+
+    for (const refused of ["SELECT 1 / 0", "DO $x$ BEGIN RAISE serialization_failure; END $x$"]) {
+      await assert.rejects(commitWith(refused), (error) => error.name !== "CommitUnknownError");
+    }
+    const disconnect = "SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)";
+    await assert.rejects(commitWith(disconnect), { name: "CommitUnknownError" });
+  },
+};

@@ -1,0 +1,121 @@
+// The fenced cases on the ORMs that are too large for CI, and the guide's settings for drizzle-kit.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { execPath } from "node:process";
+import { test } from "node:test";
+import { promisify } from "node:util";
+
+import { PrismaPg } from "@prisma/adapter-pg";
+import { Sequelize } from "sequelize";
+import { LockManager, postgres } from "tenure";
+import { DataSource } from "typeorm";
+
+import { quiet, until } from "../behaviour/helpers.mjs";
+import { admin, describeFenced, otherUrl, url } from "../fenced/cases.mjs";
+import { savepointWith } from "../fenced/clients.mjs";
+import { blocksOf, evaluate } from "../fenced/guide.mjs";
+
+const limit = { timeout: 300_000 };
+
+/** These keep Prisma from downloading its engine for migrations, and from looking for updates. */
+const OFFLINE = { PRISMA_SCHEMA_ENGINE_BINARY: "/bin/false", CHECKPOINT_DISABLE: "1" };
+
+function run(program, args, cwd = import.meta.dirname) {
+  const options = { cwd, env: { ...process.env, ...OFFLINE } };
+  const running = promisify(execFile)(execPath, [join(import.meta.dirname, program), ...args], options);
+  return running.catch(({ stdout, stderr }) => assert.fail(`${stdout}${stderr}`));
+}
+
+await run("node_modules/prisma/build/index.js", ["generate", "--no-hints", "--schema=schema.prisma"]);
+const { PrismaClient } = (await import("@prisma/client")).default;
+
+// The adapter takes a pool of another copy of `pg` for settings, and would then connect to the default address.
+const { Pool: PrismaPool } = createRequire(import.meta.resolve("@prisma/adapter-pg"))("pg");
+
+const [functions] = blocksOf("guide/fencing", "Other clients");
+const { forTypeOrm, forSequelize } = evaluate(functions, ["forTypeOrm", "forSequelize"]);
+
+const openTypeOrm = (address, poolSize) => new DataSource({ type: "postgres", url: address, poolSize }).initialize();
+
+describeFenced("Prisma", (address, size) => {
+  const pool = new PrismaPool({ connectionString: address, max: size }).on("error", () => {});
+  const prisma = new PrismaClient({ adapter: new PrismaPg(pool), transactionOptions: { maxWait: 60_000 } });
+  const sql = (transaction, text) => transaction.$queryRawUnsafe(text);
+  return {
+    db: prisma,
+    lockClient: pool,
+    sql,
+    savepoint: savepointWith(sql),
+    inTransaction: (work) => prisma.$transaction((transaction) => work(transaction, transaction)),
+    isolation: (level) => ({ isolationLevel: level.replaceAll(/(?:^| )(.)/g, (_, first) => first.toUpperCase()) }),
+    close: () => prisma.$disconnect().then(() => pool.end()),
+  };
+});
+
+describeFenced("TypeORM", async (address, size) => {
+  const dataSource = await openTypeOrm(address, size);
+  return {
+    db: forTypeOrm(dataSource),
+    lockClient: dataSource.driver.master,
+    sql: (manager, text) => manager.query(text),
+    savepoint: (manager, work) => manager.transaction(work),
+    inTransaction: (work) => dataSource.transaction((manager) => work(forTypeOrm(manager), manager)),
+    isolation: (level) => level.toUpperCase(),
+    close: () => dataSource.destroy(),
+  };
+});
+
+describeFenced("Sequelize", (address, max) => {
+  const sequelize = new Sequelize(address, { logging: false, pool: { max } });
+  const nestedIn = (transaction) => ({
+    ...forSequelize(sequelize),
+    runTransaction: (work) => sequelize.transaction({ transaction }, work),
+  });
+  return {
+    db: forSequelize(sequelize),
+    sql: (transaction, text) => sequelize.query(text, { transaction, type: "SELECT" }),
+    savepoint: (transaction, work) => sequelize.transaction({ transaction }, work),
+    inTransaction: (work) => sequelize.transaction((transaction) => work(nestedIn(transaction), transaction)),
+    isolation: (level) => ({ isolationLevel: level.toUpperCase() }),
+    close: () => sequelize.close(),
+  };
+});
+
+test("a wrapped TypeORM client renews its leases", limit, async (t) => {
+  const dataSource = await openTypeOrm(url, 2);
+  t.after(() => dataSource.destroy());
+  const query = async (text, values) => ({ rows: await dataSource.query(text, values) });
+  const expiry = () => admin("SELECT expires_at::text FROM tenure_v1_lease WHERE name = 'wrapped'");
+  const errors = [];
+
+  const locks = new LockManager(postgres({ query }, quiet), { ttl: 12_000, onError: (error) => errors.push(error) });
+  await locks.request("wrapped", async () => {
+    for (let renewals = 0; renewals < 2; renewals++) {
+      const before = await expiry();
+      await until(async () => (await expiry()) !== before);
+    }
+  });
+  assert.deepEqual(errors, []);
+});
+
+test("drizzle-kit leaves Tenure's tables and its sequence alone", limit, async (t) => {
+  const folder = mkdtempSync(join(import.meta.dirname, "node_modules/.project-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const [config, schema] = blocksOf("guide/fencing", "Migration tools")[0].split("// schema.ts");
+  const settings = `dialect: "postgresql", schema: "./schema.ts", dbCredentials: { url: "${otherUrl}" }, tablesFilter`;
+  writeFileSync(join(folder, "drizzle.config.ts"), `${config}export default { ${settings} };`);
+  writeFileSync(join(folder, "schema.ts"), `import { pgSequence } from "drizzle-orm/pg-core";${schema}`);
+  const count = (pattern) => admin(`SELECT count(*)::int FROM pg_class WHERE relname LIKE '${pattern}'`, otherUrl);
+  const before = await count("tenure%");
+
+  await run("node_modules/drizzle-kit/bin.cjs", ["push", "--force"], folder);
+  assert.deepEqual([await count("tenure%"), await count("counters")], [before, 0]);
+});
+
+test("the block's transaction has the client's type", limit, () => {
+  const options = ["--ignoreConfig", "--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext"];
+  return run("../../node_modules/typescript/bin/tsc", [...options, "usage.mts"]);
+});
