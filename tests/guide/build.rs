@@ -35,7 +35,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     fs::write(out.join("pages.rs"), source)?;
 
-    for page in ["docs/guide/fencing.md", "docs/guide/fence-in-flash.md"] {
+    for page in ["fencing", "other-fences", "fence-in-flash"] {
+        let page = format!("docs/guide/{page}.md");
         for block in markdown::blocks(&fs::read_to_string(root.join(page))?) {
             if block.language == "rust" {
                 fs::write(out.join(identifier(&block.heading) + ".rs"), block.code)?;

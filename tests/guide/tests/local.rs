@@ -101,6 +101,8 @@ fn examples_in_other_languages_are_excerpts_of_tested_programs() -> Result<()> {
                 "c" if path.contains("firmware") => page("tests/firmware-c/panic.c")?,
                 "cmake" if path.contains("firmware") => page("tests/firmware-c/CMakeLists.txt")?,
                 "cmake" => page("bindings-c/tests/find-package/CMakeLists.txt")?,
+                // The packages' tests run these blocks themselves.
+                "python" | "js" if path.ends_with("/fencing.md") => continue,
                 "python" => first_example("bindings-python/README.md", "python")?,
                 // `editing-browser.test.mjs` runs these blocks themselves.
                 "js" if path.contains("editing") => continue,

@@ -2,15 +2,15 @@
 
 use anyhow::{Context as _, Result};
 use tenure::{
-    AcquireError, FenceError, Lock, Token,
-    postgres::{PostgresStore, init},
+    AcquireError, Election, FenceError, Lock, MultiLock, RwLock, Semaphore, Token,
+    postgres::{FencedError, PostgresStore, init},
     redis::RedisStore,
 };
 use tenure_guide::{Shell, markdown, page, shell_examples};
 use tenure_servers::{Server, postgres, redis, url};
-use tokio_postgres::{Client, NoTls};
+use tokio_postgres::{Client, NoTls, Transaction};
 
-const FENCING: &str = "docs/guide/fencing.md";
+const FENCING: &str = "docs/guide/other-fences.md";
 const OPERATIONS: &str = "docs/guide/operations.md";
 
 /// The addresses that the guide's examples use.
@@ -18,31 +18,58 @@ const POSTGRES: &str = "postgres://app@127.0.0.1:5432/app";
 const REDIS: &str = "redis://127.0.0.1:6379";
 
 /// Each recipe is private to its module, so each module also has the test that calls it.
-mod postgresql_from_rust {
-    include!(concat!(env!("OUT_DIR"), "/postgresql_from_rust.rs"));
+mod rust {
+    include!(concat!(env!("OUT_DIR"), "/rust.rs"));
 
     #[tokio::test]
     async fn writes_with_the_current_token_only() -> anyhow::Result<()> {
         let mut db = super::Database::start().await?;
         let store = tenure::connect(&db.url).await?;
-        let lock = Lock::new(store.clone(), "order:7")?;
+        let lock = Lock::new(store.clone(), "account:7")?;
         let stale = lock.acquire().await?;
-        stale.install_fence().await?;
         let free = super::quoted("UPDATE tenure_v1_lease SET nonce = NULL")?;
-        db.client.batch_execute(&free.replace("nightly", "order:7")).await?;
+        db.client.batch_execute(&free.replace("nightly", "account:7")).await?;
 
-        pay_order(&lock, &mut db.client).await?;
-        assert_eq!(db.number("SELECT paid FROM orders").await?, 100);
+        // This also shows that the future is `Send`.
+        let successor = Lock::new(tenure::connect(&db.url).await?, "account:7")?;
+        let mut client = super::connect(&db.url).await?;
+        tokio::spawn(async move { deposit(&successor, &mut client, 10).await }).await??;
 
-        db.client.batch_execute("UPDATE orders SET paid = 0").await?;
-        let error = pay(&mut db.client, &stale).await.unwrap_err();
-        assert!(matches!(error.downcast_ref(), Some(super::FenceError::Stale(_))), "{error}");
-        assert_eq!(db.number("SELECT paid FROM orders").await?, 0);
+        let error = add(&stale, &mut db.client, 20).await.unwrap_err();
+        assert!(matches!(error.downcast_ref(), Some(super::FencedError::Stale(_))), "{error}");
+        assert_eq!(db.number("SELECT balance FROM accounts").await?, 110);
         assert_eq!(stale.check_fence().await.unwrap_err().kind(), tenure::ErrorKind::StaleToken);
 
         // Another lock has its own fence, whatever its token is.
-        pay_order(&Lock::new(store, "order:8")?, &mut db.client).await
+        deposit(&Lock::new(store, "account:8")?, &mut db.client, 1).await
     }
+}
+
+#[tokio::test]
+async fn each_kind_of_guard_chooses_its_fences() -> Result<()> {
+    let mut db = Database::start().await?;
+    let store = tenure::connect("memory://kinds-of-guard").await?;
+    let lock = |name| Lock::new(store.clone(), name);
+    let nothing = async |_: &mut Transaction<'_>| Ok::<_, FencedError>(());
+
+    let permit = Semaphore::new(store.clone(), "exports", 1)?.acquire().await?;
+    permit.fenced(&mut db.client, nothing).await?;
+    let both = MultiLock::new([lock("b")?, lock("a")?])?.acquire().await?;
+    both.fenced(&mut db.client, nothing).await?;
+    let leader = Election::new(lock("leader")?)?.campaign(b"me").await?;
+    leader.fenced(&mut db.client, nothing).await?;
+
+    let names = "SELECT string_agg(name, ' ' ORDER BY name) FROM tenure_v1_fence";
+    let names: String = db.client.query_one(names, &[]).await?.get(0);
+    assert_eq!(names, "a b exports~slot~0 leader");
+
+    let reader = RwLock::new(store.clone(), "orders")?.read().await?;
+    let refused = reader.fenced(&mut db.client, nothing).await;
+    assert!(matches!(refused, Err(FencedError::Refused(text)) if text.contains("reader")));
+
+    store.close().await;
+    assert!(matches!(both.fenced(&mut db.client, nothing).await, Err(FencedError::Lost(_))));
+    Ok(())
 }
 
 mod readme {
@@ -209,6 +236,12 @@ fn quoted(start: &str) -> Result<String> {
     Ok(code.with_context(|| format!("{OPERATIONS} has no `{start}…`"))?.to_owned())
 }
 
+async fn connect(url: &str) -> Result<Client> {
+    let (client, connection) = tokio_postgres::connect(url, NoTls).await?;
+    tokio::spawn(connection);
+    Ok(client)
+}
+
 /// A PostgreSQL server with Tenure's tables and the tables that the recipes write to.
 struct Database {
     client: Client,
@@ -221,8 +254,7 @@ impl Database {
         let server = postgres::start(&[])?;
         let url = url("postgres", &[server.port()]);
         init(&url).await?;
-        let (client, connection) = tokio_postgres::connect(&url, NoTls).await?;
-        tokio::spawn(connection);
+        let client = connect(&url).await?;
         let tables = "
             CREATE TABLE orders (id int, due bigint, paid bigint);
             INSERT INTO orders VALUES (7, 100, 0);
