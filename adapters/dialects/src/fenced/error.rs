@@ -81,7 +81,8 @@ impl fmt::Display for Error {
             }
             Self::AlreadyOpen => {
                 "a transaction is already open, so the fenced one could not commit by itself: end it \
-                 first, or pass the pool or client that it came from"
+                 first, or pass the pool or client that it came from; a hook that sends a query at the \
+                 start of each transaction has the same effect above READ COMMITTED"
             }
             Self::NoTransaction => {
                 "the client opened no transaction, so the fence would protect nothing: use a client \

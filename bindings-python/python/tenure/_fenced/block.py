@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Coroutine
+import warnings
 from contextlib import AbstractAsyncContextManager
 from types import TracebackType
-from typing import Any, TypeVar
+from typing import Any
 
 from .. import _native
 from .._arguments import Duration, seconds
 from .._errors import InvalidArgument, Unsupported
 from .call import Call, Holder, Options
-from .database import Database, class_names
-
-T = TypeVar("T")
+from .database import Database, class_names, complete
 
 _ISOLATION_LEVELS = ("READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
 
@@ -24,6 +22,8 @@ class FencedBlock:
     The steps are written once, as coroutines. On a blocking client they never suspend, so `with`
     runs them without an event loop.
     """
+
+    _awaits_use = False
 
     def __init__(
         self,
@@ -43,11 +43,18 @@ class FencedBlock:
             _isolation(isolation_level), limit, _idle_limit(idle_timeout, self._database)
         )
         self._manager: AbstractAsyncContextManager[Any] | None = None
+        self._awaits_use = True
+
+    def __del__(self) -> None:
+        if self._awaits_use:
+            message = "`fenced` was called without `with` or `async with`, and fenced nothing"
+            warnings.warn(message, RuntimeWarning, stacklevel=2)
 
     def __enter__(self) -> Any:  # noqa: ANN401 - the type is the client's
+        self._awaits_use = False
         if self._database.is_async:
             raise TypeError("this client is asynchronous: use `async with lease.fenced(...)`")
-        return _complete(self._start().__aenter__())
+        return complete(self._start().__aenter__())
 
     def __exit__(
         self,
@@ -55,9 +62,10 @@ class FencedBlock:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        _complete(self.__aexit__(kind, error, traceback))
+        complete(self.__aexit__(kind, error, traceback))
 
     async def __aenter__(self) -> Any:  # noqa: ANN401
+        self._awaits_use = False
         if not self._database.is_async:
             raise TypeError(
                 "this client blocks: use `with lease.fenced(...)`, in asyncio on a thread, such "
@@ -125,13 +133,3 @@ def _idle_limit(idle_timeout: Duration | None, database: Database) -> float | No
     if limit is not None and database.server != "postgresql":
         raise Unsupported("idle_timeout needs PostgreSQL")
     return limit
-
-
-def _complete(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Return the result of a coroutine that never suspends."""
-    try:
-        coroutine.send(None)
-    except StopIteration as stop:
-        result: T = stop.value
-        return result
-    raise AssertionError("a blocking client has suspended its caller")

@@ -146,7 +146,7 @@ class Call:
             raise self._failure(step, None)
 
         try:
-            handle = await self._database.begin(transaction)
+            handle = await self._database.begin(transaction, step.text)
         except Exception as error:
             code = self._database.error_code(error)
             if code is None or _Step(*steps.failed(code)).action != "roll_back_and_continue":
@@ -170,9 +170,11 @@ class Call:
         self._phase = _Phase.IN_BLOCK
 
     async def _end_block(self, steps: _native.FencedCall) -> None:
-        await self._database.after_block()
-        await self._exchange(steps, _Step(*steps.after_block()))
-        self._phase = _Phase.COMMITTING
+        async def verify() -> None:
+            await self._exchange(steps, _Step(*steps.after_block()))
+            self._phase = _Phase.COMMITTING
+
+        await self._database.after_block(verify)
 
     async def _exchange(self, steps: _native.FencedCall, step: _Step) -> str:
         """Send statements, from `step` on, and return the first action that is something else."""
@@ -199,7 +201,7 @@ class Call:
         try:
             yield
         except Exception as error:
-            if self._phase is not _Phase.COMMITTING:
+            if self._phase is not _Phase.COMMITTING or self._database.has_committed:
                 raise
             code = "" if isinstance(error, OSError) else self._database.error_code(error)
             if code is None or not steps.leaves_commit_unknown(code):

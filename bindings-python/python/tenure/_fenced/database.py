@@ -5,16 +5,25 @@ from __future__ import annotations
 import inspect
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from contextlib import AsyncExitStack
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from .._errors import Unsupported
+
+T = TypeVar("T")
+
+# Makes sure that the open transaction is still the checked one, or raises an exception.
+Verify = Callable[[], Coroutine[Any, Any, None]]
 
 # The dialect's placeholders, which occur once each and in order.
 PLACEHOLDER = re.compile(r"[$?](\d)")
 
 _SERVERS = {"postgresql": "postgresql", "mysql": "mysql", "mariadb": "mysql", "sqlite": "sqlite"}
+
+# What an address means if it leaves the host or the port out.
+_DEFAULT_HOSTS = ("localhost", "127.0.0.1", "::1")
+_DEFAULT_PORTS = ("5432", "3306")
 
 # The flag in the status of MySQL's replies.
 _SERVER_STATUS_IN_TRANS = 1
@@ -29,6 +38,8 @@ class Address(NamedTuple):
 
     @classmethod
     def of(cls, host: object, port: object, name: object) -> Address:
+        host = None if host in _DEFAULT_HOSTS else host
+        port = None if str(port) in _DEFAULT_PORTS else port
         return cls(str(host or ""), str(port or ""), str(name or ""))
 
 
@@ -40,9 +51,11 @@ class Database(ABC):
     is_async = False
     # Whether a test framework turns each transaction into a savepoint of its own.
     is_in_test_transaction = False
+    # Whether the commit is known to have succeeded, although a hook has failed after it.
+    has_committed = False
 
     @abstractmethod
-    async def begin(self, stack: AsyncExitStack) -> object:
+    async def begin(self, stack: AsyncExitStack, first_statement: str) -> object:
         """Begin a transaction that ends with `stack`, and return what the block gets.
 
         Raises `RuntimeError` if the client is in a transaction, or has pending changes.
@@ -63,8 +76,12 @@ class Database(ABC):
     def before_block(self, on_commit: Callable[[], None]) -> None:  # noqa: B027
         """Prepare the client for the block. Call `on_commit` before any hook that follows it."""
 
-    async def after_block(self) -> None:  # noqa: B027
-        """Send pending changes. Raises `RuntimeError` if the client is going to roll back."""
+    async def after_block(self, verify: Verify) -> None:
+        """Make `verify` the last statement before the commit.
+
+        Raises `RuntimeError` if the client is going to roll back.
+        """
+        await verify()
 
     def error_code(self, error: Exception) -> str | None:
         """Return the code of `error` for the dialect, or `None` if it is not the database's."""
@@ -126,3 +143,13 @@ async def enter(stack: AsyncExitStack, manager: Any) -> Any:  # noqa: ANN401
 async def result_of(call: Any) -> Any:  # noqa: ANN401
     """Return the result of a blocking or an asynchronous call."""
     return await call if inspect.isawaitable(call) else call
+
+
+def complete(coroutine: Coroutine[Any, Any, T]) -> T:
+    """Return the result of a coroutine that never suspends."""
+    try:
+        coroutine.send(None)
+    except StopIteration as stop:
+        result: T = stop.value
+        return result
+    raise AssertionError("a blocking client has suspended its caller")

@@ -9,7 +9,7 @@ from typing import Any
 from django.db import Error, connections, transaction  # type: ignore[import-untyped]
 
 from .. import _native
-from .database import PLACEHOLDER, Address, Database, is_in_transaction, server_of
+from .database import PLACEHOLDER, Address, Database, Verify, is_in_transaction, server_of
 
 _ALREADY_OPEN = (
     "a transaction is already open, so the fenced one could not commit before the lock is "
@@ -31,7 +31,7 @@ class Django(Database):
         blocks = self._connection.atomic_blocks
         return bool(blocks and blocks[-1]._from_testcase)
 
-    async def begin(self, stack: AsyncExitStack) -> object:
+    async def begin(self, stack: AsyncExitStack, first_statement: str) -> object:
         connection = self._connection
         is_open = (
             connection.in_atomic_block
@@ -63,9 +63,10 @@ class Django(Database):
         if len(self._connection.atomic_blocks) == 1:
             transaction.on_commit(on_commit, using=self._alias)
 
-    async def after_block(self) -> None:
+    async def after_block(self, verify: Verify) -> None:
         if self._connection.needs_rollback:
             raise RuntimeError(_native.FencedCall.message("aborted"))
+        await verify()
 
     @property
     def _connection(self) -> Any:  # noqa: ANN401

@@ -24,6 +24,7 @@ _ALREADY_OPEN = (
     "a transaction is already open on this connection, so the fenced one would be only a "
     "savepoint: commit or roll back first; without autocommit=True, any statement begins one"
 )
+_IN_PIPELINE = "the fence cannot be checked in pipeline mode: begin the pipeline inside the block"
 
 
 class Psycopg(Database):
@@ -38,11 +39,13 @@ class Psycopg(Database):
         )
         self.address = _address_of_pool(client) if pool_classes else _address_of(client)
 
-    async def begin(self, stack: AsyncExitStack) -> object:
+    async def begin(self, stack: AsyncExitStack, first_statement: str) -> object:
         if self._pool is not None:
             self._connection = await enter(stack, self._pool.connection())
         if is_in_transaction(self._connection):
             raise RuntimeError(_ALREADY_OPEN)
+        if self._connection.pgconn.pipeline_status:
+            raise RuntimeError(_IN_PIPELINE)
 
         await enter(stack, self._connection.transaction())
         return self._connection

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, ExitStack
 from typing import Any
 
 import sqlalchemy
 from sqlalchemy import event
 from sqlalchemy.engine import Connection
-from sqlalchemy.exc import DBAPIError
+from sqlalchemy.exc import DBAPIError, UnboundExecutionError
 from sqlalchemy.orm import Session
 
 from .. import _native
@@ -17,7 +18,9 @@ from .database import (
     PLACEHOLDER,
     Address,
     Database,
+    Verify,
     class_names,
+    complete,
     enter,
     is_in_transaction,
     result_of,
@@ -42,6 +45,16 @@ _COMMIT_IN_BLOCK = (
     "a fenced transaction commits at the end of its block, and nothing after an earlier commit "
     "would be fenced: call session.flush() instead of session.commit()"
 )
+_NO_BIND = (
+    "the session has no default engine, so it is not known which database has the fence: create "
+    "it with bind=engine"
+)
+_SECOND_CONNECTION = (
+    "the session has opened a second connection through its binds, which the fence does not "
+    "protect: use another session for that database"
+)
+
+_SET_ISOLATION = re.compile(r"SET TRANSACTION ISOLATION LEVEL ([A-Z ]+)")
 
 
 class SqlAlchemy(Database):
@@ -62,24 +75,28 @@ class SqlAlchemy(Database):
         self._client = client
         self._connection: Any = None
         self._transaction: Any = None
-        self._stack = AsyncExitStack()
+        # Removes the session's listeners once the transaction has ended.
+        self._listeners = ExitStack()
+        self._is_in_block = False
 
         url = self._bind.engine.url
         self.is_async = _blocking(client) is not client
         self.server = server_of(self._bind.dialect.name)
         self.address = Address.of(url.host, url.port, url.database)
 
-    async def begin(self, stack: AsyncExitStack) -> object:
+    async def begin(self, stack: AsyncExitStack, first_statement: str) -> object:
         if self._open is not None:
             self._client = await enter(stack, self._open())
         self._refuse_earlier_work()
 
-        self._stack = stack
+        stack.enter_context(self._listeners)
         self._transaction = await enter(stack, self._client.begin())
-        is_session = self._session is not None
-        self._connection = (
-            await result_of(self._client.connection()) if is_session else self._client
-        )
+
+        if self._session is None:
+            self._connection = self._client
+        else:
+            options = self._isolation_options(first_statement)
+            self._connection = await result_of(self._client.connection(execution_options=options))
         return self._client
 
     async def execute(self, text: str, values: Sequence[str]) -> Sequence[object]:
@@ -104,22 +121,69 @@ class SqlAlchemy(Database):
             return
 
         def refuse_commit(_: Session) -> None:
-            if not session.in_nested_transaction():
+            if self._is_in_block and not session.in_nested_transaction():
                 raise RuntimeError(_COMMIT_IN_BLOCK)
+
+        def refuse_second_connection(_: Session, __: object, connection: Connection) -> None:
+            if connection is not _blocking(self._connection):
+                raise RuntimeError(_SECOND_CONNECTION)
 
         # Another holder may have changed them, and `get` would not ask the database.
         session.expire_all()
 
-        # The stack removes the listener before it ends the transaction.
-        event.listen(session, "before_commit", refuse_commit)
-        self._stack.callback(event.remove, session, "before_commit", refuse_commit)
+        self._is_in_block = True
+        self._listen("before_commit", refuse_commit)
+        self._listen("after_begin", refuse_second_connection)
 
-    async def after_block(self) -> None:
+    async def after_block(self, verify: Verify) -> None:
+        self._is_in_block = False
         if not self._transaction.is_active:
             has_failed = self._client.in_transaction()
             raise RuntimeError(_native.FencedCall.message("aborted" if has_failed else "ended"))
-        if self._session is not None:
-            await result_of(self._client.flush())
+
+        if self._session is None:
+            await verify()
+            return
+
+        self._verify_after_hooks(verify)
+        try:
+            await result_of(self._transaction.commit())
+        except Exception:
+            # No public event precedes the application's `after_commit` hooks.
+            transaction = getattr(self._transaction, "sync_transaction", self._transaction)
+            state = getattr(transaction, "_state", None)
+            self.has_committed = getattr(state, "name", None) == "COMMITTED"
+            raise
+
+    def _verify_after_hooks(self, verify: Verify) -> None:
+        """The application's `before_commit` hooks may write, and may catch their errors."""
+        has_run = False
+
+        def flush_and_verify(session: Session) -> None:
+            nonlocal has_run
+            if has_run:  # The commit of a savepoint that the block has left open.
+                return
+            has_run = True
+
+            session.flush()
+            self._connection = _blocking(self._connection)
+            complete(verify())
+
+        self._listen("before_commit", flush_and_verify)
+
+    def _listen(self, name: str, listener: Callable[..., None]) -> None:
+        event.listen(self._session, name, listener)
+        self._listeners.callback(event.remove, self._session, name, listener)
+
+    def _isolation_options(self, first_statement: str) -> dict[str, str]:
+        """An `after_begin` hook may send a query, after which the level cannot be changed."""
+        level = _SET_ISOLATION.fullmatch(first_statement)
+        # The application's own connection would keep the level.
+        is_pooled = not isinstance(self._bind, Connection)
+
+        if level and is_pooled and self.server == "postgresql":
+            return {"isolation_level": level[1]}
+        return {}
 
     @property
     def _session(self) -> Session | None:
@@ -130,7 +194,13 @@ class SqlAlchemy(Database):
     def _bind(self) -> Any:  # noqa: ANN401
         """The blocking engine or connection."""
         session = self._session
-        return _blocking(self._client) if session is None else session.get_bind()
+        if session is None:
+            return _blocking(self._client)
+
+        try:
+            return session.get_bind()
+        except UnboundExecutionError:
+            raise TypeError(_NO_BIND) from None
 
     def _refuse_earlier_work(self) -> None:
         session = self._session
