@@ -148,6 +148,15 @@ test("a client's own rollback in the block is no success", limit, async (t) => {
   }
 });
 
+test("a block cannot release the client of a pool", limit, async (t) => {
+  const [pool, lease] = [open(t), await (await counter(t)).holder(1)];
+  await assert.rejects(
+    lease.fenced(pool, (client) => client.release()),
+    /do not release it/,
+  );
+  assert.equal(pool.idleCount, pool.totalCount);
+});
+
 test("the queries that a block of postgres.js returns in an array are sent", limit, async (t) => {
   const { name, holder, total } = await counter(t);
   const lease = await holder(1);

@@ -6,6 +6,7 @@ import { wasm } from "../module.js";
 import { run } from "../stores/converse.js";
 import { type Client, sqlStateOf } from "./clients.js";
 import { CommitUnknownError, FenceTimeoutError, about } from "./errors.js";
+import { RolledBackError } from "./pg.js";
 
 /** The outcomes that are no failure. @internal */
 export type Continuation = Extract<FencedOutcome, { kind: "commit" | "commitAndContinue" | "rollBackAndContinue" }>;
@@ -25,6 +26,10 @@ const COMMIT_UNKNOWN =
 const ENDED_EARLY =
   "the client ended the fenced transaction before its block did, and later statements were not fenced: let the " +
   "call commit or roll back";
+
+const ROLLED_BACK =
+  "the fenced transaction was rolled back, because a statement failed after its block had returned: await every " +
+  "statement in the block";
 
 const NOT_ONCE = "runTransaction must call its work exactly once, and wait for it";
 
@@ -134,6 +139,7 @@ export class Attempt {
 
   #commitError(): unknown {
     const error = this.#transactionError?.error;
+    if (error instanceof RolledBackError) return new Error(this.#about(ROLLED_BACK));
     if (!wasm().fenced_commit_is_unknown(sqlStateOf(error))) return error;
     return new CommitUnknownError(this.#about(COMMIT_UNKNOWN), { cause: error });
   }

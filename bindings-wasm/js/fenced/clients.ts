@@ -2,7 +2,15 @@
 import { hasQuery } from "../stores/postgres/database.js";
 import { isPgPool } from "../stores/postgres/pool.js";
 import { asPg, isPostgresJs } from "../stores/postgres/postgres-js.js";
-import { type PgClient, alreadyOpen, catchErrorsBehind, listenToErrors, onIdleClient, pgTransaction } from "./pg.js";
+import {
+  type PgClient,
+  alreadyOpen,
+  catchErrorsBehind,
+  confirmingCommit,
+  listenToErrors,
+  onIdleClient,
+  pgTransaction,
+} from "./pg.js";
 import type { FencedOptions } from "./types.js";
 
 /** @internal */
@@ -68,7 +76,15 @@ export function sqlStateOf(error: unknown, depth = 0): string {
 function custom(functions: any, options: FencedOptions): Client {
   return {
     pool: functions,
-    transaction: (work) => functions.runTransaction(work, options.transaction),
+    transaction: (work) =>
+      confirmingCommit((watch) => {
+        const watchedWork = (transaction: any) => {
+          // TypeORM and Sequelize keep their `pg` client there.
+          watch(transaction?.queryRunner?.databaseConnection ?? transaction?.connection);
+          return work(transaction);
+        };
+        return functions.runTransaction(watchedWork, options.transaction);
+      }),
     query: (transaction, text, values) => functions.runQuery(transaction, text, values),
   };
 }
@@ -79,15 +95,24 @@ function pgPool(pool: any, options: FencedOptions): Client {
     pool,
     async transaction(work) {
       const client: PgClient = await pool.connect();
+      const release = client.release!;
+      client.release = refuseRelease;
+
       let isBroken = false;
       try {
         await onIdleClient(client, () => pgTransaction(client, begin, work, () => (isBroken = true)));
       } finally {
-        client.release!(isBroken);
+        client.release = release;
+        client.release(isBroken);
       }
     },
     query: (client, text, values) => client.query(text, values),
   };
+}
+
+/** The pool would hand the open transaction to another caller. */
+function refuseRelease(): never {
+  throw new TypeError("fenced() returns the client to its pool after the commit: do not release it in the block");
 }
 
 function pgClient(client: any, options: FencedOptions): Client {
@@ -130,10 +155,13 @@ function drizzle(db: any, options: FencedOptions): Client {
   const transaction = async (work: (transaction: any) => Promise<void>) => {
     let stopListening = () => {};
     try {
-      await db.transaction((opened: any) => {
-        stopListening = listenToErrors(opened.session?.client);
-        return work(opened);
-      }, settings);
+      await confirmingCommit((watch) =>
+        db.transaction((opened: any) => {
+          stopListening = listenToErrors(opened.session?.client);
+          watch(opened.session?.client);
+          return work(opened);
+        }, settings),
+      );
     } finally {
       stopListening();
     }
@@ -143,7 +171,8 @@ function drizzle(db: any, options: FencedOptions): Client {
   const isSingleClient = hasQuery(driver) && "connection" in driver;
   return {
     pool: driver ?? db,
-    transaction: (work) => (isSingleClient ? onIdleClient(driver, () => transaction(work)) : transaction(work)),
+    transaction: (work) =>
+      isSingleClient ? onIdleClient(driver as PgClient, () => transaction(work)) : transaction(work),
     // This stands in for the result of Drizzle's `sql` tag, which cannot be imported.
     query: (opened, sql, params) => opened.execute({ getSQL: () => ({ toQuery: () => ({ sql, params }) }) }),
   };
@@ -155,7 +184,14 @@ function knex(db: any, options: FencedOptions): Client {
   const settings = settingsOf(options);
   return {
     pool: db,
-    transaction: (work) => db.transaction(work, settings && { ...settings }),
+    transaction: (work) =>
+      confirmingCommit((watch) => {
+        const watchedWork = async (transaction: any) => {
+          watch(await transaction.client.acquireConnection());
+          await work(transaction);
+        };
+        return db.transaction(watchedWork, settings && { ...settings });
+      }),
     query: (transaction, text, values) => transaction.raw(text.replaceAll(PLACEHOLDER, "?"), values),
   };
 }

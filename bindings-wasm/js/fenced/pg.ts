@@ -9,11 +9,14 @@ export interface PgClient extends PostgresClient {
   on?(event: "error", listener: () => void): unknown;
   off?(event: "error", listener: () => void): unknown;
   release?(destroy?: boolean): void;
+  readonly connection?: PgConnection;
 }
 
 /** The object through which a `pg` client receives the server's messages. */
 interface PgConnection {
   emit(event: string, ...values: unknown[]): boolean;
+  on(event: string, listener: (message: any) => void): unknown;
+  off(event: string, listener: (message: any) => void): unknown;
 }
 
 /** Kysely's connection, whose `pg` client is private. @internal */
@@ -23,6 +26,9 @@ export interface KyselyConnection {
 
 /** The events of a connection on which its client may emit `error`. */
 const FAILURES = new Set(["errorMessage", "error", "end"]);
+
+/** The status of a connection that is in no transaction. */
+const IDLE = "I";
 
 /** The clients on which a fenced transaction is in progress. Its `BEGIN` may not have been answered yet. */
 const taken = new WeakSet<PgClient>();
@@ -52,6 +58,44 @@ export async function onIdleClient(client: PgClient, action: () => PromiseLike<u
   }
 }
 
+/** PostgreSQL has answered `COMMIT` with a rollback. @internal */
+export class RolledBackError extends Error {}
+
+/**
+ * Runs `transaction`, which passes its client to `watch` after `BEGIN`, and rejects if that has ended in a rollback.
+ *
+ * A statement that the block did not await can fail between the fence's last statement and `COMMIT`. PostgreSQL then
+ * rolls back without an error, and only the tag of its reply shows that.
+ * @internal
+ */
+export async function confirmingCommit(
+  transaction: (watch: (client: PgClient | undefined) => void) => PromiseLike<unknown>,
+): Promise<void> {
+  let connection: PgConnection | undefined;
+  let lastTag: string | undefined;
+  let finalTag: string | undefined;
+
+  const onComplete = ({ text }: { text: string }) => {
+    lastTag = text;
+  };
+  const onReady = ({ status }: { status: string }) => {
+    if (status === IDLE) finalTag ??= lastTag;
+  };
+
+  try {
+    await transaction((client) => {
+      connection = typeof client?.connection?.off === "function" ? client.connection : undefined;
+      connection?.on("commandComplete", onComplete);
+      connection?.on("readyForQuery", onReady);
+    });
+  } finally {
+    connection?.off("commandComplete", onComplete);
+    connection?.off("readyForQuery", onReady);
+  }
+
+  if (finalTag === "ROLLBACK") throw new RolledBackError();
+}
+
 /** Runs `work` between `begin` and `COMMIT`. Calls `onBroken` if the client may still be in the transaction. @internal */
 export async function pgTransaction(
   client: PgClient,
@@ -63,7 +107,9 @@ export async function pgTransaction(
   try {
     await client.query(begin);
     await work(client);
-    await client.query("COMMIT");
+
+    const reply = (await client.query("COMMIT")) as { command?: string };
+    if (reply.command === "ROLLBACK") throw new RolledBackError();
   } catch (error) {
     await client.query("ROLLBACK").then(undefined, onBroken);
     throw error;

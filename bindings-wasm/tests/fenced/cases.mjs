@@ -254,6 +254,23 @@ const CASES = {
     assert.equal(await total(), 1);
   },
 
+  async "the call agrees with the data if a statement that was not awaited fails"(scene) {
+    const { client, db, holder, increment, duplicate, total } = scene;
+    let stray;
+    const call = (await holder(1)).fenced(db, async (transaction) => {
+      await increment(transaction);
+      const failLater = async () => {
+        await client.sql(transaction, "SELECT 1");
+        await duplicate(transaction);
+      };
+      stray = failLater().catch(() => {});
+    });
+
+    const [{ status }] = await Promise.allSettled([call]);
+    await stray;
+    assert.equal(await total(), status === "fulfilled" ? 1 : 0);
+  },
+
   async "a block that ends its transaction is no success"({ client, db, holder, increment, total }) {
     const ending = (await holder(1)).fenced(db, async (transaction) => {
       await increment(transaction);
