@@ -255,6 +255,11 @@ impl State {
         Some((lease.place.nonce, lease.token))
     }
 
+    pub(crate) fn holders(&mut self, now: Instant, lock: &LockName) -> Vec<Nonce> {
+        let leases = self.lock(now, lock).into_iter().flat_map(|lock| &lock.leases);
+        leases.map(|lease| lease.place.nonce).collect()
+    }
+
     /// Shows a leader's value, if it is one and has shown no later edition.
     pub(crate) fn show(
         &mut self,

@@ -100,6 +100,24 @@ impl MemoryStore {
         broken
     }
 
+    /// Makes every holder of the lock lose its lease at once, and frees the lock. Returns whether it
+    /// was held.
+    ///
+    /// The holders report [`LossReason::SessionLost`](tenure_core::LossReason::SessionLost). To
+    /// remove a lease without telling its holder, use [`break_lease`](Self::break_lease).
+    pub fn lose(&self, name: impl AsRef<[u8]>) -> bool {
+        let Ok(name) = LockName::new(name.as_ref()) else { return false };
+        let holders = {
+            let (mut state, now) = self.shared.state();
+            state.holders(now, &name)
+        };
+
+        for nonce in &holders {
+            self.end_session(*nonce);
+        }
+        !holders.is_empty()
+    }
+
     /// Ends the session of `nonce`, which frees its lock and notifies its holder.
     pub fn end_session(&self, nonce: Nonce) {
         let (notices, freed) = self.shared.state().0.end_session(nonce);
