@@ -1,7 +1,7 @@
 #![doc = include_str!("../README.md")]
 #![no_std]
 
-#[cfg(test)]
+#[cfg(any(test, feature = "pauses"))]
 extern crate alloc;
 #[cfg(test)]
 extern crate std;
@@ -19,6 +19,9 @@ mod late_requests;
 pub mod mysql;
 #[doc(hidden)]
 pub mod page;
+#[cfg(feature = "pauses")]
+#[doc(hidden)]
+pub mod pauses;
 pub mod places;
 pub mod postgres;
 pub mod readers;

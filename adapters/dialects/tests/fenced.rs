@@ -3,7 +3,8 @@
 //! Each holder increments a counter by reading and then writing it, so only the fence keeps updates
 //! from being lost.
 
-use std::{collections::BTreeSet, time::Duration};
+use alloc::collections::BTreeSet;
+use core::{slice, time::Duration};
 
 use tenure_core::Token;
 use tenure_dialects::fenced::{
@@ -106,7 +107,8 @@ impl Database {
         assert!(!wait.is_zero() && wait <= WAIT_SLICE);
 
         let snapshot = *transaction.snapshot.get_or_insert(self.version);
-        let deadline = *transaction.waits_until.get_or_insert(self.now.saturating_add(wait));
+        let from_now = self.now.saturating_add(wait);
+        let deadline = *transaction.waits_until.get_or_insert(from_now);
         if self.locked_by.is_some_and(|other| other != holder) {
             return (self.now >= deadline).then_some(Err("55P03"));
         }
@@ -231,7 +233,7 @@ fn holder<'a>(claim: &'a Claim<'a>, random: &mut Random) -> Holder<'a> {
     let began = random.ticks(30);
     let call = Call {
         server: Server::Postgres,
-        claims: std::slice::from_ref(claim),
+        claims: slice::from_ref(claim),
         isolation: None,
         idle_timeout: None,
         enclosing: &[],

@@ -1,7 +1,11 @@
 //! The integration tests of the dialects, in one binary.
 
+extern crate alloc;
+
 mod endpoint;
 mod fenced;
+#[cfg(feature = "pauses")]
+mod pauses;
 mod permits;
 mod readers;
 mod redis_client;

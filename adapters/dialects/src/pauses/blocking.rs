@@ -1,0 +1,81 @@
+//! Decides whether a side that makes no progress is blocked.
+
+use core::time::Duration;
+
+use super::{Action, Options};
+
+/// The pause between two questions to the user's callback.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// It is shorter than one wait of a fenced transaction, whose retry would look like progress.
+const DEFAULT_BLOCKED_AFTER: Duration = Duration::from_millis(500);
+
+/// The most that one wait counts for. A longer one shows that the whole process stood still.
+const MAX_COUNTED_WAIT: Duration = Duration::from_millis(50);
+
+#[derive(Debug)]
+pub(super) struct BlockDetector {
+    can_ask: bool,
+    blocked_after: Option<Duration>,
+    /// The time for which neither side has done anything.
+    silence: Duration,
+    state: State,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    Unknown,
+    Asked,
+    Waiting { since: Duration },
+    Blocked,
+}
+
+impl BlockDetector {
+    pub(super) fn new(options: &Options) -> Self {
+        // With a callback, the verdict must not depend on the machine's speed.
+        let default = (!options.can_ask).then_some(DEFAULT_BLOCKED_AFTER);
+        Self {
+            can_ask: options.can_ask,
+            blocked_after: options.blocked_after.or(default),
+            silence: Duration::ZERO,
+            state: State::Unknown,
+        }
+    }
+
+    pub(super) const fn can_ask(&self) -> bool {
+        self.can_ask
+    }
+
+    /// Forgets everything, including a question that is open, because a side has made progress.
+    pub(super) const fn reset(&mut self) {
+        self.silence = Duration::ZERO;
+        self.state = State::Unknown;
+    }
+
+    pub(super) fn answered(&mut self, is_blocked: bool) {
+        if is_blocked && self.state == State::Asked {
+            self.state = State::Blocked;
+        }
+    }
+
+    /// Returns how to find out more, or `None` if the running side is blocked.
+    pub(super) fn investigate(&mut self, now: Duration) -> Option<Action> {
+        if let State::Waiting { since } = self.state {
+            let waited = now.saturating_sub(since).clamp(POLL_INTERVAL, MAX_COUNTED_WAIT);
+            self.silence = self.silence.saturating_add(waited);
+        }
+
+        let has_timed_out = self.blocked_after.is_some_and(|limit| self.silence >= limit);
+        if self.state == State::Blocked || has_timed_out {
+            return None;
+        }
+
+        if self.can_ask && self.state != State::Asked {
+            self.state = State::Asked;
+            Some(Action::AskIfBlocked)
+        } else {
+            self.state = State::Waiting { since: now };
+            Some(Action::Wait(POLL_INTERVAL))
+        }
+    }
+}

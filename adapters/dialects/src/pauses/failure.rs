@@ -1,0 +1,135 @@
+//! Why an exploration fails, and how that is explained.
+
+use alloc::{
+    format,
+    string::{String, ToString as _},
+};
+use core::time::Duration;
+
+use super::{Action, Ending, Options, Side, run::Run, schedule::Plan, timeline::printable};
+
+const LOSS_IS_NO_ROLLBACK: &str = "A lost lease does not mean that nothing was written: a holder can \
+     commit first and learn of its loss afterwards. The check must allow for both.";
+
+#[derive(Debug)]
+pub(super) enum Failure {
+    Check(String),
+    Error(Side, String),
+    NoLock,
+    NoPointUnderLock,
+    RefusedWithoutPause,
+    FewerPoints { expected: u32 },
+    NoRivalSucceeded,
+    NoSuchPause,
+    TooManySchedules(u32),
+    TooManyPoints(u32),
+    TimedOut(Duration),
+}
+
+impl Failure {
+    /// Explains the failure with the timeline of `run`, which is the latest.
+    pub(super) fn explain(&self, run: &Run, options: &Options) -> Action {
+        let replay = match run.plan {
+            Plan::Paused(schedule) if run.has_paused_first && self.belongs_to_schedule() => {
+                Some(schedule.to_string())
+            }
+            Plan::Paused(_) | Plan::WarmUp | Plan::InSequence => None,
+        };
+
+        let mut message = format!("{}\n\n{}", self.summary(run, options), run.timeline);
+        if let Some(details) = self.details(run) {
+            message.push_str(&format!("\n{details}\n"));
+        }
+        if let Some(replay) = &replay {
+            message.push_str(&format!("\nTo run only this schedule, set replay to \"{replay}\"."));
+        }
+
+        Action::Fail { message: message.trim_end().into(), replay }
+    }
+
+    const fn belongs_to_schedule(&self) -> bool {
+        matches!(
+            self,
+            Self::Check(_) | Self::Error(..) | Self::TooManyPoints(_) | Self::TimedOut(_)
+        )
+    }
+
+    fn summary(&self, run: &Run, options: &Options) -> String {
+        let (max_schedules, is_blocked, blocked_after) = if options.is_camel_case {
+            ("maxSchedules", "isBlocked", "blockedAfter")
+        } else {
+            ("max_schedules", "is_blocked", "blocked_after")
+        };
+        let running = run.turn.letter();
+
+        match self {
+            Self::Check(_) => format!("the check failed {}", situation(run)),
+            Self::Error(side, _) => {
+                format!("{} ended with an unexpected error {}", side.letter(), situation(run))
+            }
+            Self::NoLock => "nothing was tested, because the work took no lock: it must use the \
+                 store that it is given"
+                .into(),
+            Self::NoPointUnderLock => "nothing was tested, because the work reached no checkpoint \
+                 while it held its lock: call one before and after each read and write, in the \
+                 work's own thread or task"
+                .into(),
+            Self::RefusedWithoutPause => "the work was refused although it was not paused: tokens \
+                 start at 1 in each run, so setup must empty the fence's table"
+                .into(),
+            Self::FewerPoints { expected } => format!(
+                "the work is not repeatable: it passed {expected} points in an earlier run, and only \
+                 {} in this one; setup must restore all of its data, and empty the fence's table",
+                run.first.points_passed
+            ),
+            Self::NoRivalSucceeded => "nothing was tested, because no rival took an expired lock \
+                 over and then returned normally: it must take the same lock, in the store that it \
+                 is given"
+                .into(),
+            Self::NoSuchPause => {
+                "the schedule to replay does not fit this work, which ended before \
+                 its pause: remove replay"
+                    .into()
+            }
+            Self::TooManySchedules(limit) => format!(
+                "not every schedule was tested, because there are more than {limit}: use fewer \
+                 checkpoints, or raise {max_schedules}"
+            ),
+            Self::TooManyPoints(limit) => format!(
+                "not every schedule was tested, because {running} passed {limit} points without \
+                 ending: limit its loops, or raise {max_schedules}"
+            ),
+            Self::TimedOut(limit) => format!(
+                "not every schedule was tested, because the timeout of {limit:?} passed while \
+                 {running} was running: raise it, or if {running} waits for something that \
+                 {is_blocked} does not see, such as a pool or a mutex, set {blocked_after}"
+            ),
+        }
+    }
+
+    fn details(&self, run: &Run) -> Option<String> {
+        if let Self::Error(side, text) = self {
+            return Some(format!("{} failed with: {}", side.letter(), printable(text.trim_end())));
+        }
+
+        let Self::Check(text) = self else { return None };
+        let said = format!("The check said: {}", printable(text.trim_end()));
+        let was_lost = run.first.ending == Some(Ending::LeaseLost);
+        Some(if was_lost { format!("{said}\n\n{LOSS_IS_NO_ROLLBACK}") } else { said })
+    }
+}
+
+fn situation(run: &Run) -> String {
+    match run.plan {
+        Plan::Paused(schedule) if run.has_paused_first => {
+            format!(
+                "after A (the work) was paused at point {}, and B (the rival) ran",
+                schedule.pause
+            )
+        }
+        Plan::InSequence if run.rival.has_started => {
+            "without any pause, when B (the rival) ran after A (the work)".into()
+        }
+        Plan::Paused(_) | Plan::WarmUp | Plan::InSequence => "without any pause".into(),
+    }
+}

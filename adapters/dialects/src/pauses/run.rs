@@ -1,0 +1,298 @@
+//! One run of the two sides.
+//!
+//! Only the side that has the turn passes its points, and the other one stops at its next. So the
+//! order of their steps depends on the schedule, and not on the machine's speed.
+
+use alloc::{collections::VecDeque, format, string::String, vec::Vec};
+use core::time::Duration;
+
+use super::{
+    Action, Ending, Event, Grant, Options, Side,
+    blocking::{BlockDetector, POLL_INTERVAL},
+    party::Party,
+    schedule::Plan,
+    timeline::{Timeline, one_line},
+};
+
+#[derive(Debug)]
+pub(super) struct Run {
+    pub(super) plan: Plan,
+    pub(super) first: Party,
+    pub(super) rival: Party,
+    pub(super) timeline: Timeline,
+    pub(super) detector: BlockDetector,
+    pub(super) turn: Side,
+    /// What the first side held at its pause.
+    pub(super) expired: Vec<Grant>,
+    pub(super) has_paused_first: bool,
+    pub(super) has_paused_rival: bool,
+    pub(super) was_blocked: bool,
+    max_points: u32,
+    phase: Phase,
+    actions: VecDeque<Action>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// The first side runs up to its pause.
+    Lead,
+    /// The rival runs up to its pause.
+    Takeover,
+    /// Each side runs until it has ended or is blocked.
+    Finish,
+    Ended,
+}
+
+impl Run {
+    pub(super) fn new(plan: Plan, options: &Options, max_points: u32) -> Self {
+        Self {
+            plan,
+            first: Party::default(),
+            rival: Party::default(),
+            timeline: Timeline::default(),
+            detector: BlockDetector::new(options),
+            turn: Side::First,
+            expired: Vec::new(),
+            has_paused_first: false,
+            has_paused_rival: false,
+            was_blocked: false,
+            max_points,
+            phase: Phase::Lead,
+            actions: VecDeque::from([Action::Setup]),
+        }
+    }
+
+    pub(super) const fn party(&self, side: Side) -> &Party {
+        match side {
+            Side::First => &self.first,
+            Side::Rival => &self.rival,
+        }
+    }
+
+    /// Returns whether the side that has the turn is probably in a loop that never ends.
+    pub(super) const fn has_too_many_points(&self) -> bool {
+        self.party(self.turn).points_passed >= self.max_points
+    }
+
+    /// Returns whether the side may go on at once. Otherwise it waits for [`Action::Resume`].
+    pub(super) fn reach(&mut self, side: Side, label: &str) -> bool {
+        self.detector.reset();
+        let party = self.party_mut(side);
+        party.waits_for_lock = false;
+        party.waiting_at.push_back(one_line(label));
+
+        let is_next = side == self.turn && self.party(side).waiting_at.len() == 1;
+        let must_stop = self.is_at_pause() || self.has_too_many_points() || self.needs_settling();
+        if is_next && !must_stop {
+            self.pass_point();
+        }
+        is_next && !must_stop
+    }
+
+    pub(super) fn handle(&mut self, side: Side, event: Event) {
+        match event {
+            Event::Granted(grant) => self.granted(side, grant),
+            Event::Released(grant) => {
+                self.log(side, format!(" releases {}", quoted(&grant)));
+                self.party_mut(side).grants.retain(|held| *held != grant);
+            }
+            // A waiter asks again and again, which is no progress.
+            Event::Busy if self.party(side).waits_for_lock => return,
+            Event::Busy => {
+                self.party_mut(side).waits_for_lock = true;
+                self.log(side, " finds the lock held".into());
+            }
+            Event::Ended(ending, text) => self.ended(side, ending, &text),
+        }
+        self.detector.reset();
+    }
+
+    /// Returns the driver's next action, or `None` once the run has ended.
+    pub(super) fn next(&mut self, now: Duration) -> Option<Action> {
+        while self.actions.is_empty() && self.phase != Phase::Ended {
+            self.advance(now);
+        }
+        self.actions.pop_front()
+    }
+
+    fn advance(&mut self, now: Duration) {
+        let (side, party) = (self.turn, self.party(self.turn));
+
+        if !party.has_started {
+            self.party_mut(side).has_started = true;
+            self.actions.push_back(Action::Start(side));
+        } else if party.ending.is_some() {
+            self.after_end();
+        } else if party.is_running() {
+            self.watch_running_side(now);
+        } else if self.is_at_pause() {
+            self.pause();
+        } else {
+            self.resume_once_settled(now);
+        }
+    }
+
+    fn after_end(&mut self) {
+        let has_failed = self.first.ending == Some(Ending::Failed);
+        let needs_rival = self.plan == Plan::InSequence && !has_failed;
+        let is_last = self.party(self.turn.other()).ending.is_some();
+
+        if is_last || (self.phase == Phase::Lead && !needs_rival) {
+            self.phase = Phase::Ended;
+        } else {
+            self.pass_turn(Phase::Finish);
+        }
+    }
+
+    fn watch_running_side(&mut self, now: Duration) {
+        let side = self.turn;
+
+        // Otherwise the turn would not help the other side, and a blocked statement may be its own.
+        if !self.party(side.other()).is_at_point() {
+            self.actions.push_back(Action::Wait(POLL_INTERVAL));
+            return;
+        }
+
+        if !self.party(side).waits_for_lock {
+            if let Some(action) = self.detector.investigate(now) {
+                self.actions.push_back(action);
+                return;
+            }
+            self.log(side, format!(" is blocked by {}", side.other().letter()));
+        }
+
+        self.was_blocked = true;
+        self.pass_turn(Phase::Finish);
+    }
+
+    fn pause(&mut self) {
+        let (side, party) = (self.turn, self.party(self.turn));
+        let label = party.waiting_at.front().map_or("", String::as_str);
+        self.log(side, format!(" is paused at point {}: {label}", party.next_point()));
+        self.party_mut(side).is_paused = true;
+
+        if side == Side::Rival {
+            self.has_paused_rival = true;
+            return self.pass_turn(Phase::Finish);
+        }
+
+        self.has_paused_first = true;
+        self.expired = self.first.grants.clone();
+        if !self.expired.is_empty() {
+            self.log(side, "'s lease expires".into());
+            self.actions.push_back(Action::Expire);
+        }
+        self.pass_turn(Phase::Takeover);
+    }
+
+    fn resume_once_settled(&mut self, now: Duration) {
+        if self.needs_settling()
+            && let Some(action) = self.detector.investigate(now)
+        {
+            self.actions.push_back(action);
+            return;
+        }
+
+        let side = self.turn;
+        if self.party(side).is_paused && side == Side::First && self.learns_of_loss() {
+            self.actions.push_back(Action::RevealLoss);
+        }
+        self.pass_point();
+        self.actions.push_back(Action::Resume(side));
+    }
+
+    /// Returns whether the other side may have been unblocked. Its statement would then race with the
+    /// next step, so that must wait until the other side is at a point or is known to be blocked.
+    ///
+    /// Without the user's callback this would cost a timeout at each point, so it is left out.
+    fn needs_settling(&self) -> bool {
+        let other = self.party(self.turn.other());
+        self.detector.can_ask() && other.is_running() && !other.waits_for_lock
+    }
+
+    fn is_at_pause(&self) -> bool {
+        let Plan::Paused(schedule) = self.plan else { return false };
+        match self.phase {
+            Phase::Lead => self.first.next_point() == schedule.pause,
+            Phase::Takeover => self.rival.next_point() == schedule.rival_pause,
+            Phase::Finish | Phase::Ended => false,
+        }
+    }
+
+    fn learns_of_loss(&self) -> bool {
+        matches!(self.plan, Plan::Paused(schedule) if schedule.is_aware)
+    }
+
+    fn pass_point(&mut self) {
+        let side = self.turn;
+        let label = self.party_mut(side).waiting_at.pop_front().unwrap_or_default();
+        self.log(side, self.describe_passing(&label));
+
+        let party = self.party_mut(side);
+        party.is_paused = false;
+        party.points_passed = party.next_point();
+        if !party.grants.is_empty() {
+            party.points_under_lock = party.points_under_lock.saturating_add(1);
+        }
+        self.detector.reset();
+    }
+
+    fn describe_passing(&self, label: &str) -> String {
+        let party = self.party(self.turn);
+        if !party.is_paused {
+            format!(" passes point {}: {label}", party.next_point())
+        } else if self.turn == Side::Rival || self.expired.is_empty() {
+            " resumes".into()
+        } else if self.learns_of_loss() {
+            " resumes, and learns of its loss".into()
+        } else {
+            " resumes, unaware of its loss".into()
+        }
+    }
+
+    const fn pass_turn(&mut self, phase: Phase) {
+        self.phase = phase;
+        self.turn = self.turn.other();
+        self.detector.reset();
+    }
+
+    fn granted(&mut self, side: Side, grant: Grant) {
+        let text = format!(" acquires {}", quoted(&grant));
+
+        let party = self.party_mut(side);
+        party.waits_for_lock = false;
+        party.names.push(grant.name.clone());
+        party.grants.push(grant);
+        self.log(side, text);
+    }
+
+    fn ended(&mut self, side: Side, ending: Ending, text: &str) {
+        let party = self.party_mut(side);
+        party.ending = Some(ending);
+        party.waiting_at.clear();
+        party.grants.clear();
+
+        let verb = match ending {
+            Ending::Returned => "returns",
+            Ending::LeaseLost | Ending::Refused => "ends with",
+            Ending::Failed => "FAILS with",
+        };
+        self.log(side, format!(" {verb} {}", one_line(text)).trim_end().into());
+    }
+
+    fn log(&mut self, side: Side, text: String) {
+        let party = if side == Side::First { &self.first } else { &self.rival };
+        self.timeline.add(side, &party.grants, text);
+    }
+
+    const fn party_mut(&mut self, side: Side) -> &mut Party {
+        match side {
+            Side::First => &mut self.first,
+            Side::Rival => &mut self.rival,
+        }
+    }
+}
+
+fn quoted(grant: &Grant) -> String {
+    format!("\"{}\"", one_line(&String::from_utf8_lossy(&grant.name)))
+}
