@@ -33,6 +33,8 @@ mod sharing;
 mod sleep;
 mod status;
 pub mod store;
+#[cfg(feature = "testing")]
+pub mod testing;
 pub mod ticket;
 mod turn;
 mod warnings;

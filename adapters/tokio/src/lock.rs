@@ -374,9 +374,14 @@ impl LockBuilder {
         self
     }
 
-    /// Replaces the system's random bytes, so that a simulation can be repeated. Two acquires that
-    /// get the same bytes do not exclude each other.
-    #[doc(hidden)]
+    /// Replaces the system's random bytes, so that a simulation with a seed can be repeated.
+    ///
+    /// Each acquire calls `source` for its nonces and the jitter of its retries. With this and a
+    /// [`clock`](Self::clock), a lock on a memory store behaves equally in each run.
+    ///
+    /// **Use it only in tests.** Two acquires that get the same bytes do not exclude each other, so
+    /// give every lock a clone of one generator, or generators with different seeds.
+    #[doc(alias("seed", "rng", "turmoil"))]
     pub fn entropy(mut self, source: impl Fn() -> [u8; 16] + Send + Sync + 'static) -> Self {
         self.options.get_or_insert_default().entropy = Some(Arc::new(source));
         self

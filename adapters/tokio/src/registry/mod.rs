@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use tenure_store::{ConnectError, ErrorKind, Store, StoreAddress, StoreError};
 
+#[cfg(feature = "testing")]
+pub(crate) use self::providers::open_memory;
 use self::{
     provider::{Client, Provider},
     providers::PROVIDERS,

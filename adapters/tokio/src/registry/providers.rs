@@ -187,7 +187,7 @@ async fn open_folder(url: &str) -> Result<tenure_file::FileStore, ConnectError> 
 
 /// `memory://NAME` is the same store throughout the process, as any other address is.
 #[cfg(feature = "memory")]
-async fn open_memory(url: &str) -> Result<tenure_memory::MemoryStore, ConnectError> {
+pub(crate) async fn open_memory(url: &str) -> Result<tenure_memory::MemoryStore, ConnectError> {
     use std::{
         collections::BTreeMap,
         sync::{Mutex, PoisonError},

@@ -20,6 +20,8 @@ mod local_queue;
 mod memory_use;
 #[cfg(feature = "metrics")]
 mod metrics;
+#[cfg(feature = "testing")]
+mod pauses;
 mod periods;
 mod plain_queue;
 mod queue;
