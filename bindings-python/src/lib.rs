@@ -16,6 +16,7 @@ mod mailbox;
 mod operation;
 mod settings;
 mod store;
+mod testing;
 mod ticket;
 
 use pyo3::prelude::*;
@@ -37,6 +38,7 @@ mod _native {
         operation::Operation,
         settings::{Period, Settings},
         store::{Store, connect, init, schema, slot_name},
+        testing::{Explorer, ExplorerAction, Participant, lose},
         ticket::Ticket,
     };
 

@@ -19,7 +19,7 @@ class Connection:
 
     def __init__(self, address: str, native: _native.Store | None = None) -> None:
         self.native = native
-        self._address = address
+        self.address = address
         self._closed = False
         # It resolves relative paths now, because the working directory may change.
         self._template = _native.Connector(address)
@@ -52,7 +52,7 @@ class Connection:
     @property
     def identity(self) -> object:
         """A value that is equal for two connections only if they have the same locks."""
-        return self._address, self.get().scope
+        return self.address, self.get().scope
 
     def _connector(self) -> _native.Connector:
         connector = self._connectors.setdefault(os.getpid(), copy.copy(self._template))

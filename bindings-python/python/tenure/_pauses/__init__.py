@@ -1,0 +1,1 @@
+"""Drives an exploration for `tenure.testing`. The native module chooses the schedules."""

@@ -1,0 +1,107 @@
+"""Tests your own code under every pause of a lock holder, and makes a holder lose its lease.
+
+def test_deposit():
+    tenure.testing.explore_pauses(setup=reset_account, work=deposit, check=balance_matches)
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Optional
+
+from . import _native
+from ._arguments import Duration, Name, encode
+from ._pauses.director import Callbacks, Director, new_explorer
+from ._pauses.outcome import ExplorationError, Outcome, Report
+from ._pauses.runners import Tasks, Threads
+from ._pauses.side import checkpoint, checkpoint_async
+from ._process import request
+from ._store import Store
+
+__all__ = [
+    "ExplorationError",
+    "Outcome",
+    "Report",
+    "checkpoint",
+    "checkpoint_async",
+    "explore_pauses",
+    "explore_pauses_async",
+    "lose",
+]
+
+
+def explore_pauses(
+    *,
+    setup: Callable[[], object],
+    work: Callable[[Store], object],
+    check: Callable[[Outcome, Outcome], object],
+    rival: Optional[Callable[[Store], object]] = None,
+    is_blocked: Optional[Callable[[], object]] = None,
+    blocked_after: Optional[Duration] = None,
+    replay: Optional[str] = None,
+    max_schedules: Optional[int] = None,
+    timeout: Optional[Duration] = None,
+) -> Report:
+    """Test `work` under every schedule of one expiry, or raise `ExplorationError`.
+
+    For each schedule, this calls `setup`, runs `work` up to a `checkpoint`, and expires its lease.
+    A rival then runs up to one of its own points. Both finish, and `check` gets their outcomes.
+    Each schedule runs twice: the paused side learns of its loss when it resumes, or never does.
+
+    setup: resets the data and its fences. Each schedule has a new store, whose tokens start at 1.
+    work: takes its locks in the store that it is given. Each side has a thread of its own.
+    check: gets the outcome of the paused side and that of the rival, and fails by raising an
+        exception or returning `False`.
+    rival: the function that takes the lock over. The default is `work`.
+    is_blocked: returns whether any statement in the database is waiting for a lock. The paused
+        side then resumes, because its transaction may be what the other side waits for.
+    blocked_after: after how long without reaching a point a side counts as blocked. The default is
+        0.5 s, or never with `is_blocked`.
+    replay: runs only the schedule that a failure has named.
+    max_schedules, timeout: the test fails beyond these. The defaults are 10,000 and 5 minutes.
+    """
+    __tracebackhide__ = True  # pytest then shows the timeline, and not this function.
+    callbacks = Callbacks.of(setup, work, check, rival, is_blocked)
+    explorer = new_explorer(callbacks, blocked_after, replay, max_schedules, timeout)
+
+    with Threads() as threads:
+        return Director(explorer, callbacks, threads).run()
+
+
+async def explore_pauses_async(
+    *,
+    setup: Callable[[], object],
+    work: Callable[[Store], Awaitable[object]],
+    check: Callable[[Outcome, Outcome], object],
+    rival: Optional[Callable[[Store], Awaitable[object]]] = None,
+    is_blocked: Optional[Callable[[], object]] = None,
+    blocked_after: Optional[Duration] = None,
+    replay: Optional[str] = None,
+    max_schedules: Optional[int] = None,
+    timeout: Optional[Duration] = None,
+) -> Report:
+    """Like `explore_pauses`, for work that awaits `checkpoint_async`.
+
+    Each side is a task in the running loop. The other functions run there too, and may be `async`.
+    """
+    __tracebackhide__ = True
+    callbacks = Callbacks.of(setup, work, check, rival, is_blocked)
+    explorer = new_explorer(callbacks, blocked_after, replay, max_schedules, timeout)
+
+    director = Director(explorer, callbacks, Tasks(asyncio.get_running_loop()))
+    try:
+        return await asyncio.to_thread(director.run)
+    finally:
+        director.stop()
+
+
+def lose(store: Store, name: Name) -> bool:
+    """Make every holder of a lock in a `memory://NAME` store lose its lease at once.
+
+    The lock is then free. Returns whether it was held. The holders report the reason
+    `session_lost`. This does not wait for them, so a task can call it too.
+    """
+    if not isinstance(store, Store):
+        raise TypeError(f"store must be a tenure.Store, not {type(store).__name__}")
+    return request(_native.lose(store._connection.address, encode("name", name)))
