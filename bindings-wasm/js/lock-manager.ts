@@ -23,6 +23,7 @@ import type { Store } from "./store.js";
 import { type Warn, warner } from "./stores/self-check.js";
 import { MANAGER_OPTIONS, REQUEST_OPTIONS, warnOfUnknown } from "./unknown-options.js";
 import { warnOfUnseenNull } from "./unseen-null.js";
+import { onWork } from "./work-hook.js";
 
 const CAMPAIGN_OPTIONS = ["ttl", "grace", "onError", "signal", "atMost", "ifAvailable", "mode", "steal"];
 
@@ -329,6 +330,7 @@ export async function runUnder<Lease extends HeldLease | LeaseGroup | null, T>(
     lease.throwIfLost();
     const returned = callback(lease);
     if (Object(returned) === returned) running = Promise.resolve(returned);
+    if (running) onWork?.(running);
     if (running && lease instanceof LeaseGroup) running = running.finally(() => (running = undefined));
     result = await (running ? Promise.race([running, lease.lost()]) : returned);
     lease.throwIfLost();

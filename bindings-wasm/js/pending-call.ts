@@ -1,10 +1,11 @@
-import type { Instant } from "./vocabulary.js";
+import type { Input, Instant } from "./vocabulary.js";
 
 /** What the calls of one driver share. */
 export interface Caller {
   readonly lock: string;
   readonly hint: () => void;
   readonly finished: AbortSignal;
+  handle(input: Extract<Input, { kind: "sessionLost" }>): void;
 }
 
 /** Leads to a call's private fields from a proxy or a derived object. */
@@ -42,6 +43,12 @@ export class PendingCall<Request> {
     this.#caller = caller;
     this.#respondBy = respondBy;
     Object.defineProperty(this, "signal", PendingCall.#signalProperty);
+  }
+
+  /** Returns the driver that made `call`, or the call that it was copied from. */
+  static callerOf(call: object): Caller | undefined {
+    const original = (call as Partial<PendingCall<unknown>>)[SELF];
+    return original && original.#caller;
   }
 
   get respondBy(): Instant {

@@ -52,6 +52,8 @@ mod redis;
 mod server;
 mod settings;
 mod stores;
+#[cfg(feature = "testing")]
+mod testing;
 #[cfg(feature = "ticket")]
 mod ticket;
 mod vocabulary;

@@ -12,7 +12,7 @@ import { LockManager, fromFunction, memory } from "tenure";
 import { startEtcd } from "./servers.mjs";
 
 const { exports } = JSON.parse(readFileSync(new URL("node_modules/tenure/package.json", import.meta.url)));
-const entries = Object.keys(exports).filter((path) => !/slim|\.wasm/.test(path));
+const entries = Object.keys(exports).filter((path) => !/slim|testing|\.wasm/.test(path));
 
 /** Returns the script, and the specifiers and files of the modules that it expects in `MODULES`. */
 async function bundle(contents, conditions = ["edge-light"]) {

@@ -20,9 +20,9 @@ use crate::{
 };
 
 /// The modules. Each has the feature of its name, except for `tenure`, which has `full`.
-const MODULES: [&str; 13] = [
+const MODULES: [&str; 14] = [
     "tenure", "lease", "admin", "azure", "election", "etcd", "postgres", "readers", "records",
-    "redis", "redlock", "server", "ticket",
+    "redis", "redlock", "server", "testing", "ticket",
 ];
 
 /// What the compiler uses of WebAssembly beyond its first version.

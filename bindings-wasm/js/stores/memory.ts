@@ -10,6 +10,8 @@ import { permanent } from "./failures.js";
 interface Grant {
   readonly token: Token;
   readonly shared: boolean;
+  /** The request that acquired it, through which a test can tell the holder of a loss. */
+  readonly call: Call;
   expires: Instant;
   published?: { leader: Leading; value: string };
   /** The holder record of a lock endpoint. */
@@ -100,6 +102,15 @@ class MemoryLock {
     return remaining(grant);
   }
 
+  /** Removes a grant, wakes the waiters, and returns whether there was one. */
+  release(nonce: Nonce): boolean {
+    if (!this.#grants.delete(nonce)) return false;
+
+    // Fake timers may replace `queueMicrotask`, but not promises.
+    for (const { hint } of this.#watchers) void Promise.resolve().then(hint);
+    return true;
+  }
+
   execute(call: Call, shared: boolean): Reply {
     const { request } = call;
     const { nonce } = request;
@@ -112,7 +123,7 @@ class MemoryLock {
           return { kind: "busy", retryAfter: remaining(other), holder: other.shared ? undefined : other.token };
         }
         const token = own?.token ?? ++this.#token;
-        if (!own) this.#grants.set(nonce, { token, shared, expires: clock.now() + term });
+        if (!own) this.#grants.set(nonce, { token, shared, call, expires: clock.now() + term });
         return { kind: "granted", nonce, token, promise: { kind: "term", term } };
       }
       case "renew":
@@ -120,10 +131,7 @@ class MemoryLock {
         own.expires = Math.max(own.expires, clock.now() + request.term);
         return { kind: "renewed", term: request.term };
       case "release":
-        if (!this.#grants.delete(nonce)) return { kind: "gone" };
-        // Fake timers may replace `queueMicrotask`, but not promises.
-        for (const { hint } of this.#watchers) void Promise.resolve().then(hint);
-        return { kind: "released" };
+        return { kind: this.release(nonce) ? "released" : "gone" };
       case "watch":
         this.#watchers.add(call);
         onAbort(call, () => this.#watchers.delete(call));

@@ -1,0 +1,160 @@
+// Carries out the actions of an exploration. The dialect chooses the schedules.
+import type { ExplorationAction } from "../generated/types.js";
+import { wasm } from "../module.js";
+import { memory } from "../stores/memory.js";
+import type { Micros } from "../vocabulary.js";
+import { ExplorationError, describeError } from "./outcome.js";
+import { type RawExploration, Side, type Thrown } from "./side.js";
+import type { ExploreOptions, Report } from "./types.js";
+
+const FUNCTIONS = ["setup", "work", "check"];
+const OPTIONAL_FUNCTIONS = ["rival", "isBlocked"];
+const SETTINGS = ["blockedAfter", "replay", "maxSchedules", "timeout"];
+
+// The test may replace these with fake ones later.
+const { setTimeout, clearTimeout } = globalThis;
+const now = performance.now.bind(performance);
+
+/**
+ * Tests `work` under every schedule of one expiry, or rejects with an `ExplorationError`.
+ *
+ * For each schedule, this calls `setup`, runs `work` up to a `checkpoint`, and expires its lease. A rival then runs up
+ * to one of its own points. Both finish, and `check` gets their outcomes. Each schedule runs twice: the paused side
+ * learns of its loss when it resumes, or never does.
+ */
+export async function explorePauses<T, R = T>(options: ExploreOptions<T, R>): Promise<Report> {
+  checkOptions(options);
+  const exploration = wasm().new_exploration({
+    replay: options.replay,
+    maxSchedules: options.maxSchedules,
+    timeout: toMicros(options.timeout),
+    blockedAfter: toMicros(options.blockedAfter),
+    canAsk: options.isBlocked !== undefined,
+  });
+
+  try {
+    return await new Director(exploration, options).run();
+  } finally {
+    exploration.free();
+  }
+}
+
+class Director {
+  readonly #exploration: RawExploration;
+  readonly #options: ExploreOptions<any, any>;
+  #first: Side;
+  #rival: Side;
+  #checkError: Thrown | undefined;
+  /** Ends the current wait. */
+  #wake: (() => void) | undefined;
+
+  constructor(exploration: RawExploration, options: ExploreOptions<any, any>) {
+    this.#exploration = exploration;
+    this.#options = options;
+    [this.#first, this.#rival] = this.#newSides();
+  }
+
+  async run(): Promise<Report> {
+    const began = now();
+    try {
+      for (;;) {
+        const action: ExplorationAction = this.#exploration.next_action(toMicros(now() - began));
+        if (action.kind === "pass") return { schedules: action.schedules, blocked: action.blocked };
+        if (action.kind === "fail") throw new ExplorationError(action.message, action.replay, this.#cause());
+
+        await this.#perform(action);
+      }
+    } finally {
+      this.#first.abandon();
+      this.#rival.abandon();
+    }
+  }
+
+  async #perform(action: ExplorationAction): Promise<void> {
+    const { setup, work, rival = work, isBlocked } = this.#options;
+    switch (action.kind) {
+      case "setup":
+        [this.#first, this.#rival] = this.#newSides();
+        await setup();
+        break;
+      case "start":
+        this.#side(action).start(action.isRival ? rival : work);
+        break;
+      case "resume":
+        this.#side(action).resume();
+        break;
+      case "expire":
+        this.#first.locks.expire();
+        break;
+      case "revealLoss":
+        this.#first.locks.revealLoss();
+        break;
+      case "wait":
+        await this.#wait(action.time);
+        break;
+      case "askIfBlocked":
+        this.#answer(await isBlocked!());
+        break;
+      case "check":
+        await this.#check();
+        break;
+    }
+  }
+
+  #newSides(): [Side, Side] {
+    const store = memory();
+    const wake = () => this.#wake?.();
+    return [new Side(this.#exploration, false, store, wake), new Side(this.#exploration, true, store, wake)];
+  }
+
+  #side({ isRival }: { isRival: boolean }): Side {
+    return isRival ? this.#rival : this.#first;
+  }
+
+  #wait(time: Micros): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, time / 1_000);
+      this.#wake = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+    });
+  }
+
+  /** A query's result is truthy whatever it holds, and would make every schedule count as blocked. */
+  #answer(answer: unknown): void {
+    if (typeof answer !== "boolean") throw new TypeError(`isBlocked must return a boolean, not ${typeof answer}`);
+    this.#exploration.answered(answer);
+  }
+
+  async #check(): Promise<void> {
+    try {
+      const result = await this.#options.check(this.#first.outcome!, this.#rival.outcome!);
+      if (result === false) this.#exploration.check_failed("it returned false");
+    } catch (error) {
+      this.#checkError = { cause: error };
+      this.#exploration.check_failed(describeError(error));
+    }
+  }
+
+  #cause(): Thrown | undefined {
+    return this.#checkError ?? this.#first.unexpectedError ?? this.#rival.unexpectedError;
+  }
+}
+
+function checkOptions(options: object): void {
+  const given: Record<string, unknown> = { ...options };
+
+  const known = [...FUNCTIONS, ...OPTIONAL_FUNCTIONS, ...SETTINGS];
+  const unknown = Object.keys(given).find((name) => !known.includes(name));
+  if (unknown) throw new TypeError(`explorePauses() has no option "${unknown}"`);
+
+  const present = OPTIONAL_FUNCTIONS.filter((name) => given[name] !== undefined);
+  for (const name of [...FUNCTIONS, ...present]) {
+    if (typeof given[name] !== "function") throw new TypeError(`the option ${name} must be a function`);
+  }
+}
+
+function toMicros(milliseconds: number | undefined): Micros | undefined {
+  return milliseconds === undefined ? undefined : Math.ceil(milliseconds * 1_000);
+}

@@ -1,0 +1,42 @@
+// The public types of an exploration.
+import type { Store } from "../store.js";
+
+/** How a function under test has ended. After `lease_lost`, whatever it had written stays written. */
+export type Outcome<T = unknown> =
+  | { readonly ok: true; readonly kind: "returned"; readonly value: T; readonly error?: undefined }
+  | { readonly ok: false; readonly kind: ErrorKind; readonly value?: undefined; readonly error: unknown };
+
+/** The errors that a pause may cause. */
+export type ErrorKind = "stale_token" | "lease_lost" | "fence_timeout";
+
+/** What an exploration that passed has covered. */
+export interface Report {
+  readonly schedules: number;
+  /** The number of schedules in which one side had to wait for the other. */
+  readonly blocked: number;
+}
+
+/** Each function may be `async`. Times are in milliseconds. */
+export interface ExploreOptions<T = unknown, R = T> {
+  /** Resets the data and its fences. Each schedule has a new store, whose tokens start at 1. */
+  setup: () => unknown;
+  /** The function to pause. It must take its locks in `store`. */
+  work: (store: Store) => T | PromiseLike<T>;
+  /** Fails by throwing, or by returning `false`. */
+  check: (paused: Outcome<T>, rival: Outcome<R>) => unknown;
+  /** The function that takes the lock over. Default: `work`. */
+  rival?: ((store: Store) => R | PromiseLike<R>) | undefined;
+  /**
+   * Returns whether any statement in the database is waiting for a lock. The paused side then resumes, because its
+   * transaction may be what the other side waits for.
+   */
+  isBlocked?: (() => boolean | PromiseLike<boolean>) | undefined;
+  /** After how long without reaching a point a side counts as blocked. Default: 500, or never with `isBlocked`. */
+  blockedAfter?: number | undefined;
+  /** Runs only the schedule that a failure has named. */
+  replay?: string | undefined;
+  /** The test fails if there are more schedules. Default: 10,000. */
+  maxSchedules?: number | undefined;
+  /** The test fails if it takes longer. Default: 5 minutes. */
+  timeout?: number | undefined;
+}
