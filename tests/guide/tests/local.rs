@@ -6,6 +6,9 @@ use anyhow::{Context as _, Result};
 use tenure::{LeaseConfig, metric_names};
 use tenure_guide::{PAGES, Shell, markdown, page, shell_examples};
 
+const RUN_BY_PACKAGES: [&str; 3] =
+    ["docs/guide/fencing.md", "docs/guide/pauses.md", "docs/guide/testing.md"];
+
 #[test]
 fn shell_examples_print_what_the_guide_shows() -> Result<()> {
     let mut outputs = 0;
@@ -102,7 +105,7 @@ fn examples_in_other_languages_are_excerpts_of_tested_programs() -> Result<()> {
                 "cmake" if path.contains("firmware") => page("tests/firmware-c/CMakeLists.txt")?,
                 "cmake" => page("bindings-c/tests/find-package/CMakeLists.txt")?,
                 // The packages' tests run these blocks themselves.
-                "python" | "js" if path.ends_with("/fencing.md") => continue,
+                "python" | "js" if RUN_BY_PACKAGES.contains(path) => continue,
                 "python" => first_example("bindings-python/README.md", "python")?,
                 // `editing-browser.test.mjs` runs these blocks themselves.
                 "js" if path.contains("editing") => continue,

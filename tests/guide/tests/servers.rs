@@ -5,9 +5,11 @@ use tenure::{
     AcquireError, Election, FenceError, Lock, MultiLock, RwLock, Semaphore, Token,
     postgres::{FencedError, PostgresStore, init},
     redis::RedisStore,
+    testing::{ExplorationError, Outcome, Report, explore_pauses},
 };
 use tenure_guide::{Shell, markdown, page, shell_examples};
 use tenure_servers::{Server, postgres, redis, url};
+use tokio::sync::Mutex;
 use tokio_postgres::{Client, NoTls, Transaction};
 
 const FENCING: &str = "docs/guide/other-fences.md";
@@ -42,6 +44,40 @@ mod rust {
 
         // Another lock has its own fence, whatever its token is.
         deposit(&Lock::new(store, "account:8")?, &mut db.client, 1).await
+    }
+
+    #[tokio::test]
+    async fn survives_every_pause_unless_it_reads_before_its_block() -> anyhow::Result<()> {
+        let db = super::Database::start().await?;
+        let report = db.explore(async |lock, client| deposit(lock, client, 10).await).await?;
+        assert!(0 < report.blocked && report.blocked < report.schedules, "{report:?}");
+
+        let reads_early = async |lock: &Lock, client: &mut Client| {
+            let guard = lock.acquire().await?;
+            let row = client.query_one("SELECT balance + 10 FROM accounts", &[]).await?;
+            let write = async |tx: &mut super::Transaction<'_>| {
+                tx.execute("UPDATE accounts SET balance = $1", &[&row.get::<_, i64>(0)]).await?;
+                anyhow::Ok(())
+            };
+            guard.fenced(client, write).await
+        };
+        let error = db.explore(reads_early).await.unwrap_err().to_string();
+        assert!(error.contains("the check failed after A"), "{error}");
+        Ok(())
+    }
+
+    #[tokio::test]
+    async fn the_error_of_tenure_admit_is_an_outcome() -> anyhow::Result<()> {
+        let admits = async |lock: &Lock, client: &mut Client| {
+            let guard = lock.acquire().await?;
+            let token = i64::try_from(guard.token().get())?;
+            let write =
+                "UPDATE accounts SET balance = balance + 10 FROM tenure_admit('account:7', $1)";
+            client.execute(write, &[&token]).await?;
+            Ok(())
+        };
+        super::Database::start().await?.explore(admits).await?;
+        Ok(())
     }
 }
 
@@ -262,6 +298,36 @@ impl Database {
             INSERT INTO accounts VALUES (7, 100)";
         client.batch_execute(tables).await?;
         Ok(Self { client, url, _server: server })
+    }
+
+    /// Runs a `deposit` of 10 under every pause.
+    async fn explore(
+        &self,
+        deposit: impl AsyncFn(&Lock, &mut Client) -> Result<()>,
+    ) -> Result<Report, ExplorationError> {
+        const RESET: &str = "UPDATE accounts SET balance = 0; DELETE FROM tenure_v1_fence";
+        const BLOCKED: &str =
+            "SELECT count(*) FROM pg_stat_activity WHERE cardinality(pg_blocking_pids(pid)) > 0";
+
+        let client = async || Mutex::new(connect(&self.url).await.expect("a connection"));
+        let (first, rival) = (client().await, client().await);
+        let work = async |store, client: &Mutex<Client>| {
+            deposit(&Lock::new(store, "account:7")?, &mut *client.lock().await).await
+        };
+
+        let setup = async || self.client.batch_execute(RESET).await.expect("a reset");
+        let check = async |paused: Outcome<()>, rival: Outcome<()>| {
+            let made = i64::from(paused.is_ok()) + i64::from(rival.is_ok());
+            let at_most = made + i64::from(paused == Outcome::LeaseLost);
+            let balance = self.number("SELECT balance FROM accounts").await.expect("a balance");
+            assert!((10 * made..=10 * at_most).contains(&balance), "the balance is {balance}");
+        };
+
+        explore_pauses(setup, async |store| work(store, &first).await, check)
+            .rival(async |store| work(store, &rival).await)
+            .is_blocked(async || self.number(BLOCKED).await.expect("a count") > 0)
+            .every_await()
+            .await
     }
 
     async fn number(&self, query: &str) -> Result<i64> {
