@@ -174,7 +174,7 @@ def test_a_side_that_waits_for_a_mutex_is_found_by_time():
             checkpoint()
 
     mutex = threading.Lock()
-    assert unchecked(work, is_blocked=None, blocked_after=0.05) == (2, 2)
+    assert unchecked(work, is_blocked=None, blocked_after=0.1) == (2, 2)
 
 
 def test_a_job_that_is_done_and_a_busy_lock_are_outcomes():

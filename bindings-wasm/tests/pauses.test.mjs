@@ -137,6 +137,8 @@ test("a test that proves nothing fails, and bad options name their cause", limit
     [{ work: (store) => new LockManager(store).request("account", nothing) }, /no checkpoint/],
     [{ rival: nothing }, /no rival/],
     [{ check: () => false }, /without any pause.*it returned false/s],
+    [{ check: () => 0 }, /it returned 0/],
+    [{ work: (store) => new LockManager(store).request("account", () => void checkpoint()) }, /await each/],
     [{ maxSchedules: 3 }, /more than 3.*maxSchedules/],
     [{ timeout: 0 }, /timeout/],
     [{ work: (store) => new LockManager(store).request("account", loopForever) }, /passed 10000 points/],

@@ -215,7 +215,9 @@ fn a_replay_runs_only_its_schedule() {
     assert_eq!(simulation.run(), Action::Pass { schedules: 1, blocked: 0 });
     assert_eq!(simulation.histories.last(), Some(&(vec![0, 1, 1, 0, 0, 1], true)));
 
-    assert!(failure_of(THREE_WRITES, replay("4.1.aware")).contains("does not fit"));
+    for text in ["4.1.aware", "1.5.aware"] {
+        assert!(failure_of(THREE_WRITES, replay(text)).contains("does not fit"), "{text}");
+    }
     for text in ["", "0.1.aware", "1.1", "1.1.aware.", "1.x.unaware"] {
         assert!(Exploration::new(replay(text)).is_err(), "{text}");
     }
@@ -228,7 +230,7 @@ fn a_limit_is_an_error_only_if_it_is_exceeded() {
     assert!(failure_of(THREE_WRITES, limit(23)).contains("more than 23"));
 
     let never_commits = &[Acquire, Point, LockRow, Release];
-    assert!(failure_of(never_commits, with_callback()).contains("timeout of 300s passed while B"));
+    assert!(failure_of(never_commits, with_callback()).contains("timeout of 300s passed at B"));
 }
 
 #[test]

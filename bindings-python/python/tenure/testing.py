@@ -56,8 +56,8 @@ def explore_pauses(
     rival: the function that takes the lock over. The default is `work`.
     is_blocked: returns whether any statement in the database is waiting for a lock. The paused
         side then resumes, because its transaction may be what the other side waits for.
-    blocked_after: after how long without reaching a point a side counts as blocked. The default is
-        0.5 s, or never with `is_blocked`.
+    blocked_after: how much longer than its slowest step a side must take to count as blocked. The
+        default is 0.5 s, or never with `is_blocked`.
     replay: runs only the schedule that a failure has named.
     max_schedules, timeout: the test fails beyond these. The defaults are 10,000 and 5 minutes.
     """

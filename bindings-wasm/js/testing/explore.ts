@@ -3,7 +3,7 @@ import type { ExplorationAction } from "../generated/types.js";
 import { wasm } from "../module.js";
 import { memory } from "../stores/memory.js";
 import type { Micros } from "../vocabulary.js";
-import { ExplorationError, describeError } from "./outcome.js";
+import { ExplorationError, describeError, describeValue } from "./outcome.js";
 import { type RawExploration, Side, type Thrown } from "./side.js";
 import type { ExploreOptions, Report } from "./types.js";
 
@@ -130,7 +130,7 @@ class Director {
   async #check(): Promise<void> {
     try {
       const result = await this.#options.check(this.#first.outcome!, this.#rival.outcome!);
-      if (result === false) this.#exploration.check_failed("it returned false");
+      if (result !== undefined && !result) this.#exploration.check_failed(`it returned ${describeValue(result)}`);
     } catch (error) {
       this.#checkError = { cause: error };
       this.#exploration.check_failed(describeError(error));

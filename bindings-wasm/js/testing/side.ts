@@ -87,6 +87,9 @@ export class Side {
     this.#hasSettled = true;
     for (const callback of this.#callbacks) await callback;
 
+    if (this.outcome?.ok && this.#waiters.length > 0) {
+      this.#noteIfUnexpected(new TypeError("the function returned while it was paused: await each checkpoint"));
+    }
     if (this.#state === "running") {
       this.#report({ kind: "ended", ...this.#describeEnd() });
       this.#close("ended");

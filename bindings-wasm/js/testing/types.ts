@@ -22,7 +22,7 @@ export interface ExploreOptions<T = unknown, R = T> {
   setup: () => unknown;
   /** The function to pause. It must take its locks in `store`. */
   work: (store: Store) => T | PromiseLike<T>;
-  /** Fails by throwing, or by returning `false`. */
+  /** Fails by throwing, or by returning a falsy value other than `undefined`. */
   check: (paused: Outcome<T>, rival: Outcome<R>) => unknown;
   /** The function that takes the lock over. Default: `work`. */
   rival?: ((store: Store) => R | PromiseLike<R>) | undefined;
@@ -31,7 +31,10 @@ export interface ExploreOptions<T = unknown, R = T> {
    * transaction may be what the other side waits for.
    */
   isBlocked?: (() => boolean | PromiseLike<boolean>) | undefined;
-  /** After how long without reaching a point a side counts as blocked. Default: 500, or never with `isBlocked`. */
+  /**
+   * How much longer than its slowest step a side must take to count as blocked. Default: 500, or never with
+   * `isBlocked`.
+   */
   blockedAfter?: number | undefined;
   /** Runs only the schedule that a failure has named. */
   replay?: string | undefined;

@@ -5,7 +5,7 @@ use core::time::Duration;
 use super::{Action, Options};
 
 /// The pause between two questions to the user's callback.
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// It is shorter than one wait of a fenced transaction, whose retry would look like progress.
 const DEFAULT_BLOCKED_AFTER: Duration = Duration::from_millis(500);
@@ -19,6 +19,7 @@ pub(super) struct BlockDetector {
     blocked_after: Option<Duration>,
     /// The time for which neither side has done anything.
     silence: Duration,
+    longest_silence: Duration,
     state: State,
 }
 
@@ -31,19 +32,27 @@ enum State {
 }
 
 impl BlockDetector {
-    pub(super) fn new(options: &Options) -> Self {
+    /// `slowest_step` is the longest time between two points when neither side could be blocked.
+    pub(super) fn new(options: &Options, slowest_step: Duration) -> Self {
         // With a callback, the verdict must not depend on the machine's speed.
         let default = (!options.can_ask).then_some(DEFAULT_BLOCKED_AFTER);
+        let blocked_after = options.blocked_after.or(default);
+
         Self {
             can_ask: options.can_ask,
-            blocked_after: options.blocked_after.or(default),
+            blocked_after: blocked_after.map(|time| time.saturating_add(slowest_step)),
             silence: Duration::ZERO,
+            longest_silence: Duration::ZERO,
             state: State::Unknown,
         }
     }
 
     pub(super) const fn can_ask(&self) -> bool {
         self.can_ask
+    }
+
+    pub(super) const fn longest_silence(&self) -> Duration {
+        self.longest_silence
     }
 
     /// Forgets everything, including a question that is open, because a side has made progress.
@@ -60,10 +69,7 @@ impl BlockDetector {
 
     /// Returns how to find out more, or `None` if the running side is blocked.
     pub(super) fn investigate(&mut self, now: Duration) -> Option<Action> {
-        if let State::Waiting { since } = self.state {
-            let waited = now.saturating_sub(since).clamp(POLL_INTERVAL, MAX_COUNTED_WAIT);
-            self.silence = self.silence.saturating_add(waited);
-        }
+        self.count_last_wait(now);
 
         let has_timed_out = self.blocked_after.is_some_and(|limit| self.silence >= limit);
         if self.state == State::Blocked || has_timed_out {
@@ -74,8 +80,26 @@ impl BlockDetector {
             self.state = State::Asked;
             Some(Action::AskIfBlocked)
         } else {
-            self.state = State::Waiting { since: now };
-            Some(Action::Wait(POLL_INTERVAL))
+            Some(self.begin_wait(now))
+        }
+    }
+
+    /// Waits for a side that cannot be blocked, and measures how long its step takes.
+    pub(super) fn measure(&mut self, now: Duration) -> Action {
+        self.count_last_wait(now);
+        self.begin_wait(now)
+    }
+
+    const fn begin_wait(&mut self, now: Duration) -> Action {
+        self.state = State::Waiting { since: now };
+        Action::Wait(POLL_INTERVAL)
+    }
+
+    fn count_last_wait(&mut self, now: Duration) {
+        if let State::Waiting { since } = self.state {
+            let waited = now.saturating_sub(since).clamp(POLL_INTERVAL, MAX_COUNTED_WAIT);
+            self.silence = self.silence.saturating_add(waited);
+            self.longest_silence = self.longest_silence.max(self.silence);
         }
     }
 }

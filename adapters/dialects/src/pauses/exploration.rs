@@ -5,7 +5,9 @@ use core::time::Duration;
 
 use super::{
     Action, Ending, Event, Options, Side,
+    blocking::BlockDetector,
     failure::Failure,
+    party::Party,
     run::Run,
     schedule::{Plan, Schedule},
     timeline::one_line,
@@ -13,6 +15,9 @@ use super::{
 
 const DEFAULT_MAX_SCHEDULES: u32 = 10_000;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// How long both sides must wait for a lock. By then, any grant that was on its way has arrived.
+const DEADLOCK_AFTER: Duration = Duration::from_secs(5);
 
 /// The state of one test.
 #[derive(Debug)]
@@ -23,8 +28,10 @@ pub struct Exploration {
     is_run_checked: bool,
     /// The first failure in this run. It is reported once both sides have ended their transactions.
     failure: Option<Failure>,
-    /// How many points the first side has without a pause.
-    points: u32,
+    /// The first side of the latest run that was to have no pause.
+    unpaused: Party,
+    slowest_step: Duration,
+    deadlocked_since: Option<Duration>,
     /// Whether the rival has reached its pause in either run of the current pair.
     rival_has_more_points: bool,
     has_rival_succeeded: bool,
@@ -57,11 +64,13 @@ impl Exploration {
 
         Ok(Self {
             replay: options.replay.as_deref().map(parse).transpose()?,
-            run: new_run(Plan::WarmUp, &options),
+            run: new_run(Plan::WarmUp, &options, Duration::ZERO),
             options,
             is_run_checked: false,
             failure: None,
-            points: 0,
+            unpaused: Party::default(),
+            slowest_step: Duration::ZERO,
+            deadlocked_since: None,
             rival_has_more_points: false,
             has_rival_succeeded: false,
             schedules: 0,
@@ -86,6 +95,9 @@ impl Exploration {
 
     /// Gives the answer to [`Action::AskIfBlocked`].
     pub fn answered(&mut self, is_blocked: bool) {
+        if is_blocked && !self.run.first.has_started {
+            self.failure = Some(Failure::AlwaysBlocked);
+        }
         self.run.detector.answered(is_blocked);
     }
 
@@ -115,7 +127,7 @@ impl Exploration {
                     return Ok(Action::Check);
                 }
                 Next::Run(plan) => {
-                    self.run = new_run(plan, &self.options);
+                    self.run = new_run(plan, &self.options, self.slowest_step);
                     self.is_run_checked = false;
                 }
                 Next::Pass => {
@@ -125,13 +137,19 @@ impl Exploration {
         }
     }
 
-    fn enforce_limits(&self, elapsed: Duration) -> Result<(), Failure> {
+    fn enforce_limits(&mut self, elapsed: Duration) -> Result<(), Failure> {
         let timeout = self.options.timeout.unwrap_or(DEFAULT_TIMEOUT);
         if elapsed >= timeout {
             return Err(Failure::TimedOut(timeout));
         }
         if self.run.has_too_many_points() {
             return Err(Failure::TooManyPoints(max_points(&self.options)));
+        }
+
+        let since = self.deadlocked_since.unwrap_or(elapsed);
+        self.deadlocked_since = self.run.looks_deadlocked().then_some(since);
+        if self.run.looks_deadlocked() && elapsed.saturating_sub(since) >= DEADLOCK_AFTER {
+            return Err(Failure::Deadlock);
         }
         Ok(())
     }
@@ -147,7 +165,10 @@ impl Exploration {
         }
 
         match self.run.plan {
-            Plan::WarmUp => Ok(Next::Run(Plan::InSequence)),
+            Plan::WarmUp => {
+                self.unpaused = self.run.first.clone();
+                Ok(Next::Run(Plan::InSequence))
+            }
             Plan::InSequence => self.after_sequence(),
             Plan::Paused(_) if !self.run.has_paused_first => self.after_last_point(),
             Plan::Paused(_) if !self.is_run_checked => Ok(Next::Check),
@@ -157,6 +178,9 @@ impl Exploration {
 
     fn after_sequence(&mut self) -> Result<Next, Failure> {
         let first = &self.run.first;
+        if first.has_done_less_than(&self.unpaused) && !self.options.points_may_vary {
+            return Err(Failure::FewerPoints { expected: self.unpaused.points_passed });
+        }
         if first.names.is_empty() {
             return Err(Failure::NoLock);
         }
@@ -167,14 +191,16 @@ impl Exploration {
             return Ok(Next::Check);
         }
 
-        self.points = first.points_passed;
+        self.unpaused = first.clone();
+        self.slowest_step = self.run.detector.longest_silence();
         Ok(Next::Run(Plan::Paused(self.replay.unwrap_or(Schedule::FIRST))))
     }
 
     fn after_schedule(&mut self, schedule: Schedule) -> Result<Next, Failure> {
         self.count_run();
         if self.replay.is_some() {
-            return Ok(Next::Pass);
+            let fits = self.run.was_blocked || schedule.rival_pause <= self.run.rival.next_point();
+            return if fits { Ok(Next::Pass) } else { Err(Failure::NoSuchPause) };
         }
 
         let limit = self.options.max_schedules.unwrap_or(DEFAULT_MAX_SCHEDULES);
@@ -212,8 +238,9 @@ impl Exploration {
         if self.replay.is_some() {
             return Err(Failure::NoSuchPause);
         }
-        if self.run.first.points_passed < self.points && !self.options.points_may_vary {
-            return Err(Failure::FewerPoints { expected: self.points });
+        let expected = self.unpaused.points_passed;
+        if self.run.first.points_passed < expected && !self.options.points_may_vary {
+            return Err(Failure::FewerPoints { expected });
         }
         if !self.has_rival_succeeded {
             return Err(Failure::NoRivalSucceeded);
@@ -222,8 +249,8 @@ impl Exploration {
     }
 }
 
-fn new_run(plan: Plan, options: &Options) -> Run {
-    Run::new(plan, options, max_points(options))
+fn new_run(plan: Plan, options: &Options, slowest_step: Duration) -> Run {
+    Run::new(plan, BlockDetector::new(options, slowest_step), max_points(options))
 }
 
 /// Each point has at least one schedule. A lower limit of schedules gets its own message.

@@ -15,6 +15,8 @@ const LOSS_IS_NO_ROLLBACK: &str = "A lost lease does not mean that nothing was w
 pub(super) enum Failure {
     Check(String),
     Error(Side, String),
+    Deadlock,
+    AlwaysBlocked,
     NoLock,
     NoPointUnderLock,
     RefusedWithoutPause,
@@ -50,7 +52,11 @@ impl Failure {
     const fn belongs_to_schedule(&self) -> bool {
         matches!(
             self,
-            Self::Check(_) | Self::Error(..) | Self::TooManyPoints(_) | Self::TimedOut(_)
+            Self::Check(_)
+                | Self::Error(..)
+                | Self::Deadlock
+                | Self::TooManyPoints(_)
+                | Self::TimedOut(_)
         )
     }
 
@@ -67,6 +73,15 @@ impl Failure {
             Self::Error(side, _) => {
                 format!("{} ended with an unexpected error {}", side.letter(), situation(run))
             }
+            Self::Deadlock => format!(
+                "A and B each wait for a lock that the other holds {}: acquire the locks in the \
+                 same order, or as a multi-lock",
+                situation(run)
+            ),
+            Self::AlwaysBlocked => format!(
+                "{is_blocked} returned true before the work had started: it must count only \
+                 statements that wait for a lock, in a database that nothing else uses"
+            ),
             Self::NoLock => "nothing was tested, because the work took no lock: it must use the \
                  store that it is given"
                 .into(),
@@ -87,8 +102,8 @@ impl Failure {
                  is given"
                 .into(),
             Self::NoSuchPause => {
-                "the schedule to replay does not fit this work, which ended before \
-                 its pause: remove replay"
+                "the schedule to replay does not fit, because a side ended before its \
+                 pause: remove replay"
                     .into()
             }
             Self::TooManySchedules(limit) => format!(
@@ -100,8 +115,8 @@ impl Failure {
                  ending: limit its loops, or raise {max_schedules}"
             ),
             Self::TimedOut(limit) => format!(
-                "not every schedule was tested, because the timeout of {limit:?} passed while \
-                 {running} was running: raise it, or if {running} waits for something that \
+                "not every schedule was tested, because the timeout of {limit:?} passed at \
+                 {running}'s turn: raise it, or if {running} waits for something that \
                  {is_blocked} does not see, such as a pool or a mutex, set {blocked_after}"
             ),
         }

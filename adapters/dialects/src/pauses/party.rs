@@ -6,7 +6,10 @@ use tenure_core::Role;
 
 use super::{Ending, Grant};
 
-#[derive(Debug, Default)]
+/// What the label of a point at a write contains, in lower case.
+const WRITES: [&str; 4] = ["insert", "update", "delete", "write"];
+
+#[derive(Clone, Debug, Default)]
 pub(super) struct Party {
     pub(super) has_started: bool,
     pub(super) ending: Option<Ending>,
@@ -14,6 +17,8 @@ pub(super) struct Party {
     pub(super) waiting_at: VecDeque<String>,
     pub(super) points_passed: u32,
     pub(super) points_under_lock: u32,
+    points_at_writes: u32,
+    last_label: String,
     /// Whether it waits at the point that the schedule has chosen for it.
     pub(super) is_paused: bool,
     /// Whether the store's latest answer to it was that a lock is held.
@@ -36,6 +41,27 @@ impl Party {
 
     pub(super) const fn next_point(&self) -> u32 {
         self.points_passed.saturating_add(1)
+    }
+
+    pub(super) fn count_point(&mut self, label: String) {
+        self.points_passed = self.next_point();
+        if !self.grants.is_empty() {
+            self.points_under_lock = self.points_under_lock.saturating_add(1);
+        }
+
+        let words = label.to_ascii_lowercase();
+        if WRITES.iter().any(|write| words.contains(write)) {
+            self.points_at_writes = self.points_at_writes.saturating_add(1);
+        }
+        self.last_label = label;
+    }
+
+    /// Returns whether it has left out work that `earlier` did. A cache only saves reads, and does
+    /// not change how a function ends.
+    pub(super) fn has_done_less_than(&self, earlier: &Self) -> bool {
+        let has_fewer_writes = self.points_at_writes < earlier.points_at_writes;
+        let ends_elsewhere = self.last_label != earlier.last_label;
+        self.points_passed < earlier.points_passed && (has_fewer_writes || ends_elsewhere)
     }
 
     /// Returns whether it has acquired the lock `name`, or another slot of the same semaphore.

@@ -7,8 +7,8 @@ use alloc::{collections::VecDeque, format, string::String, vec::Vec};
 use core::time::Duration;
 
 use super::{
-    Action, Ending, Event, Grant, Options, Side,
-    blocking::{BlockDetector, POLL_INTERVAL},
+    Action, Ending, Event, Grant, Side,
+    blocking::BlockDetector,
     party::Party,
     schedule::Plan,
     timeline::{Timeline, one_line},
@@ -44,13 +44,18 @@ enum Phase {
 }
 
 impl Run {
-    pub(super) fn new(plan: Plan, options: &Options, max_points: u32) -> Self {
+    pub(super) fn new(plan: Plan, detector: BlockDetector, max_points: u32) -> Self {
+        let mut actions = VecDeque::from([Action::Setup]);
+        if plan == Plan::WarmUp && detector.can_ask() {
+            actions.push_back(Action::AskIfBlocked);
+        }
+
         Self {
             plan,
             first: Party::default(),
             rival: Party::default(),
             timeline: Timeline::default(),
-            detector: BlockDetector::new(options),
+            detector,
             turn: Side::First,
             expired: Vec::new(),
             has_paused_first: false,
@@ -58,7 +63,7 @@ impl Run {
             was_blocked: false,
             max_points,
             phase: Phase::Lead,
-            actions: VecDeque::from([Action::Setup]),
+            actions,
         }
     }
 
@@ -72,6 +77,12 @@ impl Run {
     /// Returns whether the side that has the turn is probably in a loop that never ends.
     pub(super) const fn has_too_many_points(&self) -> bool {
         self.party(self.turn).points_passed >= self.max_points
+    }
+
+    /// Returns whether each side has been refused a lock, and holds another one.
+    pub(super) fn looks_deadlocked(&self) -> bool {
+        let is_stuck = |party: &Party| party.waits_for_lock && !party.grants.is_empty();
+        is_stuck(&self.first) && is_stuck(&self.rival)
     }
 
     /// Returns whether the side may go on at once. Otherwise it waits for [`Action::Resume`].
@@ -149,7 +160,7 @@ impl Run {
 
         // Otherwise the turn would not help the other side, and a blocked statement may be its own.
         if !self.party(side.other()).is_at_point() {
-            self.actions.push_back(Action::Wait(POLL_INTERVAL));
+            self.actions.push_back(self.detector.measure(now));
             return;
         }
 
@@ -230,10 +241,7 @@ impl Run {
 
         let party = self.party_mut(side);
         party.is_paused = false;
-        party.points_passed = party.next_point();
-        if !party.grants.is_empty() {
-            party.points_under_lock = party.points_under_lock.saturating_add(1);
-        }
+        party.count_point(label);
         self.detector.reset();
     }
 

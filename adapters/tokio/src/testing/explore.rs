@@ -96,8 +96,8 @@ impl<'a, T: 'a> ExplorePauses<'a, T> {
         self
     }
 
-    /// Sets after how long without reaching a point a side counts as blocked. The default is 500 ms,
-    /// or never with [`is_blocked`](Self::is_blocked).
+    /// Sets how much longer than its slowest step a side must take to count as blocked. The default is
+    /// 500 ms, or never with [`is_blocked`](Self::is_blocked).
     pub const fn blocked_after(mut self, time: Duration) -> Self {
         self.options.blocked_after = Some(time);
         self

@@ -192,6 +192,49 @@ async fn a_side_that_waits_for_a_mutex_is_blocked() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slow_step_does_not_count_as_blocked() {
+    let slow = async |store| {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        hold(store).await
+    };
+
+    let report = unchecked(slow).await.unwrap();
+    assert_eq!((report.schedules, report.blocked), (4, 0));
+}
+
+#[tokio::test]
+async fn locks_in_opposite_orders_are_a_deadlock() {
+    let nested = async |store: Arc<dyn Store>, outer, inner| -> Result {
+        checkpoint("before").await;
+        let _outer = Lock::new(Arc::clone(&store), outer)?.acquire().await?;
+        checkpoint("between").await;
+        let _inner = Lock::new(store, inner)?.acquire().await?;
+        Ok(())
+    };
+
+    let test = unchecked(async |store| nested(store, "a", "b").await)
+        .rival(async |store| nested(store, "b", "a").await)
+        .is_blocked(async || false);
+    failure(test, "each wait for a lock that the other holds").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn data_that_setup_leaves_is_an_error_but_a_cache_is_not() {
+    for (only_at_first, is_error) in [("UPDATE seats", true), ("SELECT a setting", false)] {
+        let is_first = Cell::new(true);
+        let work = async |store| {
+            if is_first.replace(false) {
+                checkpoint(only_at_first).await;
+            }
+            hold(store).await
+        };
+
+        let message = unchecked(work).await.err().map(|error| error.to_string());
+        assert_eq!(message.is_some_and(|text| text.contains("not repeatable")), is_error);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn every_kind_of_lock_is_taken_over() {
     let permit = async |store| -> Result {
         let _permit = Semaphore::new(store, "account", 1)?.acquire().await?;
@@ -242,6 +285,7 @@ async fn a_test_of_nothing_fails() {
     let no_points = async |store| Ok(lock(store).with(async |_| {}).await?);
     failure(unchecked(no_points), "no checkpoint").await;
     failure(unchecked(hold).rival(async |_| Result::Ok(())), "no rival").await;
+    failure(unchecked(hold).is_blocked(async || true), "before the work had started").await;
     failure(unchecked(hold).max_schedules(3), "more than 3").await;
     failure(unchecked(hold).timeout(Duration::ZERO), "timeout").await;
     failure(unchecked(hold).replay("soon"), "replay must be").await;
