@@ -106,7 +106,7 @@ def test_alembic_leaves_tenures_tables_alone(engine):
             changes = compare_metadata(context, sqlalchemy.MetaData())
         return {change[1].name for change in changes if change[0] == "remove_table"}
 
-    include_name = guide_example("fencing", "Migration tools")["include_name"]
+    include_name = guide_example("migration-tools", "Migration tools")["include_name"]
     ours = {name for name in dropped() if "tenure" in name}
     assert "tenure_v1_fence" in ours
     assert dropped(include_name=include_name) == dropped() - ours

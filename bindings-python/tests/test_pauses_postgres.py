@@ -14,6 +14,8 @@ from sqlalchemy.ext.asyncio import create_async_engine
 from support import guide_example
 from tenure.testing import ExplorationError, checkpoint, explore_pauses
 
+PAGE = "pauses-on-a-database"
+
 
 class Account(orm.declarative_base()):
     __tablename__ = "accounts"
@@ -25,7 +27,7 @@ class Account(orm.declarative_base()):
 def helpers(bank):
     """The guide's `reset_account`, `balance_matches` and `is_blocked`."""
     with psycopg.connect(bank.url, autocommit=True) as admin:
-        yield guide_example("pauses", "A real database", admin=admin)
+        yield guide_example(PAGE, "Pauses on a real database", admin=admin)
 
 
 @pytest.fixture
@@ -33,9 +35,7 @@ def with_django(helpers, django_account):
     """Return a function that runs the guide's test case with a `deposit(store, amount)`."""
 
     def run(deposit):
-        names = guide_example(
-            "pauses", "Django", **helpers, deposit=deposit, Account=django_account
-        )
+        names = guide_example(PAGE, "Django", **helpers, deposit=deposit, Account=django_account)
         unittest.TestSuite([names["DepositTest"]("test_every_pause")]).debug()
 
     yield run
@@ -88,16 +88,14 @@ def test_tenure_admit_needs_a_transaction(with_django, django_account, is_atomic
 
 def test_sqlalchemy_passes(helpers, bank):
     engine = sqlalchemy.create_engine(bank.url_for("psycopg2"))
-    example = guide_example(
-        "pauses", "SQLAlchemy", **helpers, deposit=from_fencing_guide("Fencing")
-    )
+    example = guide_example(PAGE, "SQLAlchemy", **helpers, deposit=from_fencing_guide("Fencing"))
     example["test_deposit"](engine)
     engine.dispose()
 
 
 def test_asynchronous_sqlalchemy_passes(helpers, bank):
-    names = guide_example("pauses", "SQLAlchemy", **helpers)
-    example = guide_example("pauses", "asyncio", **names, deposit=from_fencing_guide("SQLAlchemy"))
+    names = guide_example(PAGE, "SQLAlchemy", **helpers)
+    example = guide_example(PAGE, "asyncio", **names, deposit=from_fencing_guide("SQLAlchemy"))
 
     async def main():
         engine = create_async_engine(bank.url_for("asyncpg"))

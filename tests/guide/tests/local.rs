@@ -6,8 +6,13 @@ use anyhow::{Context as _, Result};
 use tenure::{LeaseConfig, metric_names};
 use tenure_guide::{PAGES, Shell, markdown, page, shell_examples};
 
-const RUN_BY_PACKAGES: [&str; 3] =
-    ["docs/guide/fencing.md", "docs/guide/pauses.md", "docs/guide/testing.md"];
+const RUN_BY_PACKAGES: [&str; 5] = [
+    "docs/guide/fencing.md",
+    "docs/guide/migration-tools.md",
+    "docs/guide/pauses.md",
+    "docs/guide/pauses-on-a-database.md",
+    "docs/guide/testing.md",
+];
 
 #[test]
 fn shell_examples_print_what_the_guide_shows() -> Result<()> {
