@@ -194,7 +194,7 @@ impl Settings {
 
     const fn call<'a>(&self, claims: &'a [Claim<'a>]) -> Call<'a> {
         Call {
-            server: self.server,
+            dialect: self.server.dialect(),
             claims,
             isolation: self.isolation,
             idle_timeout: self.idle_timeout,

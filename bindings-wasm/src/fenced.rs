@@ -80,7 +80,7 @@ fn run(
 ) -> Result<FencedOutcome, Stop> {
     let claims: Vec<_> = question.claims.iter().map(to_claim).collect();
     let call = Call {
-        server: Server::Postgres,
+        dialect: const { Server::Postgres.dialect() },
         claims: &claims,
         isolation: None,
         idle_timeout: question.idle_timeout,

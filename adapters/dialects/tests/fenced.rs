@@ -232,7 +232,7 @@ impl<'a> Holder<'a> {
 fn holder<'a>(claim: &'a Claim<'a>, random: &mut Random) -> Holder<'a> {
     let began = random.ticks(30);
     let call = Call {
-        server: Server::Postgres,
+        dialect: Server::Postgres.dialect(),
         claims: slice::from_ref(claim),
         isolation: None,
         idle_timeout: None,

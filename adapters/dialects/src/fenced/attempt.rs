@@ -69,7 +69,7 @@ impl Attempt {
     pub fn next<'a>(&mut self, call: &Call<'a>, answer: Answer<'_>) -> Step<'a> {
         let (row, is_autocommit) = match answer {
             Answer::Done { row, is_autocommit } => (row, is_autocommit),
-            Answer::Error(code) => return self.failed(call, cause(call.server, code)),
+            Answer::Error(code) => return self.failed(call, cause(call.dialect.server, code)),
         };
 
         match self.state {
@@ -93,12 +93,12 @@ impl Attempt {
     /// Returns the step after the block has ended without an error.
     #[must_use]
     pub fn after_block<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
-        self.send(State::Verify, statements::verify(call.server))
+        self.send(State::Verify, statements::verify(call.dialect.server))
     }
 
     fn find_blocker<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
         let claim = call.claims.get(self.progress.blocked_at.unwrap_or(0));
-        match (call.server, claim) {
+        match (call.dialect.server, claim) {
             (Server::Postgres, Some(claim)) => {
                 self.send(State::FindBlocker, statements::find_blocker(claim.name))
             }
@@ -108,7 +108,7 @@ impl Attempt {
 
     fn found_blocker<'a>(&self, call: &Call<'a>, blocker: Option<Blocker>) -> Step<'a> {
         if let Some(claim) = self.progress.blocked_at {
-            return Step::Fail(Error::Blocked { claim, server: call.server, blocker });
+            return Step::Fail(Error::Blocked { claim, server: call.dialect.server, blocker });
         }
 
         let holder = blocker.and_then(|blocker| blocker.transaction);
@@ -120,7 +120,7 @@ impl Attempt {
     }
 
     fn set_isolation<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
-        let level = match (call.server, self.is_install()) {
+        let level = match (call.dialect.server, self.is_install()) {
             _ if call.is_in_test_transaction => None,
             // At a higher level, it would fail whenever it had to wait for a commit.
             (Server::Postgres, true) => Some(Isolation::ReadCommitted),
@@ -136,7 +136,7 @@ impl Attempt {
 
     /// PostgreSQL's check sets and restores its own timeout. The other servers need statements for that.
     fn prepare_wait<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
-        match call.server {
+        match call.dialect.server {
             Server::Postgres => self.raise(call, 0),
             Server::Mysql => self.send(State::LimitWait, statements::LIMIT_MYSQL_WAIT),
             Server::Sqlite => self.send(State::ReadWait, statements::READ_SQLITE_WAIT),
@@ -159,12 +159,12 @@ impl Attempt {
 
         // With the lowest token, the statement returns what is installed, and installs nothing.
         let token = if self.is_install() { token } else { Token::MIN };
-        let statement = statements::raise(call, Claim { name, token }, self.wait);
+        let statement = (call.dialect.raise)(call, Claim { name, token }, self.wait);
         self.send(State::Raise(index), statement)
     }
 
     fn judge(&mut self, call: &Call<'_>, index: usize, row: &[&str]) -> Result<(), Setback> {
-        let found = statements::read_raised(call.server, row).zip(call.claims.get(index));
+        let found = statements::read_raised(call.dialect.server, row).zip(call.claims.get(index));
         let (raised, claim) = found.ok_or(Setback::Fail(Error::Garbled))?;
         self.transaction = raised.transaction;
 
@@ -187,7 +187,7 @@ impl Attempt {
     }
 
     fn restore_wait<'a>(&mut self, call: &Call<'a>, checked: Result<(), Setback>) -> Step<'a> {
-        let statement = match call.server {
+        let statement = match call.dialect.server {
             Server::Postgres => return self.after_check(call, checked),
             Server::Mysql => statements::RESTORE_MYSQL_WAIT,
             Server::Sqlite => statements::set_sqlite_wait(self.own_wait),
@@ -199,7 +199,7 @@ impl Attempt {
         match checked {
             Err(Setback::Retry(progress)) => Step::RollBackAndContinue(progress),
             Err(Setback::Fail(error)) => Step::Fail(error),
-            Ok(()) if call.server == Server::Postgres => self.admitted(call),
+            Ok(()) if call.dialect.server == Server::Postgres => self.admitted(call),
             // These servers have no ID for a transaction, but a savepoint ends with it.
             Ok(()) => self.send(State::SetSavepoint, statements::SET_SAVEPOINT),
         }
@@ -211,7 +211,7 @@ impl Attempt {
     }
 
     fn verified<'a>(&self, call: &Call<'a>, row: &[&str]) -> Step<'a> {
-        let is_same = call.server != Server::Postgres
+        let is_same = call.dialect.server != Server::Postgres
             || statements::read_number(row) == Some(self.transaction.into());
 
         if !is_same {

@@ -26,7 +26,7 @@ use core::time::Duration;
 
 pub use attempt::Attempt;
 pub use error::{Blocker, COMMIT_UNKNOWN, Error, READER, leaves_commit_unknown};
-pub use statements::{Statement, Value};
+pub use statements::{Dialect, Statement, Value};
 use tenure_core::Token;
 
 /// By default, a call waits behind one other transaction for this many TTLs.
@@ -74,8 +74,8 @@ pub enum Isolation {
 /// What stays the same during one call.
 #[derive(Clone, Copy, Debug)]
 pub struct Call<'a> {
-    /// The kind of database.
-    pub server: Server,
+    /// The kind of database, from [`Server::dialect`].
+    pub dialect: Dialect,
     /// At least one, sorted by name, so that two calls cannot deadlock.
     pub claims: &'a [Claim<'a>],
     /// The level of the block's transaction, if the client does not set it.

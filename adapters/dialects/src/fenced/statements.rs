@@ -78,7 +78,7 @@ impl fmt::Display for Value<'_> {
     }
 }
 
-/// What [`raise`] returns. Only PostgreSQL reports more than the token.
+/// What [`Dialect::raise`] returns. Only PostgreSQL reports more than the token.
 pub(super) struct Raised {
     pub(super) highest: Token,
     pub(super) transaction: TransactionId,
@@ -111,28 +111,50 @@ pub(super) const fn set_isolation(level: Isolation) -> Statement<'static> {
     })
 }
 
-/// Locks a fence's row, raises it to the claim's token, and returns the highest token.
-///
-/// It is an upsert even when the row exists. In PostgreSQL, an `UPDATE` might scan the table, and
-/// serializable transactions under different locks would then conflict.
-pub(super) fn raise<'a>(call: &Call<'_>, claim: Claim<'a>, wait: Duration) -> Statement<'a> {
-    let key = Value::Key(claim.name);
-    let name = Value::Name(claim.name);
-    let token = Value::Number(claim.token.get());
+/// A server and the statement of its fence. If this is a constant, a program contains no other.
+#[derive(Clone, Copy, Debug)]
+pub struct Dialect {
+    pub(super) server: Server,
+    /// Locks a fence's row, raises it to the claim's token, and returns the highest token.
+    pub(super) raise: for<'a> fn(&Call<'_>, Claim<'a>, Duration) -> Statement<'a>,
+}
 
-    match call.server {
-        Server::Postgres => {
-            // In a savepoint, the setting would last for the rest of the test.
-            let idle_timeout = call.idle_timeout.filter(|_| !call.is_in_test_transaction);
-            let idle_timeout = Value::Number(idle_timeout.map_or(0, millis));
-            let values = [Value::Number(millis(wait)), idle_timeout, key, name, token];
-            Statement::new(include_str!("postgres_raise.sql"), &values)
-        }
-        Server::Mysql => {
-            Statement::new(include_str!("mysql_raise.sql"), &[key, name, token, token])
-        }
-        Server::Sqlite => Statement::new(sqlite::ADMIT, &[Value::Record(claim.name), token]),
+impl Server {
+    /// Returns the dialect for a [`Call`].
+    #[must_use]
+    pub const fn dialect(self) -> Dialect {
+        let raise = match self {
+            Self::Postgres => raise_in_postgres,
+            Self::Mysql => raise_in_mysql,
+            Self::Sqlite => raise_in_sqlite,
+        };
+        Dialect { server: self, raise }
     }
+}
+
+/// It is an upsert even when the row exists. An `UPDATE` might scan the table, and serializable
+/// transactions under different locks would then conflict.
+fn raise_in_postgres<'a>(call: &Call<'_>, claim: Claim<'a>, wait: Duration) -> Statement<'a> {
+    // In a savepoint, the setting would last for the rest of the test.
+    let idle_timeout = call.idle_timeout.filter(|_| !call.is_in_test_transaction);
+    let values = [
+        Value::Number(millis(wait)),
+        Value::Number(idle_timeout.map_or(0, millis)),
+        Value::Key(claim.name),
+        Value::Name(claim.name),
+        Value::Number(claim.token.get()),
+    ];
+    Statement::new(include_str!("postgres_raise.sql"), &values)
+}
+
+fn raise_in_mysql<'a>(_: &Call<'_>, claim: Claim<'a>, _: Duration) -> Statement<'a> {
+    let token = Value::Number(claim.token.get());
+    let values = [Value::Key(claim.name), Value::Name(claim.name), token, token];
+    Statement::new(include_str!("mysql_raise.sql"), &values)
+}
+
+fn raise_in_sqlite<'a>(_: &Call<'_>, claim: Claim<'a>, _: Duration) -> Statement<'a> {
+    Statement::new(sqlite::ADMIT, &[Value::Record(claim.name), Value::Number(claim.token.get())])
 }
 
 pub(super) fn read_raised(server: Server, row: &[&str]) -> Option<Raised> {

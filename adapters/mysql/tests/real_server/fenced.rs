@@ -14,7 +14,7 @@ use crate::{
 async fn attempt(client: &mut Conn, stage: Stage, number: u64) -> Result<&'static str, Error> {
     let claim = Claim { name: b"orders", token: token(number) };
     let call = Call {
-        server: Server::Mysql,
+        dialect: Server::Mysql.dialect(),
         claims: slice::from_ref(&claim),
         isolation: None,
         idle_timeout: None,

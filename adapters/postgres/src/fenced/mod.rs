@@ -124,7 +124,7 @@ impl<'a> Fenced<'a> {
         let Admission { place, turn, enclosing } = self.admit().await?;
         let claims = self.claims()?;
         let call = Call {
-            server: Server::Postgres,
+            dialect: Server::Postgres.dialect(),
             claims: &claims,
             isolation: None,
             idle_timeout: self.idle_timeout,

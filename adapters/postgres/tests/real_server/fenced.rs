@@ -262,7 +262,7 @@ async fn an_open_transaction_is_refused_and_kept() {
 async fn the_check_notices_a_savepoint_and_an_earlier_write() {
     let (_database, client) = orders().await;
     let call = Call {
-        server: Server::Postgres,
+        dialect: Server::Postgres.dialect(),
         claims: &Lease::new(34).claims,
         isolation: None,
         idle_timeout: None,
