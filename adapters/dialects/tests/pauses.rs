@@ -49,6 +49,7 @@ enum State {
 struct World {
     states: [State; 2],
     positions: [usize; 2],
+    points: usize,
     tokens: [u64; 2],
     lock_holder: Option<usize>,
     row_holder: Option<usize>,
@@ -89,8 +90,11 @@ impl Simulation {
                 Action::Wait(time) => self.elapsed += time,
                 Action::AskIfBlocked => {
                     let answer = (0..2).any(|index| self.waits_for_row(index));
+                    let points = self.world.points;
                     self.let_sides_run();
-                    self.exploration.answered(answer);
+
+                    // A side that has reached a point since may have been blocked for a moment.
+                    self.exploration.answered(answer || self.world.points != points);
                 }
                 Action::Check => {
                     assert!(self.world.states == [State::Idle; 2], "a side is still running");
@@ -135,6 +139,7 @@ impl Simulation {
                 self.exploration.handle(side, Event::Granted(grant(world.tokens[index])));
             }
             Some(Point) => {
+                world.points += 1;
                 if !self.exploration.reach(side, "point") {
                     world.states[index] = State::AtPoint;
                 }
