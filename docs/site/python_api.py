@@ -90,4 +90,25 @@ def main(package):
             print(f"### `{name}.{member}`\n\n{text}")
 
 
+def print_testing(package: Path) -> None:
+    """Print the names in `__all__` of `tenure.testing`."""
+    files = [package / "testing.py", *sorted(package.glob("_pauses/*.py"))]
+    nodes = [node for file in files for node in ast.parse(file.read_text(encoding="utf-8")).body]
+    exported = next(node.value for node in nodes if ast.unparse(node).startswith("__all__"))
+    names = ast.literal_eval(exported)
+
+    for node in nodes:
+        if getattr(node, "name", None) not in names:
+            continue
+
+        print(f"## `testing.{node.name}`\n")
+        if isinstance(node, FUNCTIONS):
+            print(entry(signature(node, False), ast.get_docstring(node)))
+        else:
+            print(entry(f"class {node.name}", ast.get_docstring(node)))
+            for member, text in members(node):
+                print(f"### `testing.{node.name}.{member}`\n\n{text}")
+
+
 main(Path(sys.argv[1]))
+print_testing(Path(sys.argv[1]))
