@@ -319,6 +319,11 @@ def test_a_lease_is_lost_at_once_and_can_be_acquired_again(memory, name, tmp_pat
     guide_example("testing", "Testing your code")["test_a_lost_lease"]()
 
 
+def test_lose_refuses_the_store_of_an_exploration():
+    with pytest.raises(ExplorationError, match="Unsupported: lose needs a store from"):
+        unchecked(lambda store: lose(store, "account"))
+
+
 def test_the_first_example_fails_as_the_guide_shows_and_passes_with_its_fix():
     guide = (Path(__file__).parents[2] / "docs/guide/pauses.md").read_text()
     code, shown = re.findall(r"^```\w+\n(.*?)^```", guide, re.MULTILINE | re.DOTALL)[:2]

@@ -18,6 +18,9 @@ from .._process import request
 from .._store import Store
 from .outcome import Outcome, describe_error, describe_value, encodable, kind_of
 
+# It is no address of a memory store, in which `lose` would look for the lock in vain.
+_ADDRESS = "exploration://"
+
 current_side: ContextVar[Side | None] = ContextVar("tenure_testing_side", default=None)
 
 
@@ -28,7 +31,7 @@ class Abandoned(BaseException):
 class Side:
     def __init__(self, native: _native.Participant) -> None:
         self.native = native
-        self.store = Store(Connection("memory://", request(native.connect())))
+        self.store = Store(Connection(_ADDRESS, request(native.connect())))
         self.outcome: Outcome | None = None
         self.unexpected_error: BaseException | None = None
         # The thread of the event loop that both sides share, if they are tasks.
