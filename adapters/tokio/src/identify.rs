@@ -7,7 +7,7 @@ use tenure_core::PermitLease;
 use tenure_store::HolderInfo;
 use tokio::time::timeout;
 
-use crate::{driver::LeaseView, process::thread, request};
+use crate::{driver::LeaseView, process::thread, store_call};
 
 /// Records the holder of `lease`, if its lock asks for that. A failure is only logged.
 pub(crate) async fn identify(lease: &LeaseView) {
@@ -37,7 +37,7 @@ async fn record(lease: &LeaseView, detached: bool) {
         let records =
             grants.map(|(name, nonce, token)| admin.record_holder(name, nonce, token, &info));
         let recorded = timeout(limit, try_join_all(records)).await.map(|result| result.map(drop));
-        recorded.unwrap_or_else(|_| Err(request::timed_out()))
+        recorded.unwrap_or_else(|_| Err(store_call::timed_out()))
     };
     if !detached && lease.is_rushed() {
         return drop(thread::run_to_end(record));

@@ -6,14 +6,14 @@ use tracing::Instrument;
 
 use crate::{
     client::Client,
+    contention::{Epoch, Mode, Outcomes},
     context::{Contended, Identity, LockContext, Options},
     driver::{Driver, Purpose},
     engine::Usage,
     error::{AcquireError, LockError},
     guard::Guard,
     identify::identify,
-    local_queue::{Epoch, Mode, Outcomes},
-    lock_queue::Acquire,
+    local_queue::Acquire,
     warnings,
 };
 

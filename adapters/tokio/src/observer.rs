@@ -20,8 +20,8 @@ use crate::{
     context::LockContext,
     machine::next_instance,
     process::{fork::Generation, thread},
-    request,
     sleep::capped,
+    store_call,
 };
 
 /// A leader, as other clients see it.
@@ -118,7 +118,7 @@ impl Observer {
         Box::pin(async move {
             let Some(leaders) = context.store.leaders() else { return Ok(None) };
             let result = timeout(time_left, leaders.look(&context.name)).await;
-            result.unwrap_or_else(|_| Err(request::timed_out()))
+            result.unwrap_or_else(|_| Err(store_call::timed_out()))
         })
     }
 

@@ -10,7 +10,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use crate::request;
+use crate::store_call;
 
 /// How a ticket's requests are retried. The default is that of the libraries.
 #[derive(Clone, Debug, Default)]
@@ -57,7 +57,7 @@ impl Retries {
         send: impl Fn() -> F,
     ) -> Result<T, StoreError> {
         let attempt = || async {
-            timeout(self.timeout(), send()).await.unwrap_or_else(|_| Err(request::timed_out()))
+            timeout(self.timeout(), send()).await.unwrap_or_else(|_| Err(store_call::timed_out()))
         };
         self.repeat(attempt, |it| !matches!(it.failure(), Failure::Refused { permanent: true, .. }))
             .await

@@ -30,7 +30,7 @@ use tenure_store::{
 
 #[doc(hidden)]
 pub use crate::retries::Retries;
-use crate::{process::thread, request};
+use crate::{process::thread, store_call};
 
 /// The right to extend or release one grant of a lock, from [`Guard::detach`](crate::Guard::detach).
 ///
@@ -221,7 +221,7 @@ where
     F: Future<Output = Result<Option<T>, StoreError>> + Send + 'static,
 {
     if store.is_closed() {
-        return Err(request::closed());
+        return Err(store_call::closed());
     }
     let ours = borrowed(supported(store)?.ticket_scope());
     let other_store = |theirs: Scope<'_>, detail: &str| {

@@ -6,7 +6,7 @@ use std::{
 use tenure_store::{ConnectError, Guarantees, Profile, Store, StoreError, TicketScope};
 
 use super::link::{Link, Opener, View};
-use crate::{process::thread, request};
+use crate::{process::thread, store_call};
 
 /// The store behind a client, or its shared view.
 pub(super) struct Connection {
@@ -81,7 +81,7 @@ impl Connection {
     {
         // While the store is closing, only Tenure's own cleanup may use it.
         if self.link.is_closed() && !thread::is_current() {
-            return Err(request::closed().into());
+            return Err(store_call::closed().into());
         }
         let (link, view) = (Arc::clone(&self.link), self.view);
         thread::run(async move {

@@ -16,9 +16,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     driver::end_leases_of_closed_stores,
-    lock_queue,
+    local_queue,
     process::{fork::PerProcess, thread},
-    request, warnings,
+    store_call, warnings,
 };
 
 /// Opens a store. It is called once in each process that uses the client.
@@ -83,7 +83,7 @@ impl Link {
             return Ok(store);
         }
         if self.is_closed() {
-            return Err(request::closed());
+            return Err(store_call::closed());
         }
         let limit = timeouts::before_sending(time_left);
         let existing = || self.store(View::Exclusive).map(drop);
@@ -91,7 +91,7 @@ impl Link {
         self.slot.get().gate.get_or_open("the store", limit, existing, open).await?;
         self.store(view).ok_or_else(|| {
             if self.is_closed() {
-                request::closed()
+                store_call::closed()
             } else {
                 StoreError::unsupported("the store no longer has a shared mode")
             }
@@ -133,7 +133,7 @@ impl Link {
         self.slot.get().closing.cancel();
         let this = Arc::clone(self);
         let closing = thread::run_to_end(async move {
-            lock_queue::wake_all();
+            local_queue::wake_all();
             // First, because a session lock ends with its connection.
             end_leases_of_closed_stores().await;
             let slot = this.slot.get();

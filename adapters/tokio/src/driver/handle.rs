@@ -9,10 +9,10 @@ use tokio::runtime::Handle;
 
 use super::{schedulers, task::LeaseTask, view::LeaseView};
 use crate::{
+    contention::{Mode, Outcomes},
     context::LockContext,
     engine::{Engine, Milestone, Report},
     error::AcquireError,
-    local_queue::{Mode, Outcomes},
     process::thread,
     status::Released,
 };

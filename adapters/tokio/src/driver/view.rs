@@ -13,9 +13,9 @@ use crate::{
     context::LockContext,
     engine::{Engine, Usage},
     error::AcquireError,
-    request,
     sleep::capped,
     status::{Status, Stopping, TokenWentBack},
+    store_call,
 };
 
 /// Read access to a lease. It does not keep the lease from being released.
@@ -76,7 +76,7 @@ impl LeaseView {
     /// fails if the store was closed first.
     pub(crate) fn set_usage(&self, usage: Usage) -> Result<(), AcquireError> {
         if self.with_engine(|engine| engine.set_usage(usage)) == Some(false) {
-            return Err(AcquireError::Failed(request::closed()));
+            return Err(AcquireError::Failed(store_call::closed()));
         }
         Ok(())
     }

@@ -7,10 +7,10 @@ use tenure_core::{Event, Token};
 use super::{
     Engine,
     history::{Attempt, Report},
-    local_queue::Announced,
+    queueing::Announced,
     telemetry,
 };
-use crate::{context::LockContext, local_queue::Outcomes, status::TokenWentBack};
+use crate::{contention::Outcomes, context::LockContext, status::TokenWentBack};
 
 impl Engine {
     /// Makes the engine report to a queue, instead of to its lock. Call it before the first step.

@@ -4,10 +4,11 @@ use tenure_core::{DenyReason, Instant, Nonce, Token};
 use tenure_store::StoreError;
 
 use crate::{
+    contention::{Epoch, Outcomes, correct},
     context::Contended,
     error::AcquireError,
-    local_queue::{Epoch, Outcomes, Waiter, correct},
     status::TokenWentBack,
+    store_queue::Waiter,
 };
 
 /// What went wrong in one acquire so far. An acquire that succeeds at once allocates it only

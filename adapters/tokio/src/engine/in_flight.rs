@@ -7,8 +7,8 @@ use tenure_core::{Instant, OpId, RequestKind};
 use tenure_store::{Admission, StoreError};
 
 use crate::{
-    local_queue::Epoch,
-    request::{Request, Response, ResponseFuture},
+    contention::Epoch,
+    store_call::{Request, Response, ResponseFuture},
 };
 
 /// The requests of one machine that await a response. Between renewals it takes no memory.

@@ -6,11 +6,11 @@ mod detach;
 mod events;
 mod history;
 mod in_flight;
-mod local_queue;
 pub(crate) mod metrics;
 mod obstacles;
 mod publisher;
 mod queries;
+mod queueing;
 mod step;
 mod telemetry;
 
@@ -21,11 +21,11 @@ use tenure_store::Notices;
 
 pub(crate) use self::history::Report;
 use self::{
-    history::History, in_flight::InFlight, local_queue::Announced, publisher::StatusPublisher,
+    history::History, in_flight::InFlight, publisher::StatusPublisher, queueing::Announced,
 };
 use crate::{
+    contention::{Epoch, Mode},
     context::LockContext,
-    local_queue::{Epoch, Mode},
     machine::{self, Machine},
     status::Stopping,
 };

@@ -12,10 +12,11 @@ use super::{
     metrics, telemetry,
 };
 use crate::{
+    contention::{Epoch, Outcomes},
     context::Contended,
-    local_queue::{Epoch, Outcomes, Waiter},
-    request::{self, Request, Response},
     status::Status,
+    store_call::{self, Request, Response},
+    store_queue::Waiter,
 };
 
 impl Engine {
@@ -27,7 +28,8 @@ impl Engine {
             // A request that the caller's timeout cut short must not hide an overload.
             if listen_until.is_none() || !self.last_error().is_some_and(is_overload) {
                 let is_held_back = entry.admission.is_held_back();
-                let error = if is_held_back { request::held_back() } else { request::timed_out() };
+                let error =
+                    if is_held_back { store_call::held_back() } else { store_call::timed_out() };
                 self.note_failure(now, &entry, error);
             }
             if let Some(respond_by) = listen_until {
@@ -106,7 +108,7 @@ impl Engine {
         let outcomes = self.outcomes();
         let is_outdated = self.has_ended() && outcomes.has_reply_after(entry.epoch);
         // A single server's permanent refusal ends its own wait, and may not apply to the others.
-        let is_final = request::is_permanent(error) && self.context.store.nodes().is_none();
+        let is_final = store_call::is_permanent(error) && self.context.store.nodes().is_none();
         let is_down =
             !is_outdated && !is_final && outcomes.failed(&self.context, &entry.request, error);
         self.waiter().into_iter().for_each(Waiter::failed);

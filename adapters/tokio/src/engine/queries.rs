@@ -8,8 +8,8 @@ use tenure_store::StoreError;
 use super::{Engine, Milestone, Phase, Usage, publisher::StatusPublisher};
 use crate::{
     error::AcquireError,
-    request,
     status::{Released, Status, Stopping, TokenWentBack},
+    store_call,
 };
 
 impl Engine {
@@ -90,7 +90,7 @@ impl Engine {
     /// Returns the grant or the denial, after [`Milestone::Decided`].
     pub(crate) fn take_outcome(&mut self) -> Option<Result<Token, AcquireError>> {
         if self.usage == Usage::Cancelled {
-            return Some(Err(AcquireError::Failed(request::closed())));
+            return Some(Err(AcquireError::Failed(store_call::closed())));
         }
         self.token.map(Ok).or_else(|| self.history.as_mut()?.take_denial().map(Err))
     }

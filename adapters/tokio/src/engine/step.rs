@@ -7,10 +7,10 @@ use tenure_store::{Admission, ErrorKind, StoreError};
 
 use super::{DueRenewal, Engine, Inbox, Phase, Step, in_flight::Entry, metrics, telemetry};
 use crate::{
-    local_queue::Epoch,
+    contention::Epoch,
     machine::Output,
-    request::{Request, Response},
     sleep,
+    store_call::{Request, Response},
 };
 
 /// How often one step alternates between the machine and the store. It bounds the work of a step

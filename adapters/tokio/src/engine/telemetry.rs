@@ -4,7 +4,7 @@ use tenure_core::{Event, LossReason, Reply, Token};
 use tenure_store::{Answer, LockName, StoreError};
 
 use super::metrics;
-use crate::request::Response;
+use crate::store_call::Response;
 
 /// Records `event`. `token` is that of the lease if it was granted before, and `error` is the last
 /// failure of a request.

@@ -1,17 +1,64 @@
-//! What the waiters of one process share: outcomes, local holders, and their entries in a store's queue.
+//! The exclusive waiters of one process for a lock whose store has no queue.
 //!
-//! It decides only who asks, so a mistake here can cost time, but never exclusion.
+//! Each name that has waiters has a queue on Tenure's thread. It runs one attempt at a time, which
+//! belongs to no caller, and hands the running lease to the first waiter with equal settings (S46).
 
-mod entries;
-pub(crate) mod holders;
-mod outcomes;
-mod registry;
-mod waiter;
-mod window;
+mod caller;
+mod pause;
+mod queue;
+mod task;
+mod waiters;
 
-pub(crate) use self::{
-    outcomes::{Epoch, Obstacle, Outcomes, correct, timeout_error},
-    registry::{Key, Registered, Registry},
-    waiter::{Mode, Turn, Waiter},
-    window::Window,
+use std::sync::Arc;
+
+use tenure_core::{Token, Wait};
+
+use self::caller::Call;
+pub(crate) use self::task::wake_all;
+use crate::{
+    contention::Mode,
+    context::LockContext,
+    driver::{Driver, Purpose},
+    error::AcquireError,
 };
+
+/// A caller's acquire of one lock. It is cancel-safe.
+pub(crate) enum Acquire {
+    Queued(Call),
+    /// It has an attempt of its own.
+    Direct(Driver),
+}
+
+impl Acquire {
+    /// Joins the queue, if the lock has one. A caller that cannot wait always asks the store.
+    /// A multi-lock `needs_more` locks after each member but the last.
+    pub(crate) fn start(
+        lock: &Arc<LockContext>,
+        mode: Mode,
+        wait: Wait,
+        needs_more: bool,
+    ) -> Result<Self, AcquireError> {
+        let can_wait =
+            || wait == Wait::Forever || matches!(wait, Wait::Until(end) if end > lock.now());
+        if mode.takes_turns(lock) && can_wait() {
+            let mailbox = task::mailbox().map_err(AcquireError::Failed)?;
+            return Ok(Self::Queued(Call::join(mailbox, lock, mode, wait, needs_more)));
+        }
+        Driver::start(lock, wait, Purpose::Lock(mode)).map(Self::Direct)
+    }
+
+    /// Waits until the acquire is decided, or a writer should hold off readers (L10).
+    pub(crate) async fn answered(&self) {
+        match self {
+            Self::Queued(call) => call.answered().await,
+            Self::Direct(driver) => driver.answered().await,
+        }
+    }
+
+    pub(crate) async fn granted(self) -> Result<(Driver, Token), AcquireError> {
+        match self {
+            Self::Queued(call) => call.granted().await,
+            Self::Direct(driver) => driver.granted().await.map(|token| (driver, token)),
+        }
+    }
+}

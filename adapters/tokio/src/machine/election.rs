@@ -11,7 +11,7 @@ use super::{
     lease::lease_output,
     quorum::{quorum_input, quorum_output},
 };
-use crate::request::{Request, Response};
+use crate::store_call::{Request, Response};
 
 /// An election machine, and the value that it publishes once it leads.
 #[derive(Clone)]

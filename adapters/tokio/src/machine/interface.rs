@@ -4,7 +4,7 @@ use tenure_core::{
     Basis, DetachError, Detached, Event, Held, Input, Instant, LossReason, OpId, TimeLimit, Token,
 };
 
-use crate::request::{Request, Response};
+use crate::store_call::{Request, Response};
 
 /// The state machine of one acquire, from the first request to the release.
 pub(crate) trait Machine: Send {

@@ -4,7 +4,7 @@ use tenure_core::{DetachError, Detached, Held, Input, Instant, Lease, LossReason
 use tenure_store::Answer;
 
 use super::interface::{Machine, Output, loss_after_tick};
-use crate::request::{Request, Response};
+use crate::store_call::{Request, Response};
 
 impl Machine for Lease {
     fn handle(&mut self, now: Instant, input: Input) {

@@ -3,7 +3,7 @@ use tenure_core::{
 };
 
 use super::interface::{Machine, Output, loss_after_tick};
-use crate::request::{Request, Response};
+use crate::store_call::{Request, Response};
 
 impl<const N: usize> Machine for Quorum<N> {
     fn handle(&mut self, now: Instant, input: Input) {

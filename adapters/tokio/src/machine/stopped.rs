@@ -1,7 +1,7 @@
 use tenure_core::{Held, Input, Instant, LossReason, OpId, Token};
 
 use super::interface::{Machine, Output};
-use crate::request::Response;
+use crate::store_call::Response;
 
 /// Replaces a machine that must send nothing more. It holds nothing, and ignores every input.
 pub(crate) struct Stopped {

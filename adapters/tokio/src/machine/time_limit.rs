@@ -3,7 +3,7 @@ use std::sync::Arc;
 use tenure_core::{Event, Held, Input, Instant, LossReason, OpId, TimeLimit, Token};
 
 use super::interface::{Machine, Output};
-use crate::request::Response;
+use crate::store_call::Response;
 
 /// Applies the core's [`TimeLimit`] to any machine.
 pub(super) struct TimeLimited {

@@ -7,12 +7,12 @@ use tenure_store::{Inspection, LockName, Profile, Store, StoreError};
 use tracing::Instrument as _;
 
 use crate::{
+    contention::Mode,
     context::{Contended, LockContext, Options},
     driver::{Driver, Purpose},
     error::{AcquireError, LockError},
     guard::Guard,
-    local_queue::Mode,
-    lock_queue::Acquire,
+    local_queue::Acquire,
 };
 
 /// Acquires one lease. Its holder is not recorded yet.

@@ -4,12 +4,12 @@ use tenure_core::{Access, Hold, Role, Token, Turnstile, Wait};
 use tenure_store::{LockName, Sharing};
 
 use super::{
-    holding::Part, lease, local_queue::LocalQueue, named::Named, permits::Permits, readers, writer,
+    holding::Part, lease, named::Named, permit_queue::LocalQueue, permits::Permits, readers, writer,
 };
 use crate::{
+    contention::Mode,
     context::{LockContext, Options},
     error::{AcquireError, LockError},
-    local_queue::Mode,
     lock::Lock,
 };
 
@@ -87,7 +87,7 @@ impl Member {
                 let (missing, queue) = if plan.slots.is_some() {
                     (LockError::NeedsSlotsOnly, None)
                 } else {
-                    (LockError::NoSharedMode, readers::local_queue(context))
+                    (LockError::NoSharedMode, readers::permit_queue(context))
                 };
                 let shared = readers::shared(context, behind_turnstile).ok_or(missing)??;
                 Some(Step::Shared { lock: Arc::clone(context), shared, queue })

@@ -6,11 +6,11 @@
 mod forms;
 mod holding;
 mod lease;
-mod local_queue;
 mod member;
 mod multi_guard;
 mod multi_lock;
 mod named;
+mod permit_queue;
 mod permits;
 mod readers;
 mod rw_lock;

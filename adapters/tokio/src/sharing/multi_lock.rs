@@ -6,11 +6,11 @@ use tokio::time::{sleep, timeout};
 
 use super::{forms::acquire_forms, lease, member::Member, multi_guard::MultiGuard};
 use crate::{
+    contention::{Epoch, Outcomes, correct},
     context::LockContext,
     engine::Usage,
     error::{AcquireError, LockError},
     identify::identify,
-    local_queue::{Epoch, Outcomes, correct},
     process::thread,
 };
 

@@ -14,15 +14,15 @@ use tenure_store::ErrorKind;
 use super::{
     holding::Part,
     lease,
-    local_queue::{LocalQueue, Place},
+    permit_queue::{LocalQueue, Place},
     slots::{Found, Slots},
     whole_permit::WholePermits,
 };
 use crate::{
+    contention::correct,
     context::LockContext,
     error::{AcquireError, LockError},
-    local_queue::correct,
-    request::is_permanent,
+    store_call::is_permanent,
 };
 
 const NO_SLOT: u32 = u32::MAX;

@@ -10,12 +10,12 @@ use tenure_store::{
 };
 use tokio::time::sleep;
 
-use super::{lease, local_queue::LocalQueue};
+use super::{lease, permit_queue::LocalQueue};
 use crate::{
     context::LockContext,
     error::{AcquireError, LockError},
     guard::Guard,
-    request::is_permanent,
+    store_call::is_permanent,
 };
 
 /// Returns the lock whose leases are shared grants of `lock`, or `None` if the store has no readers.
@@ -38,7 +38,7 @@ pub(super) fn shared(
 }
 
 /// Returns the queue for the readers of `lock`, if the store limits their number.
-pub(super) fn local_queue(lock: &LockContext) -> Option<LocalQueue> {
+pub(super) fn permit_queue(lock: &LockContext) -> Option<LocalQueue> {
     let limit = lock.store.shared()?.profile().max_readers?;
     Some(LocalQueue::new(lock, Access::Shared, limit))
 }

@@ -17,15 +17,15 @@ use tokio::{
 
 use super::{
     lease::{self, busy},
-    local_queue::Place,
+    permit_queue::Place,
 };
 use crate::{
+    contention::timeout_error,
     context::{Contended, LockContext, Options},
     driver::{Driver, Purpose},
     error::AcquireError,
     guard::Guard,
     identify::identify,
-    local_queue::timeout_error,
 };
 
 /// The slots of a semaphore: one ordinary lock each (S38).

@@ -20,7 +20,7 @@ use crate::{
     error::AcquireError,
     guard::Guard,
     process::{fork::Generation, thread},
-    request::is_permanent,
+    store_call::is_permanent,
 };
 
 /// Acquires the permits of one semaphore.

@@ -6,12 +6,12 @@ use tokio::time::{sleep, timeout};
 
 use super::lease;
 use crate::{
+    contention::{Epoch, Mode, Outcomes, correct, timeout_error},
     context::LockContext,
     error::AcquireError,
     guard::Guard,
     identify::identify,
-    local_queue::{Epoch, Mode, Outcomes, correct, timeout_error},
-    lock_queue::Acquire,
+    local_queue::Acquire,
 };
 
 /// The pauses between a writer's checks for readers.

@@ -11,16 +11,16 @@ use super::{
     waiters::{Used, Waiters},
 };
 use crate::{
-    context::{Contended, LockContext},
-    driver::{Driver, Purpose},
-    engine::Report,
-    error::AcquireError,
-    local_queue::{
+    contention::{
         Epoch, Obstacle, Outcomes,
         holders::{self, Release, Releases},
         timeout_error,
     },
-    request,
+    context::{Contended, LockContext},
+    driver::{Driver, Purpose},
+    engine::Report,
+    error::AcquireError,
+    store_call,
 };
 
 /// How many grants are rushed after a caller has given up between its grant and its guard. A lasting
@@ -98,7 +98,7 @@ impl Queue {
         while let Some(caller) =
             self.waiters.first().filter(|_| self.lock.store.is_closed()).cloned()
         {
-            self.fail(&caller, AcquireError::Failed(request::closed()));
+            self.fail(&caller, AcquireError::Failed(store_call::closed()));
         }
         for release in self.releases.take(cx) {
             self.released(release, now);
@@ -235,7 +235,7 @@ impl Queue {
     fn time_out(&mut self, caller: &Caller, mut obstacle: Option<Obstacle>) {
         if obstacle.is_none() {
             let held_back = self.outcomes.held_back(caller.since);
-            let cause = held_back.unwrap_or_else(|| Err(request::timed_out()));
+            let cause = held_back.unwrap_or_else(|| Err(store_call::timed_out()));
             caller.notify(&cause);
             obstacle = Some(cause);
         }

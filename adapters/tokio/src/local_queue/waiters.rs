@@ -11,8 +11,8 @@ use tokio::time::Instant;
 
 use super::caller::Caller;
 use crate::{
+    contention::{Epoch, Mode, Obstacle},
     context::LockContext,
-    local_queue::{Epoch, Mode, Obstacle},
     sleep::MAX_SLEEP,
 };
 

@@ -28,7 +28,7 @@ use super::{
     queue::Queue,
 };
 use crate::{
-    local_queue::Key,
+    contention::Key,
     process::{fork::PerProcess, thread},
 };
 

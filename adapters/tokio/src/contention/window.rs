@@ -29,7 +29,7 @@ impl Window {
     }
 
     /// Creates a window that starts with `least` callers, and never has fewer.
-    pub(super) const fn of(least: usize) -> Self {
+    pub(crate) const fn of(least: usize) -> Self {
         Self::with(least, 0)
     }
 
@@ -55,12 +55,12 @@ impl Window {
         }
     }
 
-    pub(super) fn admits(&self, id: u64) -> bool {
+    pub(crate) fn admits(&self, id: u64) -> bool {
         self.position(id).is_some_and(|position| position < self.size())
     }
 
     /// Returns the wakers of all who wait for their turn.
-    pub(super) fn waiting(&mut self) -> Vec<Waker> {
+    pub(crate) fn waiting(&mut self) -> Vec<Waker> {
         self.callers.iter_mut().filter_map(|(_, waker)| waker.take()).collect()
     }
 

@@ -13,11 +13,11 @@ use tenure_support::locked;
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::{
+    contention::{Epoch, Key, Mode, Obstacle},
     context::LockContext,
     driver::Driver,
     engine::metrics,
     error::AcquireError,
-    local_queue::{Epoch, Key, Mode, Obstacle},
     process::{exit::PendingRelease, fork::Generation, thread},
 };
 

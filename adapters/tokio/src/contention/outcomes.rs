@@ -13,7 +13,7 @@ use super::registry::{Key, Registered, Registry};
 use crate::{
     context::{Contended, LockContext},
     error::AcquireError,
-    request::{self, Request},
+    store_call::{self, Request},
 };
 
 static OUTCOMES: Registry<Mutex<State>> = Registry::new();
@@ -132,7 +132,7 @@ impl Outcomes {
         locked(&self.0).queued_at = Epoch::current();
     }
 
-    pub(super) fn failures(&self) -> u64 {
+    pub(crate) fn failures(&self) -> u64 {
         locked(&self.0).failures
     }
 
@@ -150,7 +150,7 @@ impl Outcomes {
         // A request from before the call counts only while it is still waiting.
         let is_current = state.asked_at >= since || !state.admission.is_last();
         let is_held_back = is_current && state.admission.is_held_back();
-        is_held_back.then(|| Err(request::held_back()))
+        is_held_back.then(|| Err(store_call::held_back()))
     }
 
     /// Like [`obstacle`](Self::obstacle), for a cancelled call, which had no deadline by which to ask. If it has
@@ -175,14 +175,14 @@ impl State {
 /// Returns the error of a wait that has timed out behind `obstacle`.
 pub(crate) fn timeout_error(obstacle: Option<Obstacle>) -> AcquireError {
     obstacle
-        .unwrap_or_else(|| Err(request::timed_out()))
+        .unwrap_or_else(|| Err(store_call::timed_out()))
         .map_or_else(AcquireError::Failed, AcquireError::Busy)
 }
 
 /// Corrects the `error` of a machine whose wait has timed out, and which knew only its own requests.
 pub(crate) fn correct(error: AcquireError, obstacle: Option<Obstacle>) -> AcquireError {
     match (error, obstacle) {
-        (AcquireError::Failed(error), Some(Ok(holder))) if !request::is_permanent(&error) => {
+        (AcquireError::Failed(error), Some(Ok(holder))) if !store_call::is_permanent(&error) => {
             AcquireError::Busy(holder)
         }
         (error, _) => error,

@@ -18,10 +18,10 @@ use tokio::{sync::Semaphore, time::timeout};
 
 use super::lease;
 use crate::{
+    contention::{Epoch, Key, Obstacle, Outcomes, Registered, Registry, Window, timeout_error},
     context::{Contended, LockContext},
     error::AcquireError,
     guard::Guard,
-    local_queue::{Epoch, Key, Obstacle, Outcomes, Registered, Registry, Window, timeout_error},
 };
 
 /// The queues that have a holder or a waiter.

@@ -6,11 +6,12 @@ use tenure_core::{Input, Instant, Token, Wait, Waiting};
 
 use super::{Engine, Phase, Step, Usage, metrics};
 use crate::{
-    local_queue::{
-        Mode, Turn, Waiter,
+    contention::{
+        Mode,
         holders::{self, Release},
     },
     status::Status,
+    store_queue::{Turn, Waiter},
 };
 
 /// What the local waiters know of an engine's lease.

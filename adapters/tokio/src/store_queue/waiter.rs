@@ -13,20 +13,16 @@ use std::{
 };
 
 use futures_util::future::{Either, select};
-use tenure_core::{Access, Failure, Nonce, Reply, RequestKind, Turnstile, Waiting};
+use tenure_core::{Access, Failure, Nonce, Reply, RequestKind};
 use tenure_store::{Answer, ErrorKind, StoreError};
 use tenure_support::locked;
 use tokio::{sync::Semaphore, time::Instant};
 
-use super::{
-    entries::Entries,
-    outcomes::{Epoch, Obstacle, Outcomes},
-    registry::{Key, Registered, Registry},
-    window::Window,
-};
+use super::entries::Entries;
 use crate::{
+    contention::{Epoch, Key, Mode, Obstacle, Outcomes, Registered, Registry, Window},
     context::{Contended, LockContext},
-    request::{Request, Response, ResponseFuture},
+    store_call::{Request, Response, ResponseFuture},
 };
 
 /// How many waiters enqueue in the store at the same time.
@@ -36,14 +32,6 @@ const ENQUEUING: usize = 8;
 const RENEWING: usize = 32;
 
 static QUEUES: Registry<Mutex<Queue>> = Registry::new();
-
-/// What a waiter asks for. Readers have a queue of their own.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Mode {
-    Plain,
-    Writer(Turnstile),
-    Reader,
-}
 
 struct Queue {
     window: Window,
@@ -98,20 +86,6 @@ pub(crate) enum Turn {
     AskNow,
     /// Send nothing for this long, or until it is woken.
     Wait(Duration),
-}
-
-impl Mode {
-    /// Returns whether the waiters for `lock` share one attempt, and its holders are announced to them.
-    pub(crate) fn takes_turns(self, lock: &LockContext) -> bool {
-        matches!(lock.config.waiting(), Waiting::Poll | Waiting::PollAndWatch)
-            && self != Self::Reader
-            && lock.store.uses_background_thread()
-    }
-
-    /// Returns whether it holds off readers as soon as it has to wait (L10).
-    pub(crate) fn is_eager_writer(self) -> bool {
-        matches!(self, Self::Writer(when) if when != Turnstile::WhenReadersHold)
-    }
 }
 
 impl Waiter {

@@ -1,0 +1,16 @@
+//! What the waiters of one process share, in any queue: what their requests have met, and the local holders.
+//!
+//! It decides only who asks, so a mistake here can cost time, but never exclusion.
+
+pub(crate) mod holders;
+mod mode;
+mod outcomes;
+mod registry;
+mod window;
+
+pub(crate) use self::{
+    mode::Mode,
+    outcomes::{Epoch, Obstacle, Outcomes, correct, timeout_error},
+    registry::{Key, Registered, Registry},
+    window::Window,
+};

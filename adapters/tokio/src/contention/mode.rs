@@ -1,0 +1,27 @@
+//! The modes in which a caller waits.
+
+use tenure_core::{Turnstile, Waiting};
+
+use crate::context::LockContext;
+
+/// What a waiter asks for. Readers have a queue of their own.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Plain,
+    Writer(Turnstile),
+    Reader,
+}
+
+impl Mode {
+    /// Returns whether the waiters for `lock` share one attempt, and its holders are announced to them.
+    pub(crate) fn takes_turns(self, lock: &LockContext) -> bool {
+        matches!(lock.config.waiting(), Waiting::Poll | Waiting::PollAndWatch)
+            && self != Self::Reader
+            && lock.store.uses_background_thread()
+    }
+
+    /// Returns whether it holds off readers as soon as it has to wait (L10).
+    pub(crate) fn is_eager_writer(self) -> bool {
+        matches!(self, Self::Writer(when) if when != Turnstile::WhenReadersHold)
+    }
+}
