@@ -14,7 +14,7 @@ pub(crate) enum Mode {
 
 impl Mode {
     /// Returns whether the waiters for `lock` share one attempt, and its holders are announced to them.
-    pub(crate) fn takes_turns(self, lock: &LockContext) -> bool {
+    pub(crate) fn uses_local_queue(self, lock: &LockContext) -> bool {
         matches!(lock.config.waiting(), Waiting::Poll | Waiting::PollAndWatch)
             && self != Self::Reader
             && lock.store.uses_background_thread()

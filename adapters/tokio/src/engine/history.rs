@@ -8,7 +8,7 @@ use crate::{
     context::Contended,
     error::AcquireError,
     status::TokenWentBack,
-    store_queue::Waiter,
+    store_queue::StoreWaiter,
 };
 
 /// What went wrong in one acquire so far. An acquire that succeeds at once allocates it only
@@ -29,7 +29,7 @@ pub(super) struct History {
     /// When the caller's wait ends.
     pub(super) until: Option<Instant>,
     /// The place in the local queue, until the wait ends.
-    pub(super) waiter: Option<Waiter>,
+    pub(super) waiter: Option<StoreWaiter>,
     /// The quorum attempt that `contended` was last reported for.
     pub(super) contended_attempt: Option<Nonce>,
     pub(super) denial: Option<DenyReason>,

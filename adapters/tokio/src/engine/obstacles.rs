@@ -16,7 +16,7 @@ use crate::{
     context::Contended,
     status::Status,
     store_call::{self, Request, Response},
-    store_queue::Waiter,
+    store_queue::StoreWaiter,
 };
 
 impl Engine {
@@ -111,7 +111,7 @@ impl Engine {
         let is_final = store_call::is_permanent(error) && self.context.store.nodes().is_none();
         let is_down =
             !is_outdated && !is_final && outcomes.failed(&self.context, &entry.request, error);
-        self.waiter().into_iter().for_each(Waiter::failed);
+        self.waiter().into_iter().for_each(StoreWaiter::failed);
         if let Some(Attempt { reports, .. }) = self.attempt() {
             reports.push(Report::Failed { error: error.clone(), is_down });
             // An adapter may give up before the machine does.

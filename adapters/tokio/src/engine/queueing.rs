@@ -11,7 +11,7 @@ use crate::{
         holders::{self, Release},
     },
     status::Status,
-    store_queue::{Turn, Waiter},
+    store_queue::{NextAction, StoreWaiter},
 };
 
 /// What the local waiters know of an engine's lease.
@@ -28,7 +28,7 @@ impl Engine {
     /// Makes the acquire take turns with the others of its process, if the store is of a kind for that.
     /// A caller that cannot wait always asks the store. Call it before the first step.
     pub(crate) fn queue_locally(&mut self, mode: Mode, wait: Wait) {
-        if mode.takes_turns(&self.context) {
+        if mode.uses_local_queue(&self.context) {
             self.announced = Announced::NotYet;
         }
         if self.context.config.waiting() == Waiting::Queue
@@ -45,26 +45,26 @@ impl Engine {
         if let Some(mode) = self.joins_as.take() {
             let outcomes = self.outcomes();
             self.history.get_or_insert_default().waiter =
-                Some(Waiter::new(&self.context, mode, outcomes));
+                Some(StoreWaiter::new(&self.context, mode, outcomes));
         }
         let until = self.until();
         let waiter =
             self.history.as_mut()?.waiter.as_mut().filter(|_| self.phase == Phase::Active)?;
         let now = self.context.now();
         let time_left = until.map_or(Duration::MAX, |until| until.saturating_since(now));
-        match waiter.turn(cx) {
-            Turn::Wait(delay) if self.in_flight.is_empty() => {
+        match waiter.next_action(cx) {
+            NextAction::Wait(delay) if self.in_flight.is_empty() => {
                 self.adopt_obstacle();
                 let due = now.checked_add(delay.min(time_left));
                 // The machine ends the wait.
                 (!time_left.is_zero())
                     .then(|| Step { sleep: self.plan_sleep(now, due), renewal: None })
             }
-            Turn::AskNow => {
+            NextAction::AskNow => {
                 self.machine.handle(now, Input::Hint);
                 None
             }
-            Turn::Ask | Turn::Wait(_) => None,
+            NextAction::Ask | NextAction::Wait(_) => None,
         }
     }
 
@@ -74,7 +74,7 @@ impl Engine {
             self.announced = Announced::Held;
             holders::add(&self.context, token);
         }
-        self.take_waiter().into_iter().for_each(Waiter::granted);
+        self.take_waiter().into_iter().for_each(StoreWaiter::granted);
     }
 
     /// Tells the local waiters if the wait or the lease has ended.
@@ -101,14 +101,15 @@ impl Engine {
 
     /// Takes what the store has told another waiter as this one's answer.
     fn adopt_obstacle(&mut self) {
-        let Some((obstacle, is_new)) = self.waiter().and_then(Waiter::obstacle) else {
+        let Some((obstacle, is_new)) = self.waiter().and_then(StoreWaiter::obstacle) else {
             return;
         };
         let history = self.history.get_or_insert_default();
         match obstacle {
             // No callback runs, because on such a store it means that the waiter has its entry.
             Ok(contended) => {
-                history.was_refused |= history.waiter.as_ref().is_some_and(Waiter::needs_turnstile);
+                history.was_refused |=
+                    history.waiter.as_ref().is_some_and(StoreWaiter::needs_turnstile);
                 if history.contended.replace(contended).is_none() {
                     metrics::contended();
                 }
@@ -122,11 +123,11 @@ impl Engine {
         }
     }
 
-    pub(super) fn waiter(&mut self) -> Option<&mut Waiter> {
+    pub(super) fn waiter(&mut self) -> Option<&mut StoreWaiter> {
         self.history.as_mut()?.waiter.as_mut()
     }
 
-    fn take_waiter(&mut self) -> Option<Waiter> {
+    fn take_waiter(&mut self) -> Option<StoreWaiter> {
         self.history.as_mut()?.waiter.take()
     }
 

@@ -40,7 +40,7 @@ impl Acquire {
     ) -> Result<Self, AcquireError> {
         let can_wait =
             || wait == Wait::Forever || matches!(wait, Wait::Until(end) if end > lock.now());
-        if mode.takes_turns(lock) && can_wait() {
+        if mode.uses_local_queue(lock) && can_wait() {
             let mailbox = task::mailbox().map_err(AcquireError::Failed)?;
             return Ok(Self::Queued(Call::join(mailbox, lock, mode, wait, needs_more)));
         }

@@ -27,7 +27,7 @@ use crate::{
 /// overload wastes one more each time.
 const RUSHED_GRANTS: u8 = 20;
 
-pub(super) struct Queue {
+pub(super) struct LocalQueue {
     /// Any lock of this store and name.
     lock: Arc<LockContext>,
     waiters: Waiters,
@@ -58,7 +58,7 @@ struct Holder {
     checked_at: Instant,
 }
 
-impl Queue {
+impl LocalQueue {
     pub(super) fn new(lock: Arc<LockContext>) -> Self {
         Self {
             waiters: Waiters::default(),

@@ -25,7 +25,7 @@ use tokio::{
 
 use super::{
     caller::{Mailbox, Message},
-    queue::Queue,
+    queue::LocalQueue,
 };
 use crate::{
     contention::Key,
@@ -39,7 +39,7 @@ const RETRY: Duration = Duration::from_millis(1);
 const MESSAGES_PER_TURN: usize = 1_024;
 
 struct Running {
-    queue: Queue,
+    queue: LocalQueue,
     waker: Waker,
     alarm: Option<Pin<Box<Sleep>>>,
 }
@@ -97,7 +97,7 @@ fn handle(queues: &mut HashMap<Key, Box<Running>>, mailbox: &Mailbox, message: M
         (Entry::Occupied(entry), _) => entry,
         (Entry::Vacant(entry), Message::Join(caller)) => {
             let waker = Arc::new(QueueWaker(mailbox.clone(), entry.key().clone())).into();
-            let queue = Queue::new(Arc::clone(&caller.lock));
+            let queue = LocalQueue::new(Arc::clone(&caller.lock));
             entry.insert_entry(Box::new(Running { queue, waker, alarm: None }))
         }
         (Entry::Vacant(_), _) => return,

@@ -18,7 +18,7 @@ use crate::{
 
 #[derive(Default)]
 pub(super) struct Waiters {
-    by_call: BTreeMap<Epoch, Waiter>,
+    by_call: BTreeMap<Epoch, LocalWaiter>,
     /// Whether each writer was told to hold off readers.
     writers: BTreeMap<Epoch, bool>,
     alarms: BTreeSet<(Instant, Epoch)>,
@@ -28,7 +28,7 @@ pub(super) struct Waiters {
     obstacle: Option<Obstacle>,
 }
 
-struct Waiter {
+struct LocalWaiter {
     caller: Arc<Caller>,
     alarm: Option<Instant>,
     is_past_half: bool,
@@ -47,11 +47,11 @@ impl Waiters {
         self.alarms.extend(alarm.map(|alarm| (alarm, id)));
         self.writers.extend((caller.mode != Mode::Plain).then_some((id, false)));
         self.longest_timeout = self.longest_timeout.max(caller.lock.config.attempt_timeout());
-        self.by_call.insert(id, Waiter { caller, alarm, is_past_half: false });
+        self.by_call.insert(id, LocalWaiter { caller, alarm, is_past_half: false });
     }
 
     pub(super) fn remove(&mut self, id: Epoch) {
-        if let Some(Waiter { alarm: Some(alarm), .. }) = self.by_call.remove(&id) {
+        if let Some(LocalWaiter { alarm: Some(alarm), .. }) = self.by_call.remove(&id) {
             self.alarms.remove(&(alarm, id));
         }
         self.writers.remove(&id);
@@ -80,7 +80,7 @@ impl Waiters {
     /// Like [`receiver`](Self::receiver), but passes over the multi-locks that have used half of their
     /// timeouts. Under overload, the first one never has time left for its other members (L15).
     pub(super) fn receiver_with_time(&self, lock: &LockContext) -> Option<&Arc<Caller>> {
-        let has_time = |it: &&Waiter| !(it.caller.needs_more && it.is_past_half);
+        let has_time = |it: &&LocalWaiter| !(it.caller.needs_more && it.is_past_half);
         let mut callers = self.by_call.values().filter(has_time).map(|waiter| &waiter.caller);
         callers.find(|caller| caller.lock.has_settings_of(lock)).or_else(|| self.receiver(lock))
     }
@@ -110,7 +110,7 @@ impl Waiters {
     pub(super) fn next_due(&mut self, now: Instant) -> Option<(Arc<Caller>, Used)> {
         loop {
             let &(_, id) = self.alarms.first().filter(|(alarm, _)| *alarm <= now)?;
-            let Waiter { caller, alarm, is_past_half } = self.by_call.get_mut(&id)?;
+            let LocalWaiter { caller, alarm, is_past_half } = self.by_call.get_mut(&id)?;
             let ((half, end), time) = (caller.timeout?, caller.lock.now());
             if time >= end {
                 return Some((Arc::clone(caller), Used::All));

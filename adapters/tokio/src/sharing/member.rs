@@ -4,7 +4,8 @@ use tenure_core::{Access, Hold, Role, Token, Turnstile, Wait};
 use tenure_store::{LockName, Sharing};
 
 use super::{
-    holding::Part, lease, named::Named, permit_queue::LocalQueue, permits::Permits, readers, writer,
+    holding::Part, lease, named::Named, permit_queue::PermitQueue, permits::Permits, readers,
+    writer,
 };
 use crate::{
     contention::Mode,
@@ -27,7 +28,7 @@ pub struct Member {
 pub(super) enum Step {
     Exclusive(Arc<LockContext>),
     Writer { lock: Arc<LockContext>, turnstile: Arc<LockContext>, when: Turnstile },
-    Shared { lock: Arc<LockContext>, shared: Arc<LockContext>, queue: Option<LocalQueue> },
+    Shared { lock: Arc<LockContext>, shared: Arc<LockContext>, queue: Option<PermitQueue> },
     Slot(Box<Permits>),
 }
 

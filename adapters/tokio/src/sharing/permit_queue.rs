@@ -30,7 +30,7 @@ static QUEUES: Registry<Queue> = Registry::new();
 /// Admits as many callers as the store can grant, in FIFO order. The others send nothing.
 ///
 /// It decides only who asks the store. Each caller gets its own grant there.
-pub(super) struct LocalQueue {
+pub(super) struct PermitQueue {
     key: Key,
     places: u32,
 }
@@ -68,7 +68,7 @@ pub(super) struct Wanting<'a> {
     id: u64,
 }
 
-impl LocalQueue {
+impl PermitQueue {
     pub(super) fn new(lock: &LockContext, access: Access, places: u32) -> Self {
         Self { key: Key::new(lock, access), places }
     }

@@ -14,7 +14,7 @@ use tenure_store::ErrorKind;
 use super::{
     holding::Part,
     lease,
-    permit_queue::{LocalQueue, Place},
+    permit_queue::{PermitQueue, Place},
     slots::{Found, Slots},
     whole_permit::WholePermits,
 };
@@ -32,7 +32,7 @@ pub(super) struct Permits {
     lock: Arc<LockContext>,
     plan: SlotPlan,
     slot_config: LeaseConfig,
-    queue: LocalQueue,
+    queue: PermitQueue,
     /// `None` if the store cannot take a slot and the shared hold in one request.
     whole: Option<WholePermits>,
     /// Created on first use, so that a waiter's size does not depend on the limit.
@@ -49,7 +49,7 @@ impl Permits {
         shared: Option<&Arc<LockContext>>,
     ) -> Result<Self, LockError> {
         let access = Access::Permit { limit: plan.limit, slots_only: shared.is_none() };
-        let queue = LocalQueue::new(lock, access, plan.limit);
+        let queue = PermitQueue::new(lock, access, plan.limit);
         Ok(Self {
             lock: Arc::clone(lock),
             plan,

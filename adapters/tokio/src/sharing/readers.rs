@@ -10,7 +10,7 @@ use tenure_store::{
 };
 use tokio::time::sleep;
 
-use super::{lease, permit_queue::LocalQueue};
+use super::{lease, permit_queue::PermitQueue};
 use crate::{
     context::LockContext,
     error::{AcquireError, LockError},
@@ -38,16 +38,16 @@ pub(super) fn shared(
 }
 
 /// Returns the queue for the readers of `lock`, if the store limits their number.
-pub(super) fn permit_queue(lock: &LockContext) -> Option<LocalQueue> {
+pub(super) fn permit_queue(lock: &LockContext) -> Option<PermitQueue> {
     let limit = lock.store.shared()?.profile().max_readers?;
-    Some(LocalQueue::new(lock, Access::Shared, limit))
+    Some(PermitQueue::new(lock, Access::Shared, limit))
 }
 
 /// Acquires `shared`, once fewer readers of this process than the store's limit hold it or ask for it.
 pub(super) async fn acquire(
     lock: &LockContext,
     shared: &Arc<LockContext>,
-    queue: &LocalQueue,
+    queue: &PermitQueue,
     wait: Wait,
 ) -> Result<Guard, AcquireError> {
     let place = queue.enter(lock, wait).await?;

@@ -5,4 +5,4 @@
 mod entries;
 mod waiter;
 
-pub(crate) use self::waiter::{Turn, Waiter};
+pub(crate) use self::waiter::{NextAction, StoreWaiter};

@@ -48,7 +48,7 @@ struct Queue {
 }
 
 /// A place in the queue. Dropping it admits the next waiter.
-pub(crate) struct Waiter {
+pub(crate) struct StoreWaiter {
     lock: Arc<LockContext>,
     queue: Arc<Registered<Mutex<Queue>>>,
     mode: Mode,
@@ -80,7 +80,7 @@ enum Stage {
 }
 
 /// What a waiter may do in this step.
-pub(crate) enum Turn {
+pub(crate) enum NextAction {
     Ask,
     /// Ask without waiting for the next poll.
     AskNow,
@@ -88,7 +88,7 @@ pub(crate) enum Turn {
     Wait(Duration),
 }
 
-impl Waiter {
+impl StoreWaiter {
     pub(crate) fn new(lock: &Arc<LockContext>, mode: Mode, outcomes: Outcomes) -> Self {
         let access = if mode == Mode::Reader { Access::Shared } else { Access::Exclusive };
         let now = Instant::now();
@@ -117,12 +117,12 @@ impl Waiter {
     }
 
     /// Begins a step.
-    pub(crate) fn turn(&mut self, cx: &Context<'_>) -> Turn {
+    pub(crate) fn next_action(&mut self, cx: &Context<'_>) -> NextAction {
         self.waker.clone_from(cx.waker());
         if let Stage::Enqueued { id, .. } = self.stage {
-            return self.turn_of_entry(id);
+            return self.action_of_entry(id);
         }
-        self.delay_of_admission().map_or(Turn::Ask, Turn::Wait)
+        self.delay_of_admission().map_or(NextAction::Ask, NextAction::Wait)
     }
 
     /// Returns whether its requests reach the store.
@@ -223,7 +223,7 @@ impl Waiter {
             let id = queue.entries.add(since, &self.waker);
             drop(queue);
             self.leave();
-            self.turn_of_entry(id);
+            self.action_of_entry(id);
         }
     }
 
@@ -276,7 +276,7 @@ impl Waiter {
         None
     }
 
-    fn turn_of_entry(&mut self, id: u64) -> Turn {
+    fn action_of_entry(&mut self, id: u64) -> NextAction {
         let mut queue = locked(&self.queue);
         let mut is_dormant = queue.entries.is_dormant(id);
         if is_dormant {
@@ -285,7 +285,11 @@ impl Waiter {
             self.extend(&mut queue.entries_deadline);
         }
         self.stage = Stage::Enqueued { id, is_dormant };
-        if !is_dormant && mem::take(&mut self.missed_claim) { Turn::AskNow } else { Turn::Ask }
+        if !is_dormant && mem::take(&mut self.missed_claim) {
+            NextAction::AskNow
+        } else {
+            NextAction::Ask
+        }
     }
 
     /// The store may have lost or moved the active entries. A dormant one at the head of its queue would
@@ -335,7 +339,7 @@ impl Waiter {
     }
 }
 
-impl Drop for Waiter {
+impl Drop for StoreWaiter {
     fn drop(&mut self) {
         if !self.queue.generation.is_inherited() {
             self.leave();
