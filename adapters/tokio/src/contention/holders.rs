@@ -17,12 +17,19 @@ use tenure_support::locked;
 use super::registry::{Key, Registered, Registry};
 use crate::{context::LockContext, process::fork::PerProcess};
 
+/// The table of holders does not shrink below this.
+const MIN_CAPACITY: usize = 1_024;
+
 type Holders = HashMap<u64, Token>;
 
 static HOLDERS: PerProcess<Mutex<Holders>> = PerProcess::new();
-static LISTENERS: Registry<Listener> = Registry::new();
+static LISTENERS: Registry<Mutex<Listener>> = Registry::new();
 
-type Listener = Mutex<(Vec<Release>, Option<Waker>)>;
+#[derive(Default)]
+struct Listener {
+    releases: Vec<Release>,
+    waker: Option<Waker>,
+}
 
 /// A stage of a local holder's release. A loss or a detach passes through both at once.
 #[derive(Clone, Copy)]
@@ -32,7 +39,7 @@ pub(crate) enum Release {
 }
 
 /// Receives the releases of one lock, for as long as it exists.
-pub(crate) struct Releases(Arc<Registered<Listener>>);
+pub(crate) struct Releases(Arc<Registered<Mutex<Listener>>>);
 
 impl Releases {
     pub(crate) fn of(lock: &LockContext) -> Self {
@@ -41,15 +48,19 @@ impl Releases {
 
     /// Returns those that have happened. `cx` is woken at the next.
     pub(crate) fn take(&self, cx: &Context<'_>) -> Vec<Release> {
-        mem::replace(&mut *locked(&self.0), (Vec::new(), Some(cx.waker().clone()))).0
+        let mut listener = locked(&self.0);
+        listener.waker = Some(cx.waker().clone());
+        mem::take(&mut listener.releases)
     }
 }
 
 pub(crate) fn report(lock: &LockContext, release: Release) {
     if let Some(listener) = LISTENERS.find(&Key::new(lock, Access::Exclusive)) {
-        let (releases, waker) = &mut *locked(&listener);
-        releases.push(release);
-        waker.take().into_iter().for_each(Waker::wake);
+        let mut listener = locked(&listener);
+        listener.releases.push(release);
+        if let Some(waker) = listener.waker.take() {
+            waker.wake();
+        }
     }
 }
 
@@ -63,8 +74,10 @@ pub(crate) fn remove(lock: &LockContext, token: Token) {
         if holders.get(&key) == Some(&token) {
             holders.remove(&key);
         }
-        if holders.len() < holders.capacity() / 8 {
-            holders.shrink_to(1_024);
+
+        let is_mostly_empty = holders.len() < holders.capacity() / 8;
+        if is_mostly_empty {
+            holders.shrink_to(MIN_CAPACITY);
         }
     });
 }

@@ -85,13 +85,18 @@ impl Outcomes {
     ) {
         let state = &mut *locked(&self.0);
         state.answered_at = state.answered_at.max(sent);
+
         if refusal.is_some() {
-            (state.holder, state.held_at) = (refusal, state.held_at.max(sent));
+            state.holder = refusal;
+            state.held_at = state.held_at.max(sent);
+
             // A quorum asks no further server after a refusal, so this recovery stands for all.
-            if state.failing_nodes & node_bit(request) != 0 {
+            let has_recovered = state.failing_nodes & node_bit(request) != 0;
+            if has_recovered {
                 state.failing_nodes = 0;
             }
         }
+
         state.failing_nodes &= !node_bit(request);
         if state.has_majority(lock) {
             state.failure = None;
@@ -104,7 +109,8 @@ impl Outcomes {
         let state = &mut *locked(&self.0);
         state.failing_nodes |= node_bit(request);
         if !state.has_majority(lock) {
-            (state.failure, state.failures) = (Some(error.clone()), state.failures + 1);
+            state.failure = Some(error.clone());
+            state.failures += 1;
         }
         state.failure.is_some()
     }
@@ -117,14 +123,17 @@ impl Outcomes {
     /// Records that the lock is held now, or has an entry in the store's queue.
     pub(crate) fn held(&self, holder: Contended) {
         let state = &mut *locked(&self.0);
-        (state.holder, state.held_at) = (Some(holder), Epoch::current());
+        state.holder = Some(holder);
+        state.held_at = Epoch::current();
     }
 
     /// Records a permit's or a reader's grant, which is in the way only of those who queue behind it.
     pub(crate) fn shared(&self) {
         let state = &mut *locked(&self.0);
-        (state.holder, state.answered_at) = (Some(Contended::default()), Epoch::current());
-        (state.failure, state.failing_nodes) = (None, 0);
+        state.holder = Some(Contended::default());
+        state.answered_at = Epoch::current();
+        state.failure = None;
+        state.failing_nodes = 0;
     }
 
     /// Records that a caller waits behind others of its process, instead of asking the store.
@@ -139,8 +148,12 @@ impl Outcomes {
     /// Returns the current failure, or else a holder that the lock is known to have had `since` a call.
     pub(crate) fn obstacle(&self, since: Epoch) -> Option<Obstacle> {
         let state = locked(&self.0);
-        let holder = state.holder.filter(|_| state.held_at >= since);
-        state.failure.clone().map(Err).or_else(|| holder.map(Ok))
+        if let Some(failure) = &state.failure {
+            return Some(Err(failure.clone()));
+        }
+
+        let was_held = state.held_at >= since;
+        if was_held { state.holder.map(Ok) } else { None }
     }
 
     /// Returns an overload if the latest acquire has not left the store's admission queue.
@@ -159,6 +172,7 @@ impl Outcomes {
         if self.0.generation.is_inherited() {
             return None;
         }
+
         let has_queued = locked(&self.0).queued_at >= since;
         let since = if has_queued { Epoch::default() } else { since };
         self.obstacle(since).or_else(|| self.held_back(since))
@@ -174,9 +188,11 @@ impl State {
 
 /// Returns the error of a wait that has timed out behind `obstacle`.
 pub(crate) fn timeout_error(obstacle: Option<Obstacle>) -> AcquireError {
-    obstacle
-        .unwrap_or_else(|| Err(store_call::timed_out()))
-        .map_or_else(AcquireError::Failed, AcquireError::Busy)
+    match obstacle {
+        Some(Ok(holder)) => AcquireError::Busy(holder),
+        Some(Err(error)) => AcquireError::Failed(error),
+        None => AcquireError::Failed(store_call::timed_out()),
+    }
 }
 
 /// Corrects the `error` of a machine whose wait has timed out, and which knew only its own requests.

@@ -55,12 +55,14 @@ impl<Q: Send + Sync> Registry<Q> {
         let queues = self.0.get();
         let mut by_key = locked(queues);
         let entry = by_key.entry(key.clone()).or_default();
-        entry.upgrade().unwrap_or_else(|| {
-            let generation = Generation::current();
-            let queue = Arc::new(Registered { queues, key, generation, queue: new() });
-            *entry = Arc::downgrade(&queue);
-            queue
-        })
+        if let Some(queue) = entry.upgrade() {
+            return queue;
+        }
+
+        let generation = Generation::current();
+        let queue = Arc::new(Registered { queues, key, generation, queue: new() });
+        *entry = Arc::downgrade(&queue);
+        queue
     }
 }
 
@@ -77,6 +79,7 @@ impl<Q> Drop for Registered<Q> {
         if self.generation.is_inherited() {
             return;
         }
+
         let mut queues = locked(self.queues);
         // A new queue may have taken the key already.
         if queues.get(&self.key).is_some_and(|queue| queue.strong_count() == 0) {

@@ -11,15 +11,22 @@ use std::{
 /// first. Each further slot that is found without a wait lets one more ask, so their number doubles
 /// with each round trip while other slots are free.
 pub(crate) struct Window {
-    callers: VecDeque<(u64, Option<Waker>)>,
+    callers: VecDeque<Caller>,
     next_id: u64,
     /// The slots that were freed here since the last refusal, and have not been taken again.
     freed: usize,
+    /// How many more may ask, because slots were found without a wait.
     extra: usize,
     /// How many callers may always ask.
     least: usize,
     /// The value of `extra` until the store has answered.
     first_extra: usize,
+}
+
+struct Caller {
+    id: u64,
+    /// Set while it waits for its turn.
+    waker: Option<Waker>,
 }
 
 impl Window {
@@ -40,18 +47,18 @@ impl Window {
     /// Adds a caller, and returns its ID.
     pub(crate) fn join(&mut self) -> u64 {
         self.next_id += 1;
-        self.callers.push_back((self.next_id, None));
+        self.callers.push_back(Caller { id: self.next_id, waker: None });
         self.next_id
     }
 
     /// Is ready while the caller may ask.
     pub(crate) fn poll_turn(&mut self, id: u64, cx: &Context<'_>) -> Poll<()> {
-        match self.position(id).filter(|position| *position >= self.size()) {
-            Some(position) => {
-                self.callers[position].1 = Some(cx.waker().clone());
+        match self.position(id) {
+            Some(position) if position >= self.size() => {
+                self.callers[position].waker = Some(cx.waker().clone());
                 Poll::Pending
             }
-            None => Poll::Ready(()),
+            Some(_) | None => Poll::Ready(()),
         }
     }
 
@@ -61,19 +68,26 @@ impl Window {
 
     /// Returns the wakers of all who wait for their turn.
     pub(crate) fn waiting(&mut self) -> Vec<Waker> {
-        self.callers.iter_mut().filter_map(|(_, waker)| waker.take()).collect()
+        self.callers.iter_mut().filter_map(|caller| caller.waker.take()).collect()
     }
 
-    /// Records that the caller got no slot, and returns whether it is the first.
-    pub(crate) fn refuse(&mut self, id: u64) -> bool {
-        (self.freed, self.extra) = (0, 0);
-        self.callers.front().is_some_and(|(first, _)| *first == id)
+    pub(crate) fn is_first(&self, id: u64) -> bool {
+        self.callers.front().is_some_and(|first| first.id == id)
+    }
+
+    /// Records that a caller got no slot.
+    pub(crate) const fn refuse(&mut self) {
+        self.freed = 0;
+        self.extra = 0;
     }
 
     /// Records a grant. It takes effect when that caller leaves.
-    pub(crate) fn grant(&mut self, waited: bool) {
-        self.extra = self.extra.saturating_add((self.freed == 0 && !waited).into());
-        self.freed = self.freed.saturating_sub(1);
+    pub(crate) const fn grant(&mut self, waited: bool) {
+        if self.freed > 0 {
+            self.freed -= 1;
+        } else if !waited {
+            self.extra = self.extra.saturating_add(1);
+        }
     }
 
     /// Records the end of a permit, and returns the wakers of those who may ask now.
@@ -95,11 +109,11 @@ impl Window {
 
     fn admitted(&mut self) -> Vec<Waker> {
         let size = self.size();
-        self.callers.iter_mut().take(size).filter_map(|(_, waker)| waker.take()).collect()
+        self.callers.iter_mut().take(size).filter_map(|caller| caller.waker.take()).collect()
     }
 
     fn position(&self, id: u64) -> Option<usize> {
-        self.callers.binary_search_by_key(&id, |(id, _)| *id).ok()
+        self.callers.binary_search_by_key(&id, |caller| caller.id).ok()
     }
 
     fn size(&self) -> usize {

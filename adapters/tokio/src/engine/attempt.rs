@@ -31,12 +31,19 @@ impl Engine {
         self.context = Arc::clone(lock);
         let (Some(got), Some(history)) = (self.token, &mut self.history) else { return };
         lock.remember(got);
-        let seen = history.attempt.take().and_then(|attempt| attempt.highest_holder).max(seen);
+
+        let highest_holder = history.attempt.take().and_then(|attempt| attempt.highest_holder);
+        let seen = [highest_holder, seen].into_iter().flatten().max();
         let went_back = seen.filter(|seen| got <= *seen).map(|seen| TokenWentBack { seen, got });
-        let was_logged = mem::replace(&mut history.token_went_back, went_back).is_some();
-        history.nonce.take_if(|_| lock.identity().is_none());
+        let was_logged = history.token_went_back.is_some();
+        history.token_went_back = went_back;
+
+        if lock.identity().is_none() {
+            history.nonce = None;
+        }
         self.forget_failures();
-        if let Some(TokenWentBack { seen, got }) = went_back.filter(|_| !was_logged) {
+
+        if !was_logged && let Some(TokenWentBack { seen, got }) = went_back {
             telemetry::record(Event::TokenWentBack { seen, got }, &lock.name, None, None);
         }
     }

@@ -28,7 +28,7 @@ pub(super) struct History {
     pub(super) attempt: Option<Attempt>,
     /// When the caller's wait ends.
     pub(super) until: Option<Instant>,
-    /// The place in the local queue, until the wait ends.
+    /// The place among the process's entries in the store's queue, until the wait ends.
     pub(super) waiter: Option<StoreWaiter>,
     /// The quorum attempt that `contended` was last reported for.
     pub(super) contended_attempt: Option<Nonce>,

@@ -16,7 +16,6 @@ use crate::{
     context::Contended,
     status::Status,
     store_call::{self, Request, Response},
-    store_queue::StoreWaiter,
 };
 
 impl Engine {
@@ -39,11 +38,13 @@ impl Engine {
     }
 
     pub(super) fn note_failure(&mut self, now: Instant, entry: &Entry, error: StoreError) {
-        let (active, request) = (self.phase == Phase::Active, &entry.request);
-        let (times, until) =
-            ((entry.sent, entry.respond_by), self.until().unwrap_or(Instant::NEVER));
+        let active = self.phase == Phase::Active;
+        let request = &entry.request;
+        let times = (entry.sent, entry.respond_by);
+        let until = self.until().unwrap_or(Instant::NEVER);
         let is_cut_short = self.context.config.is_cut_short(error.failure(), times, until, now);
         let is_waiting = active && self.token.is_none();
+
         if is_cut_short
             && is_waiting
             && matches!(self.outcomes().obstacle(Epoch::default()), Some(Ok(_)))
@@ -53,10 +54,13 @@ impl Engine {
         if !is_cut_short || entry.listen_until.is_some_and(|until| until <= now) {
             self.share_failure(now, entry, &error);
         }
+
         let releasing = !active && self.token.is_some() && request.releases();
-        let (warn, has_caller) = (self.is_news(request, &error), self.attempt().is_none());
+        let warn = self.is_news(request, &error);
+        let has_caller = self.attempt().is_none();
         let error = &*self.history.get_or_insert_default().last_error.insert(error);
         telemetry::request_failed(&self.context.name, request.name(), error, warn);
+
         if has_caller && active && request.acquires_or_renews() {
             self.context.notify_failure(error);
         } else if has_caller && releasing {
@@ -90,6 +94,7 @@ impl Engine {
         if !(self.is_sharing() || refusal.is_some()) || !self.asks_store(entry) {
             return;
         }
+
         self.outcomes().replied(&self.context, &entry.request, entry.epoch, refusal);
         if let Some(waiter) = self.waiter() {
             waiter.replied(response);
@@ -105,13 +110,17 @@ impl Engine {
         if !self.asks_store(entry) {
             return;
         }
+
         let outcomes = self.outcomes();
         let is_outdated = self.has_ended() && outcomes.has_reply_after(entry.epoch);
         // A single server's permanent refusal ends its own wait, and may not apply to the others.
         let is_final = store_call::is_permanent(error) && self.context.store.nodes().is_none();
         let is_down =
             !is_outdated && !is_final && outcomes.failed(&self.context, &entry.request, error);
-        self.waiter().into_iter().for_each(StoreWaiter::failed);
+
+        if let Some(waiter) = self.waiter() {
+            waiter.failed();
+        }
         if let Some(Attempt { reports, .. }) = self.attempt() {
             reports.push(Report::Failed { error: error.clone(), is_down });
             // An adapter may give up before the machine does.
@@ -160,13 +169,20 @@ impl Engine {
     pub(super) fn note_contention(&mut self, request: &Request, contended: Option<Contended>) {
         // After the grant, one node of a quorum may still name another holder, who has no majority.
         let waiting = self.token.is_none() && self.phase == Phase::Active;
-        let Some(contended) = contended.filter(|_| waiting) else { return };
+        if !waiting {
+            return;
+        }
+        let Some(contended) = contended else { return };
+
         let history = self.history.get_or_insert_default();
-        history.was_refused |=
-            history.waiter.as_ref().is_none_or(|it| it.is_active() || it.needs_turnstile());
-        if history.contended.replace(contended).is_none() && history.attempt.is_none() {
+        if history.waiter.as_ref().is_none_or(|it| it.is_active() || it.needs_turnstile()) {
+            history.was_refused = true;
+        }
+        if history.contended.is_none() && history.attempt.is_none() {
             metrics::contended();
         }
+        history.contended = Some(contended);
+
         // Several nodes may answer the same attempt.
         let attempt = request.quorum_attempt();
         if attempt.is_none() || history.contended_attempt != attempt {
@@ -180,11 +196,14 @@ impl Engine {
     }
 
     pub(super) fn forget_failures(&mut self) {
-        self.history.take_if(|history| {
-            let History { token_went_back, nonce, since, attempt, .. } = mem::take(&mut **history);
-            **history = History { token_went_back, nonce, since, attempt, ..History::default() };
-            token_went_back.is_none() && nonce.is_none() && history.attempt.is_none()
-        });
+        let Some(history) = &mut self.history else { return };
+        let History { token_went_back, nonce, since, attempt, .. } = mem::take(&mut **history);
+        **history = History { token_went_back, nonce, since, attempt, ..History::default() };
+
+        let is_empty = token_went_back.is_none() && nonce.is_none() && history.attempt.is_none();
+        if is_empty {
+            self.history = None;
+        }
     }
 }
 

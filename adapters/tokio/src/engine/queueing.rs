@@ -11,7 +11,7 @@ use crate::{
         holders::{self, Release},
     },
     status::Status,
-    store_queue::{NextAction, StoreWaiter},
+    store_queue::{NextAction, Observation, StoreWaiter},
 };
 
 /// What the local waiters know of an engine's lease.
@@ -31,9 +31,9 @@ impl Engine {
         if mode.uses_local_queue(&self.context) {
             self.announced = Announced::NotYet;
         }
-        if self.context.config.waiting() == Waiting::Queue
-            && (wait == Wait::Forever || self.until().is_some())
-        {
+
+        let can_wait = wait == Wait::Forever || self.until().is_some();
+        if self.context.config.waiting() == Waiting::Queue && can_wait {
             self.joins_as = Some(mode);
         }
     }
@@ -47,18 +47,25 @@ impl Engine {
             self.history.get_or_insert_default().waiter =
                 Some(StoreWaiter::new(&self.context, mode, outcomes));
         }
+        if self.phase != Phase::Active {
+            return None;
+        }
+
         let until = self.until();
-        let waiter =
-            self.history.as_mut()?.waiter.as_mut().filter(|_| self.phase == Phase::Active)?;
+        let waiter = self.history.as_mut()?.waiter.as_mut()?;
         let now = self.context.now();
         let time_left = until.map_or(Duration::MAX, |until| until.saturating_since(now));
+
         match waiter.next_action(cx) {
             NextAction::Wait(delay) if self.in_flight.is_empty() => {
                 self.adopt_obstacle();
+                if time_left.is_zero() {
+                    // The machine ends the wait.
+                    return None;
+                }
+
                 let due = now.checked_add(delay.min(time_left));
-                // The machine ends the wait.
-                (!time_left.is_zero())
-                    .then(|| Step { sleep: self.plan_sleep(now, due), renewal: None })
+                Some(Step { sleep: self.plan_sleep(now, due), renewal: None })
             }
             NextAction::AskNow => {
                 self.machine.handle(now, Input::Hint);
@@ -68,13 +75,16 @@ impl Engine {
         }
     }
 
-    /// Leaves the local queue as the holder.
+    /// Tells the local waiters that the lock is held.
     pub(super) fn announce_grant(&mut self, token: Token) {
         if self.announced == Announced::NotYet {
             self.announced = Announced::Held;
             holders::add(&self.context, token);
         }
-        self.take_waiter().into_iter().for_each(StoreWaiter::granted);
+
+        if let Some(waiter) = self.take_waiter() {
+            waiter.granted();
+        }
     }
 
     /// Tells the local waiters if the wait or the lease has ended.
@@ -82,18 +92,20 @@ impl Engine {
         if !self.has_ended() {
             return;
         }
-        let Some(token) = self.token else { return drop(self.take_waiter()) };
+        let Some(token) = self.token else {
+            drop(self.take_waiter());
+            return;
+        };
+
         if self.announced == Announced::Held {
             self.announced = Announced::Releasing;
             holders::remove(&self.context, token);
-            holders::report(
-                &self.context,
-                Release::Begun { was_used: self.usage != Usage::Acquiring },
-            );
+            let was_used = self.usage != Usage::Acquiring;
+            holders::report(&self.context, Release::Begun { was_used });
         }
-        if self.announced == Announced::Releasing
-            && matches!(self.publisher.status(), Status::Lost { .. } | Status::Released)
-        {
+
+        let is_over = matches!(self.publisher.status(), Status::Lost { .. } | Status::Released);
+        if self.announced == Announced::Releasing && is_over {
             self.announced = Announced::Never;
             holders::report(&self.context, Release::Ended);
         }
@@ -101,22 +113,25 @@ impl Engine {
 
     /// Takes what the store has told another waiter as this one's answer.
     fn adopt_obstacle(&mut self) {
-        let Some((obstacle, is_new)) = self.waiter().and_then(StoreWaiter::obstacle) else {
-            return;
-        };
+        let Some(waiter) = self.waiter() else { return };
+        let Some(Observation { obstacle, has_new_failure }) = waiter.observe() else { return };
+        let needs_turnstile = waiter.needs_turnstile();
+
         let history = self.history.get_or_insert_default();
         match obstacle {
             // No callback runs, because on such a store it means that the waiter has its entry.
             Ok(contended) => {
-                history.was_refused |=
-                    history.waiter.as_ref().is_some_and(StoreWaiter::needs_turnstile);
-                if history.contended.replace(contended).is_none() {
+                if needs_turnstile {
+                    history.was_refused = true;
+                }
+                if history.contended.is_none() {
                     metrics::contended();
                 }
+                history.contended = Some(contended);
             }
             Err(error) => {
                 let error = history.last_error.insert(error);
-                if is_new {
+                if has_new_failure {
                     self.context.notify_failure(error);
                 }
             }

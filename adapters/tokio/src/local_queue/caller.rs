@@ -4,7 +4,7 @@ use std::{
     future::poll_fn,
     mem,
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, MutexGuard},
     task::{Poll, Waker},
 };
 
@@ -40,11 +40,17 @@ pub(super) struct Caller {
     pub(super) mode: Mode,
     /// Whether it acquires another lock after this one, within the same timeout.
     pub(super) needs_more: bool,
-    /// The middle and the end of its timeout.
-    pub(super) timeout: Option<(Instant, Instant)>,
+    pub(super) timeout: Option<Timeout>,
     /// The lock's highest token at the call.
     pub(super) seen: Option<Token>,
     reply: Mutex<Reply>,
+}
+
+/// The middle and the end of a caller's timeout, on its lock's clock.
+#[derive(Clone, Copy)]
+pub(super) struct Timeout {
+    pub(super) half: Instant,
+    pub(super) end: Instant,
 }
 
 #[derive(Default)]
@@ -64,6 +70,15 @@ pub(crate) struct Call {
     generation: Generation,
 }
 
+impl Timeout {
+    fn of(lock: &LockContext, wait: Wait) -> Option<Self> {
+        let Wait::Until(end) = wait else { return None };
+        let now = lock.now();
+        let half = now.checked_add(end.saturating_since(now) / 2).unwrap_or(end);
+        Some(Self { half, end })
+    }
+}
+
 impl Call {
     pub(super) fn join(
         mailbox: Mailbox,
@@ -72,22 +87,16 @@ impl Call {
         wait: Wait,
         needs_more: bool,
     ) -> Self {
-        let timeout = if let Wait::Until(end) = wait {
-            let now = lock.now();
-            Some((now.checked_add(end.saturating_since(now) / 2).unwrap_or(end), end))
-        } else {
-            None
-        };
-        let (since, seen, reply) = (Epoch::begin(), lock.highest_token(), Mutex::default());
         let caller = Arc::new(Caller {
-            since,
+            timeout: Timeout::of(lock, wait),
+            since: Epoch::begin(),
             lock: Arc::clone(lock),
             mode,
             needs_more,
-            timeout,
-            seen,
-            reply,
+            seen: lock.highest_token(),
+            reply: Mutex::default(),
         });
+
         drop(mailbox.send(Message::Join(Arc::clone(&caller))));
         Self { mailbox, caller, generation: Generation::current() }
     }
@@ -107,11 +116,13 @@ impl Call {
             if self.generation.is_inherited() {
                 return Poll::Ready(None);
             }
+
             let mut reply = locked(&self.caller.reply);
             let found = find(&mut reply);
             if found.is_some() {
                 return Poll::Ready(found);
             }
+
             reply.waker = Some(cx.waker().clone());
             Poll::Pending
         })
@@ -121,61 +132,87 @@ impl Call {
 impl Drop for Call {
     fn drop(&mut self) {
         if self.generation.is_inherited() {
-            return mem::forget(Arc::clone(&self.caller));
+            // The reply belongs to the parent process, so a forked child must never drop it.
+            mem::forget(Arc::clone(&self.caller));
+            return;
         }
+
         let ended = Reply { has_ended: true, ..Reply::default() };
         let reply = mem::replace(&mut *locked(&self.caller.reply), ended);
         if !reply.has_ended {
-            drop(
-                self.mailbox
-                    .send(Message::Leave(Arc::clone(&self.caller), PendingRelease::begin())),
-            );
+            let leave = Message::Leave(Arc::clone(&self.caller), PendingRelease::begin());
+            drop(self.mailbox.send(leave));
         }
     }
 }
 
 impl Caller {
-    /// Ends the wait with the result of `decide`, which is not called if the wait was cancelled.
-    pub(super) fn finish(&self, decide: impl FnOnce() -> Option<Decision>) {
-        self.update(|reply| (reply.decision, reply.has_ended) = (decide(), true));
+    /// Ends the wait with the lease of `driver`, or returns that if the wait was cancelled.
+    pub(super) fn grant(
+        &self,
+        mut driver: Driver,
+        token: Token,
+        is_rushed: bool,
+    ) -> Result<(), Driver> {
+        let Some(reply) = self.pending_reply() else { return Err(driver) };
+        driver.hand_over(&self.lock, self.seen, is_rushed);
+        decide(reply, Ok((driver, token)));
+        Ok(())
     }
 
     pub(super) fn fail(&self, error: AcquireError) {
-        self.finish(|| Some(Err(error)));
+        if let Some(reply) = self.pending_reply() {
+            decide(reply, Err(error));
+        }
     }
 
     /// Has a writer hold off readers.
     pub(super) fn take_turnstile(&self) {
-        self.update(|reply| reply.needs_turnstile = true);
+        if let Some(mut reply) = self.pending_reply() {
+            reply.needs_turnstile = true;
+            unlock_and_wake(reply);
+        }
     }
 
     /// Runs the lock's callback. The mutex ensures that none runs after a cancellation.
     pub(super) fn notify(&self, obstacle: &Obstacle) {
-        let mut reply = locked(&self.reply);
-        // One callback's panic must not keep the others waiting. The panic hook has reported it.
-        drop(catch_unwind(AssertUnwindSafe(|| match obstacle {
-            _ if reply.has_ended => {}
+        let Some(mut reply) = self.pending_reply() else { return };
+        let run_callback = || match obstacle {
             Ok(holder) => {
-                if !mem::replace(&mut reply.was_contended, true) {
+                if !reply.was_contended {
+                    reply.was_contended = true;
                     metrics::contended();
                 }
                 self.lock.notify_contended(*holder);
             }
             Err(error) => self.lock.notify_failure(error),
-        })));
+        };
+        // One callback's panic must not keep the others waiting. The panic hook has reported it.
+        drop(catch_unwind(AssertUnwindSafe(run_callback)));
         drop(reply);
+
         if obstacle.is_ok() && self.mode.is_eager_writer() {
             self.take_turnstile();
         }
     }
 
-    fn update(&self, update: impl FnOnce(&mut Reply)) {
-        let mut reply = locked(&self.reply);
-        if !reply.has_ended {
-            update(&mut reply);
-        }
-        let waker = reply.waker.take();
-        drop(reply);
-        waker.into_iter().for_each(Waker::wake);
+    /// Locks the reply, unless the wait has ended.
+    fn pending_reply(&self) -> Option<MutexGuard<'_, Reply>> {
+        let reply = locked(&self.reply);
+        if reply.has_ended { None } else { Some(reply) }
+    }
+}
+
+fn decide(mut reply: MutexGuard<'_, Reply>, decision: Decision) {
+    reply.decision = Some(decision);
+    reply.has_ended = true;
+    unlock_and_wake(reply);
+}
+
+fn unlock_and_wake(mut reply: MutexGuard<'_, Reply>) {
+    let waker = reply.waker.take();
+    drop(reply);
+    if let Some(waker) = waker {
+        waker.wake();
     }
 }

@@ -3,9 +3,11 @@
 //! Each name that has waiters has a queue on Tenure's thread. It runs one attempt at a time, which
 //! belongs to no caller, and hands the running lease to the first waiter with equal settings (S46).
 
+mod attempt;
 mod caller;
 mod pause;
 mod queue;
+mod slow_link;
 mod task;
 mod waiters;
 
@@ -38,12 +40,11 @@ impl Acquire {
         wait: Wait,
         needs_more: bool,
     ) -> Result<Self, AcquireError> {
-        let can_wait =
-            || wait == Wait::Forever || matches!(wait, Wait::Until(end) if end > lock.now());
-        if mode.uses_local_queue(lock) && can_wait() {
+        if mode.uses_local_queue(lock) && can_wait(lock, wait) {
             let mailbox = task::mailbox().map_err(AcquireError::Failed)?;
             return Ok(Self::Queued(Call::join(mailbox, lock, mode, wait, needs_more)));
         }
+
         Driver::start(lock, wait, Purpose::Lock(mode)).map(Self::Direct)
     }
 
@@ -61,4 +62,8 @@ impl Acquire {
             Self::Direct(driver) => driver.granted().await.map(|token| (driver, token)),
         }
     }
+}
+
+fn can_wait(lock: &LockContext, wait: Wait) -> bool {
+    wait == Wait::Forever || matches!(wait, Wait::Until(end) if end > lock.now())
 }

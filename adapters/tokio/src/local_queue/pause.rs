@@ -1,6 +1,6 @@
 //! When a process that passes a lock among its own waiters leaves it to other processes (L13).
 
-use std::{mem, time::Duration};
+use std::time::Duration;
 
 use tenure_core::LeaseConfig;
 use tokio::time::Instant;
@@ -9,30 +9,47 @@ use tokio::time::Instant;
 pub(super) struct Pause {
     /// Whether the next grant follows a local holder, with no other process in between.
     pub(super) follows_holder: bool,
-    /// Since when every grant has done so, and the settings of the latest.
-    passed: Option<(Instant, LeaseConfig)>,
+    streak: Option<Streak>,
+    /// When the current pause ends.
     pub(super) until: Option<Instant>,
+}
+
+/// Consecutive grants, each of which has followed a local holder.
+#[derive(Clone, Copy)]
+struct Streak {
+    since: Instant,
+    /// The settings of the latest grant.
+    config: LeaseConfig,
 }
 
 impl Pause {
     pub(super) fn granted(&mut self, config: LeaseConfig) {
-        let since = || self.passed.map_or_else(Instant::now, |(since, _)| since);
-        self.passed = mem::take(&mut self.follows_holder).then(|| (since(), config));
+        if self.follows_holder {
+            let since = self.streak.map_or_else(Instant::now, |streak| streak.since);
+            self.streak = Some(Streak { since, config });
+        } else {
+            self.streak = None;
+        }
+
+        self.follows_holder = false;
         self.until = None;
     }
 
-    pub(super) const fn is_counting(&self) -> bool {
-        self.passed.is_some()
+    pub(super) const fn has_streak(&self) -> bool {
+        self.streak.is_some()
     }
 
     /// Returns the length of the pause, if one is due after the holder's release.
     pub(super) fn due(&self) -> Option<Duration> {
-        self.passed.and_then(|(since, config)| config.pause_for_others(since.elapsed()))
+        let streak = self.streak?;
+        streak.config.pause_for_others(streak.since.elapsed())
     }
 
+    /// Begins the pause, if one is due.
     pub(super) fn released(&mut self) {
         if let Some(length) = self.due() {
-            (self.until, self.passed) = (Some(Instant::now() + length), None);
+            self.until = Some(Instant::now() + length);
+            self.streak = None;
         }
     }
 }

@@ -1,13 +1,16 @@
 //! When the queue asks the store, with whose settings, and who gets the grant.
 
-use std::{sync::Arc, task::Context, time::Duration};
+use std::{sync::Arc, task::Context};
 
-use tenure_core::{Token, Wait};
+use tenure_core::Token;
+use tenure_store::StoreError;
 use tokio::time::Instant;
 
 use super::{
+    attempt::{Attempt, AttemptKind},
     caller::Caller,
     pause::Pause,
+    slow_link::SlowLink,
     waiters::{Used, Waiters},
 };
 use crate::{
@@ -17,7 +20,7 @@ use crate::{
         timeout_error,
     },
     context::{Contended, LockContext},
-    driver::{Driver, Purpose},
+    driver::Driver,
     engine::Report,
     error::AcquireError,
     store_call,
@@ -37,19 +40,9 @@ pub(super) struct LocalQueue {
     /// A caller of this process that holds the lock, or is releasing it.
     holder: Option<Holder>,
     pause: Pause,
-    /// The attempt timeout with which a request has timed out, and how long that request had.
-    too_short: Option<(Duration, Duration)>,
+    slow_link: SlowLink,
     /// What is left of [`RUSHED_GRANTS`].
     rushed_grants: u8,
-}
-
-struct Attempt {
-    driver: Driver,
-    /// Whether it asks only once, in case the local holder's lease was broken.
-    is_check: bool,
-    /// Whether it began in place of an earlier waiter, whose requests timed out.
-    overtakes: bool,
-    was_refused: bool,
 }
 
 /// When the queue learned of a local holder, or last checked it with the store.
@@ -67,7 +60,7 @@ impl LocalQueue {
             releases: Releases::of(&lock),
             holder: None,
             pause: Pause::default(),
-            too_short: None,
+            slow_link: SlowLink::default(),
             rushed_grants: 0,
             lock,
         }
@@ -83,31 +76,39 @@ impl LocalQueue {
     /// Removes a waiter. The attempt goes on for as long as any waiter can use its grant.
     pub(super) fn leave(&mut self, id: Epoch) {
         self.waiters.remove(id);
-        self.attempt.take_if(|attempt| self.waiters.receiver(attempt.lock()).is_none());
+
+        if let Some(attempt) = &self.attempt
+            && self.waiters.receiver(attempt.lock()).is_none()
+        {
+            self.cancel_attempt();
+        }
     }
 
-    /// Returns whether the queue can be dropped. Two callers that alternate leave it empty at each grant,
-    /// and must still pause.
+    /// Returns whether the queue can be dropped.
     pub(super) fn is_idle(&self) -> bool {
-        self.waiters.first().is_none() && !(self.holder.is_some() && self.pause.is_counting())
+        // Two callers that alternate leave the queue empty at each grant, and must still pause.
+        let may_owe_pause = self.holder.is_some() && self.pause.has_streak();
+        self.waiters.is_empty() && !may_owe_pause
     }
 
     /// Does what can be done now, and returns when to step again at the latest.
     pub(super) fn step(&mut self, cx: &Context<'_>) -> Option<Instant> {
         let now = Instant::now();
-        while let Some(caller) =
-            self.waiters.first().filter(|_| self.lock.store.is_closed()).cloned()
-        {
-            self.fail(&caller, AcquireError::Failed(store_call::closed()));
+        if self.lock.store.is_closed() {
+            while let Some(caller) = self.waiters.first().cloned() {
+                self.fail(&caller, AcquireError::Failed(store_call::closed()));
+            }
         }
+
         for release in self.releases.take(cx) {
             self.released(release, now);
         }
         self.poll_attempt(cx, now);
         self.find_holder(now);
+
         let is_urgent = self.apply_timeouts(now);
-        let due = self.ask(cx, now, is_urgent);
-        due.into_iter().chain(self.waiters.next_alarm()).min()
+        let next_attempt = self.ask(cx, now, is_urgent);
+        [next_attempt, self.waiters.next_alarm()].into_iter().flatten().min()
     }
 
     fn fail(&mut self, caller: &Caller, error: AcquireError) {
@@ -116,20 +117,36 @@ impl LocalQueue {
         caller.fail(error);
     }
 
+    fn cancel_attempt(&mut self) {
+        self.attempt = None;
+    }
+
+    /// Starts the interval until the next check of the local holder, if there is one.
+    const fn postpone_check(&mut self, now: Instant) {
+        if let Some(holder) = &mut self.holder {
+            holder.checked_at = now;
+        }
+    }
+
     fn released(&mut self, release: Release, now: Instant) {
         // A request that is under way would take the lock during the pause.
-        self.attempt.take_if(|_| self.pause.due().is_some());
+        if self.pause.due().is_some() {
+            self.cancel_attempt();
+        }
+
         match release {
             Release::Begun { was_used } => {
                 if !was_used {
                     self.rushed_grants = RUSHED_GRANTS;
                 }
-                self.holder = self.holder.map(|_| Holder { checked_at: now });
+                self.postpone_check(now);
             }
             Release::Ended => {
                 self.holder = None;
                 self.pause.released();
-                self.attempt.iter().for_each(|attempt| attempt.driver.hint());
+                if let Some(attempt) = &self.attempt {
+                    attempt.driver.hint();
+                }
             }
         }
     }
@@ -137,129 +154,159 @@ impl LocalQueue {
     fn poll_attempt(&mut self, cx: &Context<'_>, now: Instant) {
         let Some(mut attempt) = self.attempt.take() else { return };
         let (reports, decision) = attempt.driver.poll_attempt(cx);
+
         for report in reports {
-            self.apply_report(&mut attempt, report);
+            match report {
+                Report::Replied { took } => self.slow_link.replied(took),
+                Report::TimedOut { after } => self.slow_link.timed_out(attempt.lock(), after),
+                Report::Refused(holder) => self.refused(&mut attempt, holder),
+                Report::Failed { error, is_down } => self.request_failed(&attempt, error, is_down),
+            }
         }
+
         match decision {
             None => self.attempt = Some(attempt),
-            Some(Ok(token)) => {
-                self.pause.granted(attempt.lock().config);
-                self.holder = holders::find(&self.lock).map(|_| Holder { checked_at: now });
-                self.hand_over(attempt.driver, token);
-            }
-            Some(Err(_)) if attempt.is_check => {}
-            Some(Err(error)) => {
-                if let Some(caller) = self.waiters.receiver(attempt.lock()).cloned() {
-                    drop(attempt);
-                    self.fail(&caller, error);
-                }
-            }
+            Some(Ok(token)) => self.granted(attempt, token, now),
+            Some(Err(error)) => self.denied(attempt, error),
         }
     }
 
-    fn apply_report(&mut self, attempt: &mut Attempt, report: Report) {
-        let (obstacle, was_told) = match report {
-            Report::Replied { took } => {
-                self.too_short.take_if(|(_, allowed)| took < *allowed);
-                return;
+    fn refused(&mut self, attempt: &mut Attempt, holder: Contended) {
+        if attempt.kind != AttemptKind::Check {
+            attempt.was_refused = true;
+
+            // Another process has had its turn. One node's answer does not show that.
+            let is_quorum = self.lock.store.nodes().is_some();
+            if !is_quorum {
+                self.pause.follows_holder = false;
             }
-            Report::TimedOut { after } => {
-                let timeout = attempt.lock().config.attempt_timeout();
-                self.too_short = self.too_short.max(Some((timeout, after)));
-                return;
-            }
-            Report::Refused(holder) => {
-                attempt.was_refused = !attempt.is_check;
-                // Another process has had its turn. One node's answer does not show that.
-                self.pause.follows_holder &= attempt.is_check || self.lock.store.nodes().is_some();
-                (Ok(holder), self.waiters.notify_all(Ok(holder)))
-            }
-            Report::Failed { error, is_down } => {
-                let was_told = is_down && self.waiters.notify_all(Err(error.clone()));
-                (Err(error), was_told)
-            }
-        };
-        if let Some(caller) = self.waiters.receiver(attempt.lock()).filter(|_| !was_told) {
-            caller.notify(&obstacle);
+        }
+
+        let all_were_told = self.waiters.notify_all(Ok(holder));
+        if !all_were_told {
+            self.notify_receiver(attempt, &Ok(holder));
+        }
+    }
+
+    fn request_failed(&mut self, attempt: &Attempt, error: StoreError, is_down: bool) {
+        if is_down {
+            self.waiters.notify_all(Err(error));
+        } else {
+            self.notify_receiver(attempt, &Err(error));
+        }
+    }
+
+    fn notify_receiver(&self, attempt: &Attempt, obstacle: &Obstacle) {
+        if let Some(caller) = self.waiters.receiver(attempt.lock()) {
+            caller.notify(obstacle);
+        }
+    }
+
+    fn granted(&mut self, attempt: Attempt, token: Token, now: Instant) {
+        self.pause.granted(attempt.lock().config);
+
+        let is_still_held = holders::find(&self.lock).is_some();
+        self.holder = is_still_held.then_some(Holder { checked_at: now });
+
+        self.hand_over(attempt.driver, token);
+    }
+
+    /// Fails the waiter that would have got the grant, unless the attempt was only meant to ask once.
+    fn denied(&mut self, attempt: Attempt, error: AcquireError) {
+        if attempt.kind != AttemptKind::Wait {
+            return;
+        }
+
+        if let Some(caller) = self.waiters.receiver(attempt.lock()).cloned() {
+            drop(attempt);
+            self.fail(&caller, error);
         }
     }
 
     /// Gives the lease to the first waiter with its settings that has not been cancelled, or releases it.
-    fn hand_over(&mut self, driver: Driver, token: Token) {
+    fn hand_over(&mut self, mut driver: Driver, token: Token) {
         let is_rushed = self.rushed_grants > 0;
-        self.rushed_grants -= u8::from(is_rushed);
-        let receiver = if is_rushed { Waiters::receiver_with_time } else { Waiters::receiver };
-        let mut lease = Some(driver);
-        while let Some(caller) =
-            lease.as_ref().and_then(|it| receiver(&self.waiters, it.view().context())).cloned()
-        {
+        if is_rushed {
+            self.rushed_grants -= 1;
+        }
+
+        loop {
+            let lock = driver.view().context();
+            let receiver = if is_rushed {
+                self.waiters.receiver_with_time(lock)
+            } else {
+                self.waiters.receiver(lock)
+            };
+            let Some(caller) = receiver.cloned() else { return };
+
             self.waiters.remove(caller.since);
-            caller.finish(|| {
-                let mut driver = lease.take()?;
-                driver.hand_over(&caller.lock, caller.seen, is_rushed);
-                Some(Ok((driver, token)))
-            });
+            match caller.grant(driver, token, is_rushed) {
+                Ok(()) => return,
+                Err(unused) => driver = unused,
+            }
         }
     }
 
+    /// Tells the waiters of a holder in this process, which need not have come through the queue.
     fn find_holder(&mut self, now: Instant) {
-        let Some(token) = self.waiters.first().and_then(|_| holders::find(&self.lock)) else {
+        if self.waiters.is_empty() {
             return;
-        };
-        self.holder.get_or_insert(Holder { checked_at: now });
+        }
+        let Some(token) = holders::find(&self.lock) else { return };
+
+        if self.holder.is_none() {
+            self.holder = Some(Holder { checked_at: now });
+        }
         self.pause.follows_holder = true;
+
         self.outcomes.held(Contended { holder: Some(token), remaining: None });
-        if let Some(holder @ Ok(_)) = self.outcomes.obstacle(Epoch::default()) {
-            self.waiters.notify_all(holder);
+        if let Some(Ok(holder)) = self.outcomes.obstacle(Epoch::default()) {
+            self.waiters.notify_all(Ok(holder));
         }
     }
 
     /// Ends the waits that have timed out. Returns whether the queue must ask at once, because a waiter
-    /// has used half of its timeout, and nothing since its call shows that the lock was held (L16).
+    /// has used half of its timeout and still needs an answer.
     fn apply_timeouts(&mut self, now: Instant) -> bool {
         let mut is_urgent = false;
         while let Some((caller, used)) = self.waiters.next_due(now) {
-            let obstacle = self.outcomes.obstacle(caller.since);
-            // The first waiter does not take a local holder's word for it.
-            let doubts = self.holder.is_some()
-                && self.waiters.first().is_some_and(|it| it.since == caller.since);
             match used {
-                Used::Half => is_urgent |= doubts || !matches!(obstacle, Some(Ok(_))),
-                Used::All => self.time_out(&caller, obstacle),
+                Used::Half if self.needs_answer(&caller) => is_urgent = true,
+                Used::Half => {}
+                Used::All => self.time_out(&caller),
             }
         }
         is_urgent
     }
 
+    /// Returns whether the store must be asked before the caller can be told that the lock is busy (L16).
+    fn needs_answer(&self, caller: &Caller) -> bool {
+        let has_met_holder = matches!(self.outcomes.obstacle(caller.since), Some(Ok(_)));
+        // A local holder's lease may have been broken, and the first waiter could then have the lock.
+        let doubts_holder = self.holder.is_some() && self.waiters.is_first(caller);
+        !has_met_holder || doubts_holder
+    }
+
     /// Ends a wait. If it has met no obstacle, the caller is told why its request has no reply.
-    fn time_out(&mut self, caller: &Caller, mut obstacle: Option<Obstacle>) {
+    fn time_out(&mut self, caller: &Caller) {
+        let mut obstacle = self.outcomes.obstacle(caller.since);
         if obstacle.is_none() {
             let held_back = self.outcomes.held_back(caller.since);
             let cause = held_back.unwrap_or_else(|| Err(store_call::timed_out()));
             caller.notify(&cause);
             obstacle = Some(cause);
         }
+
         self.fail(caller, timeout_error(obstacle));
     }
 
     /// Starts an attempt if one is due, and otherwise returns when it will be.
     fn ask(&mut self, cx: &Context<'_>, now: Instant, is_urgent: bool) -> Option<Instant> {
-        // While requests time out, the first waiter that allows them more time takes over.
-        let too_short = self.too_short.map(|(timeout, _)| timeout);
-        let suits = |lock: &LockContext| Some(lock.config.attempt_timeout()) > too_short;
-        let caller = too_short
-            .and_then(|timeout| self.waiters.first_with_more_than(timeout))
-            .or_else(|| self.waiters.first())?;
-        let caller = Arc::clone(caller);
-        let overtakes = self.waiters.first()?.since != caller.since;
-        self.attempt.take_if(|attempt| {
-            let must_yield = if suits(attempt.lock()) {
-                attempt.overtakes && attempt.was_refused
-            } else {
-                suits(&caller.lock)
-            };
-            must_yield && !caller.lock.has_settings_of(attempt.lock())
-        });
+        let caller = Arc::clone(self.next_to_ask()?);
+        if self.must_replace_attempt(&caller) {
+            self.cancel_attempt();
+        }
+
         if let Some(attempt) = &self.attempt {
             if is_urgent {
                 attempt.driver.hint();
@@ -269,33 +316,62 @@ impl LocalQueue {
             }
             return None;
         }
-        let check = self.holder.map(|it| it.checked_at + caller.lock.config.poll_pause().1);
-        if let due @ Some(_) = check.or(self.pause.until).filter(|due| *due > now && !is_urgent) {
-            return due;
+
+        if let Some(due) = self.next_attempt_at(&caller)
+            && due > now
+            && !is_urgent
+        {
+            return Some(due);
         }
-        (self.holder, self.pause.until) = (self.holder.map(|_| Holder { checked_at: now }), None);
-        let wait = if check.is_some() { Wait::Once } else { Wait::Forever };
-        match Driver::start(&caller.lock, wait, Purpose::Attempt(self.outcomes.clone())) {
-            Ok(driver) => {
-                self.attempt = Some(Attempt {
-                    driver,
-                    is_check: check.is_some(),
-                    overtakes,
-                    was_refused: false,
-                });
-                self.poll_attempt(cx, now);
-                None
-            }
-            Err(error) => {
-                self.fail(&caller, error);
-                Some(now)
-            }
+
+        if let Err(error) = self.start_attempt(&caller, now) {
+            self.fail(&caller, error);
+            return Some(now);
+        }
+        self.poll_attempt(cx, now);
+        None
+    }
+
+    /// Returns the waiter whose settings the next attempt has. That is the first, or while requests time
+    /// out, the first that allows them more time.
+    fn next_to_ask(&self) -> Option<&Arc<Caller>> {
+        if let Some(too_short) = self.slow_link.too_short()
+            && let Some(caller) = self.waiters.first_with_more_than(too_short)
+        {
+            return Some(caller);
+        }
+        self.waiters.first()
+    }
+
+    /// Returns whether the running attempt must give way to one with the settings of `next`.
+    fn must_replace_attempt(&self, next: &Caller) -> bool {
+        let Some(attempt) = &self.attempt else { return false };
+        if next.lock.has_settings_of(attempt.lock()) {
+            return false;
+        }
+
+        if self.slow_link.suits(attempt.lock()) {
+            // The store answers again, so the waiter that was overtaken gets its place back.
+            attempt.overtakes && attempt.was_refused
+        } else {
+            self.slow_link.suits(&next.lock)
         }
     }
-}
 
-impl Attempt {
-    fn lock(&self) -> &LockContext {
-        self.driver.view().context()
+    /// Returns when the local holder is to be checked, or else when the pause for others ends.
+    fn next_attempt_at(&self, caller: &Caller) -> Option<Instant> {
+        let Some(holder) = self.holder else { return self.pause.until };
+        let (_, longest_poll_pause) = caller.lock.config.poll_pause();
+        Some(holder.checked_at + longest_poll_pause)
+    }
+
+    fn start_attempt(&mut self, caller: &Caller, now: Instant) -> Result<(), AcquireError> {
+        self.postpone_check(now);
+        self.pause.until = None;
+
+        let kind = if self.holder.is_some() { AttemptKind::Check } else { AttemptKind::Wait };
+        let overtakes = !self.waiters.is_first(caller);
+        self.attempt = Some(Attempt::start(&caller.lock, kind, overtakes, self.outcomes.clone())?);
+        Ok(())
     }
 }

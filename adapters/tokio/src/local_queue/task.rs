@@ -44,18 +44,25 @@ struct Running {
     alarm: Option<Pin<Box<Sleep>>>,
 }
 
-struct QueueWaker(Mailbox, Key);
+struct QueueWaker {
+    mailbox: Mailbox,
+    key: Key,
+}
 
 /// Returns the task's mailbox, and starts the task if necessary.
 pub(super) fn mailbox() -> Result<Mailbox, StoreError> {
     /// Only simulations have more than one runtime.
     static MAILBOXES: PerProcess<Mutex<Vec<(Id, Mailbox)>>> = PerProcess::new();
-    let (runtime, mut all) = (thread::runtime()?, locked(MAILBOXES.get()));
+
+    let runtime = thread::runtime()?;
+    let mut all = locked(MAILBOXES.get());
     if let Some((_, mailbox)) = all.iter().find(|(id, _)| *id == runtime.id()) {
         return Ok(mailbox.clone());
     }
+
     let (mailbox, messages) = unbounded_channel();
     runtime.spawn(unconstrained(serve(mailbox.clone(), messages)));
+
     all.retain(|(_, mailbox)| !mailbox.is_closed());
     all.push((runtime.id(), mailbox.clone()));
     Ok(mailbox)
@@ -69,13 +76,15 @@ pub(crate) fn wake_all() {
 }
 
 async fn serve(mailbox: Mailbox, mut messages: UnboundedReceiver<Message>) {
-    let (mut queues, mut batch) = (HashMap::default(), Vec::new());
+    let mut queues = HashMap::default();
+    let mut batch = Vec::new();
     loop {
         messages.recv_many(&mut batch, MESSAGES_PER_TURN).await;
         for message in batch.drain(..) {
             // One queue's panic must not end the others. The panic hook has reported it.
             drop(catch_unwind(AssertUnwindSafe(|| handle(&mut queues, &mailbox, message))));
         }
+
         if queues.is_empty() {
             queues.shrink_to(MESSAGES_PER_TURN);
         }
@@ -91,40 +100,60 @@ fn handle(queues: &mut HashMap<Key, Box<Running>>, mailbox: &Mailbox, message: M
             Key::new(&caller.lock, Access::Exclusive)
         }
         Message::Wake(key) => key.clone(),
-        Message::WakeAll => return queues.values().for_each(|it| it.waker.wake_by_ref()),
+        Message::WakeAll => {
+            for running in queues.values() {
+                running.waker.wake_by_ref();
+            }
+            return;
+        }
     };
+
     let mut entry = match (queues.entry(key), &message) {
         (Entry::Occupied(entry), _) => entry,
         (Entry::Vacant(entry), Message::Join(caller)) => {
-            let waker = Arc::new(QueueWaker(mailbox.clone(), entry.key().clone())).into();
+            let waker = QueueWaker { mailbox: mailbox.clone(), key: entry.key().clone() };
+            let waker = Waker::from(Arc::new(waker));
             let queue = LocalQueue::new(Arc::clone(&caller.lock));
             entry.insert_entry(Box::new(Running { queue, waker, alarm: None }))
         }
         (Entry::Vacant(_), _) => return,
     };
-    let Running { queue, waker, alarm } = &mut **entry.get_mut();
-    let cx = &mut Context::from_waker(waker);
-    let due = catch_unwind(AssertUnwindSafe(|| {
+
+    let running = entry.get_mut();
+    let stepped = catch_unwind(AssertUnwindSafe(|| running.step(message)));
+    let due = stepped.unwrap_or_else(|_panic| Some(Instant::now() + RETRY));
+
+    if running.queue.is_idle() {
+        entry.remove();
+    } else if let Some(due) = due {
+        running.set_alarm(due);
+    }
+}
+
+impl Running {
+    /// Applies the message, and returns when to step again at the latest.
+    fn step(&mut self, message: Message) -> Option<Instant> {
         match message {
-            Message::Join(caller) => queue.join(caller),
-            Message::Leave(caller, _delays_exit) => queue.leave(caller.since),
+            Message::Join(caller) => self.queue.join(caller),
+            Message::Leave(caller, _delays_exit) => self.queue.leave(caller.since),
             Message::Wake(_) | Message::WakeAll => {}
         }
-        queue.step(cx)
-    }));
-    if queue.is_idle() {
-        entry.remove();
-    } else if let Some(due) = due.unwrap_or_else(|_| Some(Instant::now() + RETRY)) {
-        let alarm = alarm.get_or_insert_with(|| Box::pin(sleep_until(due)));
+        self.queue.step(&Context::from_waker(&self.waker))
+    }
+
+    fn set_alarm(&mut self, due: Instant) {
+        let alarm = self.alarm.get_or_insert_with(|| Box::pin(sleep_until(due)));
         alarm.as_mut().reset(due);
-        if alarm.as_mut().poll(cx).is_ready() {
-            waker.wake_by_ref();
+
+        let has_passed = alarm.as_mut().poll(&mut Context::from_waker(&self.waker)).is_ready();
+        if has_passed {
+            self.waker.wake_by_ref();
         }
     }
 }
 
 impl Wake for QueueWaker {
     fn wake(self: Arc<Self>) {
-        drop(self.0.send(Message::Wake(self.1.clone())));
+        drop(self.mailbox.send(Message::Wake(self.key.clone())));
     }
 }

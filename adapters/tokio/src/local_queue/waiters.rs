@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    mem,
     sync::Arc,
     time::Duration,
 };
@@ -19,8 +18,8 @@ use crate::{
 #[derive(Default)]
 pub(super) struct Waiters {
     by_call: BTreeMap<Epoch, LocalWaiter>,
-    /// Whether each writer was told to hold off readers.
-    writers: BTreeMap<Epoch, bool>,
+    writers: BTreeSet<Epoch>,
+    /// When to look at the timeout of each waiter that has one.
     alarms: BTreeSet<(Instant, Epoch)>,
     /// No waiter has a longer attempt timeout.
     longest_timeout: Duration,
@@ -32,6 +31,8 @@ struct LocalWaiter {
     caller: Arc<Caller>,
     alarm: Option<Instant>,
     is_past_half: bool,
+    /// Whether it is a writer that was told to take the turnstile.
+    holds_off_readers: bool,
 }
 
 /// How much of its timeout a waiter has used.
@@ -42,24 +43,44 @@ pub(super) enum Used {
 
 impl Waiters {
     pub(super) fn add(&mut self, caller: Arc<Caller>) {
-        self.obstacle.iter().for_each(|obstacle| caller.notify(obstacle));
-        let (id, alarm) = (caller.since, caller.timeout.map(|_| Instant::now()));
-        self.alarms.extend(alarm.map(|alarm| (alarm, id)));
-        self.writers.extend((caller.mode != Mode::Plain).then_some((id, false)));
+        if let Some(obstacle) = &self.obstacle {
+            caller.notify(obstacle);
+        }
+
+        let id = caller.since;
+        if caller.mode != Mode::Plain {
+            self.writers.insert(id);
+        }
         self.longest_timeout = self.longest_timeout.max(caller.lock.config.attempt_timeout());
-        self.by_call.insert(id, LocalWaiter { caller, alarm, is_past_half: false });
+
+        // The first alarm is due at once. `next_due` then reads the lock's own clock, and sets the next.
+        let alarm = caller.timeout.is_some().then(Instant::now);
+        if let Some(alarm) = alarm {
+            self.alarms.insert((alarm, id));
+        }
+
+        let waiter = LocalWaiter { caller, alarm, is_past_half: false, holds_off_readers: false };
+        self.by_call.insert(id, waiter);
     }
 
     pub(super) fn remove(&mut self, id: Epoch) {
-        if let Some(LocalWaiter { alarm: Some(alarm), .. }) = self.by_call.remove(&id) {
+        let Some(waiter) = self.by_call.remove(&id) else { return };
+        if let Some(alarm) = waiter.alarm {
             self.alarms.remove(&(alarm, id));
         }
         self.writers.remove(&id);
-        self.obstacle.take_if(|_| self.by_call.is_empty());
+
+        if self.is_empty() {
+            self.obstacle = None;
+        }
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<Caller>> {
-        self.by_call.values().map(|waiter| &waiter.caller)
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_call.is_empty()
+    }
+
+    pub(super) fn is_first(&self, caller: &Caller) -> bool {
+        self.first().is_some_and(|first| first.since == caller.since)
     }
 
     pub(super) fn first(&self) -> Option<&Arc<Caller>> {
@@ -68,8 +89,10 @@ impl Waiters {
 
     /// Returns the first waiter whose attempt timeout is longer than `timeout`.
     pub(super) fn first_with_more_than(&self, timeout: Duration) -> Option<&Arc<Caller>> {
-        let mut callers = self.iter().take_while(|_| self.longest_timeout > timeout);
-        callers.find(|caller| caller.lock.config.attempt_timeout() > timeout)
+        if self.longest_timeout <= timeout {
+            return None;
+        }
+        self.iter().find(|caller| caller.lock.config.attempt_timeout() > timeout)
     }
 
     /// Returns the waiter that a lease with the settings of `lock` goes to.
@@ -80,25 +103,37 @@ impl Waiters {
     /// Like [`receiver`](Self::receiver), but passes over the multi-locks that have used half of their
     /// timeouts. Under overload, the first one never has time left for its other members (L15).
     pub(super) fn receiver_with_time(&self, lock: &LockContext) -> Option<&Arc<Caller>> {
-        let has_time = |it: &&LocalWaiter| !(it.caller.needs_more && it.is_past_half);
-        let mut callers = self.by_call.values().filter(has_time).map(|waiter| &waiter.caller);
-        callers.find(|caller| caller.lock.has_settings_of(lock)).or_else(|| self.receiver(lock))
+        for LocalWaiter { caller, is_past_half, .. } in self.by_call.values() {
+            let is_late = caller.needs_more && *is_past_half;
+            if !is_late && caller.lock.has_settings_of(lock) {
+                return Some(caller);
+            }
+        }
+        self.receiver(lock)
     }
 
     /// Tells all waiters of each failure, and of the first of many holders. Returns whether it did.
     pub(super) fn notify_all(&mut self, obstacle: Obstacle) -> bool {
-        let is_new = obstacle.is_err() || !matches!(self.obstacle, Some(Ok(_)));
-        self.iter().take_while(|_| is_new).for_each(|caller| caller.notify(&obstacle));
+        let knows_of_holder = matches!(self.obstacle, Some(Ok(_)));
+        let is_new = obstacle.is_err() || !knows_of_holder;
+        if is_new {
+            for caller in self.iter() {
+                caller.notify(&obstacle);
+            }
+        }
+
         self.obstacle = Some(obstacle);
         is_new
     }
 
     /// Has the first writer hold off readers, which serves the lazy writers behind it too (L10).
     pub(super) fn hold_off_readers(&mut self) {
-        if let Some((id, was_told)) = self.writers.iter_mut().next()
-            && !mem::replace(was_told, true)
+        if let Some(id) = self.writers.first()
+            && let Some(writer) = self.by_call.get_mut(id)
+            && !writer.holds_off_readers
         {
-            self.by_call[id].caller.take_turnstile();
+            writer.holds_off_readers = true;
+            writer.caller.take_turnstile();
         }
     }
 
@@ -108,19 +143,32 @@ impl Waiters {
 
     /// Returns a waiter that has reached the middle of its timeout, or one that must be removed.
     pub(super) fn next_due(&mut self, now: Instant) -> Option<(Arc<Caller>, Used)> {
-        loop {
-            let &(_, id) = self.alarms.first().filter(|(alarm, _)| *alarm <= now)?;
-            let LocalWaiter { caller, alarm, is_past_half } = self.by_call.get_mut(&id)?;
-            let ((half, end), time) = (caller.timeout?, caller.lock.now());
-            if time >= end {
-                return Some((Arc::clone(caller), Used::All));
+        while let Some(&(alarm, id)) = self.alarms.first()
+            && alarm <= now
+        {
+            let waiter = self.by_call.get_mut(&id)?;
+            let timeout = waiter.caller.timeout?;
+            let lock_time = waiter.caller.lock.now();
+            if lock_time >= timeout.end {
+                return Some((Arc::clone(&waiter.caller), Used::All));
             }
-            let delay = if time < half { half } else { end }.saturating_since(time);
+
+            let is_past_half = lock_time >= timeout.half;
+            let next_event = if is_past_half { timeout.end } else { timeout.half };
+            let next_alarm = now + next_event.saturating_since(lock_time).min(MAX_SLEEP);
             self.alarms.pop_first();
-            self.alarms.insert((*alarm.insert(now + delay.min(MAX_SLEEP)), id));
-            if time >= half && !mem::replace(is_past_half, true) {
-                return Some((Arc::clone(caller), Used::Half));
+            self.alarms.insert((next_alarm, id));
+            waiter.alarm = Some(next_alarm);
+
+            if is_past_half && !waiter.is_past_half {
+                waiter.is_past_half = true;
+                return Some((Arc::clone(&waiter.caller), Used::Half));
             }
         }
+        None
+    }
+
+    fn iter(&self) -> impl Iterator<Item = &Arc<Caller>> {
+        self.by_call.values().map(|waiter| &waiter.caller)
     }
 }

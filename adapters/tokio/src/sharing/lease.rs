@@ -80,7 +80,8 @@ pub(crate) fn derived_name(name: &LockName, role: Role) -> LockName {
 
 /// Returns a lock that only orders the waiters of `lock`. It has a short TTL and no time limit.
 pub(super) fn for_ordering(lock: &LockContext, role: Role, options: Options) -> LockContext {
-    let (name, options) = (derived_name(&lock.name, role), Options { time_limit: None, ..options });
+    let name = derived_name(&lock.name, role);
+    let options = Options { time_limit: None, ..options };
     let mut ordering = lock.derive(Arc::clone(&lock.store), name, options);
     ordering.config = lock.config.for_waiter(lock.store.profile().terms.0);
     ordering

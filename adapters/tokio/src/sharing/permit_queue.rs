@@ -7,14 +7,16 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
-    task::Waker,
     time::Duration,
 };
 
 use futures_util::future::poll_immediate;
 use tenure_core::{Access, Wait};
 use tenure_support::locked;
-use tokio::{sync::Semaphore, time::timeout};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::timeout,
+};
 
 use super::lease;
 use crate::{
@@ -53,7 +55,7 @@ struct State {
 /// A caller's admission. Dropping it admits the next caller.
 pub(super) struct Place {
     queue: Arc<Registered<Queue>>,
-    /// A caller that cannot wait is admitted beyond the limit.
+    /// Whether it counts towards the limit. A caller that cannot wait is admitted beyond that.
     counted: bool,
     waited: AtomicBool,
     outcomes: Outcomes,
@@ -81,26 +83,20 @@ impl PermitQueue {
         wait: Wait,
     ) -> Result<Place, AcquireError> {
         let queue = self.open();
-        let counted = queue.places.try_acquire().map(|place| place.forget()).is_ok();
-        let waits = !counted && lease::time_left(lock, wait) != Some(Duration::ZERO);
-        let (waited, outcomes, since) = (waits.into(), Outcomes::of(lock), Epoch::begin());
-        let slot = Mutex::new(None);
-        let mut place = Place { queue, counted, waited, outcomes, since, granted: false, slot };
-        if waits {
-            // Joins the queue before it reports the wait, so that no later caller overtakes it.
-            let mut turn = pin!(place.queue.places.acquire());
-            let admitted = poll_immediate(&mut turn).await;
-            // Nobody asks the store while all places have grants, so an old failure would stay.
-            if locked(&place.queue.state).ungranted == 0 {
-                place.found_busy();
-            }
-            place.outcomes.queued();
-            lock.notify_contended(Contended::default());
-            let admitted = match admitted {
-                Some(admitted) => admitted,
-                None => place.within(lock, wait, turn).await?,
-            };
-            place.counted = admitted.map(|place| place.forget()).is_ok();
+        let counted = queue.places.try_acquire().map(SemaphorePermit::forget).is_ok();
+        let must_wait = !counted && lease::time_left(lock, wait) != Some(Duration::ZERO);
+        let mut place = Place {
+            queue,
+            counted,
+            waited: AtomicBool::new(must_wait),
+            outcomes: Outcomes::of(lock),
+            since: Epoch::begin(),
+            granted: false,
+            slot: Mutex::new(None),
+        };
+
+        if must_wait {
+            place.wait_for_admission(lock, wait).await?;
         }
         Ok(place)
     }
@@ -162,8 +158,10 @@ impl Place {
         let mut state = locked(&self.queue.state);
         let mut chosen = locked(&self.slot);
         state.users.resize(limit as usize, 0);
+
         let first = chosen.or(state.freed).unwrap_or(preferred);
         state.move_user(&mut chosen, None);
+
         let mut slots = (first..limit).chain(0..first);
         let slot = slots.find(|slot| state.users[*slot as usize] == 0).unwrap_or(first);
         state.move_user(&mut chosen, Some(slot));
@@ -174,11 +172,46 @@ impl Place {
     pub(super) fn keep_for(mut self, guard: &Guard, slot: Option<u32>) {
         let mut state = locked(&self.queue.state);
         state.move_user(&mut locked(&self.slot), slot);
-        state.ungranted -= u32::from(self.counted);
+        if self.counted {
+            state.ungranted -= 1;
+        }
         drop(state);
+
         self.granted = true;
         self.outcomes.shared();
         guard.view().keep_until_end(Box::new(self));
+    }
+
+    async fn wait_for_admission(
+        &mut self,
+        lock: &LockContext,
+        wait: Wait,
+    ) -> Result<(), AcquireError> {
+        // Joins the queue before it reports the wait, so that no later caller overtakes it.
+        let mut turn = pin!(self.queue.places.acquire());
+        let admitted = poll_immediate(&mut turn).await;
+
+        // Nobody asks the store while all places have grants, so an old failure would stay.
+        if locked(&self.queue.state).ungranted == 0 {
+            self.found_busy();
+        }
+        self.report_wait(lock);
+
+        let admitted = match admitted {
+            Some(admitted) => admitted,
+            None => self.within(lock, wait, turn).await?,
+        };
+        if let Ok(permit) = admitted {
+            permit.forget();
+            self.counted = true;
+        }
+        Ok(())
+    }
+
+    /// Reports that the caller waits behind others of its process.
+    fn report_wait(&self, lock: &LockContext) {
+        self.outcomes.queued();
+        lock.notify_contended(Contended::default());
     }
 }
 
@@ -187,23 +220,25 @@ impl Wanting<'_> {
     pub(super) async fn turn(&self, lock: &LockContext) {
         poll_fn(|cx| {
             let turn = locked(&self.place.queue.state).window.poll_turn(self.id, cx);
-            if turn.is_pending() && !self.place.waited.swap(true, Ordering::Relaxed) {
-                self.place.outcomes.queued();
-                lock.notify_contended(Contended::default());
+            if turn.is_pending() && !self.place.waited() {
+                self.place.waited.store(true, Ordering::Relaxed);
+                self.place.report_wait(lock);
             }
             turn
         })
         .await;
     }
 
-    /// Records whether the caller got a slot without waiting. Returns whether it is done with asking:
-    /// it has one, or it is the one who now waits at the store.
-    pub(super) fn asked(&self, granted: bool) -> bool {
+    /// Records that the caller got a slot without waiting.
+    pub(super) fn granted(&self) {
+        locked(&self.place.queue.state).window.grant(false);
+    }
+
+    /// Records that the caller got no slot. Returns whether it is the first, who now waits at the store.
+    pub(super) fn refused(&self) -> bool {
         let window = &mut locked(&self.place.queue.state).window;
-        if granted {
-            window.grant(false);
-        }
-        granted || window.refuse(self.id)
+        window.refuse();
+        window.is_first(self.id)
     }
 
     /// Runs the first caller's wait at the store.
@@ -211,7 +246,9 @@ impl Wanting<'_> {
         &self,
         wait: impl Future<Output = Result<T, AcquireError>>,
     ) -> Result<T, AcquireError> {
-        wait.await.inspect(|_| locked(&self.place.queue.state).window.grant(true))
+        let granted = wait.await?;
+        locked(&self.place.queue.state).window.grant(true);
+        Ok(granted)
     }
 }
 
@@ -219,7 +256,9 @@ impl Drop for Wanting<'_> {
     fn drop(&mut self) {
         if !self.place.queue.generation.is_inherited() {
             let next = locked(&self.place.queue.state).window.leave(self.id);
-            next.into_iter().for_each(Waker::wake);
+            for waker in next {
+                waker.wake();
+            }
         }
     }
 }
@@ -241,15 +280,24 @@ impl Drop for Place {
         if self.queue.generation.is_inherited() {
             return;
         }
+
         let mut state = locked(&self.queue.state);
         let mut next = Vec::new();
         if self.granted {
-            (state.freed, next) = (*locked(&self.slot), state.window.free());
-            state.ungranted += u32::from(self.counted);
+            state.freed = *locked(&self.slot);
+            next = state.window.free();
+            if self.counted {
+                state.ungranted += 1;
+            }
         }
         state.move_user(&mut locked(&self.slot), None);
         drop(state);
-        next.into_iter().for_each(Waker::wake);
-        self.queue.places.add_permits(self.counted.into());
+
+        for waker in next {
+            waker.wake();
+        }
+        if self.counted {
+            self.queue.places.add_permits(1);
+        }
     }
 }

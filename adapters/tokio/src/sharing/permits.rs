@@ -15,7 +15,7 @@ use super::{
     holding::Part,
     lease,
     permit_queue::{PermitQueue, Place},
-    slots::{Found, Slots},
+    slots::{Found, HeldSlot, Slots},
     whole_permit::WholePermits,
 };
 use crate::{
@@ -69,6 +69,7 @@ impl Permits {
         };
         let place = self.queue.enter(&self.lock, wait).await?;
         let first = place.choose_slot(self.plan.limit, preferred);
+
         let can_wait = !self.cannot_wait(wait);
         // Boxed, so that those who wait in the local queue stay small.
         let part = Box::pin(self.ask_store(&place, first, wait)).await.map_err(|error| {
@@ -76,6 +77,7 @@ impl Permits {
             // What a slot or the queue says about its holder is not about the semaphore.
             if matches!(error, AcquireError::Busy(_)) { lease::busy() } else { error }
         })?;
+
         self.last.store(part.slot().unwrap_or(NO_SLOT), Ordering::Relaxed);
         place.keep_for(part.guard(), part.slot());
         Ok(part)
@@ -90,7 +92,8 @@ impl Permits {
                 result => return result,
             }
         }
-        let (number, guard) = Box::pin(self.acquire_slot(place, first, wait)).await?;
+
+        let HeldSlot { number, guard } = Box::pin(self.acquire_slot(place, first, wait)).await?;
         Ok(Part::Slot(number, guard))
     }
 
@@ -104,18 +107,25 @@ impl Permits {
         if self.cannot_wait(wait) {
             return whole.try_once(first).await;
         }
+
         let wanting = place.want_slot();
         let acquire = async {
             loop {
                 wanting.turn(&self.lock).await;
-                let permit = whole.arrive(first).await;
-                match permit {
-                    Err(AcquireError::Failed(ref error)) if is_permanent(error) => {
-                        return permit;
+                match whole.arrive(first).await {
+                    Ok(permit) => {
+                        wanting.granted();
+                        return Ok(permit);
                     }
-                    _ if !wanting.asked(permit.is_ok()) => {}
-                    Ok(_) => return permit,
-                    Err(_) => return wanting.wait(whole.wait(first)).await,
+                    Err(AcquireError::Failed(error)) if is_permanent(&error) => {
+                        return Err(AcquireError::Failed(error));
+                    }
+                    Err(_) => {}
+                }
+
+                let is_first = wanting.refused();
+                if is_first {
+                    return wanting.wait(whole.wait(first)).await;
                 }
             }
         };
@@ -127,9 +137,11 @@ impl Permits {
         if self.cannot_wait(wait) {
             return slots.try_once(first).await;
         }
+
         let wanting = place.want_slot();
         loop {
             place.within(&self.lock, wait, wanting.turn(&self.lock)).await?;
+
             // A local caller that waited for any slot may have been granted the one chosen before.
             let first = place.choose_slot(self.plan.limit, first);
             let arrival = if place.waited() || slots.has_short_entries() {
@@ -137,11 +149,14 @@ impl Permits {
             } else {
                 self.plan.arrival
             };
-            match slots.arrive(arrival, place, first, wait).await {
-                Some(Err(error)) => return Err(error),
-                ref found if !wanting.asked(found.is_some()) => {}
-                Some(found) => return found,
-                None => return wanting.wait(slots.wait_in_queue(first, wait)).await,
+            if let Some(found) = slots.arrive(arrival, place, first, wait).await? {
+                wanting.granted();
+                return Ok(found);
+            }
+
+            let is_first = wanting.refused();
+            if is_first {
+                return wanting.wait(slots.wait_in_queue(first, wait)).await;
             }
         }
     }

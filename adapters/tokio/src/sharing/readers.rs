@@ -1,3 +1,5 @@
+//! How a shared hold is acquired.
+
 #[cfg(unix)]
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
@@ -23,18 +25,25 @@ pub(super) fn shared(
     lock: &LockContext,
     behind_turnstile: bool,
 ) -> Option<Result<Arc<LockContext>, LockError>> {
-    let view = lock.store.shared().filter(|_| lock.store.guarantees().sharing != Sharing::None)?;
+    let view = lock.store.shared()?;
+    if lock.store.guarantees().sharing == Sharing::None {
+        return None;
+    }
+
     let profile = view.profile();
+    let config = match lease::reconfigured(&lock.config, profile, profile.waiting) {
+        Ok(config) => config,
+        Err(error) => return Some(Err(error)),
+    };
+
     let turnstile = behind_turnstile.then(|| lease::derived_name(&lock.name, Role::Turnstile));
     let store = Arc::new(Readers { store: Arc::clone(&lock.store), view, turnstile });
     let mut shared = lock.derive(store, lock.name.clone(), lock.options());
+    shared.config = config;
     if let Some(token) = lock.highest_token() {
         shared.remember(token);
     }
-    Some(lease::reconfigured(&lock.config, profile, profile.waiting).map(|config| {
-        shared.config = config;
-        Arc::new(shared)
-    }))
+    Some(Ok(Arc::new(shared)))
 }
 
 /// Returns the queue for the readers of `lock`, if the store limits their number.
@@ -51,16 +60,19 @@ pub(super) async fn acquire(
     wait: Wait,
 ) -> Result<Guard, AcquireError> {
     let place = queue.enter(lock, wait).await?;
+
     let guard = if place.waited() {
         let acquire = async {
             // Readers have no queue in the store, so this is the turn of other processes (L13).
-            sleep(lock.config.poll_pause().0).await;
+            let (shortest_poll_pause, _) = lock.config.poll_pause();
+            sleep(shortest_poll_pause).await;
             lease::acquire(shared, Wait::Forever).await
         };
         place.within(lock, wait, acquire).await??
     } else {
         lease::acquire(shared, wait).await?
     };
+
     place.keep_for(&guard, None);
     Ok(guard)
 }
@@ -88,6 +100,7 @@ impl Store for Readers {
         let (Some(turnstile), RequestKind::Acquire { .. }) = (&self.turnstile, call.request) else {
             return self.view.execute(call);
         };
+
         Box::pin(async move {
             match lease::is_taken(&*self.store, turnstile).await {
                 Ok(true) => Ok(Reply::Busy { retry_after: None, holder: None }.into()),

@@ -1,3 +1,5 @@
+//! A permit's slot as an ordinary lock, on stores that cannot take a whole permit in one request.
+
 use std::{
     future::poll_fn,
     sync::{
@@ -38,30 +40,40 @@ pub(super) struct Slots {
     queue: Arc<LockContext>,
 }
 
-type Slot = (u32, Arc<LockContext>);
+struct Slot {
+    number: u32,
+    lock: Arc<LockContext>,
+}
 
-pub(super) type Found = Result<(u32, Guard), AcquireError>;
+pub(super) struct HeldSlot {
+    pub(super) number: u32,
+    pub(super) guard: Guard,
+}
+
+pub(super) type Found = Result<HeldSlot, AcquireError>;
 
 impl Slots {
     pub(super) fn new(lock: &Arc<LockContext>, plan: SlotPlan, config: LeaseConfig) -> Self {
         let options =
             Options { on_contended: None, parent: Some(Arc::clone(lock)), ..lock.options() };
-        let derive = |role, options| {
-            lock.derive(Arc::clone(&lock.store), lease::derived_name(&lock.name, role), options)
-        };
+
         let slot = |number| {
-            let mut slot = derive(Role::Slot(number), options.clone());
+            let name = lease::derived_name(&lock.name, Role::Slot(number));
+            let mut slot = lock.derive(Arc::clone(&lock.store), name, options.clone());
             slot.config = config;
-            (number, Arc::new(slot))
+            Slot { number, lock: Arc::new(slot) }
         };
-        let short = config.for_slot_wait(lock.store.profile().terms.0).map(|config| {
+
+        let (shortest_ttl, _) = lock.store.profile().terms;
+        let short = config.for_slot_wait(shortest_ttl).map(|config| {
             let entry = |number| {
                 let mut entry = lease::for_ordering(lock, Role::Slot(number), options.clone());
                 entry.config = config;
-                (number, Arc::new(entry))
+                Slot { number, lock: Arc::new(entry) }
             };
             (0..plan.limit).map(entry).collect()
         });
+
         Self {
             lock: Arc::clone(lock),
             slots: (0..plan.limit).map(slot).collect(),
@@ -88,10 +100,11 @@ impl Slots {
         place: &Place,
         first: u32,
         wait: Wait,
-    ) -> Option<Found> {
+    ) -> Result<Option<HeldSlot>, AcquireError> {
         if arrival == Arrival::WaitBriefly {
-            return self.wait_briefly(first, wait).await;
+            return self.wait_briefly(first, wait).await.transpose();
         }
+
         let arrive = async {
             if arrival == Arrival::InspectQueue && self.is_queue_taken().await {
                 place.found_busy();
@@ -99,11 +112,10 @@ impl Slots {
             }
             self.try_each(first).await
         };
-        match place.within(&self.lock, wait, arrive).await {
-            // The queue's machine retries after a failure, or reports it if it is permanent.
-            Ok(found) => self.notify_if_busy(found).ok().map(Ok),
-            Err(timed_out) => Some(Err(timed_out)),
-        }
+        let found = place.within(&self.lock, wait, arrive).await?;
+
+        // The queue's machine retries after a failure, or reports it if it is permanent.
+        Ok(self.notify_if_busy(found).ok())
     }
 
     fn notify_if_busy(&self, found: Found) -> Found {
@@ -116,26 +128,35 @@ impl Slots {
     /// Asks for one slot after another, and goes on waiting for those that are taken. Returns `None`
     /// a moment after all have refused. This spares a short wait the requests of the queue.
     async fn wait_briefly(&self, first: u32, wait: Wait) -> Option<Found> {
-        let (answered, full) = (&AtomicU32::new(0), &Notify::new());
+        let answered = &AtomicU32::new(0);
+        let full = &Notify::new();
         let mut waits = Vec::new();
-        for (number, slot) in starting_at(&self.slots, first) {
+        for slot in starting_at(&self.slots, first) {
             waits.push(Box::pin(async move {
-                let driver = Driver::start(slot, wait, Purpose::Part)?;
+                let driver = Driver::start(&slot.lock, wait, Purpose::Part)?;
                 driver.answered().await;
-                if answered.fetch_add(1, Ordering::Relaxed) + 1 == self.plan.limit {
+
+                let answers = answered.fetch_add(1, Ordering::Relaxed) + 1;
+                if answers == self.plan.limit {
                     full.notify_one();
                 }
+
                 let token = driver.granted().await?;
-                Ok((*number, Guard::new(driver, token)))
+                Ok(HeldSlot { number: slot.number, guard: Guard::new(driver, token) })
             }));
         }
+
         let any = poll_fn(|cx| {
-            (0..)
-                .zip(&mut waits)
-                .take_while(|(position, _)| *position <= answered.load(Ordering::Relaxed))
-                .map(|(_, waiting)| waiting.as_mut().poll(cx))
-                .find(Poll::is_ready)
-                .unwrap_or(Poll::Pending)
+            for (position, waiting) in (0..).zip(&mut waits) {
+                // A slot is asked for only once all before it have answered.
+                if position > answered.load(Ordering::Relaxed) {
+                    break;
+                }
+                if let Poll::Ready(found) = waiting.as_mut().poll(cx) {
+                    return Poll::Ready(found);
+                }
+            }
+            Poll::Pending
         });
         let moment = async {
             full.notified().await;
@@ -155,10 +176,10 @@ impl Slots {
     }
 
     async fn try_each(&self, first: u32) -> Found {
-        for (number, slot) in starting_at(&self.slots, first) {
-            match lease::acquire(slot, Wait::Once).await {
+        for slot in starting_at(&self.slots, first) {
+            match slot.acquire(Wait::Once).await {
                 Err(AcquireError::Busy(_)) => {}
-                result => return result.map(|guard| (*number, guard)),
+                result => return result,
             }
         }
         Err(busy())
@@ -173,6 +194,7 @@ impl Slots {
                 turn = lease::acquire(&self.queue, wait) => turn?,
                 found = self.try_now_and_then(first) => return Ok(found),
             };
+
             let lost = async {
                 // So that an operator can see who is in the way.
                 identify(turn.view()).await;
@@ -183,6 +205,7 @@ impl Slots {
                 found = self.wait_for_slot(first, wait) => found?,
                 _ = lost => continue,
             };
+
             // Awaited, or the next caller of this process would find the queue taken and join it too.
             let _ = timeout(self.queue.config.attempt_timeout(), turn.clean_up()).await;
             return Ok(found);
@@ -197,11 +220,12 @@ impl Slots {
         {
             return Ok(found);
         }
+
         if let Some(short) = &self.short {
-            let (number, entry) = self.wait_for_any(short, first, wait).await?;
+            let entry = self.wait_for_any(short, first, wait).await?;
             let exchange = async {
-                let _ = timeout(self.lock.config.attempt_timeout(), entry.clean_up()).await;
-                self.try_each(number).await
+                let _ = timeout(self.lock.config.attempt_timeout(), entry.guard.clean_up()).await;
+                self.try_each(entry.number).await
             };
             match timeout(time_left(), exchange).await {
                 Ok(Ok(found)) => return Ok(found),
@@ -210,26 +234,36 @@ impl Slots {
                 Ok(Err(_)) => {}
             }
         }
+
         self.wait_for_any(&self.slots, first, wait).await
     }
 
     /// Waits for all `slots` at once, each in the store's own way, so any release wakes the caller.
     async fn wait_for_any(&self, slots: &[Slot], first: u32, wait: Wait) -> Found {
         let mut waits = Vec::new();
-        for (number, slot) in starting_at(slots, first) {
-            waits.push(Box::pin(async move { Ok((*number, lease::acquire(slot, wait).await?)) }));
+        for slot in starting_at(slots, first) {
+            waits.push(Box::pin(slot.acquire(wait)));
         }
-        select_all(waits).await.0
+
+        let (found, ..) = select_all(waits).await;
+        found
     }
 
     /// Tries the slots once in each TTL. A suspended waiter keeps the queue if it is a session lock.
-    async fn try_now_and_then(&self, first: u32) -> (u32, Guard) {
+    async fn try_now_and_then(&self, first: u32) -> HeldSlot {
         loop {
             sleep(self.lock.config.term()).await;
             if let Ok(found) = self.try_each(first).await {
                 return found;
             }
         }
+    }
+}
+
+impl Slot {
+    async fn acquire(&self, wait: Wait) -> Found {
+        let guard = lease::acquire(&self.lock, wait).await?;
+        Ok(HeldSlot { number: self.number, guard })
     }
 }
 

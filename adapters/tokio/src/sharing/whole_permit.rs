@@ -31,6 +31,13 @@ pub(super) struct WholePermits {
     limit: u32,
 }
 
+/// What a request does with the last free slot while a waiter holds the semaphore's queue.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LastSlot {
+    Take,
+    Leave,
+}
+
 impl WholePermits {
     /// Returns `None` if the store has no such request.
     pub(super) fn new(
@@ -45,12 +52,12 @@ impl WholePermits {
     /// Asks once, for a caller that cannot wait. It takes any free slot, so that a dead waiter never
     /// makes it report a free semaphore as busy.
     pub(super) async fn try_once(&self, first: u32) -> Result<Part, AcquireError> {
-        self.acquire(first, true, Wait::Once).await
+        self.acquire(first, LastSlot::Take, Wait::Once).await
     }
 
     /// Asks once, for a caller that can wait.
     pub(super) async fn arrive(&self, first: u32) -> Result<Part, AcquireError> {
-        self.acquire(first, false, Wait::Once).await
+        self.acquire(first, LastSlot::Leave, Wait::Once).await
     }
 
     /// Waits without a limit. A caller that has not won a slot after a moment also waits for the queue,
@@ -63,12 +70,12 @@ impl WholePermits {
             };
             let turn = tokio::select! {
                 biased;
-                permit = self.acquire(first, false, Wait::Forever) => return permit,
+                permit = self.acquire(first, LastSlot::Leave, Wait::Forever) => return permit,
                 turn = join_queue => turn?,
             };
             tokio::select! {
                 biased;
-                permit = self.acquire(first, true, Wait::Forever) => return permit,
+                permit = self.acquire(first, LastSlot::Take, Wait::Forever) => return permit,
                 _ = turn.lost() => {}
             }
         }
@@ -76,7 +83,8 @@ impl WholePermits {
 
     /// Acquires the semaphore's queue, with a longer TTL if a request fails with the shortest.
     async fn take_queue(&self) -> Result<Guard, AcquireError> {
-        let (lock, failed) = (&self.lock, Arc::new(Notify::new()));
+        let lock = &self.lock;
+        let failed = Arc::new(Notify::new());
         let queue = || {
             // The permit's own requests report the store's failures.
             let mut options = Options { on_contended: None, ..lock.options() };
@@ -84,9 +92,13 @@ impl WholePermits {
             options.on_failure = Some(Arc::new(move |_| failed.notify_one()));
             lease::for_ordering(lock, Role::Queue(self.limit), options)
         };
+
+        let (shortest_ttl, _) = lock.store.profile().terms;
         let mut brief = queue();
-        brief.config = lock.config.for_permit_queue(lock.store.profile().terms.0);
-        let (brief, patient) = (Arc::new(brief), Arc::new(queue()));
+        brief.config = lock.config.for_permit_queue(shortest_ttl);
+        let brief = Arc::new(brief);
+        let patient = Arc::new(queue());
+
         tokio::select! {
             biased;
             turn = lease::acquire(&brief, Wait::Forever) => turn,
@@ -99,27 +111,34 @@ impl WholePermits {
     async fn acquire(
         &self,
         first: u32,
-        takes_last_slot: bool,
+        last_slot: LastSlot,
         wait: Wait,
     ) -> Result<Part, AcquireError> {
         let store = Arc::new(PermitStore {
             store: Arc::clone(&self.lock.store),
-            permit: Mutex::new(PermitLease::new(self.limit, first, takes_last_slot)),
+            permit: Mutex::new(PermitLease::new(self.limit, first, last_slot == LastSlot::Take)),
             broken: OnceLock::new(),
         });
+
         let mut options = Options { parent: Some(Arc::clone(&self.lock)), ..self.lock.options() };
-        let (report, asked) = (options.on_failure.take(), Arc::clone(&store));
+        let report = options.on_failure.take();
+        let asked = Arc::clone(&store);
         options.on_failure = Some(Arc::new(move |error| {
             // After such a refusal the parts are acquired separately, which reports its own failures.
-            if !is_permanent(error) || locked(&asked.permit).slot().is_some() {
-                report.iter().for_each(|report| report(error));
+            let falls_back = is_permanent(error) && locked(&asked.permit).slot().is_none();
+            if !falls_back && let Some(report) = &report {
+                report(error);
             }
         }));
+
         let lock = Arc::new(self.shared.derive(store.clone(), self.lock.name.clone(), options));
-        self.shared.highest_token().into_iter().for_each(|token| lock.remember(token));
+        if let Some(token) = self.shared.highest_token() {
+            lock.remember(token);
+        }
 
         let (driver, token) = lease::grant(&lock, wait).await?;
         self.shared.remember(token);
+
         let slot = locked(&store.permit).slot().unwrap_or_else(|| unreachable!("it was granted"));
         lock.set_slot(lease::derived_name(&lock.name, Role::Slot(slot.number)), slot.token);
         Ok(Part::Permit {
@@ -190,16 +209,21 @@ struct Remains {
 
 impl Drop for Remains {
     fn drop(&mut self) {
-        let broken = self.store.broken.get().filter(|_| !self.generation.is_inherited());
-        let Some(&nonce) = broken else { return };
+        if self.generation.is_inherited() {
+            return;
+        }
+        let Some(&nonce) = self.store.broken.get() else { return };
+
         let lock = Arc::clone(&self.lock);
         let release = async move {
-            let (request, limit) = (RequestKind::Release { nonce }, lock.config.attempt_timeout());
+            let request = RequestKind::Release { nonce };
+            let limit = lock.config.attempt_timeout();
             let notices = &Notices::new(drop);
             let call = Call { lock: &lock.name, request, time_left: Some(limit), notices };
             // If it fails, the rest expires.
             drop(timeout(limit, lock.store.execute(call)).await);
         };
+
         if self.lock.background {
             drop(thread::run_to_end(release));
         } else if let Ok(runtime) = Handle::try_current() {

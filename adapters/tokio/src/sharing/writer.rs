@@ -1,3 +1,5 @@
+//! How a writer acquires its lock, and holds off new readers while it waits.
+
 use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
 
 use tenure_core::{Turnstile, Wait, Waiting};
@@ -40,11 +42,13 @@ pub(super) async fn acquire(
             return Ok(guard);
         }
     }
+
     let wait = if time_left.is_zero() { Wait::Once } else { wait };
     let acquire = Acquire::start(lock, Mode::Writer(when), wait, needs_more)?;
     if !blocks {
         acquire.answered().await;
     }
+
     let mut held = None;
     let keep_readers_out = async {
         if when == Turnstile::WhenReadersHold {
@@ -57,11 +61,15 @@ pub(super) async fn acquire(
         granted = acquire.granted() => granted,
         never = keep_readers_out => match never {},
     };
+
     let is_rushed = || granted.as_ref().is_ok_and(|(driver, _)| driver.view().is_rushed());
-    if let Some(held) = held.filter(|_| !is_rushed()) {
+    if let Some(held) = held
+        && !is_rushed()
+    {
         // Awaited, so that the readers who are woken by the writer's release find it free.
         let _ = timeout(turnstile.config.attempt_timeout(), held.clean_up()).await;
     }
+
     let obstacle = || outcomes.and_then(|(outcomes, since)| outcomes.obstacle(since));
     granted
         .map(|(driver, token)| Guard::new(driver, token))
@@ -70,11 +78,9 @@ pub(super) async fn acquire(
 
 async fn until_readers_hold(lock: &LockContext) {
     let in_queue = lock.store.guarantees().sharing == Sharing::Queued;
-    let (mut pause, longest) = if in_queue {
-        (LONGEST_PAUSE, LONGEST_PAUSE_IN_QUEUE)
-    } else {
-        (FIRST_PAUSE, LONGEST_PAUSE)
-    };
+    let mut pause = if in_queue { LONGEST_PAUSE } else { FIRST_PAUSE };
+    let longest = if in_queue { LONGEST_PAUSE_IN_QUEUE } else { LONGEST_PAUSE };
+
     let inspect = || timeout(lock.config.attempt_timeout(), lock.store.inspect(&lock.name));
     while !matches!(inspect().await, Ok(Ok(Inspection::Shared { .. }))) {
         sleep(pause).await;

@@ -32,6 +32,7 @@ impl Entries {
         if requested > self.last_active() {
             self.dormant.insert(requested, waker.clone());
         }
+
         let id = self.next_event();
         self.confirmed.insert(id, requested);
         id
@@ -61,13 +62,16 @@ impl Entries {
     pub(super) fn remove(&mut self, id: u64) -> Vec<Waker> {
         self.activate(id);
         self.confirmed.remove(&id);
-        let dormant = self.dormant.split_off(&self.last_active());
-        mem::replace(&mut self.dormant, dormant).into_values().collect()
+
+        let still_dormant = self.dormant.split_off(&self.last_active());
+        let activated = mem::replace(&mut self.dormant, still_dormant);
+        activated.into_values().collect()
     }
 
     /// Returns the event after which a requested entry is dormant.
     fn last_active(&self) -> u64 {
-        self.confirmed.keys().nth(ACTIVE + self.granted_readers - 1).copied().unwrap_or(u64::MAX)
+        let active = ACTIVE + self.granted_readers;
+        self.confirmed.keys().nth(active - 1).copied().unwrap_or(u64::MAX)
     }
 }
 

@@ -5,4 +5,4 @@
 mod entries;
 mod waiter;
 
-pub(crate) use self::waiter::{NextAction, StoreWaiter};
+pub(crate) use self::waiter::{NextAction, Observation, StoreWaiter};

@@ -88,6 +88,13 @@ pub(crate) enum NextAction {
     Wait(Duration),
 }
 
+/// What a waiter that does not ask learns from those who do.
+pub(crate) struct Observation {
+    pub(crate) obstacle: Obstacle,
+    /// Whether a request has failed since its last observation.
+    pub(crate) has_new_failure: bool,
+}
+
 impl StoreWaiter {
     pub(crate) fn new(lock: &Arc<LockContext>, mode: Mode, outcomes: Outcomes) -> Self {
         let access = if mode == Mode::Reader { Access::Shared } else { Access::Exclusive };
@@ -103,6 +110,7 @@ impl StoreWaiter {
                 activated_at: now,
             })
         });
+
         Self {
             lock: Arc::clone(lock),
             queue,
@@ -119,10 +127,14 @@ impl StoreWaiter {
     /// Begins a step.
     pub(crate) fn next_action(&mut self, cx: &Context<'_>) -> NextAction {
         self.waker.clone_from(cx.waker());
-        if let Stage::Enqueued { id, .. } = self.stage {
-            return self.action_of_entry(id);
+        let Stage::Enqueued { id, .. } = self.stage else { return self.seek_admission() };
+
+        self.update_entry(id);
+        if self.is_active() && self.missed_claim {
+            self.missed_claim = false;
+            return NextAction::AskNow;
         }
-        self.delay_of_admission().map_or(NextAction::Ask, NextAction::Wait)
+        NextAction::Ask
     }
 
     /// Returns whether its requests reach the store.
@@ -135,40 +147,28 @@ impl StoreWaiter {
         self.mode.is_eager_writer()
     }
 
-    /// Returns what keeps the waiters from the lock, and whether there is a new failure.
-    pub(crate) fn obstacle(&mut self) -> Option<(Obstacle, bool)> {
+    /// Records that it waits behind others, and returns what keeps them from the lock.
+    pub(crate) fn observe(&mut self) -> Option<Observation> {
         let failures = self.outcomes.failures();
-        let is_new = mem::replace(&mut self.reported_failures, failures) != failures;
+        let has_new_failure = self.reported_failures != failures;
+        self.reported_failures = failures;
+
         self.outcomes.queued();
-        Some((self.outcomes.obstacle(Epoch::default())?, is_new))
+        let obstacle = self.outcomes.obstacle(Epoch::default())?;
+        Some(Observation { obstacle, has_new_failure })
     }
 
     /// Answers `request` in the store's place, if it must not be sent now.
     pub(crate) fn answer(&mut self, request: &Request) -> Option<Result<Response, StoreError>> {
         match request {
             Request::Store(RequestKind::Claim { .. }) if !self.is_active() => {
-                self.missed_claim = true;
-                self.activate_one_per_ttl();
-                if let Some((Err(error), _)) = self.obstacle() {
-                    return Some(Err(error.with_failure(Failure::NotSent)));
-                }
-                let retry_after = Some(self.lock.config.term() / 2);
-                Some(Ok(Response::Store(Reply::NotYet { retry_after }.into())))
+                Some(self.answer_dormant_claim())
             }
             Request::Store(RequestKind::Enqueue { nonce, .. }) => {
-                let is_repeated = self.nonce.replace(*nonce) == Some(*nonce);
-                if let Stage::Enqueued { .. } = self.stage {
-                    // The reply came too late for the machine, but the entry keeps its position. If it
-                    // counted as the last one here, it could stay dormant at the head of the queue.
-                    if is_repeated {
-                        return None;
-                    }
-                    self.leave();
+                match self.admit_enqueue(*nonce) {
+                    Ok(()) => None,
+                    Err(error) => Some(Err(error)),
                 }
-                self.delay_of_admission()?;
-                let text =
-                    "the entry in the store's queue was lost, and other waiters enqueue first";
-                Some(Err(StoreError::not_sent(text).with_kind(ErrorKind::Overloaded)))
             }
             Request::Store(_) | Request::Node { .. } | Request::Proclaim { .. } => None,
         }
@@ -182,6 +182,7 @@ impl StoreWaiter {
         if !renews || !self.lock.background {
             return send;
         }
+
         let new = || Arc::new(Semaphore::new(RENEWING));
         let renewing = Arc::clone(locked(&self.queue).renewing.get_or_insert_with(new));
         let queue = Arc::clone(&self.queue);
@@ -189,6 +190,7 @@ impl StoreWaiter {
         let activated = poll_fn(move |_| {
             if locked(&queue).entries.is_dormant(id) { Poll::Pending } else { Poll::Ready(()) }
         });
+
         Box::pin(async move {
             let _permit = match select(pin!(renewing.acquire()), activated).await {
                 Either::Left((permit, _)) => permit.ok(),
@@ -213,17 +215,20 @@ impl StoreWaiter {
         if is_enqueued {
             self.outcomes.held(Contended::default());
         }
+
         if is_enqueued || response.contended().is_some() {
             locked(&self.queue).entries.granted_readers = 0;
             self.share(true);
         }
-        if is_enqueued && let Stage::Asking { id, since } = self.stage {
+
+        if is_enqueued && let Stage::Asking { since, .. } = self.stage {
             let mut queue = locked(&self.queue);
-            queue.window.refuse(id);
+            queue.window.refuse();
             let id = queue.entries.add(since, &self.waker);
             drop(queue);
+
             self.leave();
-            self.action_of_entry(id);
+            self.update_entry(id);
         }
     }
 
@@ -239,44 +244,84 @@ impl StoreWaiter {
         // The store has lost or moved the entries before it, so a dormant one is probably next.
         let is_early =
             matches!(self.stage, Stage::Enqueued { id, .. } if queue.entries.is_far_back(id));
-        let next = is_early.then(|| queue.entries.activate_oldest()).flatten();
+        let next = if is_early { queue.entries.activate_oldest() } else { None };
+
         if self.mode == Mode::Reader {
             queue.window.grant(false);
             queue.entries.granted_readers += 1;
         }
         drop(queue);
-        next.into_iter().for_each(Waker::wake);
+
+        if let Some(waker) = next {
+            waker.wake();
+        }
     }
 
-    /// Joins the window if necessary. Returns `None` once the waiter is admitted, and until then the
-    /// time after which to try again.
-    fn delay_of_admission(&mut self) -> Option<Duration> {
+    fn answer_dormant_claim(&mut self) -> Result<Response, StoreError> {
+        self.missed_claim = true;
+        self.activate_one_per_ttl();
+
+        if let Some(Observation { obstacle: Err(error), .. }) = self.observe() {
+            return Err(error.with_failure(Failure::NotSent));
+        }
+        let retry_after = Some(self.lock.config.term() / 2);
+        Ok(Response::Store(Reply::NotYet { retry_after }.into()))
+    }
+
+    /// Fails if the waiter has lost its entry, and must wait for its turn to enqueue again.
+    fn admit_enqueue(&mut self, nonce: Nonce) -> Result<(), StoreError> {
+        let is_repeated = self.nonce == Some(nonce);
+        self.nonce = Some(nonce);
+
+        if let Stage::Enqueued { .. } = self.stage {
+            // The reply came too late for the machine, but the entry keeps its position. If it
+            // counted as the last one here, it could stay dormant at the head of the queue.
+            if is_repeated {
+                return Ok(());
+            }
+            self.leave();
+        }
+
+        if let NextAction::Wait(_) = self.seek_admission() {
+            let text = "the entry in the store's queue was lost, and other waiters enqueue first";
+            return Err(StoreError::not_sent(text).with_kind(ErrorKind::Overloaded));
+        }
+        Ok(())
+    }
+
+    /// Joins the window if necessary. The waiter must wait until that admits it.
+    fn seek_admission(&mut self) -> NextAction {
         let has_deadline = !self.lock.store.uses_background_thread();
         if self.is_active() && !has_deadline {
-            return None;
+            return NextAction::Ask;
         }
+
         let mut queue = locked(&self.queue);
         if matches!(self.stage, Stage::Outside) {
             self.stage = Stage::Behind(queue.window.join());
         }
+
         if let Stage::Behind(id) = self.stage {
-            if queue.window.poll_turn(id, &Context::from_waker(&self.waker)).is_pending()
+            let turn = queue.window.poll_turn(id, &Context::from_waker(&self.waker));
+            if turn.is_pending()
                 && let Some(delay) = self.time_until(queue.window_deadline)
             {
-                return Some(delay);
+                return NextAction::Wait(delay);
             }
             self.stage = Stage::Asking { id, since: queue.entries.next_event() };
         }
+
         if let Stage::Asking { id, .. } = self.stage
             && has_deadline
             && queue.window.admits(id)
         {
             self.extend(&mut queue.window_deadline);
         }
-        None
+        NextAction::Ask
     }
 
-    fn action_of_entry(&mut self, id: u64) -> NextAction {
+    /// Finds out whether the entry is dormant now.
+    fn update_entry(&mut self, id: u64) {
         let mut queue = locked(&self.queue);
         let mut is_dormant = queue.entries.is_dormant(id);
         if is_dormant {
@@ -285,11 +330,6 @@ impl StoreWaiter {
             self.extend(&mut queue.entries_deadline);
         }
         self.stage = Stage::Enqueued { id, is_dormant };
-        if !is_dormant && mem::take(&mut self.missed_claim) {
-            NextAction::AskNow
-        } else {
-            NextAction::Ask
-        }
     }
 
     /// The store may have lost or moved the active entries. A dormant one at the head of its queue would
@@ -300,7 +340,10 @@ impl StoreWaiter {
             queue.activated_at = Instant::now();
             let oldest = queue.entries.activate_oldest();
             drop(queue);
-            oldest.into_iter().for_each(Waker::wake);
+
+            if let Some(waker) = oldest {
+                waker.wake();
+            }
         }
     }
 
@@ -314,16 +357,25 @@ impl StoreWaiter {
         if self.lock.store.uses_background_thread() {
             return Some(Duration::MAX);
         }
-        Some(deadline.saturating_duration_since(Instant::now())).filter(|left| !left.is_zero())
+
+        let left = deadline.saturating_duration_since(Instant::now());
+        if left.is_zero() { None } else { Some(left) }
     }
 
     /// Wakes those who do not ask: at each failure, and at the first of many refusals.
     fn share(&self, is_refusal: bool) {
         let mut queue = locked(&self.queue);
-        let is_known = mem::replace(&mut queue.was_refused, is_refusal) && is_refusal;
-        let waiting = if is_known { Vec::new() } else { queue.window.waiting() };
+        let is_known = queue.was_refused && is_refusal;
+        queue.was_refused = is_refusal;
+        if is_known {
+            return;
+        }
+
+        let waiting = queue.window.waiting();
         drop(queue);
-        waiting.into_iter().for_each(Waker::wake);
+        for waker in waiting {
+            waker.wake();
+        }
     }
 
     fn leave(&mut self) {
@@ -334,8 +386,11 @@ impl StoreWaiter {
             Stage::Enqueued { id, .. } => queue.entries.remove(id),
         };
         drop(queue);
+
         self.missed_claim = false;
-        next.into_iter().for_each(Waker::wake);
+        for waker in next {
+            waker.wake();
+        }
     }
 }
 
