@@ -11,7 +11,14 @@ const PAGE: &str = "docs/verification/README.md";
 /// Each log's name and commands. `fuzz`, `model --deep` and `mutants` write their own logs.
 const PARTS: &[(&str, &[&str])] = &[
     ("simulation", &["sim --seeds 100000"]),
-    ("sharing", &["sim-sharing --seeds 1000", "sim-sharing --waiting --seeds 10000"]),
+    (
+        "sharing",
+        &[
+            "sim-sharing --seeds 1000",
+            "sim-sharing --waiting --seeds 10000",
+            "sim-sharing --scenarios",
+        ],
+    ),
     (
         "periods",
         &[

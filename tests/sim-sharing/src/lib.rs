@@ -15,6 +15,7 @@ mod host;
 mod ledger;
 mod link;
 mod network;
+mod panics;
 #[path = "../../sim/src/random.rs"]
 mod random;
 mod report;
@@ -27,5 +28,4 @@ mod waiting;
 mod world;
 
 pub use report::{Report, Seen};
-pub use run::{Settings, run};
-pub use waiting::overload_table;
+pub use run::{Settings, Simulation, overload_table, run};

@@ -2,19 +2,20 @@
 
 use std::{collections::BTreeMap, env, process::ExitCode};
 
-use tenure_sim_sharing::{Seen, Settings, overload_table, run};
+use tenure_sim_sharing::{Seen, Settings, Simulation, overload_table, run};
 
 const USAGE: &str = "\
-usage: sim-sharing [--seeds N] [--first N] [--expect-failure] [--drift-beyond | --waiting]
-       sim-sharing --seed N [--drift-beyond | --waiting]
+usage: sim-sharing [--seeds N] [--first N] [--expect-failure] [--drift-beyond | --waiting | --scenarios]
+       sim-sharing --seed N [--drift-beyond | --waiting | --scenarios]
        sim-sharing --overload
 
-  --seeds N          how many seeds to run (1000)
+  --seeds N          how many seeds to run (1000, or 5 with --scenarios)
   --first N          the first of them (0)
   --seed N           run only this one, and print its trace
   --expect-failure   succeed only if a seed violates an invariant, and print which
   --drift-beyond     make clocks slower than the drift bound: must violate S34
   --waiting          simulate crowds of waiters instead of shared locks
+  --scenarios        run every load of scenarios.tsv with each seed
   --overload         print how many callers are served under overload";
 
 /// A run of at least this many seeds must meet every scenario.
@@ -23,15 +24,16 @@ const ENOUGH_SEEDS: u64 = 200;
 #[derive(Default)]
 struct Options {
     first: u64,
-    seeds: u64,
+    seeds: Option<u64>,
     expect_failure: bool,
     settings: Settings,
 }
 
 fn main() -> ExitCode {
     if env::args().skip(1).eq(["--overload"]) {
-        print!("{}", overload_table());
-        return ExitCode::SUCCESS;
+        let report = overload_table();
+        println!("{}", report.figures.join("\n"));
+        return exit(report.violations.is_empty());
     }
     let options = match parse(env::args().skip(1)) {
         Ok(options) => options,
@@ -40,15 +42,21 @@ fn main() -> ExitCode {
             return ExitCode::from(64);
         }
     };
-    let (flag, scenarios): (_, &[Seen]) = if options.settings.waiting {
-        (" --waiting", &Seen::WAITING)
-    } else {
-        ("", &Seen::SHARING)
+    let (flag, scenarios): (_, &[Seen]) = match options.settings.simulation {
+        Simulation::Sharing => ("", &Seen::SHARING),
+        Simulation::Waiting => (" --waiting", &Seen::WAITING),
+        Simulation::Scenarios => (" --scenarios", &[]),
     };
+    let default_seeds =
+        if options.settings.simulation == Simulation::Scenarios { 5 } else { 1_000 };
+    let seeds = options.seeds.unwrap_or(default_seeds);
+
     let mut seen = BTreeMap::<Seen, u64>::new();
-    for seed in options.first..options.first.saturating_add(options.seeds) {
+    for seed in options.first..options.first.saturating_add(seeds) {
         let report = run(seed, options.settings);
-        report.trace.iter().flatten().for_each(|line| println!("{line}"));
+        for line in report.trace.iter().flatten().chain(&report.figures) {
+            println!("{line}");
+        }
         for (invariant, why) in &report.violations {
             println!("{invariant} broken by seed {seed}\n  {why}");
         }
@@ -58,11 +66,11 @@ fn main() -> ExitCode {
         }
         report.seen.iter().for_each(|(&what, count)| *seen.entry(what).or_default() += count);
     }
-    println!("{} seeds, no violation", options.seeds);
+    println!("{seeds} seeds, no violation");
     for what in scenarios {
         println!("{:>9} {}", seen.get(what).unwrap_or(&0), what.description());
     }
-    let complete = scenarios.iter().all(|it| seen.contains_key(it)) || options.seeds < ENOUGH_SEEDS;
+    let complete = scenarios.iter().all(|it| seen.contains_key(it)) || seeds < ENOUGH_SEEDS;
     if !complete {
         eprintln!("a scenario never occurred");
     }
@@ -70,21 +78,24 @@ fn main() -> ExitCode {
 }
 
 fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
-    let mut options = Options { seeds: 1_000, ..Options::default() };
+    let mut options = Options::default();
     while let Some(argument) = arguments.next() {
         let mut number = || {
             let number = arguments.next().and_then(|value| value.parse().ok());
             number.ok_or_else(|| format!("{argument} needs a number"))
         };
         match argument.as_str() {
-            "--seeds" => options.seeds = number()?,
+            "--seeds" => options.seeds = Some(number()?),
             "--first" => options.first = number()?,
             "--seed" => {
-                (options.first, options.seeds, options.settings.trace) = (number()?, 1, true)
+                options.first = number()?;
+                options.seeds = Some(1);
+                options.settings.trace = true;
             }
             "--expect-failure" => options.expect_failure = true,
             "--drift-beyond" => options.settings.drift_beyond = true,
-            "--waiting" => options.settings.waiting = true,
+            "--waiting" => options.settings.simulation = Simulation::Waiting,
+            "--scenarios" => options.settings.simulation = Simulation::Scenarios,
             _ => return Err(format!("unknown argument {argument}")),
         }
     }

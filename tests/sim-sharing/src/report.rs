@@ -11,6 +11,8 @@ pub struct Report {
     pub violations: BTreeMap<&'static str, String>,
     /// How often each scenario occurred.
     pub seen: BTreeMap<Seen, u64>,
+    /// What was measured, as lines to print.
+    pub figures: Vec<String>,
     /// `None` unless a trace was requested.
     pub trace: Option<Vec<String>>,
     /// The time of the current step.
@@ -27,6 +29,16 @@ impl Report {
         if !holds && !self.violations.contains_key(invariant) {
             self.note(format_args!("{invariant} violated: {why}"));
             self.violations.insert(invariant, format!("at {} µs: {why}", self.now));
+        }
+    }
+
+    /// Adds the violations and the trace of the run `name`.
+    pub(crate) fn append(&mut self, name: &str, other: Self) {
+        for (invariant, why) in other.violations {
+            self.violations.entry(invariant).or_insert_with(|| format!("{name}, {why}"));
+        }
+        if let Some(trace) = &mut self.trace {
+            trace.extend(other.trace.into_iter().flatten().map(|line| format!("{name} {line}")));
         }
     }
 

@@ -9,6 +9,7 @@ use crate::{
     host::Host,
     ledger::Ledger,
     network::Network,
+    panics::report_panics,
     report::Report,
     resource::Resource,
     scenario::{CALM, Company, DRIFT, Mode, Plan, SETTLED, Scenario},
@@ -29,16 +30,40 @@ pub struct Settings {
     pub trace: bool,
     /// Whether the clients' clocks are slower than the drift bound allows.
     pub drift_beyond: bool,
-    /// Whether to simulate crowds of waiters instead of shared locks.
-    pub waiting: bool,
+    /// What is simulated.
+    pub simulation: Simulation,
+}
+
+/// What a seed runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "the command must handle each")]
+pub enum Simulation {
+    /// Shared locks under faults.
+    #[default]
+    Sharing,
+    /// Crowds of waiters under faults.
+    Waiting,
+    /// Every load of `scenarios.tsv`.
+    Scenarios,
 }
 
 /// Runs one seed.
 #[must_use]
 pub fn run(seed: u64, settings: Settings) -> Report {
-    if settings.waiting {
-        return waiting::run(seed, settings.trace);
-    }
+    report_panics(|| match settings.simulation {
+        Simulation::Sharing => run_sharing(seed, settings),
+        Simulation::Waiting => waiting::run(seed, settings.trace),
+        Simulation::Scenarios => waiting::loads::run_all(seed, settings.trace),
+    })
+}
+
+/// Measures the callers that are served under overload. The report's figures are a Markdown table.
+#[must_use]
+pub fn overload_table() -> Report {
+    report_panics(waiting::overload_table::run)
+}
+
+fn run_sharing(seed: u64, settings: Settings) -> Report {
     let mut scenario = Scenario::new(seed);
     for plan in scenario.clients.iter_mut().filter(|_| settings.drift_beyond) {
         plan.speed = SECONDS - 2 * u64::from(DRIFT);
@@ -104,9 +129,11 @@ mod tests {
 
     #[test]
     fn the_same_seed_gives_the_same_run() {
-        for (seed, waiting) in (0..12).map(|it| (it, false)).chain((0..60).map(|it| (it, true))) {
-            let settings = Settings { trace: true, waiting, ..Settings::default() };
-            assert!(run(seed, settings) == run(seed, settings), "seed {seed}");
+        for (simulation, seeds) in [(Simulation::Sharing, 12), (Simulation::Waiting, 60)] {
+            let settings = Settings { trace: true, simulation, ..Settings::default() };
+            for seed in 0..seeds {
+                assert!(run(seed, settings) == run(seed, settings), "seed {seed}");
+            }
         }
     }
 

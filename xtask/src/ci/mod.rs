@@ -127,9 +127,11 @@ fn checks(seeds: u32) -> Queues {
     let (sim, sharing) =
         (format!("sim --seeds {seeds}"), format!("sim-sharing --seeds {}", seeds / 50));
     let waiting = format!("sim-sharing --waiting --seeds {}", (seeds / 3).min(30_000));
-    let background = ["check --compiling", "proof", &sim, &sharing, &waiting, "docs --pages"]
-        .map(Job::xtask)
-        .into();
+    let scenarios = "sim-sharing --scenarios";
+    let background =
+        ["check --compiling", "proof", &sim, &sharing, &waiting, scenarios, "docs --pages"]
+            .map(Job::xtask)
+            .into();
     // rustdoc compiles these while it runs them.
     let doc_tests = Job::new("tests: the documentation", || {
         let mut tests = cargo_test(&WORKSPACE);

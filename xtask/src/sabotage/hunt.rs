@@ -23,6 +23,9 @@ const SHARING_SEEDS: u64 = 200;
 /// Both numbers for its simulation of waiters.
 const WAITING_SEEDS: u64 = 2_000;
 
+/// Both numbers for its table of loads.
+const SCENARIO_SEEDS: u64 = 2;
+
 /// Seeds that may break something else before the hunt is called off.
 const ASTRAY: usize = 100;
 
@@ -44,6 +47,7 @@ pub(super) struct Kill {
 pub(super) fn control(copy: &Copy) -> Result<()> {
     if copy.simulator == Simulator::Sharing {
         run(copy.sim().args(["--waiting", "--seeds", &WAITING_SEEDS.to_string()]))?;
+        run(copy.sim().args(["--scenarios", "--seeds", &SCENARIO_SEEDS.to_string()]))?;
         return run(copy.sim().args(["--seeds", &SHARING_SEEDS.to_string()]));
     }
     run(copy.sim().args(["--seeds", &CONTROL.to_string()]))?;
@@ -91,6 +95,7 @@ const fn seeds(mutant: &Mutant) -> u64 {
     match mutant.simulator {
         Simulator::Machines => SEEDS,
         Simulator::Sharing if mutant.waiting => WAITING_SEEDS,
+        Simulator::Sharing if mutant.scenarios => SCENARIO_SEEDS,
         Simulator::Sharing => SHARING_SEEDS,
     }
 }
@@ -103,6 +108,7 @@ fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(Vec<
     let own = OWN_SIMULATIONS.iter().filter(|(path, _)| mutant.file.starts_with(path));
     sim.args(own.map(|(_, flag)| flag));
     sim.args(mutant.waiting.then_some("--waiting"));
+    sim.args(mutant.scenarios.then_some("--scenarios"));
     sim.args(mutant.drivers.then_some("--drivers"));
     if mutant.by_harm_alone {
         sim.arg("--by-harm-alone");

@@ -36,6 +36,9 @@ pub(crate) struct Mutant {
     /// Whether the simulator of shared locks needs `--waiting` to detect it.
     #[serde(default)]
     pub(super) waiting: bool,
+    /// Whether it needs `--scenarios`.
+    #[serde(default)]
+    pub(super) scenarios: bool,
     /// Whether the simulator needs `--drivers` to detect it.
     #[serde(default)]
     pub(super) drivers: bool,

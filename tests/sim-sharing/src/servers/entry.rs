@@ -9,3 +9,8 @@ pub(crate) struct Entry {
     /// When it expires unless it is renewed.
     pub(crate) until: Micros,
 }
+
+pub(super) const fn next_token(counter: &mut u64) -> Token {
+    *counter += 1;
+    Token::new(*counter).expect("a counter that was raised")
+}

@@ -5,6 +5,7 @@ pub(crate) mod etcd;
 pub(crate) mod list;
 mod queue;
 pub(crate) mod quorum;
+mod sessions;
 pub(crate) mod zookeeper;
 
 pub(crate) use self::entry::Entry;
@@ -18,6 +19,7 @@ pub(crate) struct Servers {
     pub(crate) zookeeper: zookeeper::ZooKeeper,
     pub(crate) queues: queue::Queues,
     pub(crate) quorum: quorum::Quorum,
+    pub(crate) sessions: sessions::Sessions,
 }
 
 impl Servers {
@@ -27,6 +29,7 @@ impl Servers {
         entries.extend(self.etcd.entries(name));
         entries.extend(self.zookeeper.entries(name));
         entries.extend(self.queues.entries(name).chain(self.quorum.entries(name)));
+        entries.extend(self.sessions.entries(name));
         entries.retain(|entry| entry.until > now);
         entries.sort_by_key(|entry| entry.token);
         entries

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
+use tenure_core::{Nonce, Promise, Reply, RequestKind};
 
-use super::entry::Entry;
+use super::entry::{Entry, next_token};
 use crate::time::{Micros, micros};
 
 #[derive(Debug, Default)]
@@ -62,9 +62,4 @@ impl Queues {
     pub(super) fn entries(&self, name: &str) -> impl Iterator<Item = Entry> {
         self.by_name.get(name).into_iter().flatten().map(|(_, entry)| *entry)
     }
-}
-
-const fn next_token(counter: &mut u64) -> Token {
-    *counter += 1;
-    Token::new(*counter).expect("a counter that was raised")
 }

@@ -7,7 +7,7 @@ use tokio::time::timeout;
 
 use super::{
     history::Outcome,
-    scenario::{AT_MOST, Caller, Fault, LIMIT, Mode, Settings, StoreKind, Wait},
+    scenario::{AT_MOST, Caller, Fault, Mode, Settings, StoreKind, Wait, around},
     world::{NAME, RunClock, State, World},
 };
 use crate::time::{Micros, SECONDS};
@@ -42,19 +42,40 @@ fn offset(world: &World, settings: Settings) -> Micros {
     }
 }
 
-pub(super) async fn call(world: Arc<World>, client: Client, id: usize) {
-    let caller = world.scenario.callers[id];
+/// Makes the call `id`, and further ones if the scenario's callers loop.
+pub(super) async fn run(world: Arc<World>, client: Client, mut id: usize) {
+    loop {
+        call(&world, &client, id).await;
+        let Some(next) = plan_next_call(&world, id) else { return };
+        id = next;
+    }
+}
+
+fn plan_next_call(world: &World, previous: usize) -> Option<usize> {
+    let mean = world.scenario.loop_hold?;
+    let State { history, random, .. } = &mut *world.state();
+    let at = world.time.now() + around(random, mean);
+    if at >= world.scenario.arrivals_end {
+        return None;
+    }
+
+    let caller = Caller { at, hold: around(random, mean), ..history.calls[previous].caller };
+    Some(history.add_call(caller, world.scenario.end))
+}
+
+async fn call(world: &Arc<World>, client: &Client, id: usize) {
+    let caller = world.caller(id);
     world.time.sleep_until(caller.at).await;
     world.note(format_args!("call {id} begins: {caller:?}"));
-    let lock = lock(&world, &client, id);
-    let other = builder(&world, &client, "b", caller.settings);
+    let lock = lock(world, client, id);
+    let other = builder(world, client, "b", caller.settings);
     let record = |outcome| {
         let State { history, report, .. } = &mut *world.state();
         report.note(format_args!("call {id}: {outcome:?}"));
         let call = &mut history.calls[id];
         (call.outcome, call.ended) = (outcome, call.ended.min(report.now));
     };
-    let guard = match acquire(lock.clone(), other, caller).await {
+    let guard = match acquire(lock.clone(), other, caller, world.scenario.limit).await {
         Ok(guard) => guard,
         Err(outcome) => return record(outcome),
     };
@@ -62,7 +83,7 @@ pub(super) async fn call(world: Arc<World>, client: Client, id: usize) {
     let granted = |until| record(Outcome::Granted { token, until });
     granted(world.time.now());
     if token.is_some() {
-        check_guard(&world, id, &lock, &guard);
+        check_guard(world, id, &lock, &guard);
     }
     let lost = timeout(Duration::from_micros(caller.hold), guard.lost()).await;
     let may_lose = world.scenario.fault != Fault::None || caller.settings == Settings::TimeLimit;
@@ -75,7 +96,7 @@ pub(super) async fn call(world: Arc<World>, client: Client, id: usize) {
 }
 
 fn lock(world: &Arc<World>, client: &Client, id: usize) -> Lock {
-    let (caller, busy, failed) = (world.scenario.callers[id], Arc::clone(world), Arc::clone(world));
+    let (caller, busy, failed) = (world.caller(id), Arc::clone(world), Arc::clone(world));
     let builder = builder(world, client, NAME, caller.settings)
         .on_contended(move |_| busy.state().history.calls[id].was_told_busy = true)
         .on_failure(move |_| failed.state().history.calls[id].was_told_failure = true);
@@ -87,14 +108,19 @@ fn lock(world: &Arc<World>, client: &Client, id: usize) -> Lock {
     lock
 }
 
-async fn acquire(lock: Lock, other: LockBuilder, caller: Caller) -> Result<MultiGuard, Outcome> {
+async fn acquire(
+    lock: Lock,
+    other: LockBuilder,
+    caller: Caller,
+    permits: u32,
+) -> Result<MultiGuard, Outcome> {
     let other = (caller.mode == Mode::Pair).then(|| other.build().expect("valid settings").into());
     let member = match caller.mode {
         Mode::Plain | Mode::Pair => Member::from(lock),
         Mode::Writer => Member::writer(lock),
         Mode::LazyWriter => Member::lazy_writer(lock),
         Mode::Reader => Member::reader(lock).expect("a store with readers"),
-        Mode::Permit => Semaphore::from_lock(lock, LIMIT).expect("a store with readers").into(),
+        Mode::Permit => Semaphore::from_lock(lock, permits).expect("a store with readers").into(),
     };
     let lock = MultiLock::new([member].into_iter().chain(other)).expect("distinct names");
     let result = match caller.wait {
@@ -111,7 +137,7 @@ async fn acquire(lock: Lock, other: LockBuilder, caller: Caller) -> Result<Multi
 /// Checks that an exclusive guard has its own caller's settings and tokens, whichever call began the
 /// attempt, and that the store covers its deadline.
 fn check_guard(world: &World, id: usize, lock: &Lock, guard: &MultiGuard) {
-    let (caller, holding) = (world.scenario.callers[id], &guard.holdings()[0]);
+    let (caller, holding) = (world.caller(id), &guard.holdings()[0]);
     let (went_back, highest, held) =
         (holding.token_went_back(), lock.highest_token(), guard.held());
     let State { servers, report, .. } = &mut *world.state();

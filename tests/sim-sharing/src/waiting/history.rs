@@ -19,6 +19,8 @@ pub(super) struct History {
     pub(super) labels: BTreeMap<Token, String>,
     /// How many wake-ups and messages were lost or late.
     pub(super) losses: u64,
+    /// How many requests were cancelled while they blocked in the store.
+    pub(super) cancelled_blocks: u64,
 }
 
 #[derive(Debug)]
@@ -48,7 +50,7 @@ pub(super) enum Outcome {
 pub(super) struct StoreState {
     pub(super) since: Micros,
     /// The token of the first entry of the lock, its turnstile, its semaphore's queue and each slot.
-    pub(super) heads: [Option<Token>; 5],
+    pub(super) heads: Vec<Option<Token>>,
 }
 
 impl CallRecord {
@@ -74,6 +76,20 @@ impl StoreState {
 }
 
 impl History {
+    /// Adds a call that counts as waiting until `end`, and returns its ID.
+    pub(super) fn add_call(&mut self, caller: Caller, end: Micros) -> usize {
+        let id = self.calls.len();
+        self.calls.push(CallRecord {
+            id,
+            caller,
+            ended: end,
+            outcome: Outcome::Waiting,
+            was_told_busy: false,
+            was_told_failure: false,
+        });
+        id
+    }
+
     /// Returns the calls that got the lock, in that order, and when they held it.
     pub(super) fn grants(&self) -> Vec<(&CallRecord, Range<Micros>)> {
         let mut grants: Vec<_> =

@@ -16,6 +16,7 @@ use tenure_support::timeouts::before_sending;
 use tokio::time::{Instant, sleep_until};
 
 use super::{
+    blocking,
     network::Network,
     scenario::{CALM, Fault, StoreKind},
     world::{NAME, RunClock, State, Topic, World},
@@ -38,14 +39,17 @@ pub(super) struct Link {
 impl Link {
     pub(super) fn new(world: &Arc<World>, process: usize) -> Self {
         let (fairness, sharing) = match world.scenario.store {
-            StoreKind::Polled | StoreKind::Notifying => (Fairness::None, Sharing::Turnstile),
+            StoreKind::Polled | StoreKind::Notifying | StoreKind::Blocking => {
+                (Fairness::None, Sharing::Turnstile)
+            }
             StoreKind::Quorum => (Fairness::None, Sharing::None),
             StoreKind::Queue => (Fairness::Fifo, Sharing::None),
             StoreKind::Etcd => (Fairness::Fifo, Sharing::Queued),
         };
-        let guarantees =
-            Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::Impossible, fairness)
-                .with_sharing(sharing);
+        let blocks = world.scenario.store == StoreKind::Blocking;
+        let tenancy = if blocks { Tenancy::Session } else { Tenancy::Term };
+        let guarantees = Guarantees::new(Fencing::Durable, tenancy, Failover::Impossible, fairness)
+            .with_sharing(sharing);
         let etcd = Arc::new(Attempts::new(RunClock::<0>));
         Self { world: Arc::clone(world), process, guarantees, mode: Mode::Exclusive, etcd }
     }
@@ -113,6 +117,12 @@ impl Link {
         } else if let RequestKind::Unwatch { nonce } = request {
             waiters.remove(&topic, nonce);
             Reply::Released
+        } else if let RequestKind::Acquire { block: true, .. } = request {
+            self.send(time_left, |network| blocking::acquire(network, name, request, time_left))
+                .await?
+        } else if let RequestKind::Disconnect { nonce } = request {
+            blocking::disconnect(&self.world, name, nonce, call.notices.grace());
+            Reply::Released
         } else {
             self.round_trip(time_left, move |state| execute(state, (kind, mode), &name, request))
                 .await?
@@ -124,6 +134,7 @@ impl Link {
 fn execute(state: &mut State, store: (StoreKind, Mode), name: &str, request: RequestKind) -> Reply {
     let State { servers, report, .. } = state;
     match store {
+        (StoreKind::Blocking, _) => servers.sessions.execute(name, request),
         (StoreKind::Queue, _) => servers.queues.execute(name, request, report.now),
         (_, Mode::Exclusive) => servers.list.exclusive(name, request, report.now),
         (_, Mode::Shared) => servers.list.shared(name, request, report).0,
@@ -136,6 +147,7 @@ impl Store for Link {
             StoreKind::Polled | StoreKind::Quorum => Waiting::Poll,
             StoreKind::Notifying => Waiting::PollAndWatch,
             StoreKind::Queue | StoreKind::Etcd => Waiting::Queue,
+            StoreKind::Blocking => Waiting::Block,
         };
         Profile::new(waiting, Duration::ZERO)
     }
@@ -181,7 +193,8 @@ impl Store for Link {
     }
 
     fn renewals(&self) -> Option<Arc<dyn Renewals>> {
-        (self.mode == Mode::Exclusive).then(|| Arc::new(self.clone()) as _)
+        let has_batches = self.mode == Mode::Exclusive && self.kind() != StoreKind::Blocking;
+        has_batches.then(|| Arc::new(self.clone()) as _)
     }
 
     fn shared(&self) -> Option<Arc<dyn Store>> {

@@ -3,17 +3,19 @@
 //! Processes with up to 40 callers each share one lock. A run records every call and every change in
 //! the store, and the [`oracles`] then check that history.
 
+mod blocking;
 mod caller;
 mod history;
 mod link;
+pub(crate) mod loads;
 mod network;
 mod oracles;
 mod overload;
+pub(crate) mod overload_table;
 mod run;
 mod scenario;
 mod world;
 
-pub use self::overload::overload_table;
 use self::scenario::{Scenario, Workload};
 use crate::report::Report;
 

@@ -29,6 +29,14 @@ impl Network {
         &self,
         execute: impl FnOnce(&mut State) -> T,
     ) -> Result<T, StoreError> {
+        self.reach_store().await?;
+        let result = self.world.step(execute);
+        self.one_way().await?;
+        Ok(result)
+    }
+
+    /// Waits until the store is about to execute the request.
+    pub(super) async fn reach_store(&self) -> Result<(), StoreError> {
         let World { scenario, time, .. } = &*self.world;
         let is_dead =
             matches!(scenario.fault, Fault::Death(at) if self.process == 0 && at <= time.now());
@@ -47,11 +55,10 @@ impl Network {
         {
             time.sleep_until(during.end).await;
         }
-        let result = self.world.step(execute);
-        self.one_way().await.map(|()| result)
+        Ok(())
     }
 
-    async fn one_way(&self) -> Result<(), StoreError> {
+    pub(super) async fn one_way(&self) -> Result<(), StoreError> {
         let World { scenario, time: clock, .. } = &*self.world;
         let delay = {
             let State { random, history, .. } = &mut *self.world.state();
@@ -59,7 +66,8 @@ impl Network {
                 history.losses += 1;
                 random.coin().then(|| time(random, 0..4 * SECONDS).min(CALM - clock.now()))
             } else {
-                Some(time(random, scenario.round_trip * 9 / 20..scenario.round_trip / 2))
+                let round_trip = scenario.round_trip_of(self.process);
+                Some(time(random, round_trip * 9 / 20..round_trip / 2))
             }
         };
         clock.sleep(delay.ok_or_else(|| StoreError::unknown("the connection was lost"))?).await;

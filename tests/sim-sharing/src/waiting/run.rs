@@ -8,7 +8,7 @@ use tokio::{runtime::Builder, task::JoinHandle};
 
 use super::{
     caller,
-    history::{CallRecord, History, Outcome},
+    history::{History, Outcome},
     link::Link,
     scenario::{CALM, Fault, Scenario, Settings, Workload},
     world::{NAME, World},
@@ -27,16 +27,13 @@ pub(super) fn run(scenario: &Scenario, trace: bool) -> (History, Report) {
         tenure::simulate_thread();
         let mut report = Report { trace: trace.then(Vec::new), ..Report::default() };
         report.note(format_args!("{:?}", Scenario { callers: Vec::new(), ..scenario.clone() }));
-        let calls = scenario.callers.iter().enumerate().map(|(id, &caller)| CallRecord {
-            id,
-            caller,
-            ended: scenario.end,
-            outcome: Outcome::Waiting,
-            was_told_busy: false,
-            was_told_failure: false,
-        });
-        let world =
-            World::new(scenario, History { calls: calls.collect(), ..History::default() }, report);
+
+        let mut history = History::default();
+        for &caller in &scenario.callers {
+            history.add_call(caller, scenario.end);
+        }
+
+        let world = World::new(scenario, history, report);
         simulate(&world).await;
         world.finish()
     })
@@ -52,7 +49,7 @@ async fn simulate(world: &Arc<World>) {
         clients.push(client);
     }
     let start = |(id, process): (_, usize)| {
-        tokio::spawn(caller::call(Arc::clone(world), clients[process].clone(), id))
+        tokio::spawn(caller::run(Arc::clone(world), clients[process].clone(), id))
     };
     let calls: Vec<_> =
         scenario.callers.iter().map(|it| it.process).enumerate().map(start).collect();
@@ -74,10 +71,6 @@ async fn simulate(world: &Arc<World>) {
     let end = time.now() + expiry + 8 * scenario.round_trip;
     while time.now() < end {
         tick().await;
-    }
-    for call in calls.into_iter().filter(JoinHandle::is_finished) {
-        let has_panicked = call.await.is_err_and(|error| error.is_panic());
-        world.state().report.require(!has_panicked, "panic", format_args!("in a call"));
     }
     let closed = usize::from(matches!(scenario.fault, Fault::Close(_)));
     let is_empty = world.waiters[closed..].iter().all(|waiters| waiters.is_empty());

@@ -1,10 +1,10 @@
 //! What a seed decides before the run: the store, the callers and the faults.
 
-use std::ops::Range;
+use std::{ops::Range, time::Duration};
 
 use crate::{
     random::Random,
-    time::{MILLIS, Micros, SECONDS},
+    time::{MILLIS, Micros, SECONDS, micros},
 };
 
 /// When the faults end.
@@ -12,24 +12,32 @@ pub(super) const CALM: Micros = 8 * SECONDS;
 /// The longest poll pause, which is the default.
 pub(super) const POLL: Micros = SECONDS;
 pub(super) const AT_MOST: Micros = 5 * SECONDS;
-/// The semaphore's limit.
-pub(super) const LIMIT: u32 = 2;
+/// When the adapter of a store that blocks gives up on a server that has fallen silent.
+pub(super) const SILENCE_LIMIT: Micros = 5_500 * MILLIS;
 
 #[derive(Clone, Debug)]
 pub(super) struct Scenario {
     pub(super) seed: u64,
     pub(super) workload: Workload,
     pub(super) store: StoreKind,
-    /// The longest round trip without a fault. The shortest is a tenth less.
+    /// The longest round trip without a fault.
     pub(super) round_trip: Micros,
+    /// That of each process, if they differ. Its shortest is a tenth less.
+    pub(super) round_trips: Vec<Micros>,
+    /// The semaphore's limit.
+    pub(super) limit: u32,
     pub(super) fault: Fault,
     pub(super) processes: usize,
     pub(super) callers: Vec<Caller>,
+    /// The mean of a hold and of the rest after it, if each caller locks in a loop.
+    pub(super) loop_hold: Option<Micros>,
+    /// When the callers of a steady load stop arriving.
+    pub(super) arrivals_end: Micros,
     /// When every call must have ended. An overload is cut off then.
     pub(super) end: Micros,
 }
 
-/// A seed's remainder modulo 10 selects it, in this order. The last three have two seeds each.
+/// A seed's last digit selects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Workload {
     /// Callers arrive faster than grants, and give up.
@@ -46,6 +54,8 @@ pub(super) enum Workload {
     Exclusive,
     /// The same with readers and permits.
     Mixed,
+    /// A row of `scenarios.tsv`.
+    Load,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +66,8 @@ pub(super) enum StoreKind {
     Quorum,
     Queue,
     Etcd,
+    /// Session locks, whose acquire is answered once it is granted.
+    Blocking,
 }
 
 /// A run has one kind, so that the oracles allow only for what that can cost.
@@ -130,6 +142,7 @@ pub(super) enum Wait {
     Cancel(Micros),
 }
 
+const ROUND_TRIPS: [Micros; 4] = [2 * MILLIS, 10 * MILLIS, 40 * MILLIS, 100 * MILLIS];
 const EXCLUSIVE: [Mode; 3] = [Mode::Plain, Mode::Writer, Mode::LazyWriter];
 
 impl StoreKind {
@@ -186,10 +199,9 @@ impl Scenario {
             Workload::Overload | Workload::ShortTtl => &[Polled, Notifying, Quorum],
             Workload::Crowd => &[Polled, Notifying, Quorum, Queue, Queue, Queue, Etcd],
             Workload::Exclusive => &[Polled, Polled, Notifying, Notifying, Quorum, Queue, Etcd],
-            Workload::Mixed => &[Polled, Notifying, Etcd],
+            Workload::Mixed | Workload::Load => &[Polled, Notifying, Etcd],
         });
-        let mut scenario =
-            Self::empty(seed, workload, store, random.pick(&[2, 10, 40, 100]) * MILLIS);
+        let mut scenario = Self::empty(seed, workload, store, random.pick(&ROUND_TRIPS));
         scenario.populate(random);
         scenario
     }
@@ -200,17 +212,36 @@ impl Scenario {
         store: StoreKind,
         round_trip: Micros,
     ) -> Self {
-        let (fault, callers) = (Fault::None, Vec::new());
-        Self { seed, workload, store, round_trip, fault, processes: 1, callers, end: 900 * SECONDS }
+        let end = 900 * SECONDS;
+        Self {
+            seed,
+            workload,
+            store,
+            round_trip,
+            round_trips: Vec::new(),
+            limit: 2,
+            fault: Fault::None,
+            processes: 1,
+            callers: Vec::new(),
+            loop_hold: None,
+            arrivals_end: end,
+            end,
+        }
+    }
+
+    pub(super) fn round_trip_of(&self, process: usize) -> Micros {
+        self.round_trips.get(process).copied().unwrap_or(self.round_trip)
     }
 
     /// Adds callers like `caller`, on average one in each `interval`, for 200 round trips.
-    pub(super) fn flood(&mut self, random: &mut Random, mut caller: Caller, interval: Micros) {
+    /// They come almost evenly, which is the worst case: no gap between two timeouts fits a request.
+    fn flood(&mut self, random: &mut Random, mut caller: Caller, interval: Micros) {
         self.end = 200 * self.round_trip;
+        self.arrivals_end = self.end;
         while caller.at < self.end {
             caller.process = self.callers.len() % self.processes;
             self.callers.push(caller);
-            caller.at += time(random, interval / 2..interval * 3 / 2);
+            caller.at += around(random, interval);
         }
     }
 
@@ -221,6 +252,7 @@ impl Scenario {
     fn populate(&mut self, random: &mut Random) {
         let plain = Caller::PLAIN;
         match self.workload {
+            Workload::Load => unreachable!("the table has its callers"),
             Workload::Overload => {
                 (self.round_trip, self.processes) = (100 * MILLIS, random.pick(&[1, 1, 2]));
                 let limit = random.pick(&[5, 10, 20]) * self.round_trip;
@@ -281,6 +313,7 @@ impl Scenario {
             }
             Workload::Crowd | Workload::Exclusive | Workload::Mixed => {
                 (self.processes, self.fault) = (random.pick(&[1, 1, 2, 3]), self.any_fault(random));
+                self.spread_out(random);
                 let has_readers = !matches!(self.store, StoreKind::Queue | StoreKind::Quorum);
                 let mode =
                     if has_readers && random.chance(250_000) { Mode::Permit } else { Mode::Plain };
@@ -297,6 +330,14 @@ impl Scenario {
                     }
                 }
             }
+        }
+    }
+
+    /// Moves some processes nearer to the store than the first.
+    fn spread_out(&mut self, random: &mut Random) {
+        self.round_trips = vec![self.round_trip; self.processes];
+        for round_trip in &mut self.round_trips[1..] {
+            *round_trip = random.pick(&ROUND_TRIPS).min(self.round_trip);
         }
     }
 
@@ -350,6 +391,25 @@ impl Scenario {
             _ => Fault::None,
         }
     }
+}
+
+/// Returns the times before `end` of a Poisson process with this mean `interval`.
+pub(super) fn random_arrivals(random: &mut Random, interval: Micros, end: Micros) -> Vec<Micros> {
+    const STEPS: u64 = 1 << 32;
+
+    let mut arrivals = Vec::new();
+    let mut at = 0;
+    while at < end {
+        arrivals.push(at / MILLIS * MILLIS);
+        let uniform = random.between(1, STEPS) as f64 / STEPS as f64;
+        at += micros(Duration::from_micros(interval).mul_f64(uniform.ln().abs()));
+    }
+    arrivals
+}
+
+/// Returns between half and one and a half times `mean`.
+pub(super) fn around(random: &mut Random, mean: Micros) -> Micros {
+    time(random, mean / 2..mean * 3 / 2)
 }
 
 /// Returns whole milliseconds, which is the resolution of tokio's timers.

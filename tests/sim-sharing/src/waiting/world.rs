@@ -2,28 +2,28 @@
 
 use std::{
     cell::Cell,
+    collections::HashSet,
     fmt, mem,
     sync::{Arc, Mutex, MutexGuard},
 };
 
 use tenure::{Clock, Instant};
-use tenure_core::Nonce;
+use tenure_core::{Nonce, Role};
 use tenure_support::{Waiters, locked};
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 use super::{
     history::{History, StoreState},
-    scenario::{CALM, Fault, Scenario, StoreKind, time},
+    scenario::{CALM, Caller, Fault, Scenario, StoreKind, time},
 };
 use crate::{
     random::Random,
     report::{Report, Seen},
     servers::Servers,
-    time::{MILLIS, RealTime, SECONDS},
+    time::{MILLIS, Micros, RealTime, SECONDS},
 };
 
 pub(super) const NAME: &str = "a";
-const NAMES: [&str; 5] = [NAME, "a~turnstile", "a~queue~2", "a~slot~0", "a~slot~1"];
 
 thread_local! {
     static TIME: Cell<Option<RealTime>> = const { Cell::new(None) };
@@ -45,6 +45,10 @@ pub(super) struct World {
     pub(super) time: RealTime,
     /// The subscriptions of each process.
     pub(super) waiters: Vec<Waiters<Topic>>,
+    /// Wakes the requests that block in the store.
+    pub(super) released: Notify,
+    /// The lock and those derived from it, in the order of [`StoreState::heads`].
+    names: Vec<String>,
     state: Mutex<State>,
 }
 
@@ -52,6 +56,8 @@ pub(super) struct World {
 pub(super) struct State {
     pub(super) servers: Servers,
     pub(super) etcd_watches: Vec<(Vec<u8>, oneshot::Sender<()>)>,
+    /// The acquires that may block, and have no reply yet.
+    pub(super) blocked: HashSet<Nonce>,
     pub(super) random: Random,
     pub(super) history: History,
     pub(super) report: Report,
@@ -75,12 +81,30 @@ impl World {
         let state = State {
             servers: Servers::default(),
             etcd_watches: Vec::new(),
+            blocked: HashSet::new(),
             random,
             history,
             report,
         };
         let waiters = (0..scenario.processes).map(|_| Waiters::default()).collect();
-        Arc::new(Self { scenario: scenario.clone(), time, waiters, state: Mutex::new(state) })
+
+        let mut roles = vec![Role::Turnstile, Role::Queue(scenario.limit)];
+        roles.extend((0..scenario.limit).map(Role::Slot));
+        let mut names = vec![NAME.to_owned()];
+        names.extend(roles.iter().map(|role| format!("{NAME}{role}")));
+
+        Arc::new(Self {
+            scenario: scenario.clone(),
+            time,
+            waiters,
+            released: Notify::new(),
+            names,
+            state: Mutex::new(state),
+        })
+    }
+
+    pub(super) fn caller(&self, id: usize) -> Caller {
+        self.state().history.calls[id].caller
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
@@ -101,15 +125,21 @@ impl World {
         let etcd = &state.servers.etcd;
         let fired: Vec<_> = state.etcd_watches.extract_if(.., |(key, _)| !etcd.has(key)).collect();
         for (_, watch) in fired {
-            self.wake(state, move |_| watch.send(()).unwrap_or_default());
+            self.wake(state, self.scenario.round_trip, move |_| watch.send(()).unwrap_or_default());
         }
-        let heads = NAMES.map(|name| state.servers.entries(name, now).first().map(|it| it.token));
-        let before = state.history.states.last().map(|it| it.heads).unwrap_or_default();
+
+        let head = |name: &String| state.servers.entries(name, now).first().map(|it| it.token);
+        let heads: Vec<_> = self.names.iter().map(head).collect();
+        let before = match state.history.states.last() {
+            Some(last) => last.heads.clone(),
+            None => vec![None; heads.len()],
+        };
         if heads != before {
-            state.history.states.push(StoreState { since: now, heads });
+            state.history.states.push(StoreState { since: now, heads: heads.clone() });
             state.report.note(format_args!("store: {heads:?}"));
         }
-        for ((name, head), before) in NAMES.into_iter().zip(heads).zip(before) {
+
+        for ((name, head), before) in self.names.iter().zip(heads).zip(before) {
             if head != before && before.is_some() {
                 self.publish(state, name);
             }
@@ -122,23 +152,31 @@ impl World {
         (mem::take(&mut state.history), mem::take(&mut state.report))
     }
 
-    fn publish(self: &Arc<Self>, state: &mut State, name: &'static str) {
+    fn publish(self: &Arc<Self>, state: &mut State, name: &str) {
+        self.released.notify_waiters();
         for process in 0..self.scenario.processes {
+            let round_trip = self.scenario.round_trip_of(process);
             if let Some(first) = state.servers.queues.first(name, self.time.now()) {
-                self.wake(state, move |world| {
+                self.wake(state, round_trip, move |world| {
                     world.waiters[process].wake_one(&Topic::Entry(first))
                 });
             } else if self.scenario.store == StoreKind::Notifying {
-                self.wake(state, move |world| {
-                    world.waiters[process].wake_one(&Topic::Exclusive(name.to_owned()));
+                let topic = Topic::Exclusive(name.to_owned());
+                self.wake(state, round_trip, move |world| {
+                    world.waiters[process].wake_one(&topic);
                     world.waiters[process].wake_with(&Topic::Shared, |()| {});
                 });
             }
         }
     }
 
-    fn wake(self: &Arc<Self>, state: &mut State, deliver: impl FnOnce(&Self) + Send + 'static) {
-        let mut delay = time(&mut state.random, MILLIS..self.scenario.round_trip / 2);
+    fn wake(
+        self: &Arc<Self>,
+        state: &mut State,
+        round_trip: Micros,
+        deliver: impl FnOnce(&Self) + Send + 'static,
+    ) {
+        let mut delay = time(&mut state.random, MILLIS..round_trip / 2);
         if self.scenario.fault == Fault::WakeUps && self.time.now() < CALM && state.random.coin() {
             state.history.losses += 1;
             state.report.count_if(true, Seen::WakeUpLateOrLost);

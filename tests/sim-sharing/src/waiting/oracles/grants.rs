@@ -4,7 +4,7 @@ use crate::{
     report::Report,
     waiting::{
         history::{History, overlap},
-        scenario::{Fault, LIMIT, Mode, Scenario},
+        scenario::{Fault, Mode, Scenario},
     },
 };
 
@@ -25,7 +25,11 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
                 permits += u32::from(earlier.caller.mode == Mode::Permit);
             }
         }
-        report.require(permits <= LIMIT, "S38", format_args!("{permits} permits at {call:?}"));
+        report.require(
+            permits <= scenario.limit,
+            "S38",
+            format_args!("{permits} permits at {call:?}"),
+        );
         let has_arrived =
             scenario.fault == Fault::None && hold.end + scenario.round_trip < scenario.end;
         if let Some(token) = call.token().filter(|_| has_arrived) {

@@ -7,7 +7,7 @@ use crate::{
     time::{MILLIS, Micros},
     waiting::{
         history::{CallRecord, History, Outcome},
-        scenario::{CALM, Fault, LIMIT, Mode, POLL, Scenario, Settings, StoreKind, Wait, Workload},
+        scenario::{CALM, Fault, Mode, POLL, Scenario, Settings, StoreKind, Wait, Workload},
     },
 };
 
@@ -73,7 +73,9 @@ fn allowed(
         // A watch that has failed is requested again at the next poll.
         (_, Fault::LateReplies | Fault::Lossy | Fault::Outage { .. }) => true,
         (StoreKind::Polled | StoreKind::Quorum, _) => !is_alone,
-        (StoreKind::Notifying | StoreKind::Queue | StoreKind::Etcd, _) => false,
+        (StoreKind::Notifying | StoreKind::Queue | StoreKind::Etcd | StoreKind::Blocking, _) => {
+            false
+        }
     };
     // The pause grows with the time for which the lock has been in use.
     let first = history.calls.iter().filter_map(|it| Some(it.hold()?.start)).min().unwrap_or(0);
@@ -83,7 +85,7 @@ fn allowed(
         _ if call.caller.wait == Wait::Once => 0,
         StoreKind::Notifying => in_use.min(100 * MILLIS),
         StoreKind::Polled | StoreKind::Quorum => POLL.min(in_use / 4),
-        StoreKind::Queue | StoreKind::Etcd => 0,
+        StoreKind::Queue | StoreKind::Etcd | StoreKind::Blocking => 0,
     };
     // A short TTL costs a request that times out, and the release of its grant.
     let abandoned = if *workload == Workload::ShortTtl { POLL + 4 * round_trip } else { 0 };
@@ -95,7 +97,7 @@ fn allowed(
 /// changes. An unused grant therefore ends one, unless it can come from a TTL that is too short.
 fn idle_spans(scenario: &Scenario, history: &History) -> Vec<Range<Micros>> {
     let only_permits = scenario.callers.iter().all(|it| it.mode == Mode::Permit);
-    let capacity = if only_permits { i64::from(LIMIT) } else { 1 };
+    let capacity = if only_permits { i64::from(scenario.limit) } else { 1 };
     let holds = history.calls.iter().filter_map(CallRecord::hold);
     let changes = history.states.iter().filter(|_| scenario.workload != Workload::ShortTtl);
     let mut events: Vec<_> = holds.flat_map(|hold| [(hold.start, 1), (hold.end, -1)]).collect();

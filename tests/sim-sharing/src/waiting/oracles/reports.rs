@@ -37,7 +37,7 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
         }
         if let (Outcome::Failed(_), Wait::Timeout(limit)) = (call.outcome, call.caller.wait) {
             check_timeout(scenario, call, limit, report);
-            check_outage(scenario, history, call, report);
+            check_outage(scenario, history, call, limit, report);
         }
         if let (Fault::Close(at), 0) = (&scenario.fault, call.caller.process) {
             let is_prompt = call.ended <= call.caller.at.max(*at) + 4 * scenario.round_trip;
@@ -60,6 +60,7 @@ fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mu
         format_args!("{call:?}"),
     );
     let round_trips = match scenario.store {
+        StoreKind::Blocking => 4,
         StoreKind::Polled | StoreKind::Notifying if call.caller.mode.is_exclusive() => 4,
         StoreKind::Polled
         | StoreKind::Notifying
@@ -77,7 +78,13 @@ fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mu
 
 /// A wait that ends in an outage reports it once a request must have failed, or if nothing else can
 /// have shown it a holder.
-fn check_outage(scenario: &Scenario, history: &History, call: &CallRecord, report: &mut Report) {
+fn check_outage(
+    scenario: &Scenario,
+    history: &History,
+    call: &CallRecord,
+    limit: u64,
+    report: &mut Report,
+) {
     let Fault::Outage { during, is_silent } = &scenario.fault else { return };
     let (start, ttl, is_exclusive) = (
         during.start + scenario.round_trip,
@@ -98,7 +105,9 @@ fn check_outage(scenario: &Scenario, history: &History, call: &CallRecord, repor
     // A local release puts the next check off, and a waiter in a store's queue may only renew its entry.
     let until_request =
         if scenario.store.has_queue() { ttl / 3 } else { POLL * (1 + u64::from(is_behind_holder)) };
-    let must_have_failed = call.ended
+    // A writer returns later than its wait ends if the release of its turnstile has no reply.
+    let decided = call.ended.min(call.caller.at + limit);
+    let must_have_failed = decided
         > call.caller.at.max(start) + until_request + if *is_silent { ttl / 6 } else { ttl / 12 };
     let must_report = if is_exclusive {
         has_no_evidence || must_have_failed

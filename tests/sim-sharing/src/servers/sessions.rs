@@ -1,0 +1,61 @@
+//! Exclusive session locks, whose waiters block in FIFO order, like PostgreSQL's advisory locks.
+
+use std::collections::{BTreeMap, HashSet};
+
+use tenure_core::{Nonce, Promise, Reply, RequestKind};
+
+use super::entry::{Entry, next_token};
+use crate::time::Micros;
+
+/// Each nonce has a session of its own.
+#[derive(Debug, Default)]
+pub(crate) struct Sessions {
+    counter: u64,
+    /// The holder of each lock, and then its waiters.
+    by_name: BTreeMap<String, Vec<(Nonce, Entry)>>,
+    closed: HashSet<Nonce>,
+}
+
+impl Sessions {
+    /// Executes a request. An acquire that blocks keeps its place after `Busy`, and may be repeated.
+    pub(crate) fn execute(&mut self, name: &str, request: RequestKind) -> Reply {
+        let nonce = request.nonce();
+        let queue = self.by_name.entry(name.to_owned()).or_default();
+        let position = queue.iter().position(|(own, _)| *own == nonce);
+
+        match request {
+            RequestKind::Acquire { block, .. } => {
+                let is_new = position.is_none() && !self.closed.contains(&nonce);
+                if is_new && (block || queue.is_empty()) {
+                    let token = next_token(&mut self.counter);
+                    queue.push((nonce, Entry { token, until: Micros::MAX }));
+                }
+
+                match queue.first() {
+                    Some((holder, entry)) if *holder == nonce => {
+                        Reply::Granted { nonce, token: entry.token, promise: Promise::Session }
+                    }
+                    Some(_) | None => Reply::Busy { retry_after: None, holder: None },
+                }
+            }
+            RequestKind::Renew { term, .. } if position == Some(0) => Reply::Renewed { term },
+            RequestKind::Renew { .. } => Reply::Gone,
+            RequestKind::Release { .. } | _ => {
+                self.close(name, nonce);
+                Reply::Released
+            }
+        }
+    }
+
+    /// Ends the session's hold or wait. An acquire that is still on its way has no effect.
+    pub(crate) fn close(&mut self, name: &str, nonce: Nonce) {
+        self.closed.insert(nonce);
+        if let Some(queue) = self.by_name.get_mut(name) {
+            queue.retain(|(own, _)| *own != nonce);
+        }
+    }
+
+    pub(super) fn entries(&self, name: &str) -> impl Iterator<Item = Entry> {
+        self.by_name.get(name).into_iter().flatten().map(|(_, entry)| *entry)
+    }
+}
