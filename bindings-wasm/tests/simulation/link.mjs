@@ -1,7 +1,10 @@
 // The network between one process and the store.
 import { StoreError } from "tenure";
 
+import { inner } from "../inner.mjs";
 import { between, chance, now, sleep } from "./time.mjs";
+
+const { openPermit } = await inner("stores/permit");
 
 export class Link {
   /** `refused`, `silent`, `spikes` or `justLate`, while the link has that fault. */
@@ -31,13 +34,31 @@ export class Link {
     };
   }
 
+  /** Returns the `permits` of `store`, which is `server` at the other end of this link. */
+  permitsOf(store, server) {
+    const add = (lock, hint) => {
+      const watch = new AbortController();
+      void server.ask({ lock, request: { kind: "watch" }, hint: () => this.#wake(hint), signal: watch.signal });
+      return () => watch.abort();
+    };
+    const backend = {
+      waiting: store.waiting,
+      waiters: { add, listen() {} },
+      payload: (lock) => lock,
+      send: (call, permit) => this.#ask({ ask: (arrived) => server.permits.execute(arrived, permit) }, call),
+    };
+    return { beside: store.ask, open: (...permit) => openPermit(backend, ...permit) };
+  }
+
+  #wake(hint) {
+    if (this.fault || (this.wakeUps === "lost" && chance(0.7))) return;
+    setTimeout(hint, this.roundTrip / 2 + (this.wakeUps === "late" ? between(0, 500) : 0));
+  }
+
   #ask(store, call) {
     const { lock, request } = call;
     if (request.kind === "acquire" || request.kind === "release") this.requests++;
-    const hint = () => {
-      if (this.fault || (this.wakeUps === "lost" && chance(0.7))) return;
-      setTimeout(call.hint, this.roundTrip / 2 + (this.wakeUps === "late" ? between(0, 500) : 0));
-    };
+    const hint = () => this.#wake(call.hint);
     const whenAborted = (listener) => call.whenAborted(listener);
     return this.#send(call, () => store.ask({ lock, request, hint, whenAborted, link: this }));
   }

@@ -19,19 +19,36 @@ export async function checkAlways(world) {
 
 function checkLeases({ calls, served, grants }) {
   for (const { error } of calls) if (error && !/^(Timeout|LeaseLost|LeaseDenied)Error$/.test(error.name)) throw error;
-  let highest = 0n;
-  for (const { number, overlaps, token, tokenWentBack, ttl = 30_000 } of served) {
+  const highest = new Map();
+  const ttls = new Map(grants.map(({ lock, token, ttl }) => [`${lock} ${token}`, ttl]));
+  for (const { number, overlaps, lock, token, readToken, tokenWentBack, ttl = 30_000 } of served) {
     assert.ok(!overlaps, `call ${number} ran beside another holder`);
+    if (readToken) assert.equal(ttls.get(`${LOCK} ${readToken}`), ttl, `call ${number} got a hold with another TTL`);
     if (!token) continue;
-    assert.ok(token > highest && !tokenWentBack, `the token of call ${number} did not rise`);
-    highest = token;
-    const grant = grants.find((one) => one.lock === LOCK && one.token === token);
-    assert.equal(grant.ttl, ttl, `call ${number} got a lease with another TTL`);
+    assert.ok(token > (highest.get(lock) ?? 0n) && !tokenWentBack, `the token of call ${number} did not rise`);
+    highest.set(lock, token);
+    assert.equal(ttls.get(`${lock} ${token}`), ttl, `call ${number} got a lease with another TTL`);
   }
 }
 
+/** L13: no process is served more than `ratio` times as often as another. */
+export function checkShares(processes, served, ratio) {
+  const shares = processes.map((process) => served.filter((call) => call.process === process).length);
+  const least = Math.min(...shares);
+  const figure = `the shares were ${shares.join(", ")}`;
+  assert.ok(least > 0 && Math.max(...shares) <= ratio * least, `L13: a process starved: ${figure}`);
+  return figure;
+}
+
+export function checkLongestWait({ calls }, allowed) {
+  const longest = Math.max(...calls.map(({ from, until }) => until - from));
+  const figure = `the longest wait was ${longest} ms`;
+  assert.ok(longest <= allowed, figure);
+  return figure;
+}
+
 /** The waiters of a process that have equal settings are served in order. */
-function checkOrder({ processes, served }) {
+export function checkOrder({ processes, served }) {
   for (const process of processes) {
     const latest = new Map();
     for (const { ttl, number } of served.filter((call) => call.process === process && !call.ifAvailable)) {

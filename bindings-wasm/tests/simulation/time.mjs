@@ -41,8 +41,20 @@ export function installFakeTime() {
   };
 }
 
-/** Runs `action` until no timer is left, and returns its result. */
+/** Runs `action` until no timer is left, and returns its result. An error that nothing catches fails the run. */
 export async function simulate(seed, action) {
+  const uncaught = [];
+  const record = (error) => uncaught.push(error);
+  process.on("uncaughtException", record).on("unhandledRejection", record);
+  const [run] = await Promise.allSettled([runTimers(seed, action)]);
+  process.off("uncaughtException", record).off("unhandledRejection", record);
+
+  if (uncaught.length > 0) throw new Error(`nothing caught ${uncaught[0]}`, { cause: uncaught[0] });
+  if (run.status === "rejected") throw run.reason;
+  return run.value;
+}
+
+async function runTimers(seed, action) {
   [state, timers.length] = [seed, 0];
   // The package discards the random bytes of the previous run by their age.
   time += 1_000;

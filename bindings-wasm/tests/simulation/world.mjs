@@ -5,6 +5,7 @@ import { LockManager, memory } from "tenure";
 
 import { inner } from "../inner.mjs";
 import { Link } from "./link.mjs";
+import { PermitServer, slotName } from "./permit-server.mjs";
 import { between, now, sleep } from "./time.mjs";
 
 const { recording } = await inner("admin/identify");
@@ -26,12 +27,20 @@ export class World {
     const server = memory();
     const readers = this.#observed(server.sharing.readers);
     this.#server = { ...server, ...this.#observed(server), sharing: { ...server.sharing, readers } };
+    this.#server.permits = new PermitServer(this.#server);
   }
 
-  /** If `recordsHolders`, each grant takes another round trip. A Worker has its own `Manager`. */
-  process({ recordsHolders, Manager = LockManager, ...network }) {
+  /**
+   * If `recordsHolders`, each grant takes another round trip. If `wholePermits`, a permit is one request and the readers
+   * are limited, as on Redis. A Worker has its own `Manager`.
+   */
+  process({ recordsHolders, wholePermits, Manager = LockManager, ...network }) {
     const link = new Link(network);
     const store = link.to(this.#server);
+    if (wholePermits) {
+      store.sharing.permits = link.permitsOf(store, this.#server);
+      store.sharing.hasReaderList = true;
+    }
     const records = recordsHolders && recording(store, { record: () => sleep(link.roundTrip) }, "", assert.fail);
     const process = { link, isWorker: Manager !== LockManager, locks: new Manager({ ...store, ...records }) };
     this.processes.push(process);
@@ -77,9 +86,11 @@ export class World {
   }
 
   async #work(call, lease, hold) {
-    const rivals = [...this.#inside].filter((other) => lease.mode !== "shared" || other.mode !== "shared");
-    call.overlaps = rivals.some((other) => !other.signal.aborted);
-    if (lease.mode !== "shared") [call.token, call.tokenWentBack] = [lease.token, lease.tokenWentBack];
+    call.overlaps = [...this.#inside].some((other) => excludes(lease, other) && !other.signal.aborted);
+    call.lock = call.limit ? slotName(LOCK, lease.slot) : LOCK;
+    call.token = lease.token;
+    call.readToken = lease.readToken;
+    call.tokenWentBack = lease.tokenWentBack;
     this.served.push(call);
     this.#inside.add(lease);
     await sleep(hold);
@@ -103,4 +114,9 @@ export class World {
     };
     return { ask };
   }
+}
+
+function excludes(lease, other) {
+  const haveSameSlot = lease.slot !== undefined && lease.slot === other.slot;
+  return haveSameSlot || lease.mode !== "shared" || other.mode !== "shared";
 }
