@@ -554,3 +554,32 @@ fn a_single_try_ends_if_every_grant_is_too_short() {
     let (at, reason) = try_once(|nonce| granted(nonce, 1, 1));
     assert_eq!((at < TERM * 2 / 3, reason), (true, DenyReason::TooLate));
 }
+
+/// Waits in a queue that answers each claim with the next of `answers`, and then no more. Returns the
+/// events at the wait's deadline.
+fn time_out_after(answers: &[fn(Nonce) -> Reply]) -> Vec<Event> {
+    const DEADLINE: u64 = 1_000;
+    let mut machine = Machine::new(queued());
+    let enqueue = machine.acquire(0, Wait::Until(ms(DEADLINE))).request();
+    let nonce = enqueue.nonce();
+    let retry_after = Some(span(TERM));
+    machine.reply(10, enqueue.op, Reply::Enqueued { nonce, term: span(TERM), retry_after });
+
+    let mut claim = None;
+    for answer in answers {
+        let sent = claim.unwrap_or_else(|| machine.at(500, Input::Hint).request());
+        claim = machine.reply(500, sent.op, answer(nonce)).requests.pop();
+    }
+    machine.tick(DEADLINE).events
+}
+
+#[test]
+fn a_timeout_during_a_hand_off_is_busy_unless_the_grant_stays_short() {
+    let short: fn(Nonce) -> Reply = |nonce| granted(nonce, 1, 1);
+    let not_yet: fn(Nonce) -> Reply = |_| Reply::NotYet { retry_after: Some(span(TERM)) };
+    let denied = |reason| [Event::Denied { reason }];
+
+    assert_eq!(time_out_after(&[short]), denied(DenyReason::Busy));
+    assert_eq!(time_out_after(&[short, not_yet, short]), denied(DenyReason::Busy));
+    assert_eq!(time_out_after(&[short, short]), denied(DenyReason::TooLate));
+}

@@ -138,8 +138,17 @@ impl Lease {
     fn claim_again(&mut self) {
         let retry = self.next_retry(Failure::Unknown);
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
-        let previous = core::mem::replace(&mut acquiring.deny_reason, DenyReason::TooLate);
-        if previous != DenyReason::TooLate {
+
+        // One short grant after a wait is a routine hand-off, so a timeout during it is still `Busy`.
+        let was_busy = matches!(acquiring.deny_reason, DenyReason::Busy);
+        if was_busy && acquiring.failures == 1 {
+            self.claim = RequestState::Due;
+            return;
+        }
+
+        let has_repeated = was_busy || matches!(acquiring.deny_reason, DenyReason::TooLate);
+        acquiring.deny_reason = DenyReason::TooLate;
+        if !has_repeated {
             self.claim = RequestState::Due;
         } else if acquiring.once && !acquiring.is_fresh(retry, &self.config) {
             self.deny(DenyReason::TooLate);
