@@ -16,6 +16,7 @@ mod output;
 mod period;
 mod permit;
 mod quorum;
+mod reservation;
 mod role;
 mod shared_fence;
 mod time;
@@ -42,6 +43,8 @@ pub use period::{
 };
 pub use permit::{PermitLease, PermitReply, PermitRequest, SlotGrant};
 pub use quorum::{NodeReply, NodeRequest, Quorum, QuorumInput, QuorumOutput};
+#[doc(hidden)]
+pub use reservation::{Reserver, Seniority};
 pub use role::Role;
 pub use shared_fence::{ReadNote, ReadToken, SharedFence};
 pub use time::{Drift, Instant};

@@ -29,6 +29,7 @@ mod quorum_release;
 mod quorum_renewal;
 mod quorum_waiting;
 mod renewal;
+mod reservation;
 mod shared_fence;
 mod short_grants;
 mod sizes;

@@ -1,4 +1,5 @@
-WITH limits AS MATERIALIZED (
+-- This follows WITH and the query `reserved`, which has a row if the caller must leave the lock to another.
+limits AS MATERIALIZED (
     SELECT set_config('lock_timeout', $5::bigint::text, true), set_config('client_min_messages', 'warning', true)
 ), seen AS MATERIALIZED (
     -- Only another client's lease is answered by a read. A repeated acquire writes, so that its commit
@@ -10,7 +11,7 @@ WITH limits AS MATERIALIZED (
     SELECT $1, encode($2::bytea, 'escape'),
         coalesce((SELECT token FROM tenure_v1_lease WHERE key = decode(repeat('00', 32), 'hex')), 1),
         $3::bytea, clock_timestamp() + $4::bigint * interval '1 microsecond'
-    FROM limits WHERE NOT EXISTS (SELECT FROM seen)
+    FROM limits WHERE NOT EXISTS (SELECT FROM seen) AND NOT EXISTS (SELECT FROM reserved)
     ON CONFLICT (key) DO UPDATE SET
         token = lease.token + CASE
             WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp() THEN 0 ELSE 1 END,

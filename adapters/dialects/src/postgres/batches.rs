@@ -6,19 +6,20 @@
 
 use core::time::Duration;
 
-use tenure_core::{Nonce, Promise, Reply, Token};
+use tenure_core::{Nonce, Promise, Reply, Seniority, Token};
 
 use super::{
     error_codes::read,
     lease::millis,
     renewals::{RENEW_MANY, digits, outcome},
 };
+use crate::compact::compact;
 use crate::sql::{Answer, Cell, Conversation, Key, Statement, Step, Trouble, micros};
 
 /// The statements for batches, renewals included, for a driver that prepares them in advance.
 pub const STATEMENTS: &[&str] = &[ACQUIRE_MANY, RENEW_MANY, RELEASE_MANY];
 
-const ACQUIRE_MANY: &str = include_str!("acquire_many.sql");
+const ACQUIRE_MANY: &str = compact!(include_str!("acquire_many.sql"));
 const RELEASE_MANY: &str = include_str!("release_many.sql");
 
 /// An encoded acquire: the lock's key, the nonce, the TTL in microseconds, and the offset and length
@@ -27,6 +28,10 @@ pub type Acquire = [u8; 64];
 
 /// An encoded release: the lock's key and the nonce.
 pub type Release = [u8; 48];
+
+/// An encoded [`Seniority`]: the waiter's ID, and its age and the TTL of its reservation in ms.
+#[doc(hidden)]
+pub type Waiter = [u8; 24];
 
 /// The server's result for one acquire: whether its nonce holds the lease, the holder's token or 0,
 /// and the remaining microseconds.
@@ -57,6 +62,15 @@ pub fn release(lock: &[u8], nonce: Nonce) -> Result<Release, Trouble> {
     Ok(pack(&[Key::checked(lock)?.as_bytes(), &nonce.to_bytes()]))
 }
 
+/// Encodes an acquire's seniority. Zeros stand for a caller that ignores reservations.
+#[doc(hidden)]
+#[must_use]
+pub fn waiter(seniority: Option<Seniority>) -> Waiter {
+    let Some(seniority) = seniority else { return Waiter::default() };
+    let age = u64::from(seniority.age_ms).to_be_bytes();
+    pack(&[&seniority.id.to_be_bytes(), &age, &seniority.reservation_ms().to_be_bytes()])
+}
+
 /// Starts all `acquires`, whose concatenated lock names are `names`. `tell` receives each reply in
 /// order. Of several acquires of one free lock, the first is granted.
 ///
@@ -68,8 +82,32 @@ pub fn acquire_many<'a, K: FnMut(Reply)>(
     row_timeout: Duration,
     tell: K,
 ) -> (AcquireMany<'a, K>, Step<'a, ()>) {
-    let values = [acquires.as_flattened().into(), names.into(), millis(row_timeout).into()];
-    (AcquireMany { acquires, tell }, Step::Send(Statement::new(ACQUIRE_MANY, values)))
+    acquire_in_turn(acquires, &[], names, row_timeout, tell)
+}
+
+/// Like [`acquire_many`], with the [`waiter`] of each acquire.
+#[doc(hidden)]
+#[must_use]
+pub fn acquire_in_turn<'a, K: FnMut(Reply)>(
+    acquires: &'a [Acquire],
+    waiters: &'a [Waiter],
+    names: &'a [u8],
+    row_timeout: Duration,
+    tell: K,
+) -> (AcquireMany<'a, K>, Step<'a, ()>) {
+    let statement = acquire_statement(acquires, waiters, names, row_timeout);
+    (AcquireMany { acquires, tell }, Step::Send(statement))
+}
+
+pub(super) fn acquire_statement<'a>(
+    acquires: &'a [Acquire],
+    waiters: &'a [Waiter],
+    names: &'a [u8],
+    row_timeout: Duration,
+) -> Statement<'a> {
+    let acquires = acquires.as_flattened().into();
+    let waiters = waiters.as_flattened().into();
+    Statement::new(ACQUIRE_MANY, [acquires, names.into(), millis(row_timeout).into(), waiters])
 }
 
 /// Starts all `releases`. `tell` receives each result in order. `None` means that the lease's row
@@ -128,7 +166,7 @@ impl<'a, K: FnMut(Option<Reply>)> Conversation<'a> for ReleaseMany<K> {
     }
 }
 
-fn reply(acquire: &Acquire, result: &Acquired) -> Option<Reply> {
+pub(super) fn reply(acquire: &Acquire, result: &Acquired) -> Option<Reply> {
     let number = |bytes: &[u8], at| Some(i64::from_be_bytes(*bytes.get(at..)?.first_chunk()?));
     let duration = |micros: i64| Duration::from_micros(micros.max(0).unsigned_abs());
     let token = u64::try_from(number(result, 1)?).ok()?;
@@ -138,7 +176,7 @@ fn reply(acquire: &Acquire, result: &Acquired) -> Option<Reply> {
             token: Token::new(token)?,
             promise: Promise::Term(duration(number(acquire, 48)?)),
         }),
-        // Without a token, another session took the lease after the statement had begun.
+        // Without a token, the lock is reserved, or another session took it after the statement had begun.
         0 => Some(Reply::Busy {
             retry_after: (token != 0).then_some(duration(number(result, 9)?)),
             holder: Token::new(token),

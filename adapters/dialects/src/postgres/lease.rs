@@ -12,9 +12,10 @@ use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::rep
 /// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 
-const ACQUIRE: &str = compact!(include_str!("acquire.sql"));
-const RENEW: &str = include_str!("renew.sql");
-const RELEASE: &str = include_str!("release.sql");
+const ACQUIRE: &str =
+    compact!(concat!("WITH reserved AS (SELECT WHERE false),\n", include_str!("acquire.sql")));
+pub(super) const RENEW: &str = include_str!("renew.sql");
+pub(super) const RELEASE: &str = include_str!("release.sql");
 const INSPECT: &str = on_primary!(include_str!("inspect.sql"));
 const INSPECT_OWN: &str = compact!(include_str!("inspect_own.sql"));
 
@@ -51,7 +52,7 @@ pub fn inspect_own(lock: &[u8], nonce: Nonce) -> (Look, Step<'static, Sight>) {
 
 /// The operation started by [`start`]. It sends one statement.
 #[derive(Clone, Copy, Debug)]
-pub struct Lease(RequestKind);
+pub struct Lease(pub(super) RequestKind);
 
 impl Lease {
     /// `texts` are the statements that acquire, renew and release.
@@ -77,7 +78,7 @@ impl<'a> Conversation<'a> for Lease {
             Answer::Error(code) => Err(Trouble::Answered(read(code))),
             Answer::Row(cells) => reply(self.0, cells).ok_or(Trouble::Garbled),
             Answer::Done { .. } => Ok(match self.0 {
-                // Somebody else was faster, between the look and the change.
+                // The lock is reserved, or another session took it after the statement had begun.
                 RequestKind::Acquire { .. } => Reply::Busy { retry_after: None, holder: None },
                 RequestKind::Renew { .. } | RequestKind::Release { .. } | _ => Reply::Gone,
             }),

@@ -3,7 +3,7 @@
 //! Send it only on a connection that [has shown one](super::settings::Settings::is_single_server).
 //! Behind a proxy it would run on the counter's shard, and grant locks that are held on another.
 
-use tenure_core::RequestKind;
+use tenure_core::{RequestKind, Seniority};
 
 use super::{
     Answer, CHANNEL, ErrorReply, Namespace, Script, Word,
@@ -11,6 +11,7 @@ use super::{
     fallback::Unavailable,
     is_reserved,
     layout::{COUNTER, position},
+    reservation,
 };
 
 /// The most requests in a batch. The server runs one batch while the client prepares the next.
@@ -41,6 +42,13 @@ pub fn write<'a>(
         arg(&[request.nonce().into()]);
         arg(ttl(request).as_slice());
     }
+}
+
+/// Returns the argument for one request's seniority. To make a batch respect reservations, add one for
+/// each request after those of [`write`].
+#[must_use]
+pub fn seniority_arg(seniority: Option<Seniority>) -> Word<'static> {
+    seniority.map_or_else(|| "".into(), reservation::encode)
 }
 
 /// What became of a batch.

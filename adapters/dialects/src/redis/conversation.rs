@@ -17,7 +17,15 @@ pub fn start(
     lock: &[u8],
     request: RequestKind,
 ) -> (Conversation<'_, RequestKind>, Step<'_, Reply>) {
-    match command(layout, lock, request) {
+    converse(command(layout, lock, request), request)
+}
+
+/// Starts the conversation for the [`command`] of `request`.
+pub(super) fn converse(
+    command: Result<Option<Command<'_>>, Trouble>,
+    request: RequestKind,
+) -> (Conversation<'_, RequestKind>, Step<'_, Reply>) {
+    match command {
         Ok(Some(command)) => Conversation::run(command, request),
         Ok(None) => Conversation::over(Ok(Reply::Released), request),
         Err(trouble) => Conversation::over(Err(trouble), request),

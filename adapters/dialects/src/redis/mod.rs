@@ -65,6 +65,8 @@ pub mod permit;
 pub mod queue;
 pub mod quorum;
 pub mod renewals;
+#[doc(hidden)]
+pub mod reservation;
 pub mod resp;
 pub mod rest;
 mod script;

@@ -58,6 +58,22 @@ impl Script {
     pub const RELEASE: Self =
         script!(include_str!("release.lua"), "40dc99727d284299d22f43550419073646315889");
 
+    /// Like [`ACQUIRE`](Self::ACQUIRE), for a waiter with the seniority `ARGV[3]`, and with clock
+    /// tokens if `ARGV[4]` is given. With only a waiter's ID, it cancels that waiter's
+    /// [reservation](super::reservation) and wakes the others.
+    #[doc(hidden)]
+    pub const WAITER: Self = script!(
+        concat!(
+            include_str!("grant.lua"),
+            "local function acquire(KEYS, ARGV)\n",
+            include_str!("acquire.lua"),
+            "end\n",
+            include_str!("reservation.lua"),
+            include_str!("waiter.lua")
+        ),
+        "43ac5c851a0e028340e60bfd8855f2c654b06b68"
+    );
+
     /// Acquires and releases a batch of locks, each as its own script would.
     #[doc(hidden)]
     pub const BATCH: Self = script!(
@@ -68,9 +84,10 @@ impl Script {
             "end\nlocal function release(KEYS, ARGV)\n",
             include_str!("release.lua"),
             "end\n",
+            include_str!("reservation.lua"),
             include_str!("batch.lua")
         ),
-        "3db8840b9c81aee69d1a1dd4956307652ece4de3"
+        "41ebaaf5d55eff192c6dc6a0d302679836782d33"
     );
 
     /// Enqueues for, claims, renews or releases a fair lock.
@@ -178,6 +195,7 @@ impl Script {
             Self::TICKET,
             Self::PERMIT,
             Self::BATCH,
+            Self::WAITER,
         ])
     }
 

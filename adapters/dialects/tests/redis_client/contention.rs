@@ -1,4 +1,5 @@
 //! A seeded simulation: one lock beside two clients that take turns, with random delays and resets.
+//! They are nearer to the server, and win every race after a release.
 
 use core::mem;
 
@@ -21,6 +22,8 @@ struct World {
     holder: Holder,
     token: u64,
     is_subscribed: bool,
+    /// The rivals leave a free lock to the host until then.
+    reserved_until: u64,
     replies: String,
 }
 
@@ -42,7 +45,7 @@ impl World {
     }
 
     fn release(&mut self) {
-        self.holder = Holder::Nobody { until: self.now + 1 + self.below(8) };
+        self.holder = Holder::Nobody { until: self.now + 1 };
         self.publish("job");
     }
 
@@ -57,9 +60,18 @@ impl World {
             self.is_subscribed = verb == "SUBSCRIBE";
             return push(&verb.to_lowercase(), "", ":1\r\n");
         }
-        match (command.contains(Script::ACQUIRE.sha1), self.holder) {
-            (true, Holder::Rival { .. }) => bulk("busy 9000 -"),
+        let is_waiter = command.contains(Script::WAITER.sha1);
+        match (is_waiter || command.contains(Script::ACQUIRE.sha1), self.holder) {
+            (true, Holder::Rival { .. }) => {
+                if is_waiter {
+                    let ttl: u64 = command.rsplit(' ').next().unwrap().parse().unwrap();
+                    assert!(ttl == 0 || self.is_subscribed, "it reserves without wake-ups");
+                    self.reserved_until = self.reserved_until.max(self.now + ttl);
+                }
+                bulk("busy 9000 -")
+            }
             (true, _) => {
+                self.reserved_until = 0;
                 (self.holder, self.token) = (Holder::Host, self.token + 1);
                 bulk(&format!("granted {}", self.token))
             }
@@ -77,7 +89,9 @@ impl World {
         host.now = ms(self.now);
         if self.holder == (Holder::Rival { until: self.now }) {
             self.release();
-        } else if self.holder == (Holder::Nobody { until: self.now }) {
+        } else if let Holder::Nobody { until } = self.holder
+            && self.now >= until.max(self.reserved_until)
+        {
             self.holder = Holder::Rival { until: self.now + 1_000 };
         }
         match self.below(10_000) {
@@ -110,6 +124,7 @@ fn turns(mut host: Host<'_>, seed: u8) -> u8 {
         holder: Holder::Rival { until: 1_000 },
         token: 0,
         is_subscribed: false,
+        reserved_until: 0,
         replies: String::new(),
     };
     let mut turns = 0;

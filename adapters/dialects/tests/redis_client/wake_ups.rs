@@ -142,3 +142,55 @@ fn an_unconfirmed_subscription_holds_back_requests_until_it_times_out() {
     host.answer("EVALSHA", BUSY);
     host.answer("SUBSCRIBE", "");
 }
+
+/// Returns a host that has been refused after a wait of 500 ms, and its waiter's ID.
+fn reserving() -> (Host<'static>, String) {
+    let mut host = subscribed();
+    assert!(host.answer("EVALSHA", BUSY).ends_with(" 0 0"));
+
+    host.now = ms(500);
+    host.drain();
+    let command = host.answer("EVALSHA", BUSY);
+    let id = command.strip_suffix(" 500 2000").unwrap().rsplit(' ').next().unwrap();
+    (host, id.to_owned())
+}
+
+#[test]
+fn a_long_waiter_that_gives_up_cancels_its_reservation_before_it_closes() {
+    let (mut host, id) = reserving();
+    host.lock.release(host.now);
+    host.drain();
+    assert!(host.answer("EVALSHA", "").ends_with(&format!("job __tenure:1:token {id}")));
+    host.expect(&["Cancelled"]);
+
+    host.receive(&bulk("released"));
+    host.answer("UNSUBSCRIBE", &push("unsubscribe", "", ":0\r\n"));
+    host.expect(&["Closed"]);
+}
+
+#[test]
+fn a_reservation_is_not_cancelled_after_its_grant_or_on_a_new_socket() {
+    let (mut granted, _) = reserving();
+    granted.wake();
+    granted.answer("EVALSHA", &bulk("granted 7"));
+    granted.answer("UNSUBSCRIBE", &push("unsubscribe", "", ":0\r\n"));
+    granted.lock.release(granted.now);
+    granted.drain();
+    granted.answer("EVALSHA", &bulk("released"));
+    granted.expect(&["Acquired", "Released", "Closed"]);
+
+    let (mut cut, _) = reserving();
+    cut.lock.closed(cut.now, cut.socket);
+    cut.lock.release(cut.now);
+    cut.drain();
+    cut.expect(&["close", "Cancelled", "Closed"]);
+}
+
+#[test]
+fn a_long_waiter_without_a_subscription_reserves_nothing() {
+    let mut host = subscribing();
+    host.answer("SUBSCRIBE", "-NOPERM no\r\n");
+    host.now = ms(500);
+    host.drain();
+    assert!(host.answer("EVALSHA", BUSY).ends_with(" 500 0"));
+}

@@ -108,8 +108,15 @@ async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
         }
         while let Some(command) = take_command(&mut received) {
             let (kind, name, nonce, ttl) = match command.split(' ').collect::<Vec<_>>()[..] {
-                [_, sha, _, name, _, nonce, ttl, ..] if sha == Script::ACQUIRE.sha1 => {
+                [_, sha, _, name, _, nonce, ttl, ..]
+                    if [Script::ACQUIRE.sha1, Script::WAITER.sha1].contains(&sha) =>
+                {
                     (Kind::Acquire, name, nonce, ttl)
+                }
+                // It keeps no reservations, so there is none to cancel.
+                [_, sha, ..] if sha == Script::WAITER.sha1 => {
+                    replies += &bulk("gone");
+                    continue;
                 }
                 [_, sha, _, name, nonce, ttl] if sha == Script::RENEW.sha1 => {
                     (Kind::Renew, name, nonce, ttl)

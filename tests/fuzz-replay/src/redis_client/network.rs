@@ -152,6 +152,7 @@ impl Network {
         self.seen.extend(nonce);
         let runs =
             |script: Script| [script.sha1, script.source].map(str::as_bytes).contains(&words[1]);
+        let acquires = || runs(Script::ACQUIRE) || runs(Script::WAITER);
         if nonce.is_some() {
             socket.key = word(3).into();
         }
@@ -181,10 +182,11 @@ impl Network {
                 socket.channel = (word(0) == "SUBSCRIBE").then(|| word(1).into());
                 push(&word(0).to_lowercase(), &word(1), ":1\r\n")
             }
+            (_, b"EVALSHA", None, _) => bulk("gone"),
             (_, _, None, _) => "*0\r\n".to_owned(),
-            (.., Some(index)) if runs(Script::ACQUIRE) => bulk(&format!("granted {}", index + 1)),
-            (10..14, ..) if runs(Script::ACQUIRE) => bulk("busy 500 -"),
-            (_, _, Some(nonce), _) if runs(Script::ACQUIRE) => {
+            (.., Some(index)) if acquires() => bulk(&format!("granted {}", index + 1)),
+            (10..14, ..) if acquires() => bulk("busy 500 -"),
+            (_, _, Some(nonce), _) if acquires() => {
                 self.grants.push((nonce, expiry));
                 bulk(&format!("granted {}", self.grants.len()))
             }

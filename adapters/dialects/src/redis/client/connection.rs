@@ -1,6 +1,6 @@
 use core::{fmt, mem, time::Duration};
 
-use tenure_core::{Input, Instant, OpId, Reply, RequestKind};
+use tenure_core::{Input, Instant, OpId, Reply, RequestKind, Seniority};
 
 use super::{
     action::{Action, Outcome},
@@ -12,7 +12,7 @@ use super::{
     setup::Setup as _,
     wake_ups::WakeUps,
 };
-use crate::redis::{Answer, Ask as _, Layout, conversation::command};
+use crate::redis::{Answer, Ask as _, Layout, conversation::command, reservation};
 
 /// The part of the buffer through which replies are read. The request's name is at the other end.
 const REPLY_SPACE: usize = BUFFER - LONGEST_NAME;
@@ -38,6 +38,8 @@ pub struct Connection<T> {
     /// The number of the current or last socket.
     number: u32,
     request: Option<(OpId, RequestKind)>,
+    /// Set if the request is a waiter's acquire, or the cancellation of its reservation.
+    seniority: Option<Seniority>,
     reply: Option<Reply>,
 }
 
@@ -50,6 +52,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
             name_start: BUFFER,
             number: 0,
             request: None,
+            seniority: None,
             reply: None,
         }
     }
@@ -79,7 +82,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
             return Err(UsageError::Busy);
         }
         self.set_name(name);
-        self.start(now, op, kind, respond_by)
+        self.start(now, op, kind, None, respond_by)
     }
 
     /// Replaces the password for later sockets. One that is ready stays in use. A handshake in progress
@@ -173,12 +176,14 @@ impl<T: AsRef<[u8]>> Connection<T> {
         now: Instant,
         op: OpId,
         kind: RequestKind,
+        seniority: Option<Seniority>,
         respond_by: Instant,
     ) -> Result<(), UsageError> {
         check_request(self.name(), kind)?;
         self.advance(now);
         self.session.request(respond_by);
         self.request = Some((op, kind));
+        self.seniority = seniority;
         Ok(())
     }
 
@@ -195,6 +200,16 @@ impl<T: AsRef<[u8]>> Connection<T> {
 
     pub(super) const fn wake_ups(&mut self) -> &mut WakeUps<T> {
         &mut self.session.setup
+    }
+
+    /// Returns whether the socket is open, and receives releases.
+    pub(super) const fn is_subscribed(&self) -> bool {
+        self.session.is_open() && self.session.setup.is_active()
+    }
+
+    /// Returns whether a request would be sent at once.
+    pub(super) fn is_idle(&self) -> bool {
+        self.session.is_ready() && !self.is_busy()
     }
 
     /// Returns whether a `SUBSCRIBE` or an `UNSUBSCRIBE` is in flight.
@@ -281,7 +296,13 @@ impl<T: AsRef<[u8]>> Connection<T> {
         let (space, name) = self.buffer.split_at_mut_checked(self.name_start)?;
         let Some((_, kind)) = self.request else { return self.session.write(None, space) };
         // It is borrowed in place, because each move would leave a copy on the stack.
-        let mut command = command(Layout::Standalone, name, kind);
+        let mut command = match self.seniority {
+            Some(seniority) => {
+                let namespace = self.session.setup.handshake.options.namespace();
+                reservation::command(namespace, Layout::Standalone, name, kind, seniority)
+            }
+            None => command(Layout::Standalone, name, kind),
+        };
         self.session.write(command.as_mut().ok().and_then(Option::as_mut), space)
     }
 }

@@ -2,7 +2,7 @@ use core::{fmt, mem::MaybeUninit};
 
 use tenure_core::{
     Assurance, Basis, DenyReason, Event, Failure, Held, Input, Instant, Lease, LeaseConfig,
-    LeaseConfigBuilder, LossReason, Output, Reply, RequestKind, Token, Wait, Waiting,
+    LeaseConfigBuilder, LossReason, Output, Reply, RequestKind, Reserver, Token, Wait, Waiting,
 };
 
 use super::{
@@ -11,6 +11,7 @@ use super::{
     error::UsageError,
     options::Options,
     request::{check_entropy, check_name},
+    reserving::Reserving,
 };
 
 /// An exclusive lock with its own [`Connection`].
@@ -33,6 +34,7 @@ pub struct Lock<T> {
     /// Whether the acquire has been neither granted nor denied.
     is_waiting: bool,
     has_wake_ups: bool,
+    reserving: Reserving,
     is_renewing: bool,
     /// Whether a renewal found the lease gone. The lease ignores that reply after a release.
     is_gone: bool,
@@ -82,6 +84,7 @@ impl<T: AsRef<[u8]>> Lock<T> {
             is_closing: false,
             is_waiting: false,
             has_wake_ups: false,
+            reserving: Reserving::Off,
             is_renewing: false,
             is_gone: false,
             has_withdrawn: false,
@@ -104,7 +107,8 @@ impl<T: AsRef<[u8]>> Lock<T> {
     }
 
     /// Sets whether a release wakes this lock while it waits. The default is `false`, with which two
-    /// other clients that take turns can starve it.
+    /// other clients that take turns can starve it. With `true`, it also reserves the next grant once it
+    /// has waited for 0.4 s, and respects the reservations of others.
     ///
     /// The lock subscribes on its own socket, and only while it waits. It then receives a message for
     /// every release under its prefix, which can flood a small device. It still polls, and only polls
@@ -177,6 +181,11 @@ impl<T: AsRef<[u8]>> Lock<T> {
         self.connection.set_name(name);
         (self.is_active, self.is_renewing, self.is_gone) = (true, false, false);
         (self.is_waiting, self.has_withdrawn) = (true, false);
+        self.reserving = if self.has_wake_ups {
+            Reserving::new(Reserver::with_wake_ups(now, entropy, wait))
+        } else {
+            Reserving::Off
+        };
         self.lease.handle(now, Input::Acquire { entropy, wait });
         Ok(())
     }
@@ -244,7 +253,14 @@ impl<T: AsRef<[u8]>> Lock<T> {
             if self.connection.has_notice() {
                 break None;
             }
+            if self.is_closing {
+                let timeout = self.lease.config().attempt_timeout();
+                self.reserving.cancel(now, timeout, &mut self.connection);
+            }
+            let is_cancelling =
+                matches!(self.reserving, Reserving::Cancelling) && self.connection.is_busy();
             if self.is_closing
+                && !is_cancelling
                 && !self.connection.must_change_subscription()
                 && !self.connection.is_changing_subscription()
             {
@@ -257,6 +273,9 @@ impl<T: AsRef<[u8]>> Lock<T> {
             {
                 (self.is_waiting, self.connection.wake_ups().is_wanted) = (false, false);
             }
+            if let Output::Event { event: Event::Acquired { .. }, .. } = output {
+                self.reserving = Reserving::Off;
+            }
             match output {
                 Output::Event { event: Event::Released { .. }, .. } if self.found_gone() => {
                     return Action::Event(Event::Lost { reason: LossReason::Gone });
@@ -268,7 +287,8 @@ impl<T: AsRef<[u8]>> Lock<T> {
                 Output::Event { event, .. } => return Action::Event(event),
                 Output::Request { op, kind, respond_by } => {
                     self.is_renewing = matches!(kind, RequestKind::Renew { .. });
-                    if self.connection.start(now, op, kind, respond_by).is_err() {
+                    let seniority = self.reserving.send(now, kind, self.connection.is_subscribed());
+                    if self.connection.start(now, op, kind, seniority, respond_by).is_err() {
                         self.lease.handle(now, Input::Failed { op, failure: Failure::NotSent });
                     }
                 }

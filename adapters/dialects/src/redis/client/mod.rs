@@ -39,6 +39,7 @@ mod marker;
 mod options;
 mod reader;
 mod request;
+mod reserving;
 mod session;
 mod setup;
 mod wake_ups;

@@ -65,6 +65,10 @@ impl<T: AsRef<[u8]>> WakeUps<T> {
         self.handshake.is_resp3 && change == Change::Allowed && is_active != self.is_wanted
     }
 
+    pub(super) const fn is_active(&self) -> bool {
+        self.subscription.is_active
+    }
+
     pub(super) fn is_changing(&self) -> bool {
         self.subscription.change == Change::InFlight
     }
