@@ -13,7 +13,7 @@ use std::{
 
 use futures_util::{StreamExt as _, stream};
 use redis::{Cmd, Value, cmd};
-use tenure_core::{Failure, Reply, RequestKind};
+use tenure_core::{Failure, Reply, RequestKind, Seniority};
 use tenure_dialects::redis::{
     Ask as _, Script,
     batch::{self, MOST, Outcome},
@@ -49,6 +49,7 @@ struct Shared {
 struct Entry {
     lock: LockName,
     request: RequestKind,
+    seniority: Option<Seniority>,
     /// Gets `None` if the request must be sent alone.
     reply: oneshot::Sender<Option<Result<Reply, StoreError>>>,
     /// It outlasts a caller that gives up, whose release must not overtake its acquire.
@@ -75,7 +76,13 @@ impl Batches {
         let counted = InProgress(Arc::clone(&self.shared));
         if !is_first && !is_disabled.load(Ordering::Relaxed) {
             let (reply, replied) = oneshot::channel();
-            let entry = Entry { lock: call.lock.clone(), request: call.request, reply, counted };
+            let entry = Entry {
+                lock: call.lock.clone(),
+                request: call.request,
+                seniority: call.notices.seniority(),
+                reply,
+                counted,
+            };
             drop(self.task.get_or_init(|| self.start(keys.clone())).0.send(entry));
             let unanswered = session.timeout_guard(call.time_left);
             let replied = replied.await;
@@ -158,6 +165,9 @@ fn pack(keys: &KeyOptions, entries: &[Entry]) -> Option<Cmd> {
         parts.iter().for_each(|part| joined.extend_from_slice(part.as_bytes()));
         command.arg(joined.as_slice());
     });
+    for entry in entries {
+        command.arg(batch::seniority_arg(entry.seniority).as_bytes());
+    }
     Some(command)
 }
 

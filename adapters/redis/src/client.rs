@@ -4,9 +4,12 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use futures_util::future::join;
 use tenure_core::{Reply, RequestKind};
-use tenure_dialects::redis::{self as dialect, Ask, Layout, batch};
+use tenure_dialects::redis::{Ask, Layout, batch, reservation};
 use tenure_store::{Answer, Call, Executing, StoreError, TicketScope};
-use tenure_support::timeouts;
+use tenure_support::{
+    reservations::{self, Reservable},
+    timeouts,
+};
 use tokio::{spawn, time::timeout};
 
 use crate::{
@@ -35,20 +38,22 @@ impl fmt::Debug for Client {
 
 impl Client {
     pub(crate) async fn execute(&self, call: Call<'_>) -> Result<Answer, StoreError> {
+        let Some(seniority) = reservations::long_waiter(&call) else {
+            return Ok(self.send(call).await?.into());
+        };
+        let waiters = &self.wakeups.waiters;
+        // Boxed, so that it does not enlarge the future of every request.
+        let execute =
+            Box::pin(reservations::execute(self, waiters, call.lock.as_bytes(), call, seniority));
+        Ok(execute.await?.into())
+    }
+
+    async fn send_alone(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let namespace = self.keys.namespace().unwrap_or_default();
         let lock = call.lock.as_bytes();
-        if let RequestKind::Watch { .. } | RequestKind::Unwatch { .. } = call.request {
-            return self.watch(lock, call).await;
-        }
-        self.resubscribe();
-        let start = || dialect::start(self.layout, lock, call.request);
-        let alone = || self.run(start, call.time_left);
-        if batch::accepts(lock, call.request)
-            && let Some(connection) = self.nodes.only_connection()
-            && let Some(batches) = connection.batches()
-        {
-            return Ok(batches.execute(&self.keys, call, alone).await?.into());
-        }
-        Ok(alone().await?.into())
+        let seniority = call.notices.seniority();
+        let start = || reservation::start(namespace, self.layout, lock, call.request, seniority);
+        self.run(start, call.time_left).await
     }
 
     /// Executes a `Watch` or an `Unwatch` for the waiter that is registered under `key`.
@@ -106,5 +111,31 @@ impl Client {
         started: Started<'_, A>,
     ) -> Result<A::Reply, StoreError> {
         conversation::run_within(&*self.nodes, &self.keys, started, timeouts::DEFAULT).await
+    }
+}
+
+impl Reservable for Client {
+    fn has_wake_ups(&self) -> bool {
+        self.nodes.is_subscribed()
+    }
+
+    async fn send(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let lock = call.lock.as_bytes();
+        if let RequestKind::Watch { .. } | RequestKind::Unwatch { .. } = call.request {
+            return Ok(self.watch(lock, call).await?.reply);
+        }
+
+        self.resubscribe();
+        if batch::accepts(lock, call.request)
+            && let Some(connection) = self.nodes.only_connection()
+            && let Some(batches) = connection.batches()
+        {
+            return batches.execute(&self.keys, call, || self.send_alone(call)).await;
+        }
+        self.send_alone(call).await
+    }
+
+    async fn cancel(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        self.send_alone(call).await
     }
 }

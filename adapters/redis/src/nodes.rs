@@ -81,6 +81,11 @@ impl Nodes {
             && entry.current().is_none_or(|open| !open.subscriber.has_started())
     }
 
+    /// Returns whether wake-ups arrive at the moment.
+    pub(crate) fn is_subscribed(&self) -> bool {
+        self.entry().current().is_some_and(|open| open.subscriber.is_subscribed())
+    }
+
     /// Returns the open connection to a server that is not in a cluster.
     pub(crate) fn only_connection(&self) -> Option<Arc<Connection>> {
         if self.in_cluster.load(Ordering::Relaxed) { None } else { self.seed.current() }

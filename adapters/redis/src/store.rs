@@ -29,6 +29,7 @@ use crate::{
 /// The scripts that locks use.
 const SCRIPTS: &[Script] = &[
     Script::ACQUIRE,
+    Script::WAITER,
     Script::RENEW,
     Script::RENEW_MANY,
     Script::RELEASE,

@@ -106,6 +106,10 @@ impl Subscriber {
         self.task.get().is_some()
     }
 
+    pub(crate) fn is_subscribed(&self) -> bool {
+        matches!(*self.shared.state.borrow(), State::Subscribed(1..))
+    }
+
     fn notify_task(&self) {
         self.task.get_or_init(|| {
             let mut task = JoinSet::new();

@@ -1,6 +1,6 @@
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Input, Nonce};
+use tenure_core::{Input, Nonce, Seniority};
 
 use crate::admission::Admission;
 
@@ -13,12 +13,18 @@ pub struct Notices {
     deliver: Arc<dyn Fn(Input) + Send + Sync>,
     grace_ms: u32,
     admission: Admission,
+    seniority: Option<Seniority>,
 }
 
 impl Notices {
     /// Creates a channel that passes every notice to `deliver`, which must not block.
     pub fn new(deliver: impl Fn(Input) + Send + Sync + 'static) -> Self {
-        Self { deliver: Arc::new(deliver), grace_ms: 0, admission: Admission::default() }
+        Self {
+            deliver: Arc::new(deliver),
+            grace_ms: 0,
+            admission: Admission::default(),
+            seniority: None,
+        }
     }
 
     /// Sets how long the holder's work may go on after [`session_lost`](Self::session_lost).
@@ -47,6 +53,20 @@ impl Notices {
     #[must_use]
     pub const fn admission(&self) -> &Admission {
         &self.admission
+    }
+
+    /// Sets how long the caller has waited.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_seniority(self, seniority: Option<Seniority>) -> Self {
+        Self { seniority, ..self }
+    }
+
+    /// Returns how long the caller has waited, unless it ignores reservations or has had its grant.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn seniority(&self) -> Option<Seniority> {
+        self.seniority
     }
 
     /// Wakes the waiter, because the lock may be free.

@@ -22,6 +22,8 @@ mod race;
 mod reconnect;
 #[cfg(feature = "record")]
 pub mod record;
+#[doc(hidden)]
+pub mod reservations;
 mod server_text;
 #[cfg(unix)]
 mod signals;

@@ -28,7 +28,18 @@ struct Waiter<T> {
     notices: Notices,
     /// It received a wake-up that the others did not.
     woken: bool,
+    /// Higher than that of every waiter that was there when it came.
+    arrival: u64,
+    /// It may have reserved the next grant, so every release wakes it.
+    reserves: bool,
     state: T,
+}
+
+impl<T> Waiter<T> {
+    /// Returns the ID of its reservations, unless it makes none.
+    fn id(&self) -> Option<u64> {
+        self.notices.seniority().map(|seniority| seniority.id)
+    }
 }
 
 impl<K: Hash + Eq, T> Waiters<K, T> {
@@ -49,7 +60,18 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
         let waiting = by_key.entry(key.to_owned()).or_default();
         match waiting.iter_mut().find(|waiter| waiter.nonce == nonce) {
             Some(waiter) => waiter.notices = notices,
-            None => waiting.push(Waiter { nonce, notices, woken: false, state: T::default() }),
+            None => {
+                let arrival = waiting.iter().map(|waiter| waiter.arrival + 1).max().unwrap_or(0);
+                let state = T::default();
+                waiting.push(Waiter {
+                    nonce,
+                    notices,
+                    woken: false,
+                    arrival,
+                    reserves: false,
+                    state,
+                });
+            }
         }
         WaiterGuard { waiters: self, key, nonce, kept: false }
     }
@@ -71,17 +93,50 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
         }
     }
 
-    /// Wakes one waiter of `key`, in rotation: only one can acquire the lock.
+    /// Wakes one waiter of `key`, in rotation: only one can acquire the lock. One that has reserved
+    /// the lock is woken as well.
     pub fn wake_one<Q: Hash + Eq + ?Sized>(&self, key: &Q)
     where
         K: Borrow<Q>,
     {
+        let reserver = locked(&self.0).get(key).and_then(|waiting| {
+            let out_of_turn = waiting.iter().skip(1).find(|waiter| waiter.reserves)?;
+            Some(out_of_turn.notices.clone())
+        });
+        if let Some(reserver) = reserver {
+            reserver.hint();
+        }
+
         let woken = locked(&self.0).get_mut(key).and_then(|waiting| {
             waiting.first_mut()?.woken = true;
             waiting.rotate_left(1);
             Some(waiting.last()?.notices.clone())
         });
         woken.iter().for_each(Notices::hint);
+    }
+
+    /// Lets the waiter `id` reserve if it is the oldest of `key`. If all could, each release would have
+    /// to wake them all.
+    pub(crate) fn allow_reserving<Q: Hash + Eq + ?Sized>(&self, key: &Q, id: u64)
+    where
+        K: Borrow<Q>,
+    {
+        let mut by_key = locked(&self.0);
+        let candidates = by_key.get_mut(key).into_iter().flatten().filter(|it| it.id().is_some());
+        if let Some(oldest) = candidates.min_by_key(|waiter| waiter.arrival)
+            && oldest.id() == Some(id)
+        {
+            oldest.reserves = true;
+        }
+    }
+
+    /// Returns whether the waiter `id` is still there, and was allowed to reserve.
+    pub(crate) fn is_reserving<Q: Hash + Eq + ?Sized>(&self, key: &Q, id: u64) -> bool
+    where
+        K: Borrow<Q>,
+    {
+        let by_key = locked(&self.0);
+        by_key.get(key).into_iter().flatten().any(|it| it.reserves && it.id() == Some(id))
     }
 
     /// Updates the state of every waiter of `key`, and wakes them.

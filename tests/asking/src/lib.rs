@@ -10,6 +10,7 @@
 #[cfg(unix)]
 mod child;
 mod requests;
+pub mod reservations;
 pub mod sql;
 
 #[cfg(unix)]

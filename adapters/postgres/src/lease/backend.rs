@@ -8,7 +8,7 @@ use tenure_dialects::{
         admin, fence,
         leader::{self, Kind},
         lease::{self, Sight},
-        permit, prune, shared,
+        permit, prune, reservation, shared,
     },
     sql::{AdminStatements, Conversation, Key, Statement, Step},
 };
@@ -19,6 +19,7 @@ use tenure_store::{
 use tenure_support::{
     WaiterGuard,
     admission::{ROW_TIMEOUT, Scheduler},
+    reservations::{self, Reservable},
     sql::{LeaseBackend, PrunedBatch, Rows, Tables, admin::break_outcome},
     timeouts,
 };
@@ -26,8 +27,8 @@ use tenure_support::{
 use super::connection::{Connection, LeaseConnector, Waiter};
 use crate::{acquire_limit::AcquireLimit, self_check::TokenCounter};
 
-/// The most shared acquires in flight. Each takes a commit of its own, and renewals queue behind them
-/// on the same connection.
+/// The most shared acquires and cancellations in flight. Each takes a commit of its own, and renewals
+/// queue behind them on the same connection.
 const MAX_JOINS: usize = 4;
 
 /// The lease table of one schema.
@@ -67,24 +68,25 @@ impl Backend {
             Box::pin(self.watch(&[(Key::of(lock), waiter)], call)).await
         } else if waiter == Waiter::Reader {
             let start = |row_timeout| shared::start(lock, call.request, row_timeout);
-            Box::pin(self.send_shared(call, start)).await
+            Box::pin(self.send_unbatched(call, start)).await
         } else {
             self.scheduler.execute(call).await
         }
     }
 
-    /// Sends a request that locks the row of a reader list.
-    async fn send_shared<'a, C: Conversation<'a>>(
+    /// Sends a request that locks the row of a reader list or of a reservation.
+    async fn send_unbatched<'a, C: Conversation<'a>>(
         &self,
         call: Call<'_>,
         start: impl FnOnce(Duration) -> (C, Step<'a, C::Reply>),
     ) -> Result<C::Reply, StoreError> {
         let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);
-        let _permit = if let RequestKind::Acquire { .. } = call.request {
-            Some(self.joins.admit(&call, self).await?)
-        } else {
-            None
-        };
+        let _permit =
+            if let RequestKind::Acquire { .. } | RequestKind::Unwatch { .. } = call.request {
+                Some(self.joins.admit(&call, self).await?)
+            } else {
+                None
+            };
         let connection = self.scheduler.connection().get(call.time_left).await?;
         let unanswered = Unanswered::new(time_left, || connection.session.discard());
         let row_timeout = time_left.mul_f32(0.8).min(ROW_TIMEOUT);
@@ -123,7 +125,12 @@ impl LeaseBackend for Backend {
     }
 
     async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
-        self.execute_as(Waiter::Writer, call).await
+        let Some(seniority) = reservations::long_waiter(&call) else {
+            return self.send(call).await;
+        };
+        let key = (Key::of(call.lock.as_bytes()), Waiter::Writer);
+        Box::pin(reservations::execute(self, &self.connector().waiters, &key, call, seniority))
+            .await
     }
 
     async fn execute_shared(&self, call: Call<'_>) -> Result<Reply, StoreError> {
@@ -152,6 +159,26 @@ impl LeaseBackend for Backend {
     }
 }
 
+impl Reservable for Backend {
+    fn has_wake_ups(&self) -> bool {
+        self.scheduler.connection().current().is_some_and(|open| open.is_listening())
+    }
+
+    async fn send(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        self.execute_as(Waiter::Writer, call).await
+    }
+
+    async fn cancel(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let lock = call.lock.as_bytes();
+        let seniority = call.notices.seniority();
+        let buffer = &mut reservation::Buffer::default();
+        self.send_unbatched(call, |timeout| {
+            reservation::start(lock, call.request, seniority, timeout, buffer)
+        })
+        .await
+    }
+}
+
 impl Permits for Backend {
     fn execute_permit<'a>(&'a self, call: Call<'a>, request: PermitRequest) -> PermitFuture<'a> {
         Box::pin(async move {
@@ -166,7 +193,7 @@ impl Permits for Backend {
             let mut repeats = 0;
             loop {
                 let start = |timeout| permit::start(lock, request, timeout, repeats);
-                match self.send_shared(call, start).await? {
+                match self.send_unbatched(call, start).await? {
                     Some(reply) => return Ok(reply),
                     None => repeats += 1,
                 }

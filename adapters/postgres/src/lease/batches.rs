@@ -30,9 +30,14 @@ pub(super) async fn execute_batch(
                 names.extend_from_slice(lock);
                 Some(row)
             });
+            let sent = requests.iter().zip(&encoded).filter(|(_, is_valid)| **is_valid);
+            let waiters: Vec<_> = sent.map(|(it, _)| batches::waiter(it.seniority)).collect();
+
             // Half of the time is left for sending the requests alone.
-            let (timeout, keep) = (row_timeout / 2, |reply| replies.push(Some(reply)));
-            (encoded, session.converse(batches::acquire_many(&rows, &names, timeout, keep)).await)
+            let timeout = row_timeout / 2;
+            let keep = |reply| replies.push(Some(reply));
+            let operation = batches::acquire_in_turn(&rows, &waiters, &names, timeout, keep);
+            (encoded, session.converse(operation).await)
         }
         Operation::Renew => {
             let (encoded, rows) = encode(requests, |lock, kind| {

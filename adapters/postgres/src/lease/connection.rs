@@ -3,7 +3,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use futures_util::future::join;
 use tenure_core::Reply;
 use tenure_dialects::{
-    postgres::{CHANNEL, batches, lease, permit},
+    postgres::{CHANNEL, batches, lease, permit, reservation},
     sql::Key,
 };
 use tenure_store::{ConnectError, StoreError, Tenancy};
@@ -54,7 +54,8 @@ pub(super) struct Connection {
     runtime: Handle,
     /// `None` unless the session is proven to keep it.
     backend: Option<BackendInfo>,
-    listening: OnceCell<()>,
+    /// Whether it listens, once that has been tried.
+    listening: OnceCell<bool>,
 }
 
 impl LeaseConnector {
@@ -120,7 +121,9 @@ impl Connection {
         backend: Option<BackendInfo>,
     ) -> Result<Self, StoreError> {
         if backend.is_some() {
-            session.prepare_on_first_use(&[&lease::STATEMENTS, batches::STATEMENTS].concat());
+            session.prepare_on_first_use(
+                &[&lease::STATEMENTS, batches::STATEMENTS, reservation::STATEMENTS].concat(),
+            );
             let (prepared, set) =
                 join(session.prepare_now(), session.client().batch_execute(SETTINGS)).await;
             prepared.and(set).map_err(|error| not_connected(session.address(), &error))?;
@@ -132,6 +135,10 @@ impl Connection {
         Ok(Self { session, runtime: Handle::current(), backend, listening: OnceCell::new() })
     }
 
+    pub(super) fn is_listening(&self) -> bool {
+        self.listening.get() == Some(&true)
+    }
+
     /// Starts listening for releases, unless it already does or a pooler rules it out. Waiters also poll.
     pub(super) async fn listen(&self) -> Result<(), StoreError> {
         const { assert!(matches!(CHANNEL.as_bytes(), b"tenure_v1"), "as in the statement below") };
@@ -139,18 +146,18 @@ impl Connection {
         let listen = || async {
             let has_asked = self.session.address().is_pgpool.initialized();
             if (has_asked || backend.is_proxied) && is_pgpool(&self.session).await? {
-                return Ok(());
+                return Ok(false);
             }
             match self.session.client().batch_execute("LISTEN tenure_v1").await {
                 // A standby cannot listen. The next connection tries again.
                 Err(error) if error.code() == Some(&READ_ONLY) => {
                     self.session.discard_soon();
-                    Ok(())
+                    Ok(false)
                 }
-                listening => listening,
+                listening => listening.map(|()| true),
             }
         };
-        self.listening.get_or_try_init(listen).await.copied().map_err(|error| {
+        self.listening.get_or_try_init(listen).await.map(drop).map_err(|error| {
             self.session.discard();
             not_connected(self.session.address(), &error)
         })
@@ -163,7 +170,9 @@ impl LeaseConnection for Connection {
         request: Request<'_>,
         row_timeout: Duration,
     ) -> Result<Reply, StoreError> {
-        let operation = lease::start(request.lock.as_bytes(), request.kind, row_timeout);
+        let Request { lock, kind, seniority, .. } = request;
+        let buffer = &mut reservation::Buffer::default();
+        let operation = reservation::start(lock.as_bytes(), kind, seniority, row_timeout, buffer);
         self.session.converse(operation).await
     }
 

@@ -20,6 +20,7 @@ mod pooler;
 mod prune;
 mod readers;
 mod replication;
+mod reservations;
 mod scope;
 mod statements;
 mod transaction;

@@ -19,6 +19,7 @@ mod products;
 mod queue;
 mod queue_simulation;
 mod renewals;
+mod reservations;
 mod sans_io;
 mod scripts;
 mod sentinel;

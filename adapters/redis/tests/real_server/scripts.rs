@@ -30,7 +30,7 @@ scripts!(
     acquire: ACQUIRE, renew: RENEW, renew_many: RENEW_MANY, release: RELEASE, queue: QUEUE,
     inspect: INSPECT, install: INSTALL, write: WRITE, proclaim: PROCLAIM, look: LOOK, lock: LOCK,
     raise: RAISE, census: CENSUS, form: FORM, seat: SEAT, unseat: UNSEAT, shared: SHARED, read: READ,
-    admin: ADMIN, reset: RESET, ticket: TICKET, permit: PERMIT, batch: BATCH
+    admin: ADMIN, reset: RESET, ticket: TICKET, permit: PERMIT, batch: BATCH, waiter: WAITER
 );
 
 #[test]

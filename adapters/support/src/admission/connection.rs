@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use tenure_core::{Reply, RequestKind};
+use tenure_core::{Reply, RequestKind, Seniority};
 use tenure_store::{LockName, StoreError};
 use tokio::runtime::Handle;
 
@@ -43,6 +43,9 @@ pub struct Request<'a> {
     pub lock: &'a LockName,
     /// What is requested.
     pub kind: RequestKind,
+    /// How long the caller has waited.
+    #[doc(hidden)]
+    pub seniority: Option<Seniority>,
 }
 
 /// The kinds of request that are batched.

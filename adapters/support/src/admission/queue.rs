@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use foldhash::HashSet;
-use tenure_core::{Reply, RequestKind};
+use tenure_core::{Reply, RequestKind, Seniority};
 use tenure_store::{Admission, LockName, StoreError};
 use tokio::{sync::oneshot, time::Instant};
 
@@ -40,6 +40,7 @@ pub(super) struct Lane {
 pub(super) struct Pending {
     pub(super) lock: LockName,
     pub(super) kind: RequestKind,
+    pub(super) seniority: Option<Seniority>,
     pub(super) time_left: Duration,
     /// When the state machine stops waiting.
     pub(super) deadline: Instant,
@@ -76,7 +77,7 @@ pub(super) struct Queue {
 
 impl Pending {
     pub(super) const fn request(&self) -> Request<'_> {
-        Request { lock: &self.lock, kind: self.kind }
+        Request { lock: &self.lock, kind: self.kind, seniority: self.seniority }
     }
 }
 

@@ -89,7 +89,8 @@ impl<C: Connector<Connection: LeaseConnection>> Scheduler<C> {
     pub async fn execute(&self, call: Call<'_>) -> Outcome {
         let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);
         let caller = Caller { time_left, admission: call.notices.admission() };
-        self.send(Request { lock: call.lock, kind: call.request }, caller).await
+        let seniority = call.notices.seniority();
+        self.send(Request { lock: call.lock, kind: call.request, seniority }, caller).await
     }
 
     async fn send(&self, request: Request<'_>, caller: Caller<'_>) -> Outcome {
@@ -140,6 +141,7 @@ impl<C: Connector<Connection: LeaseConnection>> Renewals for Scheduler<C> {
         let request = |&Renewal { lock, nonce, term }| Request {
             lock,
             kind: RequestKind::Renew { nonce, term },
+            seniority: None,
         };
         Box::pin(async move {
             let caller = Caller { time_left, admission: &Admission::default() };
@@ -182,7 +184,7 @@ impl<C: Connector<Connection: LeaseConnection>> Shared<C> {
         &self,
         state: &mut State,
         operation: Operation,
-        Request { lock, kind }: Request<'_>,
+        Request { lock, kind, seniority }: Request<'_>,
         cancels: bool,
         caller: Caller<'_>,
         now: Instant,
@@ -194,7 +196,8 @@ impl<C: Connector<Connection: LeaseConnection>> Shared<C> {
         let time_left = caller.time_left.min(Duration::from_secs(86_400));
         let (reply, receiver) = oneshot::channel();
         let (lock, deadline) = (lock.clone(), now + time_left);
-        let pending = Pending { lock, kind, time_left, deadline, cancels, admission, reply };
+        let pending =
+            Pending { lock, kind, seniority, time_left, deadline, cancels, admission, reply };
         state.queue.push(Lane { operation, alone: false }, pending);
         let overdue = now + reply_timeout(time_left);
         if state.overdue.is_some_and(|known| overdue < known) {

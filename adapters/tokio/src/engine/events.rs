@@ -18,6 +18,7 @@ impl Engine {
                     self.context.remember(token);
                 }
                 self.token = Some(token);
+                self.reserver = None;
                 self.publisher.publish(Status::Held { basis });
                 self.announce_grant(token);
                 self.forget_failures();

@@ -16,7 +16,7 @@ mod telemetry;
 
 use std::{sync::Arc, time::Duration};
 
-use tenure_core::{DenyReason, Input, Instant, Nonce, OpId, TimeLimit, Token, Wait};
+use tenure_core::{DenyReason, Input, Instant, Nonce, OpId, Reserver, TimeLimit, Token, Wait};
 use tenure_store::Notices;
 
 pub(crate) use self::history::Report;
@@ -39,6 +39,8 @@ pub(crate) struct Engine {
     in_flight: InFlight,
     publisher: StatusPublisher,
     history: Option<Box<History>>,
+    /// Set until the grant, if the wait respects and makes reservations (L20).
+    reserver: Option<Reserver>,
     token: Option<Token>,
     phase: Phase,
     /// Whether the store acknowledged the release, once that is known.
@@ -132,8 +134,16 @@ impl Engine {
         wait: Wait,
         value: Option<Arc<[u8]>>,
     ) -> Self {
-        let mut machine = machine::new(&context, value);
         let now = context.now();
+        // Any candidate will do as the leader, and a dead one's reservation would delay a failover.
+        let reserver = match value {
+            Some(_) => None,
+            None => {
+                Reserver::new(now, context.name.as_bytes(), context.config.waiting(), entropy, wait)
+            }
+        };
+
+        let mut machine = machine::new(&context, value);
         machine.handle(now, Input::Acquire { entropy, wait });
         let history = match wait {
             Wait::Until(end) if end > now => Some(Box::new(History {
@@ -149,6 +159,7 @@ impl Engine {
             in_flight: InFlight::default(),
             publisher: StatusPublisher::new(),
             history,
+            reserver,
             token: None,
             phase: Phase::Active,
             released: None,

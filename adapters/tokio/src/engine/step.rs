@@ -133,7 +133,9 @@ impl Engine {
         {
             *batch = Some(DueRenewal { op, nonce: *nonce, term: *term, time_left });
         } else {
-            let notices = inbox.notices().with_admission(entry.admission.clone());
+            let seniority = self.reserver.map(|reserver| reserver.seniority(now));
+            let notices =
+                inbox.notices().with_admission(entry.admission.clone()).with_seniority(seniority);
             let send = entry.request.send(&self.context, notices, time_left);
             entry.future = Some(match self.waiter() {
                 Some(waiter) => waiter.pace(&entry.request, send),

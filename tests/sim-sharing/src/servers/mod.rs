@@ -5,6 +5,7 @@ pub(crate) mod etcd;
 pub(crate) mod list;
 mod queue;
 pub(crate) mod quorum;
+mod reservations;
 mod sessions;
 pub(crate) mod zookeeper;
 
@@ -15,6 +16,7 @@ use crate::time::Micros;
 #[derive(Debug, Default)]
 pub(crate) struct Servers {
     pub(crate) list: list::Table,
+    pub(crate) reservations: reservations::Reservations,
     pub(crate) etcd: etcd::Etcd,
     pub(crate) zookeeper: zookeeper::ZooKeeper,
     pub(crate) queues: queue::Queues,

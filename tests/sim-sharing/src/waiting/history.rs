@@ -17,6 +17,8 @@ pub(super) struct History {
     pub(super) requests: BTreeMap<&'static str, u64>,
     /// The label in the holder's record of each grant.
     pub(super) labels: BTreeMap<Token, String>,
+    /// When a free lock was refused, because it was reserved.
+    pub(super) yields: Vec<Micros>,
     /// How many wake-ups and messages were lost or late.
     pub(super) losses: u64,
     /// How many requests were cancelled while they blocked in the store.
@@ -96,6 +98,11 @@ impl History {
             self.calls.iter().filter_map(|it| Some((it, it.hold()?))).collect();
         grants.sort_by_key(|(_, hold)| hold.start);
         grants
+    }
+
+    /// Returns whether a reservation kept a waiter from a free lock during `span`.
+    pub(super) fn was_reserved(&self, span: &Range<Micros>) -> bool {
+        self.yields.iter().any(|at| span.contains(at))
     }
 
     /// Returns the states that the store had at any time of `span`, including both ends.

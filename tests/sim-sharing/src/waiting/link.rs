@@ -7,12 +7,15 @@ use tenure::{
     Failover, Fairness, Fencing, Grant, Guarantees, HolderInfo, Inspection, LockName, LockStatus,
     Sharing, Store, StoreError, Tenancy, Token,
 };
-use tenure_core::{Nonce, PermitRequest, Reply, RequestKind, Waiting};
+use tenure_core::{Nonce, PermitRequest, Reply, RequestKind, Seniority, Waiting};
 use tenure_store::{
     Admin, AdminFuture, Answer, Asking, BreakOutcome, Call, Executing, Inspecting, NodeCall, Nodes,
     Page, PermitFuture, Permits, Profile, Renewal, Renewals, Renewing,
 };
-use tenure_support::timeouts::before_sending;
+use tenure_support::{
+    reservations::{self, Reservable},
+    timeouts::before_sending,
+};
 use tokio::time::{Instant, sleep_until};
 
 use super::{
@@ -92,6 +95,16 @@ impl Link {
         self.send(time_left, |network| async move { network.round_trip(execute).await })
     }
 
+    async fn answer_in_turn(&self, call: Call<'_>) -> Result<Answer, StoreError> {
+        let (Some(seniority), Mode::Exclusive) = (reservations::long_waiter(&call), self.mode)
+        else {
+            return self.answer(self.mode, call).await;
+        };
+        let waiters = &self.world.waiters[self.process];
+        let topic = Topic::Exclusive(call.lock.to_string());
+        Ok(reservations::execute(self, waiters, &topic, call, seniority).await?.into())
+    }
+
     async fn answer(&self, mode: Mode, call: Call<'_>) -> Result<Answer, StoreError> {
         let (Call { request, time_left, .. }, kind) = (call, self.kind());
         let (name, waiters) = (call.lock.to_string(), &self.world.waiters[self.process]);
@@ -123,6 +136,11 @@ impl Link {
         } else if let RequestKind::Disconnect { nonce } = request {
             blocking::disconnect(&self.world, name, nonce, call.notices.grace());
             Reply::Released
+        } else if let (RequestKind::Acquire { .. }, Mode::Exclusive) = (request, mode)
+            && let Some(waiter) = call.notices.seniority()
+        {
+            self.round_trip(time_left, move |state| acquire_in_turn(state, &name, request, waiter))
+                .await?
         } else {
             self.round_trip(time_left, move |state| execute(state, (kind, mode), &name, request))
                 .await?
@@ -138,6 +156,43 @@ fn execute(state: &mut State, store: (StoreKind, Mode), name: &str, request: Req
         (StoreKind::Queue, _) => servers.queues.execute(name, request, report.now),
         (_, Mode::Exclusive) => servers.list.exclusive(name, request, report.now),
         (_, Mode::Shared) => servers.list.shared(name, request, report).0,
+    }
+}
+
+fn acquire_in_turn(
+    state: &mut State,
+    name: &str,
+    request: RequestKind,
+    waiter: Seniority,
+) -> Reply {
+    let State { servers, report, history, .. } = state;
+    let reply = servers.reservations.acquire(&mut servers.list, name, request, waiter, report.now);
+    if reply.is_none() {
+        history.yields.push(report.now);
+    }
+    reply.unwrap_or(Reply::Busy { retry_after: None, holder: None })
+}
+
+impl Reservable for Link {
+    fn has_wake_ups(&self) -> bool {
+        self.kind() == StoreKind::Notifying
+    }
+
+    async fn send(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        Ok(self.answer(Mode::Exclusive, call).await?.reply)
+    }
+
+    async fn cancel(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let world = Arc::clone(&self.world);
+        let name = call.lock.to_string();
+        let Some(waiter) = call.notices.seniority() else { unreachable!("only a waiter reserves") };
+        let cancel = move |state: &mut State| {
+            if state.servers.reservations.cancel(&name, waiter.id) {
+                world.publish(state, &name);
+            }
+            Reply::Released
+        };
+        self.round_trip(call.time_left, cancel).await
     }
 }
 
@@ -167,7 +222,7 @@ impl Store for Link {
         *self.world.state().history.requests.entry(kind).or_default() +=
             u64::from(lock.as_bytes() == NAME.as_bytes());
         Box::pin(async move {
-            let answer = self.answer(self.mode, call).await;
+            let answer = self.answer_in_turn(call).await;
             let reply = answer.as_ref().ok().map(|it| it.reply);
             self.world.note(format_args!("process {process}: {lock} {request:?}: {reply:?}"));
             answer

@@ -152,7 +152,7 @@ impl World {
         (mem::take(&mut state.history), mem::take(&mut state.report))
     }
 
-    fn publish(self: &Arc<Self>, state: &mut State, name: &str) {
+    pub(super) fn publish(self: &Arc<Self>, state: &mut State, name: &str) {
         self.released.notify_waiters();
         for process in 0..self.scenario.processes {
             let round_trip = self.scenario.round_trip_of(process);

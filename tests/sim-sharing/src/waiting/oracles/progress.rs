@@ -16,7 +16,8 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
     for idle in idle_spans(scenario, history) {
         // What a fault has left in the store must expire first.
         let is_occupied =
-            history.states_in(&(idle.start..idle.start)).last().is_some_and(|it| !it.is_empty());
+            history.states_in(&(idle.start..idle.start)).last().is_some_and(|it| !it.is_empty())
+                || history.was_reserved(&idle);
         let waiters = history.calls.iter().filter(|it| it.caller.settings != Settings::ShortTtl);
         let waits = waiters.map(|call| {
             let start = idle.start.max(call.caller.at).max(recovered);

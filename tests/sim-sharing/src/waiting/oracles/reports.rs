@@ -20,7 +20,7 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
             let was_held = history.states_in(&call.wait()).iter().any(|state| !state.is_empty());
             let is_unnoticed = matches!(scenario.fault, Fault::Break(at) if call.caller.at <= at + POLL + scenario.round_trip);
             report.require(
-                was_held || is_unnoticed,
+                was_held || is_unnoticed || history.was_reserved(&call.wait()),
                 "L16",
                 format_args!("the lock was free for {call:?}"),
             );

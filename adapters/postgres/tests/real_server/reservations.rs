@@ -1,0 +1,105 @@
+//! A long waiter reserves the next grant.
+
+use tenure_core::{Reply, RequestKind, Seniority};
+use tenure_postgres::PostgresStore;
+use tenure_store::{Notices, Store as _};
+
+use crate::{
+    asking::{reservations::follows_the_rules, *},
+    database::Database,
+};
+
+const RESERVED_BY: &str =
+    "SELECT get_byte(nonce, 7)::bigint FROM tenure_v1_lease WHERE name = 'tenure:next'";
+
+/// Returns a store with a waiter for `a`, which has the ID 2 and has waited for a minute.
+async fn long_waiter(database: &Database) -> (PostgresStore, Notices) {
+    let store = database.store().await;
+    let seniority = Seniority { id: 2, age_ms: 60_000, reserves: true };
+    let notices = Notices::new(drop).with_seniority(Some(seniority));
+    let watch = RequestKind::Watch { nonce: nonce(2) };
+    tell(&store, &name("a"), watch, Some(TERM), &notices).await.unwrap();
+    (store, notices)
+}
+
+/// Lets the long waiter ask while another transaction runs `statement`, and commits that afterwards.
+async fn refuse_during(database: &Database, statement: &str) {
+    let (store, notices) = long_waiter(database).await;
+    let lock = name("a");
+    let other = database.client().await;
+    other.batch_execute(&format!("BEGIN; {statement}")).await.unwrap();
+
+    let commit = async {
+        database.waits_for_row().await;
+        other.batch_execute("COMMIT").await.unwrap();
+    };
+    // On a slow machine, the wait for the row can time out.
+    let ask = async {
+        loop {
+            if let Ok(reply) = tell(&store, &lock, acquire(2), Some(TERM), &notices).await {
+                return reply;
+            }
+        }
+    };
+    let (reply, ()) = tokio::join!(soon(ask), commit);
+    assert!(matches!(reply, Reply::Busy { .. }), "{reply:?}");
+}
+
+#[tokio::test]
+async fn reservations_need_only_the_rights_on_the_lease_table() {
+    let database = Database::new().await;
+    let grants = "GRANT SELECT, INSERT, UPDATE ON tenure_v1_lease TO ROLE";
+    let url = database.url_of_role("waiter", grants).await;
+    follows_the_rules(async || PostgresStore::connect(&url).await.unwrap()).await;
+}
+
+#[tokio::test]
+async fn the_loser_of_a_race_reserves_the_grant_after_the_winners() {
+    let database = Database::new().await;
+    database
+        .run("INSERT INTO tenure_v1_lease VALUES (sha256('a'), 'a', 7, NULL, '-infinity')")
+        .await;
+
+    let win =
+        "UPDATE tenure_v1_lease SET token = 8, nonce = 'x', expires_at = now() + interval '1h'";
+    refuse_during(&database, win).await;
+    let follows = "SELECT token FROM tenure_v1_lease WHERE name = 'tenure:next'";
+    assert_eq!(database.number(follows).await, 8);
+}
+
+#[tokio::test]
+async fn of_two_simultaneous_reservations_the_older_one_stays_unless_it_has_expired() {
+    for (age, ttl, winner) in [("1h", "1h", 1), ("1s", "1h", 2), ("1h", "-1s", 2)] {
+        let database = Database::new().await;
+        let reserve = format!(
+            "INSERT INTO tenure_v1_lease SELECT set_byte(key, 31, get_byte(key, 31) # 1), \
+             'tenure:next', token, int8send(1) || timestamptz_send(now() - interval '{age}') \
+             || timestamptz_send(now() + interval '{ttl}'), '-infinity' \
+             FROM tenure_v1_lease WHERE name = 'a'"
+        );
+        ask(&database.store().await, &name("a"), acquire(1)).await.unwrap();
+
+        refuse_during(&database, &reserve).await;
+        assert_eq!(database.number(RESERVED_BY).await, winner, "{age}, {ttl}");
+    }
+}
+
+#[tokio::test]
+async fn a_waiter_renews_its_reservation_and_pruning_removes_it() {
+    const EXPIRY: &str = "SELECT ('x' || encode(substr(nonce, 17), 'hex'))::bit(64)::bigint \
+                          FROM tenure_v1_lease WHERE name = 'tenure:next'";
+    let database = Database::new().await;
+    let (store, notices) = long_waiter(&database).await;
+    let lock = name("a");
+    ask(&store, &lock, acquire(1)).await.unwrap();
+
+    tell(&store, &lock, acquire(2), Some(TERM), &notices).await.unwrap();
+    let first = database.number(EXPIRY).await;
+    tell(&store, &lock, acquire(3), Some(TERM), &notices).await.unwrap();
+    assert!(database.number(EXPIRY).await > first);
+
+    store.pruner().unwrap().prune().await.unwrap();
+    let rows = "SELECT count(*) FROM tenure_v1_lease WHERE name = 'tenure:next'";
+    assert_eq!(database.number(rows).await, 0);
+    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+}

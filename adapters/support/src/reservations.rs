@@ -1,0 +1,59 @@
+//! Which of a store's long waiters reserves the next grant, and when that is cancelled (L20).
+
+use std::{borrow::Borrow, hash::Hash};
+
+use tenure_core::{Reply, RequestKind, Seniority};
+use tenure_store::{Call, StoreError};
+
+use crate::waiters::Waiters;
+
+/// A store whose exclusive locks can be reserved.
+pub trait Reservable: Sync {
+    /// Returns whether releases wake this client at the moment.
+    fn has_wake_ups(&self) -> bool;
+
+    /// Executes `call`. An acquire carries the seniority in its notices.
+    fn send(&self, call: Call<'_>) -> impl Future<Output = Result<Reply, StoreError>> + Send;
+
+    /// Cancels the reservation of the waiter whose `Unwatch` this is, and wakes the others.
+    fn cancel(&self, call: Call<'_>) -> impl Future<Output = Result<Reply, StoreError>> + Send;
+}
+
+/// Returns the caller's seniority if `call` must go through [`execute`].
+#[must_use]
+pub fn long_waiter(call: &Call<'_>) -> Option<Seniority> {
+    call.notices.seniority().filter(Seniority::has_waited_long)
+}
+
+/// Executes a request of a [`long_waiter`], whose watch puts it into `waiters` under `key`.
+///
+/// # Errors
+///
+/// Those of [`Reservable::send`].
+pub async fn execute<K: Hash + Eq + Borrow<Q>, Q: Hash + Eq + ?Sized, T>(
+    store: &impl Reservable,
+    waiters: &Waiters<K, T>,
+    key: &Q,
+    call: Call<'_>,
+    seniority: Seniority,
+) -> Result<Reply, StoreError> {
+    let can_reserve = matches!(call.request, RequestKind::Acquire { .. }) && store.has_wake_ups();
+    if can_reserve {
+        waiters.allow_reserving(key, seniority.id);
+    }
+    let was_reserving = waiters.is_reserving(key, seniority.id);
+
+    let seniority = Seniority { reserves: can_reserve && was_reserving, ..seniority };
+    let notices = &call.notices.clone().with_seniority(Some(seniority));
+    let reply = store.send(Call { notices, ..call }).await;
+
+    // This is true of its `Unwatch`, and of an acquire that the first cancellation may have overtaken.
+    let has_left = was_reserving && !waiters.is_reserving(key, seniority.id);
+    // A late grant has ended the reservation, and must be released without delay.
+    if has_left && !matches!(reply, Ok(Reply::Granted { .. })) {
+        let request = RequestKind::Unwatch { nonce: call.request.nonce() };
+        // If it fails, the reservation expires.
+        drop(store.cancel(Call { request, ..call }).await);
+    }
+    reply
+}

@@ -1,0 +1,162 @@
+//! The rules of reservations (L20), for a store that has them.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tenure_core::{Input, Reply, RequestKind, Seniority};
+use tenure_store::{LockName, Notices, Store};
+use tokio::{
+    sync::mpsc::UnboundedReceiver,
+    time::{Instant, sleep},
+};
+
+use self::Step::{Busy, Expire, Granted, Leave, NotListed, Release, WakeUpAfter};
+use crate::{TERM, acquire, name, nonce, notices, release, soon, tell};
+
+/// A caller that only tries.
+const TRY: usize = 0;
+/// A waiter that has just come.
+const NEW: usize = 1;
+const OLD: usize = 2;
+const OLDER: usize = 3;
+/// The oldest waiter. It has no watch, so a release would not wake it.
+const UNWOKEN: usize = 4;
+const AGES_MS: [Option<u32>; 5] = [None, Some(0), Some(60_000), Some(120_000), Some(180_000)];
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    Granted(usize),
+    Busy(usize),
+    Release(usize),
+    Leave(usize),
+    /// The first caller is woken when the second leaves.
+    WakeUpAfter(usize, usize),
+    /// The caller is granted the lock in the end.
+    Expire(usize),
+    NotListed,
+}
+
+/// Before each case, `TRY` has taken the lock, and `OLD` has been refused.
+#[rustfmt::skip]
+const CASES: &[(&str, &[Step])] = &[
+    ("reserved", &[Release(TRY), Busy(NEW), NotListed, Granted(OLD)]),
+    ("a grant clears it", &[Release(TRY), Granted(OLD), Release(OLD), Granted(NEW)]),
+    ("a try ignores it", &[Release(TRY), Granted(TRY), Busy(OLD)]),
+    ("an older waiter replaces it", &[Busy(OLDER), Busy(OLD), Release(TRY), Busy(OLD), Granted(OLDER)]),
+    ("an older waiter goes first", &[Release(TRY), Granted(OLDER), Busy(OLD)]),
+    ("the next one reserves", &[Busy(OLDER), Release(TRY), Granted(OLDER), Busy(OLD), Release(OLDER), Busy(NEW)]),
+    ("a cancellation clears it", &[WakeUpAfter(NEW, OLD), Busy(NEW), Release(TRY), Granted(NEW)]),
+    ("only its waiter cancels it", &[Busy(OLDER), Leave(OLD), Release(TRY), Busy(NEW)]),
+    ("it can follow a cancelled one", &[Busy(OLDER), Leave(OLDER), Busy(OLD), Release(TRY), Busy(NEW)]),
+    ("none without a watch", &[Busy(UNWOKEN), Release(TRY), Granted(OLD)]),
+    ("a long waiter repeats its acquire", &[Release(TRY), Granted(OLD), Busy(OLDER), Granted(OLD)]),
+    ("a newcomer repeats its acquire", &[Leave(OLD), Release(TRY), Granted(NEW), Busy(OLDER), Granted(NEW)]),
+    ("it expires", &[Release(TRY), Expire(NEW)]),
+];
+
+/// How often a case is run if the machine is so slow that the reservation may have expired.
+const MAX_RUNS: usize = 10;
+
+/// How many acquires of other locks make a store batch the next one.
+const OTHERS_IN_BATCH: usize = 8;
+
+struct Caller<'s, S> {
+    store: &'s S,
+    number: u8,
+    notices: Notices,
+    wake_ups: UnboundedReceiver<Input>,
+}
+
+/// Runs every case, with acquires that are sent alone and in batches. Names start with `lock:`.
+pub async fn follows_the_rules<S: Store>(connect: impl AsyncFn() -> S) {
+    let mut stores = Vec::new();
+    for _ in AGES_MS {
+        stores.push(connect().await);
+    }
+
+    for others in [0, OTHERS_IN_BATCH] {
+        for (title, steps) in CASES {
+            for run in 1..=MAX_RUNS {
+                let lock = name(&format!("lock:{title}, beside {others}, run {run}"));
+                let started = Instant::now();
+                let Err(step) = run_case(&stores, &lock, steps, others).await else { break };
+
+                let may_have_expired = started.elapsed() >= Seniority::TTL;
+                assert!(may_have_expired && run < MAX_RUNS, "{lock}: expected {step:?}");
+            }
+        }
+    }
+}
+
+/// Returns the first step that does not happen.
+async fn run_case<S: Store>(
+    stores: &[S],
+    lock: &LockName,
+    steps: &[Step],
+    others: usize,
+) -> Result<(), Step> {
+    let mut callers: Vec<_> = (0..stores.len()).map(|at| Caller::new(&stores[at], at)).collect();
+    for caller in &callers[NEW..UNWOKEN] {
+        caller.ask(lock, RequestKind::Watch { nonce: nonce(caller.number) }).await;
+    }
+
+    for &step in [Granted(TRY), Busy(OLD)].iter().chain(steps) {
+        let has_happened = match step {
+            Granted(at) => callers[at].is_granted(lock, others).await,
+            Busy(at) => !callers[at].is_granted(lock, others).await,
+            Release(at) => {
+                callers[at].ask(lock, release(callers[at].number)).await == Reply::Released
+            }
+            Leave(at) => callers[at].leave(lock).await,
+            WakeUpAfter(woken, leaver) => {
+                callers[leaver].leave(lock).await;
+                let wake_up = tokio::time::timeout(TERM, callers[woken].wake_ups.recv()).await;
+                wake_up == Ok(Some(Input::Hint))
+            }
+            Expire(at) => {
+                sleep(Seniority::TTL + Duration::from_millis(100)).await;
+                callers[at].is_granted(lock, others).await
+            }
+            NotListed => {
+                let page = stores[0].admin().unwrap().list(b"", None).await.unwrap();
+                page.locks
+                    .iter()
+                    .all(|it| it.name != *lock && it.name.as_bytes().starts_with(b"lock:"))
+            }
+        };
+        if !has_happened {
+            return Err(step);
+        }
+    }
+    Ok(())
+}
+
+impl<'s, S: Store> Caller<'s, S> {
+    fn new(store: &'s S, at: usize) -> Self {
+        let number = u8::try_from(at + 1).unwrap();
+        // An ID above `i64::MAX` must work too.
+        let id = u64::MAX - u64::from(number);
+        let seniority = AGES_MS[at].map(|age_ms| Seniority { id, age_ms, reserves: age_ms > 0 });
+
+        let (notices, wake_ups) = notices();
+        Self { store, number, notices: notices.with_seniority(seniority), wake_ups }
+    }
+
+    async fn ask(&self, lock: &LockName, request: RequestKind) -> Reply {
+        soon(tell(self.store, lock, request, Some(TERM), &self.notices)).await.unwrap()
+    }
+
+    async fn leave(&self, lock: &LockName) -> bool {
+        self.ask(lock, RequestKind::Unwatch { nonce: nonce(self.number) }).await == Reply::Released
+    }
+
+    /// Asks for `lock`, right after this many `others`.
+    async fn is_granted(&self, lock: &LockName, others: usize) -> bool {
+        let others = (0..others).map(async |other| {
+            crate::ask(self.store, &name(&format!("lock:{other}")), acquire(0)).await.unwrap()
+        });
+        let (_, reply) =
+            tokio::join!(biased; join_all(others), self.ask(lock, acquire(self.number)));
+        matches!(reply, Reply::Granted { .. })
+    }
+}
