@@ -4,11 +4,11 @@ import type { Answered } from "./answered.js";
 import { UNCOUNTED, clock } from "./clock.js";
 import { StoreError, isPermanent } from "./errors.js";
 import type { DetachStep, LimitStep } from "./generated/types.js";
-import { type Caller, PendingCall } from "./pending-call.js";
+import { type Caller, type CurrentWait, PendingCall } from "./pending-call.js";
 import type { AnyEvent, AnyInput, AnyMachine, AnyOutput, AnyReply, AnyRequest, Protocol } from "./protocol.js";
 import { isInstance } from "./realms.js";
 import type { Store } from "./store.js";
-import type { Config, Held, Instant, Micros, OpId, Token } from "./vocabulary.js";
+import type { Config, Held, Instant, Micros, Nonce, OpId, Token } from "./vocabulary.js";
 
 /** A call is aborted this long before the machine gives up on it, so that the store can say what went wrong. In µs. */
 const ABORT_LEAD = 2_000;
@@ -70,6 +70,7 @@ interface Flight {
 export class Driver implements Caller {
   readonly lock: string;
   readonly hint = (byTimer?: boolean) => (byTimer === true ? this.#wake("hint") : this.handle({ kind: "hint" }));
+  wait: CurrentWait | undefined;
   #protocol: Protocol;
   #listener: Listener;
   readonly #machine: AnyMachine;
@@ -178,7 +179,11 @@ export class Driver implements Caller {
   }
 
   handle(input: AnyInput): void {
-    if (this.#accept(input)) this.#drain();
+    if (!this.#accept(input)) return;
+    if (input.kind === "acquire" && !this.#protocol.isElection) {
+      this.wait = { lock: this.lock, since: this.#now, entropy: input.entropy, wait: input.wait };
+    }
+    this.#drain();
   }
 
   /** Gives up the wait. Everything from here on, such as the clean-up, is reported to `listener` instead. */
@@ -289,6 +294,7 @@ export class Driver implements Caller {
       if (output.kind === "request") {
         this.#send(output);
       } else {
+        if (output.event.kind === "acquired") this.wait = undefined;
         this.#closed ||= output.event.kind === "closed";
         this.#listener.event(output.event);
       }
@@ -331,7 +337,7 @@ export class Driver implements Caller {
 
   #send({ op, node, request, respondBy }: Extract<AnyOutput, { kind: "request" }>): void {
     if (request.kind === "watch" || request.kind === "unwatch") this.#unwatch();
-    if (request.kind === "unwatch") return;
+    if (request.kind === "unwatch") return this.#endWait(op, request.nonce, respondBy);
     const deadline = request.kind === "renew" ? this.#deadline(this.#now) : undefined;
     const flight = { call: new PendingCall(this, request, respondBy), op, node, deadline, extraTurns: EXTRA_TURNS };
     if (request.kind === "watch") this.#watch = flight;
@@ -347,6 +353,21 @@ export class Driver implements Caller {
       (reply) => this.#reply(flight, reply),
       (error: unknown) => this.#fail(flight, error, false),
     );
+  }
+
+  /** Cancels the reservation, if there may be one. That is clean-up, so it is timed and awaited like a release. */
+  #endWait(op: OpId, nonce: Nonce, respondBy: Instant): void {
+    const cancel = this.wait?.cancelReservation;
+    this.wait = undefined;
+    if (!cancel) return;
+
+    const call = new PendingCall(this, { kind: "release", nonce } as const, respondBy);
+    const flight = { call, op, node: undefined, deadline: undefined, extraTurns: 0 };
+    this.#flights.add(flight);
+    void cancel(call).then(() => {
+      this.#settle(flight);
+      this.handle({ kind: "tick" });
+    });
   }
 
   #unwatch(): void {

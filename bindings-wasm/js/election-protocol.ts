@@ -11,6 +11,7 @@ export function electing(store: Store, leaders: Leaders, value: () => string): P
   const lock = locking(store);
   return {
     store,
+    isElection: true,
     createMachine: (config, instance) => new ElectionMachine(store.quorum?.size ?? 1, config, instance),
     ask(call, node) {
       const { request } = call;

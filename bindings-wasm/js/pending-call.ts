@@ -1,10 +1,19 @@
-import type { Input, Instant } from "./vocabulary.js";
+import type { WaitStart } from "./generated/types.js";
+import type { Input, Instant, Request as LockRequest } from "./vocabulary.js";
+
+/** A driver's wait for a lock, for which a store may reserve the next grant (L20). */
+export interface CurrentWait extends WaitStart {
+  /** Set by a store that may have made a reservation. The driver calls it if the wait ends without a grant. */
+  cancelReservation?: (call: PendingCall<LockRequest>) => Promise<void>;
+}
 
 /** What the calls of one driver share. */
 export interface Caller {
   readonly lock: string;
   readonly hint: () => void;
   readonly finished: AbortSignal;
+  /** Set until the grant or the end of its watch, except for a candidate in an election. */
+  readonly wait: CurrentWait | undefined;
   handle(input: Extract<Input, { kind: "sessionLost" }>): void;
 }
 

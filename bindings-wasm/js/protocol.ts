@@ -24,6 +24,8 @@ export type AnyMachine = Machine<AnyInput, AnyOutput>;
 
 export interface Protocol {
   readonly store: Store;
+  /** Candidates make no reservations: any will do as the leader, and a dead one's would delay a failover. */
+  readonly isElection?: boolean;
   createMachine(config: Config, instance: number): AnyMachine;
   /** `node` is set for a request to one node of a quorum. */
   ask(call: PendingCall<AnyRequest>, node: number | undefined): Promise<AnyReply>;

@@ -48,6 +48,8 @@ mod readers;
 mod record;
 #[cfg(any(feature = "redis", feature = "admin", feature = "server", feature = "ticket"))]
 mod redis;
+#[cfg(any(feature = "postgres", feature = "redis"))]
+mod reservation;
 #[cfg(feature = "server")]
 mod server;
 mod settings;

@@ -7,13 +7,13 @@ use alloc::{
 use core::time::Duration;
 
 use tenure_core::{
-    Leader as Leading, PermitReply, ReadToken, Reply, RequestKind as Request, Token,
+    Leader as Leading, PermitReply, ReadToken, Reply, RequestKind as Request, Seniority, Token,
 };
 use tenure_dialects::{
     postgres::{
         self, CHANNEL, SCHEMA, fence,
         leader::{self, Kind},
-        lease, permit, replication,
+        lease, permit, replication, reservation,
         settings::{Concern, QUERY, Settings},
         shared,
     },
@@ -68,12 +68,19 @@ js_struct! {
     struct PostgresPermit: FromJs { lock: String, request: Request, permit: PermitState }
 }
 
+#[cfg(feature = "postgres")]
+js_struct! {
+    struct PostgresLock: FromJs { lock: String, request: Request, seniority: Option<Seniority> }
+}
+
 type Postgres = Exchange<SqlStatement, SqlResponse>;
 
 #[cfg(feature = "postgres")]
 dialect! {
-    fn postgres_lock(question: LockRequest, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Reply, Stop> {
-        run(lease::start(question.lock.as_bytes(), question.request, ROW_TIMEOUT), exchange)
+    fn postgres_lock(question: PostgresLock, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Reply, Stop> {
+        let PostgresLock { lock, request, seniority } = question;
+        let buffer = &mut reservation::Buffer::default();
+        run(reservation::start(lock.as_bytes(), request, seniority, ROW_TIMEOUT, buffer), exchange)
     }
 
     fn postgres_reader(question: LockRequest, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Reply, Stop> {

@@ -9,13 +9,14 @@ use alloc::{
 
 use tenure_core::{
     Leader as Leading, NodeReply, NodeRequest, Nonce, PermitReply, ReadToken, Reply,
-    RequestKind as Request, Token,
+    RequestKind as Request, Seniority, Token,
 };
 use tenure_dialects::redis::{
     self as dialect, Answer, Ask, Command, Conversation, Layout, Namespace, Step, Trouble, Word,
     admin, fence, leader, permit,
     queue::{self, Client},
     quorum::{self, Member, Standing},
+    reservation,
     settings::{Concern, QUERIES, Query, Settings},
     shared,
 };
@@ -47,8 +48,11 @@ js_struct! {
     }
 }
 
+#[cfg(feature = "redis")]
 js_struct! {
-    struct RedisLock: FromJs { keyspace: RedisKeyspace, name: String, request: Request }
+    struct RedisLock: FromJs {
+        keyspace: RedisKeyspace, name: String, request: Request, seniority: Option<Seniority>
+    }
 }
 
 #[cfg(feature = "redis")]
@@ -104,10 +108,11 @@ type Redis = Exchange<Vec<String>, RedisAnswer>;
 dialect! {
     /// For `watch`, the first command names the channel to subscribe to.
     fn redis_lock(question: RedisLock, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Reply, Stop> {
-        let RedisLock { keyspace, name, request } = question;
+        let RedisLock { keyspace, name, request, seniority } = question;
         let layout = keyspace.layout();
         let Some(client) = keyspace.client.map(|id| Client::from_bytes(id.to_be_bytes())) else {
-            return run(&keyspace, dialect::start(layout, name.as_bytes(), request), exchange);
+            let started = reservation::start(keyspace.namespace(), layout, name.as_bytes(), request, seniority);
+            return run(&keyspace, started, exchange);
         };
         if let Request::Watch { .. } = request {
             let channel = keyspace.prefix + &text(client.channel().as_bytes());
@@ -118,7 +123,7 @@ dialect! {
     }
 
     fn redis_reader(question: RedisLock, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Reply, Stop> {
-        let RedisLock { keyspace, name, request } = question;
+        let RedisLock { keyspace, name, request, .. } = question;
         let queue = beside(queue::key_prefix, &name);
         run(&keyspace, shared::start(keyspace.layout(), name.as_bytes(), &queue, request), exchange)
     }

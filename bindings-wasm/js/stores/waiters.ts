@@ -26,6 +26,9 @@ interface Waiter {
   hint(): void;
   woken: boolean;
   readonly shared: boolean;
+  readonly arrival: number;
+  /** It may have reserved the next grant, so every release wakes it. */
+  reserves: boolean;
 }
 
 /** The waiters of one store, by the payload that wakes them. They share a subscription. */
@@ -37,6 +40,9 @@ export class Waiters {
   #subscription: AbortController | undefined;
   /** Ends the latest subscription that was opened. */
   #endOpened: (() => void) | undefined;
+  /** Aborts when the latest subscription that was opened ends. */
+  #opened: AbortSignal | undefined;
+  #arrivals = 0;
   #nextAttempt = 0;
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
 
@@ -55,7 +61,7 @@ export class Waiters {
 
   /** Adds a waiter without subscribing, and returns a function that removes it. */
   add(payload: string, hint: () => void, shared = false): () => void {
-    const waiter = { hint, woken: false, shared };
+    const waiter = { hint, woken: false, shared, arrival: this.#arrivals++, reserves: false };
     const waiting = this.#byPayload.get(payload) ?? new Set();
     this.#byPayload.set(payload, waiting.add(waiter));
     return () => {
@@ -65,6 +71,23 @@ export class Waiters {
       else if (waiter.woken) queueMicrotask(() => this.#wake(payload));
       if (this.#byPayload.size === 0) this.#closeWhenIdle();
     };
+  }
+
+  /**
+   * Returns whether the waiter with this `hint` may reserve the lock, which needs the next release to wake it. Only the
+   * oldest writer may, or each release would have to wake them all.
+   */
+  allowReserving(payload: string, hint: () => void): boolean {
+    if (!this.#opened || this.#opened.aborted) return false;
+
+    let oldest: Waiter | undefined;
+    for (const waiter of this.#byPayload.get(payload) ?? []) {
+      if (!waiter.shared && waiter.arrival < (oldest?.arrival ?? Infinity)) oldest = waiter;
+    }
+    if (oldest?.hint !== hint) return false;
+
+    oldest.reserves = true;
+    return true;
   }
 
   /** Subscribes if there are waiters and no subscription. Call it on each poll, which restores a lost one. */
@@ -82,6 +105,7 @@ export class Waiters {
     unlessAborted(timeout, () => timeout.reason, opening).then(
       () => {
         this.#endOpened = ended;
+        this.#opened = signal;
         // A release before this moment was missed.
         [...this.#byPayload.keys()].forEach((payload) => this.#wake(payload));
       },
@@ -106,12 +130,14 @@ export class Waiters {
     this.#subscription?.abort();
   }
 
-  /** Wakes every reader, and one writer, in turn: only one of those can get the lock. */
+  /** Wakes every reader, a writer that has reserved the lock, and one writer in turn: only one of those can get it. */
   #wake(payload: string): void {
     const waiting = this.#byPayload.get(payload);
     if (!waiting) return;
     const all = [...waiting];
     const writer = all.find(({ shared }) => !shared);
+    const reserver = all.find(({ reserves }) => reserves);
+    if (reserver && reserver !== writer) reserver.hint();
     if (writer) {
       waiting.delete(writer);
       waiting.add(writer);

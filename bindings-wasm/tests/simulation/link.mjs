@@ -5,6 +5,7 @@ import { inner } from "../inner.mjs";
 import { between, chance, now, sleep } from "./time.mjs";
 
 const { openPermit } = await inner("stores/permit");
+const { acquireInTurn } = await inner("stores/reservations");
 
 export class Link {
   /** `refused`, `silent`, `spikes` or `justLate`, while the link has that fault. */
@@ -28,7 +29,8 @@ export class Link {
     const mode = (store) => ({ waiting, ask: (call) => this.#ask(store, call) });
     const inspect = (read) => (name, call) => this.#send(call, () => read(name));
     return {
-      ...mode(server),
+      waiting,
+      ask: this.#exclusive(server.reservations),
       isTaken: inspect(server.isTaken),
       sharing: { readers: mode(readers), turnstile: { ...turnstile, hasReaders: inspect(turnstile.hasReaders) } },
     };
@@ -50,13 +52,27 @@ export class Link {
     return { beside: store.ask, open: (...permit) => openPermit(backend, ...permit) };
   }
 
+  /** Returns the `ask` for exclusive locks. A release wakes every watch, so each waiter that has one may reserve. */
+  #exclusive(server) {
+    const watching = new WeakSet();
+    const store = {
+      waiters: this.wakeUps === "none" ? undefined : { allowReserving: (_, hint) => watching.has(hint) },
+      payload: (lock) => lock,
+      send: (call, request, waiter) => this.#ask({ ask: (arrived) => server.ask(arrived, waiter) }, call, request),
+    };
+    return (call) => {
+      if (call.request.kind === "watch") watching.add(call.hint);
+      return call.request.kind === "acquire" ? acquireInTurn(store, call) : store.send(call, call.request);
+    };
+  }
+
   #wake(hint) {
     if (this.fault || (this.wakeUps === "lost" && chance(0.7))) return;
     setTimeout(hint, this.roundTrip / 2 + (this.wakeUps === "late" ? between(0, 500) : 0));
   }
 
-  #ask(store, call) {
-    const { lock, request } = call;
+  #ask(store, call, request = call.request) {
+    const { lock } = call;
     if (request.kind === "acquire" || request.kind === "release") this.requests++;
     const hint = () => this.#wake(call.hint);
     const whenAborted = (listener) => call.whenAborted(listener);

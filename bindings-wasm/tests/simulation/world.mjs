@@ -6,6 +6,7 @@ import { LockManager, memory } from "tenure";
 import { inner } from "../inner.mjs";
 import { Link } from "./link.mjs";
 import { PermitServer, slotName } from "./permit-server.mjs";
+import { ReservationServer } from "./reservation-server.mjs";
 import { between, now, sleep } from "./time.mjs";
 
 const { recording } = await inner("admin/identify");
@@ -28,6 +29,7 @@ export class World {
     const readers = this.#observed(server.sharing.readers);
     this.#server = { ...server, ...this.#observed(server), sharing: { ...server.sharing, readers } };
     this.#server.permits = new PermitServer(this.#server);
+    this.#server.reservations = new ReservationServer(this.#server);
   }
 
   /**

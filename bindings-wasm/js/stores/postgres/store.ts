@@ -3,6 +3,7 @@ import { wasm } from "../../module.js";
 import type { Call, Store } from "../../store.js";
 import { toSight } from "../converse.js";
 import { type PermitBackend, openPermit } from "../permit.js";
+import { type Reservable, acquireInTurn } from "../reservations.js";
 import { SelfCheck, type StoreOptions, storeWarner } from "../self-check.js";
 import { hasTimedOut } from "../timeouts.js";
 import { Waiters } from "../waiters.js";
@@ -47,6 +48,13 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
     concerns: await database.run("postgres_settings", undefined, sender({ signal }, true)),
   });
 
+  const reservable: Reservable = {
+    waiters,
+    payload: (lock) => wasm().postgres_payload(lock),
+    send: (call, request, seniority) =>
+      database.run("postgres_lock", { lock: call.lock, request, seniority }, sender(call, request.kind === "acquire")),
+  };
+
   const profile = { waiting: waiters ? "pollAndWatch" : "poll", quantum: 1 } as const;
   const locks = (operation: "postgres_lock" | "postgres_reader"): Store => ({
     ...profile,
@@ -59,6 +67,7 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
       const starts = request.kind === "acquire";
       if (starts && !check.hasPassed()) await check.ensure(call.signal, readSettings);
       if (starts) waiters?.listen();
+      if (starts && operation === "postgres_lock") return acquireInTurn(reservable, call);
       return database.run(operation, { lock, request }, sender(call, starts));
     },
   });

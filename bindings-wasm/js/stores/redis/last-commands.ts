@@ -1,10 +1,14 @@
 import { toHex } from "../../entropy.js";
+import type { RedisLock, Seniority } from "../../generated/types.js";
 import type { Request } from "../../vocabulary.js";
 import type { Command } from "./transport.js";
+
+type Question = Omit<RedisLock, "keyspace">;
 
 interface Entry {
   name: string;
   term: number | undefined;
+  seniority: Seniority | undefined;
   command: Command;
   nonceAt: number;
 }
@@ -16,15 +20,15 @@ interface Entry {
 export class LastCommands {
   readonly #byKind = new Map<Request["kind"], Entry>();
 
-  get(name: string, request: Request): Command | undefined {
+  get({ name, request, seniority }: Question): Command | undefined {
     const last = this.#byKind.get(request.kind);
-    if (last?.name !== name || last.term !== termOf(request)) return undefined;
+    if (last?.name !== name || last.term !== termOf(request) || last.seniority !== seniority) return undefined;
     return last.command.with(last.nonceAt, nonceText(request));
   }
 
-  set(name: string, request: Request, command: Command): void {
+  set({ name, request, seniority }: Question, command: Command): void {
     const nonceAt = command.lastIndexOf(nonceText(request));
-    if (nonceAt > 0) this.#byKind.set(request.kind, { name, term: termOf(request), command, nonceAt });
+    if (nonceAt > 0) this.#byKind.set(request.kind, { name, term: termOf(request), seniority, command, nonceAt });
   }
 
   clear(): void {

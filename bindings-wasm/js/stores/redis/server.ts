@@ -113,7 +113,7 @@ export class RedisServer {
     { checked, value, filter, converse = run }: RunOptions,
   ): Promise<Dialects[Name]["result"]> {
     const { name } = question;
-    const request = operation === "redis_lock" ? (question as Question<"redis_lock">).request : undefined;
+    const request = operation === "redis_lock" ? (question as Question<"redis_lock">) : undefined;
     const transport = this.#transport;
     for (let redirections = 0; ; redirections++) {
       const connecting = this.#connect(name, timeout);
@@ -128,7 +128,7 @@ export class RedisServer {
       }
       // A page that is closed cannot send a second request, so its release brings the script along.
       const withScript = isReleaseInPage(timeout);
-      const repeated = withScript ? undefined : request && this.#lastCommands.get(name, request);
+      const repeated = withScript ? undefined : request && this.#lastCommands.get(request);
       // It takes as many microtasks as `send`, so that replies are judged in the order in which they arrived.
       const repeat = async (command: Command) => await connection.send(command, timeout);
       let last: Answer | undefined = withScript ? { error: "NOSCRIPT" } : repeated && (await repeat(repeated));
@@ -136,7 +136,7 @@ export class RedisServer {
       const send = async (command: Command) => {
         sent = command;
         if (value !== undefined) command[command.length - 1] = value;
-        if (request && !last) this.#lastCommands.set(name, request, command);
+        if (request && !last) this.#lastCommands.set(request, command);
         last = await connection.send(command, timeout);
         return filter ? filter(last) : last;
       };

@@ -1,6 +1,7 @@
 import { type Closable, closable } from "../../lifetime.js";
 import type { Permits, Sharing, Store } from "../../store.js";
 import { type PermitBackend, openPermit } from "../permit.js";
+import { type Reservable, acquireInTurn } from "../reservations.js";
 import { Courtesy } from "./courtesy.js";
 import { openRedis } from "./open.js";
 import type { RedisClient, RedisOptions } from "./options.js";
@@ -43,10 +44,17 @@ export function serverOf(target: Store | RedisClient | string): RedisServer {
   return ((target as Store)?.backend?.redis as RedisServer | undefined) ?? openRedis(target as RedisClient, {}, false);
 }
 
-/** Without a queue, waiters race for a lock when it is released. */
+/** Without a queue, waiters race for a lock when it is released, unless a long waiter has reserved it. */
 function race(server: RedisServer): Store["ask"] {
   const { waiters } = server;
   const courtesy = new Courtesy();
+  const locks: Reservable = {
+    waiters,
+    payload: (lock) => server.lockKey(lock),
+    send: (call, request, seniority) =>
+      server.run("redis_lock", { name: call.lock, request, seniority }, call, { checked: request.kind === "acquire" }),
+  };
+
   return (call) => {
     const { lock: name, request } = call;
     if (request.kind === "watch") {
@@ -55,11 +63,11 @@ function race(server: RedisServer): Store["ask"] {
       return Promise.resolve({ kind: "watching" });
     }
     if (request.kind === "release") courtesy.releasing(name);
-    const checked = request.kind === "acquire";
-    const send = () => server.run("redis_lock", { name, request }, call, { checked });
-    if (!checked) return send();
+    if (request.kind !== "acquire") return locks.send(call, request);
+
     waiters?.listen();
-    return courtesy.pause(name)?.then(send) ?? send();
+    const acquire = () => acquireInTurn(locks, call);
+    return courtesy.pause(name)?.then(acquire) ?? acquire();
   };
 }
 

@@ -1,0 +1,49 @@
+// Reservations beside the memory store, with the rules of adapters/dialects/src/redis/reservation.lua.
+import { now } from "./time.mjs";
+
+const TTL = 2_000;
+
+export class ReservationServer {
+  #server;
+  #reservations = new Map();
+  #watches = new Set();
+
+  constructor(server) {
+    this.#server = server;
+  }
+
+  async ask(call, waiter) {
+    const { kind } = call.request;
+    if (kind === "watch") {
+      this.#watches.add(call);
+      call.whenAborted(() => this.#watches.delete(call));
+    }
+    if (!waiter) return this.#server.ask(call);
+    return kind === "unwatch" ? this.#cancel(call, waiter) : this.#acquire(call, waiter);
+  }
+
+  async #acquire(call, { id, ageMs, reserves }) {
+    const since = now() - ageMs;
+    const current = this.#reservations.get(call.lock);
+    const isBehind = current?.expiresAt > now() && current.id !== id && current.since <= since;
+    if (isBehind && !(await this.#server.isTaken(call.lock))) return { kind: "busy" };
+
+    const reply = await this.#server.ask(call);
+    if (reply.kind === "granted") {
+      if (current?.id === id) this.#reservations.delete(call.lock);
+    } else if (reserves && !isBehind) {
+      this.#reservations.set(call.lock, { id, since, expiresAt: now() + TTL });
+    }
+    return reply;
+  }
+
+  #cancel({ lock }, { id }) {
+    if (this.#reservations.get(lock)?.id !== id) return { kind: "gone" };
+
+    this.#reservations.delete(lock);
+    for (const watch of this.#watches) {
+      if (watch.lock === lock) watch.hint();
+    }
+    return { kind: "released" };
+  }
+}
