@@ -117,7 +117,7 @@ impl Backend {
         let connection = &checkout.connection;
         let lock = call.lock.as_bytes();
         let locked = match mode {
-            Mode::Wait => wait(connection, lock, attempt.shared, call.time_left).await,
+            Mode::Wait => wait(self, connection, lock, attempt.shared, call.time_left).await,
             Mode::Try => {
                 let limit = within(call.time_left, ROW_TIMEOUT);
                 let acquire =
@@ -217,8 +217,10 @@ impl Backend {
     }
 }
 
-/// Waits for `lock` in a series of short statements.
+/// Waits for `lock` in a series of short statements. Each has a timeout, because the wait may have
+/// none, and would then never notice a silent server.
 async fn wait(
+    backend: &Backend,
     connection: &LockConnection,
     lock: &[u8],
     shared: bool,
@@ -230,7 +232,7 @@ async fn wait(
     let keep_waiting = if shared { advisory::keep_waiting_shared } else { advisory::keep_waiting };
     let mut operation = acquire(lock, true, Some(limit.min(connection.longest_wait)));
     loop {
-        let locked = connection.session.converse(operation).await?;
+        let locked = timeouts::reply(backend, connection.session.converse(operation)).await?;
         let left = limit.saturating_sub(begun.elapsed());
         if left.is_zero() || !matches!(locked, Locked::Busy { .. }) {
             return Ok(locked);

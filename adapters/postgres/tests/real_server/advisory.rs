@@ -3,7 +3,7 @@
 use std::{collections::HashSet, time::Duration};
 
 use futures_util::future::join_all;
-use tenure_core::{Input, Promise, Reply, RequestKind, Token};
+use tenure_core::{Failure, Input, Promise, Reply, RequestKind, Token};
 use tenure_dialects::sql::Key;
 use tenure_postgres::{PostgresAdvisoryStore, init, tokio_postgres::Client};
 use tenure_servers::{Proxy, postgres};
@@ -244,6 +244,25 @@ async fn who_waits_is_answered_when_the_lock_is_free() {
 }
 
 /// Two hundred in one process take one connection at the server, and are served in their order.
+#[tokio::test]
+async fn a_wait_without_a_timeout_fails_if_the_server_falls_silent() {
+    let database = Database::new().await;
+    let proxy = Proxy::before(database.port()).await.unwrap();
+    let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
+    let holder = database.advisory().await;
+    let lock = name("a");
+    held(1, ask(&holder, &lock, acquire(1)).await);
+
+    let waiting = timeout(Duration::from_secs(60), ask_within(&store, &lock, wait(2), None));
+    let fall_silent = async {
+        database.waits_for("advisory").await;
+        proxy.hold(true);
+    };
+    let (result, ()) = tokio::join!(waiting, fall_silent);
+
+    assert_eq!(result.unwrap().unwrap_err().failure(), Failure::Unknown);
+}
+
 #[tokio::test]
 async fn a_crowd_waits_in_line_on_one_connection() {
     let database = Database::new().await;
