@@ -26,10 +26,6 @@ use crate::{
     store_call,
 };
 
-/// How many grants are rushed after a caller has given up between its grant and its guard. A lasting
-/// overload wastes one more each time.
-const RUSHED_GRANTS: u8 = 20;
-
 pub(super) struct LocalQueue {
     /// Any lock of this store and name.
     lock: Arc<LockContext>,
@@ -41,8 +37,9 @@ pub(super) struct LocalQueue {
     holder: Option<Holder>,
     pause: Pause,
     slow_link: SlowLink,
-    /// What is left of [`RUSHED_GRANTS`].
-    rushed_grants: u8,
+    /// Whether a caller has given up between its grant and its guard. All further grants of this queue
+    /// are then rushed: no avoidable round trip stands before their guards (L15).
+    is_overloaded: bool,
 }
 
 /// When the queue learned of a local holder, or last checked it with the store.
@@ -61,7 +58,7 @@ impl LocalQueue {
             holder: None,
             pause: Pause::default(),
             slow_link: SlowLink::default(),
-            rushed_grants: 0,
+            is_overloaded: false,
             lock,
         }
     }
@@ -137,7 +134,7 @@ impl LocalQueue {
         match release {
             Release::Begun { was_used } => {
                 if !was_used {
-                    self.rushed_grants = RUSHED_GRANTS;
+                    self.is_overloaded = true;
                 }
                 self.postpone_check(now);
             }
@@ -225,14 +222,9 @@ impl LocalQueue {
 
     /// Gives the lease to the first waiter with its settings that has not been cancelled, or releases it.
     fn hand_over(&mut self, mut driver: Driver, token: Token) {
-        let is_rushed = self.rushed_grants > 0;
-        if is_rushed {
-            self.rushed_grants -= 1;
-        }
-
         loop {
             let lock = driver.view().context();
-            let receiver = if is_rushed {
+            let receiver = if self.is_overloaded {
                 self.waiters.receiver_with_time(lock)
             } else {
                 self.waiters.receiver(lock)
@@ -240,7 +232,7 @@ impl LocalQueue {
             let Some(caller) = receiver.cloned() else { return };
 
             self.waiters.remove(caller.since);
-            match caller.grant(driver, token, is_rushed) {
+            match caller.grant(driver, token, self.is_overloaded) {
                 Ok(()) => return,
                 Err(unused) => driver = unused,
             }
