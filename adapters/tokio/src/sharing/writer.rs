@@ -88,9 +88,10 @@ async fn until_readers_hold(lock: &LockContext) {
     }
 }
 
+/// Waits for the turnstile and keeps it. The writers of a process share one attempt at it too.
 async fn hold(turnstile: &Arc<LockContext>, held: &mut Option<Guard>) -> Infallible {
     loop {
-        match lease::acquire(turnstile, Wait::Forever).await {
+        match lease::acquire_in_turn(turnstile, Mode::Plain, Wait::Forever, false).await {
             Ok(guard) => {
                 let guard = held.insert(guard);
                 // So that an operator can see which writer holds off the readers.
