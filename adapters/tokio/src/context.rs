@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{Instant, LeaseConfig, TimeLimit, Token};
+use tenure_core::{Instant, LeaseConfig, TimeLimit, Token, Wait};
 use tenure_store::{Clock, LockName, Store, StoreError, SystemClock};
 
 /// What the store reported about a lock that has another holder.
@@ -145,6 +145,11 @@ impl LockContext {
 
     pub(crate) fn now(&self) -> Instant {
         self.custom_clock().map_or_else(|| SystemClock::default().now(), Clock::now)
+    }
+
+    /// Returns whether `wait` has time left.
+    pub(crate) fn can_wait(&self, wait: Wait) -> bool {
+        wait == Wait::Forever || matches!(wait, Wait::Until(end) if end > self.now())
     }
 
     pub(crate) fn custom_clock(&self) -> Option<&dyn Clock> {

@@ -15,7 +15,7 @@ pub(crate) enum Mode {
 impl Mode {
     /// Returns whether the waiters for `lock` share one attempt, and its holders are announced to them.
     pub(crate) fn uses_local_queue(self, lock: &LockContext) -> bool {
-        matches!(lock.config.waiting(), Waiting::Poll | Waiting::PollAndWatch)
+        matches!(lock.config.waiting(), Waiting::Poll | Waiting::PollAndWatch | Waiting::Block)
             && self != Self::Reader
             && lock.store.uses_background_thread()
     }

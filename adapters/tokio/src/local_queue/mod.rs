@@ -1,4 +1,4 @@
-//! The exclusive waiters of one process for a lock whose store has no queue.
+//! The exclusive waiters of one process for a lock whose store is polled, wakes its waiters, or blocks.
 //!
 //! Each name that has waiters has a queue on Tenure's thread. It runs one attempt at a time, which
 //! belongs to no caller, and hands the running lease to the first waiter with equal settings (S46).
@@ -6,6 +6,7 @@
 mod attempt;
 mod caller;
 mod pause;
+mod probe;
 mod queue;
 mod slow_link;
 mod task;
@@ -40,7 +41,7 @@ impl Acquire {
         wait: Wait,
         needs_more: bool,
     ) -> Result<Self, AcquireError> {
-        if mode.uses_local_queue(lock) && can_wait(lock, wait) {
+        if mode.uses_local_queue(lock) && lock.can_wait(wait) {
             let mailbox = task::mailbox().map_err(AcquireError::Failed)?;
             return Ok(Self::Queued(Call::join(mailbox, lock, mode, wait, needs_more)));
         }
@@ -62,8 +63,4 @@ impl Acquire {
             Self::Direct(driver) => driver.granted().await.map(|token| (driver, token)),
         }
     }
-}
-
-fn can_wait(lock: &LockContext, wait: Wait) -> bool {
-    wait == Wait::Forever || matches!(wait, Wait::Until(end) if end > lock.now())
 }

@@ -2,14 +2,15 @@
 
 use std::{sync::Arc, task::Context};
 
-use tenure_core::Token;
+use tenure_core::{Token, Wait, Waiting};
 use tenure_store::StoreError;
 use tokio::time::Instant;
 
 use super::{
-    attempt::{Attempt, AttemptKind},
+    attempt::Attempt,
     caller::Caller,
     pause::Pause,
+    probe::Probe,
     slow_link::SlowLink,
     waiters::{Used, Waiters},
 };
@@ -31,6 +32,7 @@ pub(super) struct LocalQueue {
     lock: Arc<LockContext>,
     waiters: Waiters,
     attempt: Option<Attempt>,
+    probe: Probe,
     outcomes: Outcomes,
     releases: Releases,
     /// A caller of this process that holds the lock, or is releasing it.
@@ -53,6 +55,7 @@ impl LocalQueue {
         Self {
             waiters: Waiters::default(),
             attempt: None,
+            probe: Probe::default(),
             outcomes: Outcomes::of(&lock),
             releases: Releases::of(&lock),
             holder: None,
@@ -74,11 +77,7 @@ impl LocalQueue {
     pub(super) fn leave(&mut self, id: Epoch) {
         self.waiters.remove(id);
 
-        if let Some(attempt) = &self.attempt
-            && self.waiters.receiver(attempt.lock()).is_none()
-        {
-            self.cancel_attempt();
-        }
+        self.cancel_spare_attempts();
     }
 
     /// Returns whether the queue can be dropped.
@@ -100,11 +99,15 @@ impl LocalQueue {
         for release in self.releases.take(cx) {
             self.released(release, now);
         }
-        self.poll_attempt(cx, now);
+        self.poll_attempts(cx, now);
         self.find_holder(now);
 
         let is_urgent = self.apply_timeouts(now);
         let next_attempt = self.ask(cx, now, is_urgent);
+        if self.attempt.as_ref().is_some_and(|attempt| attempt.is_contended) {
+            self.waiters.hold_off_readers();
+        }
+
         [next_attempt, self.waiters.next_alarm()].into_iter().flatten().min()
     }
 
@@ -112,6 +115,21 @@ impl LocalQueue {
         // First, so that a caller who then exits waits for the attempt's cleanup.
         self.leave(caller.since);
         caller.fail(error);
+    }
+
+    /// Cancels each attempt whose grant no waiter could use.
+    fn cancel_spare_attempts(&mut self) {
+        for running in [&mut self.attempt, &mut self.probe.running] {
+            if let Some(attempt) = running
+                && self.waiters.receiver(attempt.lock()).is_none()
+            {
+                *running = None;
+            }
+        }
+    }
+
+    fn store_blocks(&self) -> bool {
+        self.lock.config.waiting() == Waiting::Block
     }
 
     fn cancel_attempt(&mut self) {
@@ -148,8 +166,22 @@ impl LocalQueue {
         }
     }
 
-    fn poll_attempt(&mut self, cx: &Context<'_>, now: Instant) {
-        let Some(mut attempt) = self.attempt.take() else { return };
+    fn poll_attempts(&mut self, cx: &Context<'_>, now: Instant) {
+        if let Some(probe) = self.probe.running.take() {
+            self.probe.running = self.poll_attempt(probe, cx, now);
+        }
+        if let Some(attempt) = self.attempt.take() {
+            self.attempt = self.poll_attempt(attempt, cx, now);
+        }
+    }
+
+    /// Acts on what the attempt reports, and returns it unless it has ended.
+    fn poll_attempt(
+        &mut self,
+        mut attempt: Attempt,
+        cx: &Context<'_>,
+        now: Instant,
+    ) -> Option<Attempt> {
         let (reports, decision) = attempt.driver.poll_attempt(cx);
 
         for report in reports {
@@ -162,15 +194,16 @@ impl LocalQueue {
         }
 
         match decision {
-            None => self.attempt = Some(attempt),
+            None => return Some(attempt),
             Some(Ok(token)) => self.granted(attempt, token, now),
             Some(Err(error)) => self.denied(attempt, error),
         }
+        None
     }
 
     fn refused(&mut self, attempt: &mut Attempt, holder: Contended) {
-        if attempt.kind != AttemptKind::Check {
-            attempt.was_refused = true;
+        if attempt.wait != Wait::Once {
+            attempt.is_contended = true;
 
             // Another process has had its turn. One node's answer does not show that.
             let is_quorum = self.lock.store.nodes().is_some();
@@ -200,7 +233,13 @@ impl LocalQueue {
     }
 
     fn granted(&mut self, attempt: Attempt, token: Token, now: Instant) {
-        self.pause.granted(attempt.lock().config);
+        // If a probe has found the lock free, the attempt beside it is stuck or backing off.
+        self.cancel_attempt();
+
+        // A store that blocks serves other processes in turn, so they need no pause.
+        if !self.store_blocks() {
+            self.pause.granted(attempt.lock().config);
+        }
 
         let is_still_held = holders::find(&self.lock).is_some();
         self.holder = is_still_held.then_some(Holder { checked_at: now });
@@ -208,9 +247,9 @@ impl LocalQueue {
         self.hand_over(attempt.driver, token);
     }
 
-    /// Fails the waiter that would have got the grant, unless the attempt was only meant to ask once.
+    /// Fails the waiter that would have got the grant, unless the attempt has only run out of time.
     fn denied(&mut self, attempt: Attempt, error: AcquireError) {
-        if attempt.kind != AttemptKind::Wait {
+        if !attempt.lock().can_wait(attempt.wait) {
             return;
         }
 
@@ -231,7 +270,7 @@ impl LocalQueue {
             };
             let Some(caller) = receiver.cloned() else { return };
 
-            self.waiters.remove(caller.since);
+            self.leave(caller.since);
             match caller.grant(driver, token, self.is_overloaded) {
                 Ok(()) => return,
                 Err(unused) => driver = unused,
@@ -299,29 +338,97 @@ impl LocalQueue {
             self.cancel_attempt();
         }
 
+        let asked = if self.store_blocks() {
+            self.ask_blocking_store(&caller, cx, now, is_urgent)
+        } else {
+            self.ask_polled_store(&caller, cx, now, is_urgent)
+        };
+        match asked {
+            Ok(due) => due,
+            Err(error) => {
+                self.fail(&caller, error);
+                Some(now)
+            }
+        }
+    }
+
+    /// Runs one attempt, except behind a local holder and during the pause for other processes.
+    fn ask_polled_store(
+        &mut self,
+        caller: &Caller,
+        cx: &Context<'_>,
+        now: Instant,
+        is_urgent: bool,
+    ) -> Result<Option<Instant>, AcquireError> {
         if let Some(attempt) = &self.attempt {
             if is_urgent {
                 attempt.driver.hint();
             }
-            if attempt.was_refused {
-                self.waiters.hold_off_readers();
-            }
-            return None;
+            return Ok(None);
         }
 
-        if let Some(due) = self.next_attempt_at(&caller)
+        if let Some(due) = self.next_attempt_at(caller)
             && due > now
             && !is_urgent
         {
-            return Some(due);
+            return Ok(Some(due));
+        }
+        self.postpone_check(now);
+        self.pause.until = None;
+
+        // Behind a local holder it asks only once, in case that lease was broken.
+        let wait = if self.holder.is_some() { Wait::Once } else { Wait::Forever };
+        self.attempt = Some(self.start_attempt(caller, wait)?);
+        self.poll_attempts(cx, now);
+        Ok(None)
+    }
+
+    /// Keeps one attempt blocked in the store, and probes whenever the waiters need an answer.
+    fn ask_blocking_store(
+        &mut self,
+        caller: &Caller,
+        cx: &Context<'_>,
+        now: Instant,
+        is_urgent: bool,
+    ) -> Result<Option<Instant>, AcquireError> {
+        let must_wait = self.holder.is_some() || self.probe.has_finished_one();
+        if self.attempt.is_none() && must_wait {
+            let mut attempt = self.start_attempt(caller, self.blocking_wait(caller))?;
+            attempt.is_contended = true;
+            self.attempt = self.poll_attempt(attempt, cx, now);
         }
 
-        if let Err(error) = self.start_attempt(&caller, now) {
-            self.fail(&caller, error);
+        let Some(due) = self.next_probe_at(caller, now, is_urgent) else { return Ok(None) };
+        if due > now {
+            return Ok(Some(due));
+        }
+
+        self.probe.started(self.start_attempt(caller, Wait::Once)?, now);
+        self.poll_attempts(cx, now);
+        Ok(None)
+    }
+
+    /// Passes a lone waiter's timeout on to the store. A wait that the store ends keeps its
+    /// connection, and one that is cancelled does not.
+    fn blocking_wait(&self, caller: &Caller) -> Wait {
+        match caller.timeout {
+            Some(timeout) if self.waiters.len() == 1 => Wait::Until(timeout.end),
+            Some(_) | None => Wait::Forever,
+        }
+    }
+
+    fn next_probe_at(&self, caller: &Caller, now: Instant, is_urgent: bool) -> Option<Instant> {
+        if self.probe.running.is_some() {
+            return None;
+        }
+        if self.attempt.is_none() || is_urgent {
             return Some(now);
         }
-        self.poll_attempt(cx, now);
-        None
+
+        // Only a reply ends an outage, and the blocked attempt gets none while the lock is held.
+        let is_down = matches!(self.outcomes.obstacle(Epoch::default()), Some(Err(_)));
+        let (_, longest_poll_pause) = caller.lock.config.poll_pause();
+        is_down.then(|| self.probe.next_at(longest_poll_pause, now))
     }
 
     /// Returns the waiter whose settings the next attempt has. That is the first, or while requests time
@@ -344,7 +451,7 @@ impl LocalQueue {
 
         if self.slow_link.suits(attempt.lock()) {
             // The store answers again, so the waiter that was overtaken gets its place back.
-            attempt.overtakes && attempt.was_refused
+            attempt.overtakes && attempt.is_contended
         } else {
             self.slow_link.suits(&next.lock)
         }
@@ -357,13 +464,8 @@ impl LocalQueue {
         Some(holder.checked_at + longest_poll_pause)
     }
 
-    fn start_attempt(&mut self, caller: &Caller, now: Instant) -> Result<(), AcquireError> {
-        self.postpone_check(now);
-        self.pause.until = None;
-
-        let kind = if self.holder.is_some() { AttemptKind::Check } else { AttemptKind::Wait };
+    fn start_attempt(&self, caller: &Caller, wait: Wait) -> Result<Attempt, AcquireError> {
         let overtakes = !self.waiters.is_first(caller);
-        self.attempt = Some(Attempt::start(&caller.lock, kind, overtakes, self.outcomes.clone())?);
-        Ok(())
+        Attempt::start(&caller.lock, wait, overtakes, self.outcomes.clone())
     }
 }

@@ -75,6 +75,10 @@ impl Waiters {
         }
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.by_call.len()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.by_call.is_empty()
     }

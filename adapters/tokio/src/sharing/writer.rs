@@ -33,9 +33,13 @@ pub(super) async fn acquire(
     needs_more: bool,
 ) -> Result<Guard, AcquireError> {
     let time_left = lease::time_left(lock, wait).unwrap_or(Duration::MAX);
+    let mode = Mode::Writer(when);
+
     // A request that blocks in the store is never refused, so one that does not block goes first.
+    // A local queue does that once for all its waiters.
     let blocks = lock.config.waiting() == Waiting::Block && !time_left.is_zero();
-    let outcomes = blocks.then(|| (Outcomes::of(lock), Epoch::begin()));
+    let tries_first = blocks && !mode.uses_local_queue(lock);
+    let outcomes = tries_first.then(|| (Outcomes::of(lock), Epoch::begin()));
     if let Some((outcomes, since)) = &outcomes {
         let tried = timeout(time_left, lease::acquire(lock, Wait::Once)).await;
         if let Ok(guard) = tried.map_err(|_| timeout_error(outcomes.held_back(*since)))? {
@@ -44,8 +48,8 @@ pub(super) async fn acquire(
     }
 
     let wait = if time_left.is_zero() { Wait::Once } else { wait };
-    let acquire = Acquire::start(lock, Mode::Writer(when), wait, needs_more)?;
-    if !blocks {
+    let acquire = Acquire::start(lock, mode, wait, needs_more)?;
+    if !tries_first {
         acquire.answered().await;
     }
 

@@ -108,6 +108,10 @@ impl Link {
     async fn answer(&self, mode: Mode, call: Call<'_>) -> Result<Answer, StoreError> {
         let (Call { request, time_left, .. }, kind) = (call, self.kind());
         let (name, waiters) = (call.lock.to_string(), &self.world.waiters[self.process]);
+        if kind == StoreKind::Blocking && self.process == 0 {
+            self.world.state().first_sessions.push((name.clone(), request.nonce()));
+        }
+
         let topic = match (kind, mode) {
             (StoreKind::Etcd, _) => {
                 let (etcd, lock, notices) =

@@ -93,6 +93,11 @@ async fn inject_fault(world: &Arc<World>, first: &Client, calls: &[JoinHandle<()
         world.step(|state| state.servers.list.clear(NAME));
     } else if let Fault::Close(_) = fault {
         first.close().await;
+        world.step(|state| {
+            for (name, nonce) in &state.first_sessions {
+                state.servers.sessions.close(name, *nonce);
+            }
+        });
     } else {
         for call in world.state().history.calls.iter_mut().filter(|it| it.caller.process == 0) {
             match &mut call.outcome {

@@ -13,7 +13,7 @@ pub(super) const CALM: Micros = 8 * SECONDS;
 pub(super) const POLL: Micros = SECONDS;
 pub(super) const AT_MOST: Micros = 5 * SECONDS;
 /// When the adapter of a store that blocks gives up on a server that has fallen silent.
-pub(super) const SILENCE_LIMIT: Micros = 5_500 * MILLIS;
+pub(super) const SILENCE_LIMIT: Micros = 5 * SECONDS;
 
 #[derive(Clone, Debug)]
 pub(super) struct Scenario {
@@ -183,7 +183,7 @@ impl Caller {
 
 impl Scenario {
     pub(super) fn new(seed: u64) -> Self {
-        use StoreKind::{Etcd, Notifying, Polled, Queue, Quorum};
+        use StoreKind::{Blocking, Etcd, Notifying, Polled, Queue, Quorum};
         let random = &mut Random::new(seed);
         let workload = match seed % 10 {
             0 => Workload::Overload,
@@ -195,10 +195,13 @@ impl Scenario {
             _ => Workload::Mixed,
         };
         let store = random.pick(match workload {
-            Workload::SlowReply | Workload::ShortTimeouts => &[Polled, Notifying],
-            Workload::Overload | Workload::ShortTtl => &[Polled, Notifying, Quorum],
-            Workload::Crowd => &[Polled, Notifying, Quorum, Queue, Queue, Queue, Etcd],
-            Workload::Exclusive => &[Polled, Polled, Notifying, Notifying, Quorum, Queue, Etcd],
+            Workload::SlowReply | Workload::ShortTimeouts => &[Polled, Notifying, Blocking],
+            Workload::Overload => &[Polled, Notifying, Quorum, Blocking],
+            Workload::ShortTtl => &[Polled, Notifying, Quorum],
+            Workload::Crowd => &[Polled, Notifying, Quorum, Queue, Queue, Queue, Etcd, Blocking],
+            Workload::Exclusive => {
+                &[Polled, Polled, Notifying, Notifying, Quorum, Queue, Etcd, Blocking]
+            }
             Workload::Mixed | Workload::Load => &[Polled, Notifying, Etcd],
         });
         let mut scenario = Self::empty(seed, workload, store, random.pick(&ROUND_TRIPS));
@@ -314,7 +317,10 @@ impl Scenario {
             Workload::Crowd | Workload::Exclusive | Workload::Mixed => {
                 (self.processes, self.fault) = (random.pick(&[1, 1, 2, 3]), self.any_fault(random));
                 self.spread_out(random);
-                let has_readers = !matches!(self.store, StoreKind::Queue | StoreKind::Quorum);
+                let has_readers = !matches!(
+                    self.store,
+                    StoreKind::Queue | StoreKind::Quorum | StoreKind::Blocking
+                );
                 let mode =
                     if has_readers && random.chance(250_000) { Mode::Permit } else { Mode::Plain };
                 for process in 0..self.processes {
@@ -373,6 +379,8 @@ impl Scenario {
         let at = time(random, SECONDS..CALM - SECONDS);
         match (random.between(0, 11), self.store) {
             (0, _) => Fault::Stall(at..at + 500 * MILLIS),
+            // The model of sessions has no single message that is lost, and no dead client.
+            (1 | 2 | 5, StoreKind::Blocking) => Fault::None,
             (1, _) | (10, StoreKind::Queue) => Fault::LateReplies,
             (2, _) => Fault::Lossy,
             (3 | 4, _) => Fault::Outage { during: at / 2..CALM, is_silent: random.coin() },

@@ -58,6 +58,8 @@ pub(super) struct State {
     pub(super) etcd_watches: Vec<(Vec<u8>, oneshot::Sender<()>)>,
     /// The acquires that may block, and have no reply yet.
     pub(super) blocked: HashSet<Nonce>,
+    /// The lock and nonce of each session of the first process, which a fault may close.
+    pub(super) first_sessions: Vec<(String, Nonce)>,
     pub(super) random: Random,
     pub(super) history: History,
     pub(super) report: Report,
@@ -82,6 +84,7 @@ impl World {
             servers: Servers::default(),
             etcd_watches: Vec::new(),
             blocked: HashSet::new(),
+            first_sessions: Vec::new(),
             random,
             history,
             report,

@@ -7,7 +7,9 @@ use crate::{
     time::{MILLIS, Micros},
     waiting::{
         history::{CallRecord, History, Outcome},
-        scenario::{CALM, Fault, Mode, POLL, Scenario, Settings, StoreKind, Wait, Workload},
+        scenario::{
+            CALM, Fault, Mode, POLL, SILENCE_LIMIT, Scenario, Settings, StoreKind, Wait, Workload,
+        },
     },
 };
 
@@ -43,7 +45,8 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
 /// block the lock after that.
 fn cost_of_fault(scenario: &Scenario, history: &History) -> (Micros, Micros) {
     let ttl = scenario.longest_ttl();
-    let retried = CALM + ttl / 6 + ttl / 12;
+    let timeout = if scenario.store == StoreKind::Blocking { SILENCE_LIMIT } else { ttl / 6 };
+    let retried = CALM + timeout + ttl / 12;
     match &scenario.fault {
         Fault::None | Fault::NodeDown(_) => (0, 0),
         Fault::Stall(during) => (during.end, 0),

@@ -1,13 +1,15 @@
 //! What a wait reports is true (L16), and it ends on time (C5).
 
+use std::ops::Range;
+
 use tenure::ErrorKind;
 
 use crate::{
     report::{Report, Seen},
-    time::MILLIS,
+    time::{MILLIS, Micros},
     waiting::{
         history::{CallRecord, History, Outcome},
-        scenario::{Fault, Mode, POLL, Scenario, StoreKind, Wait, Workload},
+        scenario::{Fault, Mode, POLL, SILENCE_LIMIT, Scenario, StoreKind, Wait, Workload},
     },
 };
 
@@ -17,7 +19,10 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
     for call in &history.calls {
         report.count_if(call.outcome == BUSY, Seen::Busy);
         if call.outcome == BUSY {
-            let was_held = history.states_in(&call.wait()).iter().any(|state| !state.is_empty());
+            let was_held = history
+                .states_in(&evidence_span(scenario, call))
+                .iter()
+                .any(|state| !state.is_empty());
             let is_unnoticed = matches!(scenario.fault, Fault::Break(at) if call.caller.at <= at + POLL + scenario.round_trip);
             report.require(
                 was_held || is_unnoticed || history.was_reserved(&call.wait()),
@@ -44,6 +49,17 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
             report.require(is_prompt, "C5", format_args!("{call:?} outlasts its store"));
         }
     }
+}
+
+/// Returns when the lock must have been held for `call` to be busy. A waiter for a permit relies on the
+/// latest reply to those before it, which a fault can make as old as an attempt timeout.
+fn evidence_span(scenario: &Scenario, call: &CallRecord) -> Range<Micros> {
+    let mut span = call.wait();
+    let delays_replies = matches!(scenario.fault, Fault::LateReplies | Fault::Lossy);
+    if call.caller.mode == Mode::Permit && delays_replies {
+        span.start = span.start.saturating_sub(scenario.longest_ttl() / 6);
+    }
+    span
 }
 
 fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mut Report) {
@@ -105,10 +121,16 @@ fn check_outage(
     // A local release puts the next check off, and a waiter in a store's queue may only renew its entry.
     let until_request =
         if scenario.store.has_queue() { ttl / 3 } else { POLL * (1 + u64::from(is_behind_holder)) };
+    let until_failure = if !is_silent {
+        ttl / 12
+    } else if scenario.store == StoreKind::Blocking {
+        SILENCE_LIMIT
+    } else {
+        ttl / 6
+    };
     // A writer returns later than its wait ends if the release of its turnstile has no reply.
     let decided = call.ended.min(call.caller.at + limit);
-    let must_have_failed = decided
-        > call.caller.at.max(start) + until_request + if *is_silent { ttl / 6 } else { ttl / 12 };
+    let must_have_failed = decided > call.caller.at.max(start) + until_request + until_failure;
     let must_report = if is_exclusive {
         has_no_evidence || must_have_failed
     } else {

@@ -27,7 +27,8 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
     }
     if scenario.workload == Workload::Crowd && scenario.callers[0].mode == Mode::Plain {
         check_requests(scenario, history, report);
-        if !scenario.store.has_queue() && scenario.processes == 1 {
+        let is_unfair = !scenario.store.has_queue() && scenario.store != StoreKind::Blocking;
+        if is_unfair && scenario.processes == 1 {
             check_pauses(scenario, history, report);
         }
     }

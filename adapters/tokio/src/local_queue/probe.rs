@@ -1,0 +1,33 @@
+//! The tries of a local queue whose store blocks.
+//!
+//! A request that blocks is never refused, so it cannot tell a held lock from a silent store. A try
+//! before it or beside it can (L16).
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::attempt::Attempt;
+
+#[derive(Default)]
+pub(super) struct Probe {
+    pub(super) running: Option<Attempt>,
+    /// When the latest began.
+    started_at: Option<Instant>,
+}
+
+impl Probe {
+    pub(super) fn started(&mut self, attempt: Attempt, now: Instant) {
+        self.running = Some(attempt);
+        self.started_at = Some(now);
+    }
+
+    pub(super) const fn has_finished_one(&self) -> bool {
+        self.started_at.is_some() && self.running.is_none()
+    }
+
+    /// Returns when the next is due, if they are repeated at this `interval`.
+    pub(super) fn next_at(&self, interval: Duration, now: Instant) -> Instant {
+        self.started_at.map_or(now, |started_at| started_at + interval)
+    }
+}
