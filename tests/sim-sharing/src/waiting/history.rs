@@ -72,6 +72,10 @@ impl CallRecord {
 }
 
 impl StoreState {
+    pub(super) fn has_turnstile(&self) -> bool {
+        self.heads[1].is_some()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.heads.iter().all(Option::is_none)
     }

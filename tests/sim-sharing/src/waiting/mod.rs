@@ -14,18 +14,23 @@ mod overload;
 pub(crate) mod overload_table;
 mod run;
 mod scenario;
+mod staged;
 mod world;
 
 use self::scenario::{Scenario, Workload};
 use crate::report::Report;
 
-/// Runs one seed.
+/// Runs one seed. Each of the first seeds also runs a staged case.
 pub(crate) fn run(seed: u64, trace: bool) -> Report {
     let scenario = Scenario::new(seed);
     let (history, mut report) = run::run(&scenario, trace);
     oracles::check(&scenario, &history, &mut report);
     if scenario.workload == Workload::Overload {
         overload::check(&scenario, &history, &mut report);
+    }
+
+    if let Some(case) = usize::try_from(seed).ok().and_then(|seed| staged::CASES.get(seed)) {
+        case(&mut report);
     }
     report
 }

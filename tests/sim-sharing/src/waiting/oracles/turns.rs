@@ -84,7 +84,7 @@ fn check_turnstile(scenario: &Scenario, history: &History, report: &mut Report) 
         for hold in &readers {
             let both = hold.start.max(call.caller.at)..hold.end.min(call.ended);
             if both.end > both.start + 2 * POLL + 8 * scenario.round_trip {
-                let is_taken = history.states_in(&both).iter().any(|it| it.heads[1].is_some());
+                let is_taken = history.states_in(&both).iter().any(StoreState::has_turnstile);
                 report.require(
                     is_taken,
                     "L10",

@@ -1,0 +1,229 @@
+//! Cases for the rules of the local queue that random callers rarely need, or whose loss stays within
+//! the bounds of the general oracles.
+
+use tenure::Token;
+
+use super::{
+    history::{History, StoreState},
+    run::run,
+    scenario::{
+        Caller, Fault, Mode, Scenario, Settings,
+        StoreKind::{self, Blocking, Notifying, Polled, Quorum},
+        Wait, Workload,
+    },
+};
+use crate::{
+    report::Report,
+    time::{MILLIS, Micros, SECONDS},
+};
+
+pub(super) const CASES: &[fn(&mut Report)] = &[
+    check_in_flight_does_not_end_the_pause,
+    holder_is_not_checked_during_its_release,
+    local_release_prompts_a_polling_attempt,
+    alternating_callers_pause,
+    no_pause_follows_a_turn_of_another_process,
+    first_waiter_finds_a_broken_lease_before_its_timeout,
+    try_does_not_queue,
+    overtaken_waiter_gets_its_place_back,
+    spare_attempt_takes_no_grant,
+    timeout_without_a_reply_is_reported,
+    failure_of_one_node_is_reported,
+    writer_behind_a_local_holder_takes_the_turnstile,
+    writers_share_their_attempt_at_the_turnstile,
+    blocking_lock_passes_on_in_one_round_trip,
+    blocked_waiters_learn_of_the_end_of_an_outage,
+    blocked_waiter_is_told_of_the_holder,
+];
+
+/// A round trip that is too short to vary.
+const NEAR: Micros = 2 * MILLIS;
+const FAR: Micros = 100 * MILLIS;
+
+/// Each release follows a check of its holder so closely that it may reach the store first.
+fn check_in_flight_does_not_end_the_pause(report: &mut Report) {
+    let callers = [local(0, 1_001); 30];
+    let history = stage(Notifying, FAR, Fault::None, &callers, report);
+
+    let gaps = gaps(&history);
+    let two_round_trips_and_a_pause = 280 * MILLIS;
+    let has_paused = gaps[1..].iter().all(|gap| *gap >= two_round_trips_and_a_pause);
+    report.require(has_paused, "L13", format_args!("a pause is missing in {gaps:?}"));
+}
+
+fn holder_is_not_checked_during_its_release(report: &mut Report) {
+    let callers = [local(0, 950); 5];
+    let history = stage(Notifying, FAR, Fault::None, &callers, report);
+
+    let acquires = history.requests["acquire"];
+    report.require(acquires == 5, "L17", format_args!("5 grants took {acquires} acquires"));
+}
+
+/// A try takes the lock between two of the queue's polls.
+fn local_release_prompts_a_polling_attempt(report: &mut Report) {
+    let callers = [rival(0, 5_000), local(10, 1), Caller { wait: Wait::Once, ..local(5_005, 10) }];
+    let history = stage(Polled, NEAR, Fault::None, &callers, report);
+
+    let gaps = gaps(&history);
+    report.require(gaps[1] <= 2 * NEAR, "L14", format_args!("the lock was free for {gaps:?}"));
+}
+
+/// Each caller arrives shortly before the release, so the queue is empty after each grant.
+fn alternating_callers_pause(report: &mut Report) {
+    let callers: Vec<_> = (0..20).map(|number| local(number * 100, 100)).collect();
+    let history = stage(Notifying, NEAR, Fault::None, &callers, report);
+
+    let has_paused = gaps(&history).iter().any(|gap| *gap >= 100 * MILLIS);
+    report.require(has_paused, "L13", format_args!("alternating callers never paused"));
+}
+
+/// The rival's request arrives between the second release and the queue's next acquire.
+fn no_pause_follows_a_turn_of_another_process(report: &mut Report) {
+    let callers = [local(0, 100), local(1, 700), rival(807, 10), local(2, 700), local(3, 1)];
+    let history = stage(Notifying, NEAR, Fault::None, &callers, report);
+
+    let gaps = gaps(&history);
+    report.require(gaps[3] <= 2 * NEAR, "L14", format_args!("a needless pause in {gaps:?}"));
+}
+
+fn first_waiter_finds_a_broken_lease_before_its_timeout(report: &mut Report) {
+    let callers = [local(0, 5_000), Caller { wait: Wait::Timeout(600 * MILLIS), ..local(200, 1) }];
+    let history = stage(Polled, NEAR, Fault::Break(100 * MILLIS), &callers, report);
+
+    let call = &history.calls[1];
+    report.require(call.hold().is_some(), "L16", format_args!("the lock was free for {call:?}"));
+}
+
+fn try_does_not_queue(report: &mut Report) {
+    let callers = [local(0, 500), Caller { wait: Wait::Once, ..local(100, 1) }];
+    let history = stage(Polled, NEAR, Fault::None, &callers, report);
+
+    let call = &history.calls[1];
+    report.require(
+        call.ended == call.caller.at + NEAR,
+        "L19",
+        format_args!("{call:?} did not ask once"),
+    );
+}
+
+/// Only the first waiter's request times out in the stall.
+fn overtaken_waiter_gets_its_place_back(report: &mut Report) {
+    let callers =
+        [rival(0, 3_000), Caller { settings: Settings::ShortTtl, ..local(110, 1) }, local(120, 1)];
+    let history =
+        stage(Notifying, NEAR, Fault::Stall(100 * MILLIS..700 * MILLIS), &callers, report);
+
+    let is_in_order = history.calls.is_sorted_by_key(|call| call.ended);
+    report.require(is_in_order, "L17", format_args!("a stall cost a waiter its place"));
+}
+
+fn spare_attempt_takes_no_grant(report: &mut Report) {
+    let leaver =
+        Caller { settings: Settings::LongTtl, wait: Wait::Cancel(100 * MILLIS), ..local(10, 1) };
+    let callers = [rival(0, 500), leaver, local(20, 1)];
+    let history = stage(Notifying, NEAR, Fault::None, &callers, report);
+
+    let token = history.calls[2].token();
+    report.require(token == Token::new(2), "L17", format_args!("the second holder has {token:?}"));
+}
+
+fn timeout_without_a_reply_is_reported(report: &mut Report) {
+    let outage = Fault::Outage { during: 0..SECONDS, is_silent: true };
+    let callers = [Caller { wait: Wait::Timeout(100 * MILLIS), ..local(10, 1) }];
+    let history = stage(Polled, NEAR, outage, &callers, report);
+
+    let call = &history.calls[0];
+    report.require(call.was_told_failure, "L16", format_args!("no callback for {call:?}"));
+}
+
+fn failure_of_one_node_is_reported(report: &mut Report) {
+    let callers = [local(0, 1)];
+    let history = stage(Quorum, NEAR, Fault::NodeDown(0), &callers, report);
+
+    let call = &history.calls[0];
+    report.require(call.was_told_failure, "L16", format_args!("no callback for {call:?}"));
+}
+
+fn writer_behind_a_local_holder_takes_the_turnstile(report: &mut Report) {
+    let callers = [local(0, 500), Caller { mode: Mode::Writer, ..local(10, 1) }];
+    let history = stage(Notifying, NEAR, Fault::None, &callers, report);
+
+    let was_taken = history.states.iter().any(StoreState::has_turnstile);
+    report.require(was_taken, "L10", format_args!("a waiting writer took no turnstile"));
+}
+
+/// One request blocks on the lock, and one on the turnstile.
+fn writers_share_their_attempt_at_the_turnstile(report: &mut Report) {
+    let writer = Caller { mode: Mode::Writer, wait: Wait::Cancel(500 * MILLIS), ..local(100, 1) };
+    let mut callers = vec![writer; 20];
+    callers.extend([rival(0, 1_000), Caller { mode: Mode::Writer, ..rival(10, 1) }]);
+    let history = stage(Blocking, NEAR, Fault::None, &callers, report);
+
+    let cancelled = history.cancelled_blocks;
+    report.require(
+        cancelled == 2,
+        "L17",
+        format_args!("{cancelled} blocked requests were cancelled"),
+    );
+}
+
+fn blocking_lock_passes_on_in_one_round_trip(report: &mut Report) {
+    let callers = [local(0, 100); 20];
+    let history = stage(Blocking, NEAR, Fault::None, &callers, report);
+
+    let gaps = gaps(&history);
+    let is_prompt = gaps.iter().all(|gap| *gap <= NEAR) && history.cancelled_blocks == 0;
+    report.require(is_prompt, "L17", format_args!("a request did not stay blocked: {gaps:?}"));
+}
+
+fn blocked_waiters_learn_of_the_end_of_an_outage(report: &mut Report) {
+    let outage = Fault::Outage { during: 100 * MILLIS..300 * MILLIS, is_silent: false };
+    let callers = [rival(0, 3_000), local(10, 1), local(2_500, 1)];
+    let history = stage(Blocking, NEAR, outage, &callers, report);
+
+    let call = &history.calls[2];
+    report.require(
+        call.was_told_busy && !call.was_told_failure,
+        "L16",
+        format_args!("wrong callbacks for {call:?}"),
+    );
+}
+
+fn blocked_waiter_is_told_of_the_holder(report: &mut Report) {
+    let callers = [rival(0, 100), local(10, 1)];
+    let history = stage(Blocking, NEAR, Fault::None, &callers, report);
+
+    let call = &history.calls[1];
+    report.require(call.was_told_busy, "L16", format_args!("no callback for {call:?}"));
+}
+
+/// Returns a caller of the process under test.
+const fn local(at_ms: u64, hold_ms: u64) -> Caller {
+    Caller { at: at_ms * MILLIS, hold: hold_ms * MILLIS, ..Caller::PLAIN }
+}
+
+/// Returns a caller of another process.
+const fn rival(at_ms: u64, hold_ms: u64) -> Caller {
+    Caller { process: 1, ..local(at_ms, hold_ms) }
+}
+
+fn stage(
+    store: StoreKind,
+    round_trip: Micros,
+    fault: Fault,
+    callers: &[Caller],
+    report: &mut Report,
+) -> History {
+    let empty = Scenario::empty(0, Workload::Exclusive, store, round_trip);
+    let scenario = Scenario { fault, processes: 2, callers: callers.to_vec(), ..empty };
+
+    let (history, found) = run(&scenario, report.trace.is_some());
+    report.append("staged", found);
+    history
+}
+
+/// Returns the time between each hold and the next.
+fn gaps(history: &History) -> Vec<Micros> {
+    let holds: Vec<_> = history.grants().into_iter().map(|(_, hold)| hold).collect();
+    holds.windows(2).map(|pair| pair[1].start.saturating_sub(pair[0].end)).collect()
+}
