@@ -3,3 +3,4 @@
 mod admission;
 mod connecting;
 mod fenced_queue;
+mod reservations;
