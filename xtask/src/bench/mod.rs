@@ -43,6 +43,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("round-trips", &["postgres", "mariadb"], round_trips::count),
     ("hand-offs", &["redis", "postgres"], hand_offs),
     ("contended", &["redis", "postgres", "etcd", "zookeeper"], contended),
+    ("shares", &["redis", "postgres"], shares),
     ("sharing", &["redis", "zookeeper"], sharing),
     ("crowd", &["redis"], crowd),
     ("served", &[], served),
@@ -151,6 +152,18 @@ fn contended(printed: &mut String) -> Result<()> {
         running.push(server);
     }
     record(&mut bench, printed)
+}
+
+/// Processes at unequal distances share one lock, without and with reservations.
+fn shares(printed: &mut String) -> Result<()> {
+    printed.push_str("| | processes | racing: turns | longest wait ");
+    printed.push_str("| reserving: turns | longest wait | of the racing rate |\n");
+    printed.push_str("|---|---|---|---|---|---|---|\n");
+    for (title, name) in [("Redis", "redis"), ("PostgreSQL", "postgres")] {
+        let (server, url) = servers::start(name)?;
+        record(program("shares").args([title, &url, &server.port().to_string()]), printed)?;
+    }
+    Ok(())
 }
 
 /// Semaphores and reader-writer locks, beside redis-semaphore and Curator.

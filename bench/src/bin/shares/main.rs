@@ -1,0 +1,120 @@
+//! How evenly processes at unequal distances share one saturated lock.
+//!
+//! Usage: `shares TITLE URL PORT`, where `PORT` is that of the URL's server on 127.0.0.1.
+
+#[path = "../../delay.rs"]
+mod delay;
+mod worker;
+
+use std::{
+    env,
+    io::{BufRead as _, BufReader},
+    net::Ipv4Addr,
+    process::{Command, Stdio},
+    time::Duration,
+};
+
+use anyhow::{Context as _, Result, bail, ensure};
+
+/// What a distant process's round trip takes longer.
+const DISTANCE: Duration = Duration::from_millis(1);
+
+/// The last third of the processes are distant.
+const DISTANT_SHARE: usize = 3;
+
+struct Addresses {
+    near: String,
+    far: String,
+}
+
+#[derive(Clone, Copy)]
+struct Fleet {
+    processes: usize,
+    /// The semaphore's limit, or 0 for an exclusive lock.
+    limit: u32,
+}
+
+/// What one process has got.
+struct Share {
+    turns: u32,
+    longest_wait: f64,
+}
+
+fn main() -> Result<()> {
+    let arguments: Vec<_> = env::args().skip(1).collect();
+    match arguments.as_slice() {
+        [mode, url, limit, reserves] if mode == "worker" => {
+            worker::run(url, limit.parse()?, reserves.parse()?)
+        }
+        [title, url, port] => compare(title, url, port.parse()?),
+        _ => bail!("usage: shares TITLE URL PORT"),
+    }
+}
+
+fn compare(title: &str, url: &str, port: u16) -> Result<()> {
+    let relay = delay::relay((Ipv4Addr::LOCALHOST, port).into(), DISTANCE)?;
+    let far = url.replace(&format!(":{port}"), &format!(":{}", relay.port()));
+    let addresses = Addresses { near: url.to_owned(), far };
+
+    let lock = |processes| Fleet { processes, limit: 0 };
+    for fleet in [lock(6), lock(12), lock(24), Fleet { processes: 12, limit: 2 }] {
+        let racing = fleet.run(&addresses, |_| false)?;
+        let reserving = fleet.run(&addresses, |_| true)?;
+
+        let rate = f64::from(total(&reserving)) / f64::from(total(&racing));
+        let kind = if fleet.limit == 0 { "lock" } else { "two permits" };
+        let columns = format!("{} | {}", describe(racing.iter()), describe(reserving.iter()));
+        println!("| {title}, {kind} | {} | {columns} | {rate:.2} |", fleet.processes);
+    }
+
+    let mixed = lock(12).run(&addresses, |number| number % 2 == 1)?;
+    let racing = describe(mixed.iter().step_by(2));
+    let reserving = describe(mixed.iter().skip(1).step_by(2));
+    println!("| {title}, mixed fleet | 6 + 6 | {racing} | {reserving} | – |");
+    Ok(())
+}
+
+impl Fleet {
+    fn run(self, addresses: &Addresses, reserves: fn(usize) -> bool) -> Result<Vec<Share>> {
+        let near_count = self.processes - self.processes / DISTANT_SHARE;
+        let mut workers = Vec::new();
+        for number in 0..self.processes {
+            let url = if number < near_count { &addresses.near } else { &addresses.far };
+            let mut worker = Command::new(env::current_exe()?)
+                .args(["worker", url, &self.limit.to_string(), &reserves(number).to_string()])
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .spawn()?;
+            let mut lines = BufReader::new(worker.stdout.take().context("no output")?).lines();
+            lines.next().context("a worker could not connect")??;
+            workers.push((worker, lines));
+        }
+
+        // The end of its input starts a worker.
+        for (worker, _) in &mut workers {
+            worker.stdin = None;
+        }
+
+        let mut shares = Vec::new();
+        for (mut worker, mut lines) in workers {
+            ensure!(worker.wait()?.success(), "a worker failed");
+            let line = lines.next().context("a worker printed no result")??;
+            let (turns, longest_wait) = line.split_once(' ').context("a malformed result")?;
+            shares.push(Share { turns: turns.parse()?, longest_wait: longest_wait.parse()? });
+        }
+        Ok(shares)
+    }
+}
+
+fn total(shares: &[Share]) -> u32 {
+    shares.iter().map(|share| share.turns).sum()
+}
+
+/// Returns two cells: the range of turns, and the longest wait.
+fn describe<'a>(shares: impl Iterator<Item = &'a Share> + Clone) -> String {
+    let turns = shares.clone().map(|share| share.turns);
+    let least = turns.clone().min().unwrap_or(0);
+    let most = turns.max().unwrap_or(0);
+    let longest_wait = shares.map(|share| share.longest_wait).fold(0.0, f64::max);
+    format!("{least} to {most} | {longest_wait:.1} s")
+}
