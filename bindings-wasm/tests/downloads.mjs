@@ -26,6 +26,7 @@ const PAGES = [
   "../../docs/stores/cloudflare.md",
   "../../docs/stores/etcd.md",
   "../../docs/guide/editing.md",
+  "../../docs/guide/waiters.md",
 ];
 
 /** Returns the code blocks of a section of one of the `PAGES`. */

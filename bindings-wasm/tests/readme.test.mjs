@@ -11,6 +11,7 @@ import { after, test } from "node:test";
 import { promisify } from "node:util";
 
 import { build } from "esbuild";
+import { LockManager, memory } from "tenure";
 
 import { until } from "./behaviour/helpers.mjs";
 import { launch } from "./chromium.mjs";
@@ -34,6 +35,17 @@ test("the manual's example of a test", { timeout: 60_000 }, async () => {
   await writeFile(join(cwd, "lock.test.mjs"), examples("Testing your code")[0]);
   const { stdout } = await run(execPath, ["--test-reporter=tap", "lock.test.mjs"], { cwd, env: {}, timeout: 50_000 });
   assert.match(stdout, /^# pass 1$/m);
+});
+
+test("the manual's limit on waiters rejects the excess, and frees its places", async () => {
+  const source = examples("Limiting the waiters").at(-1);
+  const { runExport } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
+  const locks = new LockManager(memory());
+  for (let round = 0; round < 2; round++) {
+    const ends = await Promise.allSettled(Array.from({ length: 20 }, () => runExport(locks, () => {})));
+    assert.equal(ends.filter(({ reason }) => /too many/.test(reason)).length, 4);
+    assert.equal(ends[0].status, "fulfilled");
+  }
 });
 
 test("the manual's example for a Worker with a Durable Object", { timeout: 60_000 }, async (t) => {
