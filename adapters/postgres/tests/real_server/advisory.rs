@@ -243,7 +243,6 @@ async fn who_waits_is_answered_when_the_lock_is_free() {
     assert!(is_free(&client, "a").await);
 }
 
-/// Two hundred in one process take one connection at the server, and are served in their order.
 #[tokio::test]
 async fn a_wait_without_a_timeout_fails_if_the_server_falls_silent() {
     let database = Database::new().await;
@@ -263,6 +262,7 @@ async fn a_wait_without_a_timeout_fails_if_the_server_falls_silent() {
     assert_eq!(result.unwrap().unwrap_err().failure(), Failure::Unknown);
 }
 
+/// Two hundred in one process take one connection at the server, and are served in their order.
 #[tokio::test]
 async fn a_crowd_waits_in_line_on_one_connection() {
     let database = Database::new().await;

@@ -122,7 +122,8 @@ impl Remains {
             "pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()";
         let client = registers::postgres::connect(port).await?;
         for (most, rows) in [
-            (1, "tenure_v1_lease"),
+            (1, "tenure_v1_lease WHERE name <> 'tenure:next'"),
+            (1, "tenure_v1_lease WHERE name = 'tenure:next'"),
             (0, "tenure_v1_lease WHERE expires_at > clock_timestamp()"),
             (0, "tenure_v1_leader"),
             (0, "tenure_v1_fence"),
