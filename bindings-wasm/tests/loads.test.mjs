@@ -6,12 +6,12 @@ import { readLoads } from "./simulation/load-table.mjs";
 import { between, forSeeds, installFakeTime, now, sleep } from "./simulation/time.mjs";
 
 installFakeTime();
+const { times } = await import("./simulation/scenario.mjs");
 const { World } = await import("./simulation/world.mjs");
 const { checkAlways, checkLongestWait, checkOrder, checkShares } = await import("./simulation/oracles.mjs");
 
 const SEEDS = 1;
 
-const times = (length, make) => Promise.all(Array.from({ length }, make));
 const around = (mean) => between(Math.ceil(mean / 2), Math.floor(1.5 * mean));
 
 /** How the callers of one process arrive until `end`. */

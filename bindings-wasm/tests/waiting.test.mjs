@@ -1,38 +1,14 @@
 // Simulates the waiters of several processes in virtual time. Each process is a manager with its own link to one store.
 import assert from "node:assert/strict";
-import { createRequire } from "node:module";
 import { test } from "node:test";
 
-import { between, chance, forSeeds, installFakeTime, now, oneOf, simulate, sleep } from "./simulation/time.mjs";
+import { between, chance, installFakeTime, now, oneOf, simulate, sleep } from "./simulation/time.mjs";
 
 installFakeTime();
 const { LockManager, fromFunction, memory } = await import("tenure");
 const { World } = await import("./simulation/world.mjs");
-const { POLL, checkAlways, checkHealthy, checkProgress, longestPause } = await import("./simulation/oracles.mjs");
-
-// The package's other build is loaded as if it ran in Cloudflare Workers.
-globalThis.Cloudflare = {};
-const inWorker = { Manager: createRequire(import.meta.url)("tenure").LockManager };
-delete globalThis.Cloudflare;
-
-const network = (fixed) => ({
-  roundTrip: oneOf(2, 20, 100),
-  wakeUps: oneOf("prompt", "prompt", "late", "lost", "none"),
-  heedsSignal: chance(0.5),
-  ...fixed,
-});
-const times = (length, make) => Promise.all(Array.from({ length }, make));
-const waited = ({ from, until }) => until - from;
-
-function scenario(title, seeds, run) {
-  test(title, () =>
-    forSeeds(seeds, async () => {
-      const world = new World();
-      await run(world);
-      await checkAlways(world);
-    }),
-  );
-}
+const { POLL, checkHealthy, checkProgress, longestPause } = await import("./simulation/oracles.mjs");
+const { disturb, inWorker, network, scenario, times, waited } = await import("./simulation/scenario.mjs");
 
 /** Starts up to four processes, whose callers of all kinds arrive within about `duration` ms. */
 function mixedCallers(world, duration) {
@@ -52,13 +28,6 @@ function mixedCallers(world, duration) {
 
 async function withFaults(world) {
   const callers = mixedCallers(world, oneOf(5_000, 20_000));
-  const disturb = async ({ link }) => {
-    for (let phase = 0; phase < 4; phase++) {
-      link.fault = oneOf(undefined, "refused", "silent", "spikes", "justLate");
-      await sleep(between(1, 2_000));
-    }
-    link.fault = undefined;
-  };
   await Promise.all(world.processes.map(disturb));
   // The last request times out, and is retried after a pause.
   const calm = now() + 1_500 + POLL;
