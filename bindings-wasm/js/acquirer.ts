@@ -1,30 +1,35 @@
 // Acquires single leases for one manager, exclusive or shared, as the core's plan says.
 import { planAccess } from "./access.js";
-import type { Acquisition, PartOptions } from "./acquisition.js";
-import type { Answered } from "./answered.js";
 import { toTiming } from "./arguments.js";
 import { Driver, type Timing, configFor } from "./driver.js";
 import { ErrorReporter } from "./error-reporter.js";
 import { outlastingFirstConnect } from "./first-connect.js";
 import type { Hold, WaiterEntry } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
-import { LockRequest, type Shared } from "./lock-request.js";
+import type { LocalQueue } from "./local-queue.js";
+import { LockWaiter } from "./lock-waiter.js";
 import { wasm } from "./module.js";
 import { NestingCheck } from "./nesting.js";
 import type { ManagerOptions } from "./options.js";
-import { type AnyReply, type Protocol, locking } from "./protocol.js";
+import type { Owner, PartOptions } from "./owner.js";
+import { type Protocol, locking } from "./protocol.js";
 import type { Role } from "./role.js";
+import type { Shared } from "./shared.js";
 import type { Store } from "./store.js";
-import { type Warn, outlastingFailover } from "./stores/self-check.js";
+import type { Warn } from "./stores/self-check.js";
 import { TokenHistory } from "./token-history.js";
 import { WaitingWriter, behindTurnstile } from "./turnstile.js";
+import type { Micros } from "./vocabulary.js";
 
 export class Acquirer {
   readonly store: Store;
   readonly shared: Shared;
+  readonly queues = new Map<string, LocalQueue>();
   readonly #exclusive: Protocol;
   #exclusiveHold: Hold | undefined;
   #readers: Protocol | undefined;
+  /** The timing that was checked last. Most requests of a manager have the same. */
+  #checked: (Timing & { ttl: Micros }) | undefined;
 
   constructor(store: Store, defaults: ManagerOptions, warn: Warn) {
     this.store = store;
@@ -32,17 +37,21 @@ export class Acquirer {
     this.shared = {
       defaults,
       requests: new Set(),
-      queues: new Map(),
       tokens: new TokenHistory(),
       errors: new ErrorReporter(),
       nesting: new NestingCheck(warn),
     };
   }
 
-  /** Throws a `RangeError` if the timing is invalid, for a caller that waits before it makes a request. */
-  checkTiming(options: PartOptions): void {
-    const listener = { event() {}, replied() {}, failed() {} };
-    new Driver(this.#exclusive, "", toTiming(options, this.shared.defaults), listener).stop();
+  /** Returns the TTL, which may be the default. Throws a `RangeError` if the timing is invalid. */
+  ttlOf(timing: Timing, protocol = this.#exclusive): Micros {
+    const checked = this.#checked;
+    if (checked && isSameTiming(checked, timing)) return checked.ttl;
+
+    const driver = new Driver(protocol, "", timing, { event() {}, replied() {}, failed() {} });
+    this.#checked = { ...timing, ttl: driver.ttl };
+    driver.stop();
+    return this.#checked.ttl;
   }
 
   /** Returns the shorter timing of a waiter's entry, which a dead waiter must not keep for long, if it has one. */
@@ -52,13 +61,20 @@ export class Acquirer {
 
   /** Acquires a lock that has no readers. */
   plain(name: string, options: PartOptions, protocol = this.#exclusive, role: Role = {}): Promise<HeldLease | null> {
-    const attempt = () =>
-      new Promise<HeldLease | null>((resolve, reject) => {
+    const { shared } = this;
+    const timing = role.timing ?? toTiming(options, shared.defaults);
+    const plan = { shared, protocol, name, role, timing, isTry: Boolean(options.ifAvailable) };
+    const queues = role.permit ? new Map() : this.queues;
+
+    const acquire = () => {
+      try {
         if (options.signal?.aborted) throw options.signal.reason;
-        const asking = options.signal && !options.ifAvailable ? waitingForPrimary(protocol) : protocol;
-        new LockRequest(this.shared, asking, name, options, role, resolve, reject).enter();
-      });
-    return options.ifAvailable ? outlastingFirstConnect(attempt) : attempt();
+        return new LockWaiter(queues, plan, this.ttlOf(timing, protocol), options).acquire();
+      } catch (error) {
+        return Promise.reject(error);
+      }
+    };
+    return plan.isTry ? outlastingFirstConnect(acquire) : acquire();
   }
 
   /** Acquires a lock that may have readers. */
@@ -72,22 +88,20 @@ export class Acquirer {
       this.#readers ??= locking(hold.behindTurnstile ? behindTurnstile(this.store) : this.store.sharing!.readers);
       return this.plain(name, options, this.#readers, { shared: true, takesTurns: true });
     }
-    if (!hold.turnstile || options.ifAvailable) return this.plain(name, options, undefined, { takesTurns: true });
-    // The writer's own requests report a store that fails.
-    const take = (turnstile: string, signal: AbortSignal, acquisition: Acquisition) => {
-      const role = { hidden: true, timing: this.waiterTiming(options) };
-      return this.plain(turnstile, { signal, acquisition, onError() {} }, this.#exclusive, role);
-    };
-    const writer = new WaitingWriter(this.store, name, hold.turnstile, options.acquisition, take);
-    return this.plain(name, options, this.#exclusive, writer);
+
+    const when = hold.turnstile;
+    if (!when || options.ifAvailable) return this.plain(name, options, undefined, { takesTurns: true });
+
+    const turnstileFor = (owner: Owner) =>
+      new WaitingWriter(this.store, name, when, (turnstile, signal) => {
+        const role = { hidden: true, timing: this.waiterTiming(options) };
+        // The writer's own requests report a store that fails.
+        return this.plain(turnstile, { signal, owner, onError() {} }, this.#exclusive, role);
+      });
+    return this.plain(name, options, this.#exclusive, { takesTurns: true, turnstileFor });
   }
 }
 
-/** Returns `protocol` for a wait that a signal can end, which outlasts a failover. */
-function waitingForPrimary(protocol: Protocol): Protocol {
-  const ask: Protocol["ask"] = (call, node) => {
-    const asked: Answered<AnyReply> = Promise.resolve(protocol.ask(call, node));
-    return asked.answeredAtOnce ? asked : asked.catch((error: unknown) => Promise.reject(outlastingFailover(error)));
-  };
-  return { ...protocol, ask };
+function isSameTiming(one: Timing, other: Timing): boolean {
+  return one.term === other.term && one.grace === other.grace && one.attemptTimeout === other.attemptTimeout;
 }

@@ -2,30 +2,14 @@
 import { Alarm } from "./alarm.js";
 import { clock } from "./clock.js";
 import { closedError } from "./errors.js";
-import type { HeldLease } from "./held-lease.js";
 import { forwardAbort } from "./lease-group.js";
 import type { Lifetime, Member } from "./lifetime.js";
-import type { LockOptions } from "./options.js";
+import type { Owner, Part } from "./owner.js";
 
 /** How long the store has for the clean-up of a wait that is given up, in µs. */
 const CLEAN_UP = 1_000_000;
 
-/** The options of one request, and the call that it belongs to. */
-export type PartOptions = LockOptions & { readonly acquisition: Acquisition };
-
-/** A request, from its start until it sends nothing any more. */
-export interface Part {
-  /** The latest error, unless the store has replied since. */
-  readonly lastError: unknown;
-  /** Ends it if it is waiting. */
-  cancel(reason: unknown): void;
-  /** Sends nothing more for its lease, and returns that if it was held. */
-  abandon(): HeldLease | undefined;
-  /** Gives up its clean-up. */
-  stop(): void;
-}
-
-export class Acquisition implements Member {
+export class Acquisition implements Member, Owner {
   /** Set once the work has ended, and its success is being recorded before the release. */
   isRecording = false;
   /** Set once it has all its leases. Until then they protect no work, and each is taken again after a loss. */
@@ -50,15 +34,6 @@ export class Acquisition implements Member {
   get signal(): AbortSignal {
     if (!this.#controller) this.#unlink = forwardAbort(this.#caller, (this.#controller = new AbortController()));
     return this.#controller.signal;
-  }
-
-  get parts(): Iterable<Part> {
-    return this.#parts;
-  }
-
-  /** An error that one of its requests has not recovered from. */
-  get lastError(): unknown {
-    return [...this.#parts].find((part) => part.lastError !== undefined)?.lastError;
   }
 
   /** Hands the result of `acquire` to the caller. After an abort, it rejects when the store is cleaned up. */
@@ -100,12 +75,12 @@ export class Acquisition implements Member {
     if (this.isRecording) await this.#awaitCleanUp();
     const reason = closedError(this.#name);
     this.#controller?.abort(reason);
-    for (const part of this.#parts) part.cancel(reason);
+    for (const part of this.#parts) part.cancel?.(reason);
     // All are stopped first, because a listener of one's signal may release the whole group.
-    const held = this.#state === "granted" ? Array.from(this.#parts, (part) => part.abandon()) : [];
-    for (const lease of held) lease?.abandon();
+    const held = this.#state === "granted" ? [...this.#parts].flatMap((part) => part.abandon?.() ?? []) : [];
+    for (const lease of held) lease.abandon();
     await this.#awaitCleanUp();
-    for (const part of this.#parts) part.stop();
+    for (const part of this.#parts) part.stop?.();
   }
 
   #leaveIfOver(): void {

@@ -1,178 +1,180 @@
-// The waiters of one store for a semaphore, or for a lock that has its most readers. As many callers as the store can
-// grant are admitted, in FIFO order, and the others send nothing. Each gets its own grant from the store, so safety does
-// not depend on this queue.
-import { whenAborted } from "./abort.js";
+// The waiters of one store for a semaphore, or for a lock whose readers are limited. They wait in a pool, whose width is
+// the number of grants that the store can still make to them. The others send nothing.
 import type { Acquirer } from "./acquirer.js";
-import type { PartOptions } from "./acquisition.js";
-import { abortReason } from "./errors.js";
+import { toTiming } from "./arguments.js";
 import type { HeldLease } from "./held-lease.js";
-import { IN_WORKER } from "./local-queue.js";
-import type { Listed } from "./lock-request.js";
+import type { PartOptions } from "./owner.js";
+import { LocalSlots } from "./place.js";
+import type { Attempt } from "./pool/attempt.js";
+import { Pool, type PoolUser } from "./pool/pool.js";
+import { type Settings, Waiter } from "./pool/waiter.js";
+import type { Role } from "./role.js";
+import type { Listed } from "./shared.js";
 import type { Store } from "./store.js";
-import { Window } from "./window.js";
+import { IN_WORKER } from "./workers.js";
+
+/** It counts against the limit until `lease` is lost, or its release has ended. */
+export interface Admitted {
+  readonly lease: HeldLease;
+  /** A permit's shared hold, if that is a lease of its own. */
+  readonly hold?: HeldLease | undefined;
+}
+
+export interface AdmissionPlan<Grant extends Admitted = Admitted> {
+  /** The caller's name for the lock. */
+  readonly name: string;
+  /** Callers with the same key share one limit. */
+  readonly key: string;
+  readonly limit: number;
+  /** What `query()` shows until a request is made for the caller. */
+  readonly listed: Listed;
+  /** For a reader, the local writer that it must not overtake. */
+  readonly writerAhead?: object | undefined;
+  /** Makes one attempt, whose grant may go to another caller. `hasWaited` says that it began behind local callers. */
+  ask(options: PartOptions, hasWaited: boolean, slots: LocalSlots): Promise<Grant | null>;
+}
 
 /** The queues that have a holder or a waiter. */
-const queues = new WeakMap<Store, Map<string, Queue>>();
+const queuesByStore = new WeakMap<Store, Map<string, AdmissionQueue>>();
 
-interface Queue {
-  readonly places: Gate;
-  readonly asking: Window<Place>;
-  /** Those that wait, ask or hold, oldest first. */
-  readonly callers: Set<Place>;
-  /** For each slot, how many callers hold it or are asking for it. */
-  readonly users: number[];
-  /** The slot that was freed last. */
-  freed?: number | undefined;
+/** Resolves to `null` if the store has no room and `ifAvailable` is set. */
+export function admit<Grant extends Admitted>(
+  acquirer: Acquirer,
+  plan: AdmissionPlan<Grant>,
+  options: PartOptions,
+): Promise<Grant | null> {
+  options.signal?.throwIfAborted();
+
+  const { store, shared } = acquirer;
+  const timing = toTiming(options, shared.defaults);
+  const sharesAttempts = !options.ifAvailable && store.waiting !== "queue";
+  const settings = { shared, ttl: acquirer.ttlOf(timing), grace: timing.grace, isReader: false, sharesAttempts };
+
+  return new AdmissionWaiter(queueFor(store, plan), plan, settings, options).acquire() as Promise<Grant | null>;
 }
 
-/** Lets a number of callers pass at a time, in FIFO order. */
-class Gate {
-  readonly #size: number;
-  readonly #inside = new Set<Place>();
-  readonly #waiting = new Map<Place, () => void>();
+function queueFor(store: Store, { key, limit }: AdmissionPlan): AdmissionQueue {
+  // A Worker's runtime can cancel a holder without notice, which would count against the limit forever.
+  if (IN_WORKER) return new AdmissionQueue(limit, () => {});
 
-  constructor(size: number) {
-    this.#size = size;
+  const queues = queuesByStore.get(store) ?? new Map<string, AdmissionQueue>();
+  queuesByStore.set(store, queues);
+
+  const queue = queues.get(key) ?? new AdmissionQueue(limit, () => queues.delete(key));
+  queues.set(key, queue);
+  return queue;
+}
+
+class AdmissionWaiter extends Waiter<Admitted> implements Listed {
+  readonly plan: AdmissionPlan;
+  readonly #queue: AdmissionQueue;
+
+  constructor(queue: AdmissionQueue, plan: AdmissionPlan, settings: Settings, options: PartOptions) {
+    super(settings, options);
+    this.plan = plan;
+    this.#queue = queue;
   }
 
-  get inside(): Iterable<Place> {
-    return this.#inside;
+  get name(): string {
+    return this.plan.listed.name;
   }
 
-  /** Returns whether `place` is inside. */
-  tryEnter(place: Place): boolean {
-    if (this.#inside.size < this.#size) this.#inside.add(place);
-    return this.#inside.has(place);
+  get role(): Role {
+    const isListedByAttempt = this.#queue.pool.attemptOf(this)?.hasOwnWaiters;
+    return isListedByAttempt ? { hidden: true } : this.plan.listed.role;
   }
 
-  wait(place: Place, admit: () => void): void {
-    this.#waiting.set(place, admit);
+  acquire(): Promise<Admitted | null> {
+    const result = this.begin(this.plan.name);
+    this.settings.shared.requests.add(this);
+    this.#queue.add(this);
+    return result;
   }
 
-  leave(place: Place): void {
-    this.#waiting.delete(place);
-    if (!this.#inside.delete(place)) return;
-    for (const [next, admit] of this.#waiting) {
-      this.#waiting.delete(next);
-      this.#inside.add(next);
-      return admit();
-    }
+  override canUseGrantOf(other: this): boolean {
+    return super.canUseGrantOf(other) && this.plan.writerAhead === other.plan.writerAhead;
+  }
+
+  protected get lastError(): unknown {
+    return this.#queue.pool.lastErrorOf(this);
+  }
+
+  protected leave(reason: unknown): void {
+    this.#queue.remove(this, reason);
+  }
+
+  protected override endWait(): void {
+    super.endWait();
+    this.settings.shared.requests.delete(this);
   }
 }
 
-/** One caller's admission. */
-export class Place {
-  /** Whether the caller has waited behind others of this store. */
-  hasWaited = false;
-  readonly #acquirer: Acquirer;
-  readonly #options: PartOptions;
-  readonly #name: string;
-  readonly #listed: Listed;
-  readonly #key: string;
-  readonly #queues: Map<string, Queue>;
-  readonly #queue: Queue;
-  #slot: number | undefined;
+class AdmissionQueue implements PoolUser<AdmissionWaiter> {
+  readonly pool = new Pool<AdmissionWaiter>(this);
+  readonly #limit: number;
+  readonly #onEmpty: () => void;
+  readonly #slots = new LocalSlots();
+  /** Those that wait, try or hold. */
+  readonly #members = new Set<AdmissionWaiter>();
+  /** The holders and tries that count against the limit. */
+  readonly #counted = new Set<AdmissionWaiter>();
 
-  /**
-   * `name` is the caller's. Callers with the same `key` share `size` places. `query()` shows `listed` while this one
-   * waits locally.
-   */
-  constructor(acquirer: Acquirer, name: string, key: string, size: number, listed: Listed, options: PartOptions) {
-    this.#acquirer = acquirer;
-    this.#options = options;
-    this.#name = name;
-    this.#listed = listed;
-    this.#key = key;
-    // A Worker's runtime can cancel a holder without notice, which would never free its place.
-    this.#queues = (IN_WORKER ? undefined : queues.get(acquirer.store)) ?? new Map();
-    queues.set(acquirer.store, this.#queues);
-    this.#queue = this.#queues.get(key) ?? {
-      places: new Gate(size),
-      asking: new Window(),
-      callers: new Set(),
-      users: [],
-    };
-    this.#queues.set(key, this.#queue);
-    this.#queue.callers.add(this);
+  constructor(limit: number, onEmpty: () => void) {
+    this.#limit = limit;
+    this.#onEmpty = onEmpty;
   }
 
-  /**
-   * Calls `ask` once the caller is admitted, and keeps the place until the lease is lost or its release has ended. With
-   * `ifAvailable`, it asks even without a place, because a holder may have lost its grant without knowing yet.
-   */
-  async run<Found extends { lease: HeldLease; number?: number }>(
-    ask: () => Promise<Found | null>,
-  ): Promise<Found | null> {
-    const { places, asking } = this.#queue;
-    let found: Found | null = null;
+  add(waiter: AdmissionWaiter): void {
+    this.#members.add(waiter);
+    if (!waiter.options.ifAvailable) return this.pool.add(waiter);
+
+    // A try asks even if there is no room, because a holder may have lost its grant without knowing yet.
+    if (this.pool.size < this.width()) this.#counted.add(waiter);
+    this.pool.addSeparately(waiter);
+  }
+
+  remove(waiter: AdmissionWaiter, reason?: unknown): void {
+    this.#members.delete(waiter);
+    this.#counted.delete(waiter);
+    if (this.#members.size === 0) this.#onEmpty();
+    this.pool.remove(waiter, reason);
+  }
+
+  width(): number {
+    return this.#limit - this.#counted.size;
+  }
+
+  async run(attempt: Attempt<AdmissionWaiter>, hasWaited: boolean): Promise<void> {
+    const controller = new AbortController();
+    attempt.onCancel = (reason) => controller.abort(reason);
+
+    const { plan } = attempt.waiter;
+    const { ttl, grace, ifAvailable } = attempt.waiter.options;
+    const options = { ttl, grace, ifAvailable, signal: controller.signal, owner: attempt };
+
     try {
-      if (!places.tryEnter(this) && !this.#options.ifAvailable) await this.#wait(places);
-      return (found = await ask());
-    } finally {
-      asking.leave(this, found !== null);
-      this.#use(found?.number);
-      if (found) void found.lease.ended.then(() => this.#leave());
-      else this.#leave();
+      this.#deliver(attempt, await plan.ask(options, hasWaited, this.#slots));
+    } catch (error) {
+      if (attempt.isCancelled) return;
+      const waiter = this.pool.finish(attempt);
+      waiter.reject(error);
+      this.remove(waiter);
     }
   }
 
-  /** Calls `ask` in the caller's turns, until it finds a slot, or the caller is the one who must wait at the store. */
-  async arrive<Found>(ask: () => Promise<Found | null>): Promise<Found | null> {
-    const { asking } = this.#queue;
-    if (!asking.tryEnter(this)) await this.#wait(asking);
-    const found = await ask();
-    return asking.asked(this, found !== null) ? found : this.arrive(ask);
-  }
-
-  /** Returns the slot to ask for first: if possible, one that no other caller here has or is asking for. */
-  chooseSlot(limit: number): number {
-    const { users, freed = Math.floor(Math.random() * limit) } = this.#queue;
-    let offset = 0;
-    while (offset < limit && users[(freed + offset) % limit]) offset++;
-    this.#use((freed + offset) % limit);
-    return this.#slot!;
-  }
-
-  #use(slot: number | undefined): void {
-    const { users } = this.#queue;
-    if (this.#slot !== undefined) users[this.#slot]!--;
-    if (slot !== undefined) users[slot] = (users[slot] ?? 0) + 1;
-    this.#slot = slot;
-  }
-
-  async #wait(gate: Gate | Window<Place>): Promise<void> {
-    const { signal } = this.#options;
-    const { requests, nesting } = this.#acquirer.shared;
-    this.#acquirer.checkTiming(this.#options);
-    this.hasWaited = true;
-    requests.add(this.#listed);
-    nesting.waitBegan(this.#name, this);
-    let unlisten!: () => void;
-    try {
-      await new Promise<void>((resolve, reject) => {
-        gate.wait(this, resolve);
-        unlisten = whenAborted(signal, () => reject(abortReason(signal!, this.#lastError())));
-      });
-    } finally {
-      unlisten();
-      requests.delete(this.#listed);
-      nesting.waitEnded(this.#name, this);
+  #deliver(attempt: Attempt<AdmissionWaiter>, grant: Admitted | null): void {
+    if (attempt.isCancelled) {
+      void grant?.lease.release();
+      void grant?.hold?.release();
+      return;
     }
-  }
 
-  /** A local waiter is kept waiting by whatever keeps the admitted callers waiting. */
-  #lastError(): unknown {
-    const errors = Array.from(this.#queue.places.inside, (place) => place.#options.acquisition.lastError);
-    return errors.find((error) => error !== undefined);
-  }
+    const waiter = this.pool.finish(attempt);
+    waiter.resolve(grant);
+    if (!grant) return this.remove(waiter);
 
-  #leave(): void {
-    const queue = this.#queue;
-    queue.freed = this.#slot ?? queue.freed;
-    if (this.#slot !== undefined) queue.asking.free();
-    this.#use(undefined);
-    queue.places.leave(this);
-    queue.callers.delete(this);
-    if (queue.callers.size === 0) this.#queues.delete(this.#key);
+    if (!waiter.options.ifAvailable) this.#counted.add(waiter);
+    void grant.lease.ended.then(() => this.remove(waiter));
+    this.pool.adjust();
   }
 }

@@ -64,6 +64,7 @@ interface Flight {
   readonly node: number | undefined;
   /** For the renewal of a held lease, the deadline that it is to extend. */
   readonly deadline: Instant | undefined;
+  readonly sentAt: Instant;
   extraTurns: number;
 }
 
@@ -71,8 +72,10 @@ export class Driver implements Caller {
   readonly lock: string;
   readonly hint = (byTimer?: boolean) => (byTimer === true ? this.#wake("hint") : this.handle({ kind: "hint" }));
   wait: CurrentWait | undefined;
-  #protocol: Protocol;
-  #listener: Listener;
+  /** How long its latest request for the lock took to be answered, to fail or to time out. */
+  lastDuration: Micros = Infinity;
+  readonly #protocol: Protocol;
+  readonly #listener: Listener;
   readonly #machine: AnyMachine;
   readonly #alarm = new Alarm(() => this.#ring());
   readonly #flights = new Set<Flight>();
@@ -133,11 +136,6 @@ export class Driver implements Caller {
     return (this.#slowNodes?.size ?? 0) > (this.store.quorum?.size ?? 1) / 2;
   }
 
-  /** When the driver's timer runs next, or `Infinity`. */
-  get due(): Instant {
-    return this.#alarm.due;
-  }
-
   /** Returns the lease if it is held right now. This reads the clock, and does not rely on a timer. */
   held(): Held | undefined {
     return this.#stopped ? undefined : this.#machine.held(clock.now());
@@ -172,10 +170,11 @@ export class Driver implements Caller {
     return this.#stopped ? undefined : this.#machine.pauseForOthers(elapsed);
   }
 
-  /** Goes on for another caller, whose `protocol` must have the same machine and store. */
-  reassign(protocol: Protocol, listener: Listener): void {
-    this.#protocol = protocol;
-    this.#listener = listener;
+  /** Makes the timer, and so renewals and their events, run in the current asynchronous context. */
+  restartTimer(): void {
+    const { due } = this.#alarm;
+    this.#alarm.clear();
+    this.#alarm.set(due);
   }
 
   handle(input: AnyInput): void {
@@ -184,12 +183,6 @@ export class Driver implements Caller {
       this.wait = { lock: this.lock, since: this.#now, entropy: input.entropy, wait: input.wait };
     }
     this.#drain();
-  }
-
-  /** Gives up the wait. Everything from here on, such as the clean-up, is reported to `listener` instead. */
-  cancel(listener: Listener): void {
-    this.#listener = listener;
-    this.handle({ kind: "cancel" });
   }
 
   /** Leaves the lease in the store. `decided` is called before the listener hears of its end. */
@@ -339,7 +332,8 @@ export class Driver implements Caller {
     if (request.kind === "watch" || request.kind === "unwatch") this.#unwatch();
     if (request.kind === "unwatch") return this.#endWait(op, request.nonce, respondBy);
     const deadline = request.kind === "renew" ? this.#deadline(this.#now) : undefined;
-    const flight = { call: new PendingCall(this, request, respondBy), op, node, deadline, extraTurns: EXTRA_TURNS };
+    const call = new PendingCall(this, request, respondBy);
+    const flight = { call, op, node, deadline, sentAt: this.#now, extraTurns: EXTRA_TURNS };
     if (request.kind === "watch") this.#watch = flight;
     this.#flights.add(flight);
     let asked: Answered<AnyReply>;
@@ -362,7 +356,7 @@ export class Driver implements Caller {
     if (!cancel) return;
 
     const call = new PendingCall(this, { kind: "release", nonce } as const, respondBy);
-    const flight = { call, op, node: undefined, deadline: undefined, extraTurns: 0 };
+    const flight = { call, op, node: undefined, deadline: undefined, sentAt: this.#now, extraTurns: 0 };
     this.#flights.add(flight);
     void cancel(call).then(() => {
       this.#settle(flight);
@@ -411,6 +405,7 @@ export class Driver implements Caller {
     if (!this.#flights.delete(flight)) return false;
     const { call, node } = flight;
     if (call.request.kind === "release" || call.request.kind === "watch") return true;
+    this.lastDuration = clock.now() - flight.sentAt;
     if (call.reason) (this.#slowNodes ??= new Set()).add(node);
     else this.#slowNodes?.delete(node);
     return true;

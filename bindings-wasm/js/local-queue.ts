@@ -1,226 +1,284 @@
-// Orders the requests that one manager makes for one name. Only the first, the head, competes at the store. If it gives
-// up, a later one continues its attempt, and otherwise the next starts when it is over. The store still decides who holds
-// the lock, so safety does not depend on this queue.
+// Orders the requests that one manager makes for one name. They wait in a pool, whose width is none behind a local
+// writer, one for a writer, and the adjacent readers for as long as the store admits readers.
 //
-// The attempt, with any turnstile, passes to the first waiter with the same `ttl` and `grace`, and is cancelled if
-// there is none. So the requests per grant do not grow with the waiters, and an overloaded lock keeps serving. Permits,
-// candidates and entries in a store's queue do not pass on. If the store has a queue, the next request starts once the
-// head is in it. A period or a multi-lock needs more round trips after its grant, during which its signal can abort.
-//
-// While the head's requests time out, the first waiter with another timing asks beside it. If a longer `ttl` gets
-// answers, the head yields until those who wait by then are served, except in Workers and in a store's queue.
-import { clock } from "./clock.js";
+// If the store has a queue, every waiter needs its own entry there, and the next asks once the first has one. A request
+// with `ifAvailable`, a try, does not wait in the pool.
+import { Alarm } from "./alarm.js";
+import type { Driver } from "./driver.js";
+import { outlastingFailoverIf } from "./failover.js";
+import type { HeldLease } from "./held-lease.js";
+import { LockRequest, type RequestListener, type RequestPlan } from "./lock-request.js";
+import type { Outcome } from "./owner.js";
 import { PauseForOthers } from "./pause-for-others.js";
-import type { Instant } from "./vocabulary.js";
+import type { Attempt } from "./pool/attempt.js";
+import { Pool, type PoolUser } from "./pool/pool.js";
+import type { Waiter } from "./pool/waiter.js";
+import { CAN_WAKE, IN_WORKER } from "./workers.js";
 
-const { Cloudflare } = globalThis as { Cloudflare?: { compatibilityFlags?: Record<string, boolean> } };
+/** How many more readers may ask at once after each that is granted. It bounds the requests that a refusal wastes. */
+const READERS_PER_GRANT = 16;
 
-/**
- * In Cloudflare Workers, a manager may be shared by several HTTP requests. Each must do its own I/O, and the runtime can
- * cancel one without notice.
- */
-export const IN_WORKER = Cloudflare !== undefined;
-
-/** Before the compatibility date 2024-10-14, one HTTP request cannot wake another, so all go to the store. */
-const CAN_WAKE = Cloudflare?.compatibilityFlags?.["handle_cross_request_promise_resolution"] !== false;
-
-/** How often a waiter in a Worker checks that the request ahead of it still runs, in ms. */
-const CHECK_INTERVAL = 1_000;
-
-/** A request whose timer is this late was cancelled by the runtime, in µs. */
-const CANCELLED_AFTER = 2_000_000;
-
-export interface Queued {
-  readonly isShared: boolean;
-  /** Whether it waits, and the store does not answer within the timeout that its TTL gives. */
-  readonly isTimingOut: boolean;
-  /** Whether it has stopped asking for that reason, until it is started again. */
-  readonly hasYielded: boolean;
-  /** Whether it has yielded, and `other` was made later. Such requests could otherwise overtake it forever. */
-  yieldedBefore(other: this): boolean;
-  readonly isAborted: boolean;
-  /** Whether its attempt at the store can pass to and from other requests. */
-  readonly sharesAttempt: boolean;
-  hasTimingOf(other: this): boolean;
-  /** Starts competing at the store. */
-  start(): void;
-  /** Says that the lock may have become free. */
-  hint(): void;
-  /** When the request's timer runs next, or `Infinity` before it has started. */
-  readonly due: Instant;
-  /** Stops listing a request that the runtime seems to have cancelled. It must do no I/O. */
-  forget(): void;
+/** A request in the queue, from its call until its lease has ended. */
+export interface Queued extends Waiter<HeldLease> {
+  readonly plan: RequestPlan;
+  /** Whether it waits for a lock or a shared hold, in a race with other processes. */
+  readonly races: boolean;
+  /** Whether a Worker's runtime seems to have cancelled it. */
+  readonly seemsCancelled: boolean;
+  lease: HeldLease | undefined;
+  /** Removes it from `query()`. */
+  unlist(): void;
+  /** It neither waits nor holds any more. */
+  ended(): void;
 }
 
-export class LocalQueue<Request extends Queued> {
-  readonly pause = new PauseForOthers();
-  /** The latest error of any request, unless the store has replied since. */
-  lastError: unknown;
-  /** The requests that have not started, and how to start each. */
-  readonly #waiting = new Map<Request, Turn>();
-  /** Requests with `ifAvailable` that await the outcome of a head's request. */
-  readonly #tries = new Map<Request, Turn>();
-  readonly #started = new Set<Request>();
-  /** The requests that hold back later ones, and when each must have started. Only timeouts make it more than one. */
-  readonly #heads = new Map<Request, Instant>();
+export class LocalQueue implements PoolUser<Queued> {
+  /** The latest request that is no reader. Readers are adjacent if they find the same one here. */
+  lastWriter: Queued | undefined;
+  readonly #queues: Map<string, LocalQueue>;
+  readonly #name: string;
+  readonly #pool = new Pool<Queued>(this);
+  readonly #pause = new PauseForOthers();
+  readonly #members = new Set<Queued>();
+  /** Those that keep the pool from asking: a writer that holds the lock, and a try that found no waiter ahead. */
+  readonly #blockers = new Set<Queued>();
+  /** The tries that await the outcome of an earlier request. */
+  readonly #deferredTries = new Set<Queued>();
+  /** The requests that wait at the store or hold the lock, oldest first. */
+  readonly #requests = new Map<Attempt<Queued>, LockRequest>();
+  #readerWidth = 1;
 
-  get isEmpty(): boolean {
-    return this.#started.size === 0 && this.#waiting.size === 0;
+  /** The queue is in `queues` until it is empty. */
+  constructor(queues: Map<string, LocalQueue>, name: string) {
+    this.#queues = queues;
+    this.#name = name;
+    queues.set(name, this);
   }
 
-  /** Whether a request waits behind the head, or asks beside it. */
-  get hasWaiters(): boolean {
-    return this.#waiting.size > 0 || this.#heads.size > 1;
+  has(waiter: Queued): boolean {
+    return this.#members.has(waiter);
   }
 
-  get waiting(): Request[] {
-    return [...this.#waiting.keys()];
+  lastErrorOf(waiter: Queued): unknown {
+    return this.#pool.lastErrorOf(waiter);
+  }
+
+  add(waiter: Queued): void {
+    this.#members.add(waiter);
+    if (!waiter.settings.isReader) this.lastWriter = waiter;
+    if (IN_WORKER) this.advance();
+    if (this.#head) waiter.plan.role.mustWait?.();
+
+    if (waiter.plan.isTry) this.#addTry(waiter);
+    else if (CAN_WAKE) this.#pool.add(waiter);
+    else this.#pool.addSeparately(waiter);
+  }
+
+  /** Removes a waiter that gives up. */
+  remove(waiter: Queued, reason?: unknown): void {
+    this.#delete(waiter);
+    this.#pool.remove(waiter, reason);
+    this.advance();
+  }
+
+  /** Starts whatever is not held back any more. */
+  advance(): void {
+    for (const blocker of this.#blockers) {
+      if (blocker.seemsCancelled) this.forget(blocker);
+    }
+    this.#pool.adjust();
+
+    const head = this.#head;
+    if (!head) this.#resumeTries();
+    else if (this.#deferredTries.has(head)) this.#resumeTry(head);
+
+    if (this.#members.size === 0 && this.#queues.get(this.#name) === this) this.#queues.delete(this.#name);
+  }
+
+  width({ settings }: Queued): number {
+    if (this.#blockers.size > 0) return 0;
+    return settings.isReader && settings.sharesAttempts ? this.#readerWidth : 1;
+  }
+
+  run(attempt: Attempt<Queued>): void {
+    const pauseEnd = attempt.waiter.races ? this.#pause.end : undefined;
+    if (pauseEnd === undefined) return this.#ask(attempt);
+
+    const alarm = new Alarm(() => this.run(attempt));
+    alarm.set(pauseEnd);
+    attempt.onCancel = () => alarm.clear();
+    this.#resumeTries();
+  }
+
+  /** It does no I/O, because that belongs to another HTTP request. */
+  forget(waiter: Queued): void {
+    if (!waiter.seemsCancelled) return;
+
+    this.#delete(waiter);
+    waiter.unlist();
+    for (const attempt of this.#requests.keys()) {
+      if (attempt.waiter === waiter) this.#requests.delete(attempt);
+    }
   }
 
   /** The first request that holds back later ones. */
-  get head(): Request | undefined {
-    for (const [head, startBy] of this.#heads) {
-      if (!seemsCancelled(head.due === Infinity ? startBy : head.due)) continue;
-      head.forget();
-      this.remove(head);
-    }
-    return this.#heads.keys().next().value;
+  get #head(): Queued | undefined {
+    return this.#blockers.values().next().value ?? this.#pool.firstWaiter;
   }
 
-  someHead(test: (request: Request) => unknown): boolean {
-    return [...this.#heads.keys()].some(test);
+  /** A try must not race an earlier request that is about to get the lock. */
+  #addTry(waiter: Queued): void {
+    const head = this.#head;
+    const followsLastRelease = head?.lease?.releasing && this.#blockers.size === 1 && this.#pool.size === 0;
+    if (!head || followsLastRelease) this.#blockers.add(waiter);
+
+    if (CAN_WAKE && head && excludes(head, waiter) && this.#isUndecided(head)) this.#deferredTries.add(waiter);
+    else this.#startTry(waiter);
   }
 
-  someStarted(test: (request: Request) => unknown): boolean {
-    for (const request of this.#started) if (test(request)) return true;
-    return false;
+  #isUndecided(head: Queued): boolean {
+    if (head.lease) return head.lease.releasing;
+
+    const attempt = this.#pool.attemptOf(head) ?? this.#pool.oldestAttempt;
+    return !attempt?.lastOutcome && this.#pause.end === undefined;
   }
 
-  add(request: Request): void {
-    if (this.head && CAN_WAKE && !this.#mayStart(request)) {
-      this.#waiting.set(request, this.#turn(request));
-    } else {
-      this.#promote(request, IN_WORKER ? clock.now() : 0);
-      request.start();
-    }
+  #resumeTries(): void {
+    for (const waiter of this.#deferredTries) this.#resumeTry(waiter);
   }
 
-  /** Starts `request` without regard to the others: now, or if `isDeferred`, at the next `startTries`. */
-  bypass(request: Request, isDeferred: boolean): void {
-    this.#started.add(request);
-    if (isDeferred && CAN_WAKE) this.#tries.set(request, this.#turn(request));
-    else request.start();
-  }
-
-  startTries(): void {
-    for (const turn of this.#tries.values()) turn.begin();
-    this.#tries.clear();
-  }
-
-  /**
-   * Puts the first waiter with the timing of `head` in its place, and returns it without starting it. Readers and
-   * writers keep their order. In a Worker there is none, because timers and sockets end with their HTTP request.
-   */
-  replace(head: Request): Request | undefined {
-    if (IN_WORKER || !head.sharesAttempt) return undefined;
-    for (const next of this.#waiting.keys()) {
-      if (!next.sharesAttempt || next.isShared !== head.isShared) break;
-      if (next.isAborted || !next.hasTimingOf(head)) continue;
-      this.#waiting.delete(next);
-      this.#heads.delete(head);
-      this.#promote(next, 0);
-      return next;
-    }
-    return undefined;
-  }
-
-  /** Lets the next request start, although `request` is not over. */
-  pass(request: Request): void {
-    if (!this.#heads.delete(request)) return;
-    this.advance();
-    for (const head of this.#heads.keys()) {
-      // A writer must not yield to a reader, which its turnstile may hold off.
-      const isStandIn = (other: Request) => !other.hasYielded && other.isShared === head.isShared;
-      if (head.hasYielded && !this.someHead(isStandIn)) head.start();
-    }
-    if (this.#heads.size === 0) this.startTries();
-  }
-
-  /** Starts the first waiter that no head holds back. */
-  advance(): void {
-    for (const [next, turn] of this.#waiting) {
-      if (!this.#mayStart(next)) continue;
-      this.#waiting.delete(next);
-      if (seemsCancelled(turn.due)) {
-        next.forget();
-        turn.isPassed = true;
-        continue;
-      }
-      this.#promote(next, turn.due);
-      turn.cancelChecks();
-      return turn.begin();
-    }
-  }
-
-  remove(request: Request): void {
-    (this.#waiting.get(request) ?? this.#tries.get(request))?.cancelChecks();
-    this.#waiting.delete(request);
-    this.#tries.delete(request);
-    this.#started.delete(request);
-    this.pass(request);
-  }
-
-  /** Tells the first request at the store that the lock may be free. */
-  hint(): void {
-    if (IN_WORKER) return;
-    for (const request of this.#started) if (!request.hasYielded) return request.hint();
-  }
-
-  /** A TTL that is too short for the link must not block requests with another one. */
-  #mayStart(request: Request): boolean {
-    for (const head of this.#heads.keys()) {
-      if (!head.isTimingOut || head.hasTimingOf(request) || head.yieldedBefore(request)) return false;
-    }
-    return true;
-  }
-
-  #promote(request: Request, startBy: Instant): void {
-    this.#heads.set(request, startBy);
-    this.#started.add(request);
-  }
-
-  /** A promise's callback runs in the context that created it. It also keeps a long queue from growing the stack. */
-  #turn(request: Request): Turn {
-    let begin!: () => void;
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    let checking = IN_WORKER;
-    const check = () => {
-      turn.due = clock.now() + CHECK_INTERVAL * 1_000;
-      if (turn.isPassed) begin();
-      else if (checking && this.head) timer = setTimeout(check, CHECK_INTERVAL);
-    };
-    void new Promise<void>((resolve) => (begin = resolve)).then(() => {
-      clearTimeout(timer);
-      request.start();
+  #resumeTry(waiter: Queued): void {
+    this.#deferredTries.delete(waiter);
+    waiter.context.run(() => {
+      if (this.has(waiter)) this.#startTry(waiter);
     });
-    const turn = { begin, cancelChecks: () => (checking = false), due: 0, isPassed: false };
-    if (checking) {
-      turn.due = clock.now() + CHECK_INTERVAL * 1_000;
-      timer = setTimeout(check, CHECK_INTERVAL);
+  }
+
+  /** A reader may join other readers, unless a writer is ahead of it. */
+  #startTry(waiter: Queued): void {
+    const head = this.#head;
+    const isBehindRival = head && head !== waiter && excludes(head, waiter);
+    const isHeldLocally = isBehindRival && [...this.#requests.values()].some((request) => request.provesLockHeld);
+    if (!isHeldLocally) return this.#pool.addSeparately(waiter);
+
+    waiter.resolve(null);
+    this.#end(waiter);
+  }
+
+  #ask(attempt: Attempt<Queued>): void {
+    const { plan } = attempt.waiter;
+    const canBeAborted = () => attempt.waiter.options.signal !== undefined;
+    const protocol = plan.isTry ? plan.protocol : outlastingFailoverIf(canBeAborted, plan.protocol);
+
+    try {
+      const request = new LockRequest({ ...plan, protocol }, attempt, this.#listenerOf(attempt));
+      this.#requests.set(attempt, request);
+      attempt.onCancel = () => this.#withdraw(attempt, request);
+      request.start();
+    } catch (error) {
+      this.#refuse(attempt, (waiter) => waiter.reject(error));
     }
-    return turn;
+  }
+
+  #withdraw(attempt: Attempt<Queued>, request: LockRequest): void {
+    this.#requests.delete(attempt);
+    request.withdraw();
+    // The tries would otherwise wait for as long as one attempt after another is given up.
+    this.#resumeTries();
+  }
+
+  #listenerOf(attempt: Attempt<Queued>): RequestListener {
+    return {
+      record: (outcome) => this.#record(attempt, outcome),
+      report: (failure) => attempt.report(failure),
+      enqueued: () => this.#letOthersPass(attempt),
+      granted: (lease) => this.#granted(attempt, lease),
+      busy: () => this.#refuse(attempt, (waiter) => waiter.resolve(null)),
+      denied: (error) => this.#refuse(attempt, (waiter) => waiter.reject(error)),
+      released: (driver) => this.#released(attempt.waiter, driver),
+      leaseEnded: () => this.#leaseEnded(attempt),
+      cleanedUp: () => this.#cleanedUp(),
+    };
+  }
+
+  #record(attempt: Attempt<Queued>, outcome: Outcome): void {
+    const { settings, plan, isWaiting } = attempt.waiter;
+
+    // While the store keeps readers out, one attempt waits there for all of them.
+    const isBlockedReader = outcome.isBlocked && settings.isReader && settings.sharesAttempts;
+    if (isBlockedReader) this.#readerWidth = 1;
+    if (isBlockedReader && attempt !== this.#pool.oldestAttempt) return this.#pool.cancel(attempt);
+
+    attempt.record(outcome);
+    // A TTL that is too short for the link must not block the waiters.
+    if (plan.isTry && outcome.latency?.timedOut) this.#letOthersPass(attempt);
+    if (isWaiting) this.#resumeTries();
+  }
+
+  #letOthersPass(attempt: Attempt<Queued>): void {
+    this.#pool.separate(attempt);
+    this.#blockers.delete(attempt.waiter);
+    this.advance();
+  }
+
+  #granted(attempt: Attempt<Queued>, lease: HeldLease): void {
+    // In a Worker, a cancellation takes a moment to reach the request.
+    if (attempt.isCancelled) return void lease.release();
+
+    const holder = this.#pool.finish(attempt);
+    holder.lease = lease;
+    holder.resolve(lease);
+
+    const { isReader } = holder.settings;
+    if (isReader) this.#readerWidth += READERS_PER_GRANT;
+    if (holder.races) this.#pause.granted();
+
+    if (isReader || lease.store.waiting === "queue") this.#blockers.delete(holder);
+    else if (!holder.plan.isTry) this.#blockers.add(holder);
+    this.advance();
+  }
+
+  /** Ends an attempt without a grant, and with it one wait. */
+  #refuse(attempt: Attempt<Queued>, settle: (waiter: Queued) => void): void {
+    this.#requests.delete(attempt);
+    if (attempt.isCancelled) return;
+
+    const waiter = this.#pool.finish(attempt);
+    settle(waiter);
+    this.#end(waiter);
+  }
+
+  #released(holder: Queued, driver: Driver): void {
+    if (this.#blockers.has(holder) && this.#pool.size > 0) this.#pause.released(driver);
+  }
+
+  #leaseEnded(attempt: Attempt<Queued>): void {
+    this.#requests.delete(attempt);
+    if (!attempt.isCancelled) this.#end(attempt.waiter);
+  }
+
+  /** A clean-up may have freed the lock after the next request, perhaps of a later queue, found it busy. */
+  #cleanedUp(): void {
+    const queue = this.#queues.get(this.#name);
+    if (!queue || IN_WORKER) return;
+
+    const [oldest] = queue.#requests.values();
+    oldest?.hint();
+  }
+
+  #end(waiter: Queued): void {
+    this.#delete(waiter);
+    waiter.ended();
+    this.advance();
+  }
+
+  #delete(waiter: Queued): void {
+    this.#members.delete(waiter);
+    this.#blockers.delete(waiter);
+    this.#deferredTries.delete(waiter);
   }
 }
 
-interface Turn {
-  begin(): void;
-  cancelChecks(): void;
-  /** In a Worker, when the waiter checks next. */
-  due: Instant;
-  /** Set if others have overtaken it. If it was only late, it starts at its next check. */
-  isPassed: boolean;
-}
-
-function seemsCancelled(due: Instant): boolean {
-  return IN_WORKER && clock.now() > due + CANCELLED_AFTER;
+function excludes(one: Queued, other: Queued): boolean {
+  return !one.settings.isReader || !other.settings.isReader;
 }

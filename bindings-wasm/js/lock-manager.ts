@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { Acquirer } from "./acquirer.js";
-import { Acquisition, type PartOptions } from "./acquisition.js";
+import { Acquisition } from "./acquisition.js";
 import { hasPeriod, toLeaseOptions, toLockOptions, toMember, toMembers, toName, toStore } from "./arguments.js";
 import { entropy, toHex } from "./entropy.js";
 import type { HeldLease } from "./held-lease.js";
@@ -17,6 +17,7 @@ import type {
   PeriodOptions,
   RequestOptions,
 } from "./options.js";
+import type { PartOptions } from "./owner.js";
 import { Period, type Turn } from "./period.js";
 import type { Protocol } from "./protocol.js";
 import type { Store } from "./store.js";
@@ -302,7 +303,7 @@ function partOptions(
   { ttl, grace, onError, signal, ifAvailable }: RequestOptions,
   acquisition: Acquisition,
 ): PartOptions {
-  return { ttl, grace, onError, signal, ifAvailable, acquisition };
+  return { ttl, grace, onError, signal, ifAvailable, owner: acquisition };
 }
 
 function checkCallback(callback: unknown): void {

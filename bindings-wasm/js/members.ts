@@ -1,14 +1,14 @@
 // Composes permits and multi-locks from single leases.
 import { planAccess } from "./access.js";
 import type { Acquirer } from "./acquirer.js";
-import type { PartOptions } from "./acquisition.js";
-import { Place } from "./admission.js";
+import { admit } from "./admission.js";
 import { LeaseDeniedError } from "./errors.js";
 import type { Access, Hold } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import { type Parts, forwardAbort, leasesOf } from "./lease-group.js";
 import { wasm } from "./module.js";
 import type { LockMember } from "./options.js";
+import type { PartOptions } from "./owner.js";
 import { isPageLeft } from "./page.js";
 import { acquirePermit } from "./permits.js";
 
@@ -69,18 +69,19 @@ async function fill(
     };
     const { slots, hold } = planAccess(acquirer.store, toAccess(member));
     if (slots) {
-      const slot = await acquirePermit(acquirer, member.name, slots, !hold, options);
+      const slot = await acquirePermit(acquirer, member.name, slots, hold, options);
       if (!slot) return false;
       add(slot.token ? "shared" : "exclusive", slot.lease);
+      if (slot.hold) add("shared", slot.hold);
       parts.slot = slot.number;
       parts.slotToken = slot.token;
+    } else if (hold) {
+      const isListed = hold.kind === "shared" && acquirer.store.sharing!.hasReaderList;
+      const holding = isListed
+        ? joinReaders(acquirer, member.name, hold, options)
+        : acquirer.hold(member.name, hold, options);
+      if (!add(hold.kind, await holding)) return false;
     }
-    if (!hold || parts.shared) continue;
-    const isListed = !slots && hold.kind === "shared" && acquirer.store.sharing!.hasReaderList;
-    const holding = isListed
-      ? joinReaders(acquirer, member.name, hold, options)
-      : acquirer.hold(member.name, hold, options);
-    if (!add(hold.kind, await holding)) return false;
   }
   // Reading a signal checks the lease's clock.
   for (const lease of leasesOf(held)) lease.signal.throwIfAborted();
@@ -94,13 +95,20 @@ async function joinReaders(
   hold: Hold,
   options: PartOptions,
 ): Promise<HeldLease | undefined> {
-  const listed = { name, role: { shared: true } };
-  const place = new Place(acquirer, name, `shared ${name}`, wasm().max_limit(), listed, options);
-  const found = await place.run(async () => {
-    if (place.hasWaited) await new Promise((resolve) => setTimeout(resolve, READER_PAUSE));
-    const lease = await acquirer.hold(name, hold, options);
-    return lease && { lease };
-  });
+  const plan = {
+    name,
+    key: `readers ${name}`,
+    limit: wasm().max_limit(),
+    listed: { name, role: { shared: true } },
+    writerAhead: acquirer.queues.get(name)?.lastWriter,
+    async ask(attemptOptions: PartOptions, hasWaited: boolean) {
+      if (hasWaited) await new Promise((resolve) => setTimeout(resolve, READER_PAUSE));
+      const lease = await acquirer.hold(name, hold, attemptOptions);
+      return lease && { lease };
+    },
+  };
+
+  const found = await admit(acquirer, plan, options);
   return found?.lease;
 }
 

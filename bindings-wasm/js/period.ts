@@ -7,10 +7,10 @@ import { abortReason, isPermanent, printable } from "./errors.js";
 import type { Bindings } from "./generated/glue.js";
 import type { Bounds, FailedRaise, PeriodStep, Periods, RecordFailure } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
-import type { Shared } from "./lock-request.js";
 import { instance } from "./module.js";
 import type { RequestOptions } from "./options.js";
 import { unlessAborted } from "./stores/self-check.js";
+import type { Shared } from "./shared.js";
 import type { Store } from "./store.js";
 
 const REPAIR =

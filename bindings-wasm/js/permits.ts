@@ -1,33 +1,34 @@
-// Acquires a permit: first a local place, and then a slot in the way that the store supports.
+// Acquires a permit: a slot in the way that the store supports, and the shared hold on its name.
 import { derivedName } from "./access.js";
 import type { Acquirer } from "./acquirer.js";
-import type { PartOptions } from "./acquisition.js";
-import { Place } from "./admission.js";
+import { type Admitted, admit } from "./admission.js";
 import { LeaseDeniedError, isPermanent } from "./errors.js";
-import type { SlotPlan } from "./generated/types.js";
+import type { Hold, SlotPlan } from "./generated/types.js";
 import { forwardAbort } from "./lease-group.js";
+import type { PartOptions } from "./owner.js";
+import { type LocalSlots, Place } from "./place.js";
 import { locking } from "./protocol.js";
 import { BRIEF_WAIT, type Slot, SlotSearch, holdQueue } from "./slots.js";
 import { type PermitStore, permitsOf } from "./store.js";
 import type { Token } from "./vocabulary.js";
 
 /** If the slot's `token` is set, `lease` is the shared hold, and covers the slot too. */
-type Found = Slot & { token?: Token };
+type Found = Slot & Admitted & { token?: Token };
 
 /** Resolves to `null` if every slot is taken and `ifAvailable` is set. */
 export function acquirePermit(
   acquirer: Acquirer,
   name: string,
   plan: SlotPlan,
-  slotsOnly: boolean,
-  options: PartOptions,
+  hold: Hold | undefined,
+  callersOptions: PartOptions,
 ): Promise<Found | null> {
   const { limit } = plan;
   const queue = derivedName(name, { kind: "queue", limit });
-  const place = new Place(acquirer, name, `${slotsOnly} ${queue}`, limit, { name: queue, role: {} }, options);
-  return place.run<Found>(async () => {
+
+  async function findSlot(place: Place, options: PartOptions): Promise<Found | null> {
     const first = place.chooseSlot(limit);
-    const store = slotsOnly ? undefined : permitsOf(acquirer.store)?.open(name, limit, first);
+    const store = hold && permitsOf(acquirer.store)?.open(name, limit, first);
     try {
       if (store) return await new WholePermit(acquirer, name, store, options).acquire(place, queue);
     } catch (error) {
@@ -35,7 +36,44 @@ export function acquirePermit(
       if (!isRefusal(error)) throw error;
     }
     return new SlotSearch(acquirer, name, plan, first, options).acquire(place, queue);
-  });
+  }
+
+  async function ask(options: PartOptions, hasWaited: boolean, slots: LocalSlots): Promise<Found | null> {
+    const place = new Place(slots, hasWaited, options.signal);
+    const slot = await place.run(() => findSlot(place, options));
+
+    const needsHold = slot && hold && !slot.token;
+    return needsHold ? addHold(acquirer, name, hold, slot, options) : slot;
+  }
+
+  const key = `${hold ? "permits" : "slots"} ${queue}`;
+  return admit(acquirer, { name, key, limit, listed: { name: queue, role: {} }, ask }, callersOptions);
+}
+
+/** If the slot is lost meanwhile, it is returned alone. Its aborted signal makes the caller start again. */
+async function addHold(
+  acquirer: Acquirer,
+  name: string,
+  plan: Hold,
+  slot: Slot,
+  options: PartOptions,
+): Promise<Found | null> {
+  const stop = new AbortController();
+  const unlinks = [forwardAbort(options.signal, stop), forwardAbort(slot.lease.signal, stop)];
+
+  try {
+    const hold = await acquirer.hold(name, plan, { ...options, signal: stop.signal });
+    if (hold) return { ...slot, hold };
+  } catch (error) {
+    if (slot.lease.signal.aborted) return slot;
+    await slot.lease.release();
+    throw error;
+  } finally {
+    for (const unlink of unlinks) unlink();
+  }
+
+  await slot.lease.release();
+  return null;
 }
 
 /** A permit as one lease, on a store that takes the slot and the shared hold in one request. */

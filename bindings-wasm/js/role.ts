@@ -1,5 +1,5 @@
-import type { Acquisition } from "./acquisition.js";
 import type { Timing } from "./driver.js";
+import type { Owner } from "./owner.js";
 import type { PermitStore } from "./store.js";
 import type { Token } from "./vocabulary.js";
 
@@ -19,12 +19,15 @@ export interface Role {
   readonly timing?: Timing | undefined;
   /** Set for a writer's turnstile, which `query()` omits. */
   readonly hidden?: boolean;
-  /** Called whenever the store finds the lock taken. */
-  busy?(holder: Token | undefined): void;
   /** Called whenever it turns out to be behind another request, of this manager or at the store. */
   mustWait?(): void;
-  /** Called when another call continues the attempt, with this role. */
-  movedTo?(acquisition: Acquisition): void;
+  /** Set for a writer that must keep new readers out. Each attempt has its own turnstile. */
+  turnstileFor?(attempt: Owner): TurnstileHolder;
+}
+
+export interface TurnstileHolder {
+  /** Called whenever the store finds the lock taken. */
+  busy(holder: Token | undefined): void;
   /** Called when the wait has ended, in any way. */
-  waited?(): void;
+  waited(): void;
 }

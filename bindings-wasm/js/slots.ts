@@ -2,13 +2,13 @@
 import { whenAborted } from "./abort.js";
 import { derivedName } from "./access.js";
 import type { Acquirer } from "./acquirer.js";
-import type { PartOptions } from "./acquisition.js";
-import type { Place } from "./admission.js";
 import { askDirectly } from "./direct-request.js";
 import type { Timing } from "./driver.js";
 import type { Arrival, SlotPlan } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
 import type { LockOptions } from "./options.js";
+import type { PartOptions } from "./owner.js";
+import type { Place } from "./place.js";
 import type { Protocol } from "./protocol.js";
 import type { Role } from "./role.js";
 import { pollInTurn } from "./slot-poller.js";
@@ -40,7 +40,7 @@ export async function holdQueue(
   return holdQueue(acquirer, queue, options, timing, onHeld);
 }
 
-/** One caller's search for a slot. */
+/** One attempt's search for a slot. */
 export class SlotSearch {
   readonly #acquirer: Acquirer;
   readonly #name: string;
@@ -62,7 +62,7 @@ export class SlotSearch {
   /** Resolves to `null` if every slot is taken and `ifAvailable` is set. */
   async acquire(place: Place, queue: string): Promise<Slot | null> {
     if (this.#options.ifAvailable) return this.#tryEach();
-    const { store, shared } = this.#acquirer;
+    const { store, queues } = this.#acquirer;
     const short = this.#acquirer.waiterTiming(this.#options, { kind: "slot" });
     let joinsFirst = false;
     const found = await place.arrive(async () => {
@@ -70,7 +70,7 @@ export class SlotSearch {
       const arrival = place.hasWaited || short ? this.#plan.arrivalAfterLocalWait : this.#plan.arrival;
       // A custom store cannot show that the queue is free, except by granting it.
       joinsFirst = arrival === "inspectQueue" && !store.isTaken;
-      return joinsFirst || shared.queues.has(queue) ? null : this.#arrive(arrival, queue);
+      return joinsFirst || queues.has(queue) ? null : this.#arrive(arrival, queue);
     });
     if (found) return found;
     const timing = this.#acquirer.waiterTiming(this.#options);

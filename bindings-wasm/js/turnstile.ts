@@ -1,24 +1,21 @@
 // The lock that a waiting writer holds to keep new readers out.
 import { derivedName } from "./access.js";
-import type { Acquisition } from "./acquisition.js";
 import { type Answered, answeredAtOnce } from "./answered.js";
 import { askDirectly } from "./direct-request.js";
 import { StoreError, isPermanent } from "./errors.js";
 import type { Turnstile } from "./generated/types.js";
 import type { HeldLease } from "./held-lease.js";
-import type { Role } from "./role.js";
+import type { TurnstileHolder } from "./role.js";
 import type { Store } from "./store.js";
 import type { Token } from "./vocabulary.js";
 
-type Take = (name: string, signal: AbortSignal, acquisition: Acquisition) => Promise<HeldLease | null>;
+type Take = (name: string, signal: AbortSignal) => Promise<HeldLease | null>;
 
 /**
  * Holds the turnstile until a writer's attempt ends, which may pass to other writers. It affects only the order, so it
  * reports no failure: it tries again at the next refusal.
  */
-export class WaitingWriter implements Role {
-  readonly takesTurns = true;
-  #acquisition: Acquisition;
+export class WaitingWriter implements TurnstileHolder {
   readonly #store: Store;
   readonly #name: string;
   readonly #take: Take;
@@ -29,8 +26,7 @@ export class WaitingWriter implements Role {
   #attempt: AbortController | undefined;
   #held: HeldLease | undefined;
 
-  constructor(store: Store, name: string, when: Turnstile, acquisition: Acquisition, take: Take) {
-    this.#acquisition = acquisition;
+  constructor(store: Store, name: string, when: Turnstile, take: Take) {
     this.#store = store;
     this.#name = name;
     this.#take = take;
@@ -44,10 +40,6 @@ export class WaitingWriter implements Role {
     void this.#keepReadersOut(holder, this.#attempt.signal).then(ended, ended);
   }
 
-  movedTo(acquisition: Acquisition): void {
-    this.#acquisition = acquisition;
-  }
-
   waited(): void {
     this.#attempt?.abort();
     void this.#held?.release();
@@ -57,7 +49,7 @@ export class WaitingWriter implements Role {
     this.#isNeeded ||= await this.#readersHold(holder);
     while (this.#isNeeded && !signal.aborted) {
       const name = derivedName(this.#name, { kind: "turnstile" });
-      const held = (this.#held = (await this.#take(name, signal, this.#acquisition))!);
+      const held = (this.#held = (await this.#take(name, signal))!);
       if (signal.aborted) await held.release();
       else await held.lost().catch(() => {});
     }

@@ -69,6 +69,19 @@ test("a semaphore that keeps serving beside one long holder gets no warning", ()
     assert.deepEqual(warnings, []);
   }));
 
+test("a permit that has its slot, and waits for another manager's lock, gets no warning", () =>
+  forSeeds(1, async () => {
+    const store = memory();
+    const { locks, warnings } = setUp(store);
+    const lease = await setUp(store).locks.acquire("pool");
+    const waiting = locks.request("pool", { limit: 2 }, () => {});
+
+    await sleep(3 * TTL);
+    await lease.release();
+    await waiting;
+    assert.deepEqual(warnings, []);
+  }));
+
 test("a wait behind another manager, or one that has ended, gets no warning", () =>
   forSeeds(3, async () => {
     const store = memory();

@@ -79,7 +79,7 @@ scenario("L14: nor do the grants that reach them too late", 15, async (world) =>
   await Promise.all([short, process.locks.close()]);
 });
 
-scenario("L14: a waiter that has yielded is served once the link suits it", 5, async (world) => {
+scenario("L14: a waiter whose attempt was replaced is served once the link suits it", 5, async (world) => {
   const process = world.process(network({ roundTrip: 700 }));
   const short = world.call(process, { ttl: 3_000, timeout: 10_000 });
   const crowd = world.crowd(process, 3, 20_000, { hold: 200 });
@@ -217,15 +217,15 @@ scenario("a try asks the store when the request that it waits for has ended", 6,
   await pair;
 });
 
-scenario("a try during a release does not queue behind a waiter that asks beside the holder", 3, async (world) => {
+scenario("a try during a release does not queue behind a waiter whose requests time out", 3, async (world) => {
   const process = world.process(network({ roundTrip: 20 }));
   process.link.stall = 600;
   process.link.loses = (request) => request?.term === 6_000_000;
   const first = process.locks.acquire("lock", { ttl: 3_000, onError() {} });
-  const beside = world.call(process, { ttl: 6_000, timeout: 60_000 });
+  const waiter = world.call(process, { ttl: 6_000, timeout: 60_000 });
   void (await first).release();
   assert.ok(waited(await world.call(process, { ttl: 6_000, ifAvailable: true })) < 10_000);
-  await beside;
+  await waiter;
 });
 
 scenario("L13: a crowd lets a distant process have its turn", 10, async (world) => {

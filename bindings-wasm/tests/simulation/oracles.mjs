@@ -51,10 +51,40 @@ export function checkLongestWait({ calls }, allowed) {
 export function checkOrder({ processes, served }) {
   for (const process of processes) {
     const latest = new Map();
-    for (const { ttl, number } of served.filter((call) => call.process === process && !call.ifAvailable)) {
-      assert.ok(number > (latest.get(ttl) ?? -1), `call ${number} was overtaken`);
-      latest.set(ttl, number);
+    for (const { ttl, limit, number } of served.filter((call) => call.process === process && !call.ifAvailable)) {
+      // Permits have their own queue, and none in a Worker.
+      if (limit && process.isWorker) continue;
+      const settings = `${ttl} ${limit}`;
+      assert.ok(number > (latest.get(settings) ?? -1), `call ${number} was overtaken`);
+      latest.set(settings, number);
     }
+  }
+}
+
+/** Unless requests time out, no reader is served while an earlier writer of its process waits, whatever their TTLs. */
+export function checkWritersKeepTheirPlace({ calls, served }) {
+  const writers = calls.filter(({ mode, limit, ifAvailable }) => mode !== "shared" && !limit && !ifAvailable);
+  for (const reader of served.filter(({ mode, ifAvailable }) => mode === "shared" && !ifAvailable)) {
+    const earlier = writers.filter(({ process, number }) => process === reader.process && number < reader.number);
+    const overtaken = earlier.find(({ until }) => until > reader.until);
+    assert.ok(!overtaken, `reader ${reader.number} overtook writer ${overtaken?.number}`);
+  }
+}
+
+/** L14: while a caller waits and a slot is free, the store soon grants a slot or the semaphore's queue. */
+export function checkSlotsAreUsed({ calls, grants, processes }, limit) {
+  const roundTrip = Math.max(...processes.map(({ link }) => link.roundTrip));
+  // One poll finds the queue free, and one a slot. The slots may be tried one after another.
+  const allowed = 2 * POLL + (limit + 4) * roundTrip;
+  const slots = grants.filter(({ lock }) => lock.includes("~slot~"));
+
+  for (const start of [...calls.map(({ from }) => from), ...slots.flatMap(({ from, until }) => [from, until])]) {
+    const end = start + allowed;
+    const isFull = slots.filter(({ from, until }) => from <= start && start < until).length >= limit;
+    if (isFull || grants.some(({ from }) => start < from && from <= end)) continue;
+
+    const waiter = calls.find(({ from, until }) => from <= start && end < until);
+    assert.ok(!waiter, `L14: call ${waiter?.number} waited over ${allowed} ms for a free slot`);
   }
 }
 

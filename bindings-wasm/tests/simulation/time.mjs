@@ -1,4 +1,5 @@
 // Virtual time in whole ms, and seeded randomness. Leases count no real time if this is installed before the package loads.
+import { AsyncResource } from "node:async_hooks";
 import { setImmediate as settle } from "node:timers/promises";
 
 /** The next timer is last. */
@@ -29,7 +30,7 @@ export function installFakeTime() {
     return array;
   };
   globalThis.setTimeout = (ring, ms) => {
-    const timer = { ring, due: time + Math.max(Math.ceil(ms ?? 0), 1) };
+    const timer = { ring, context: new AsyncResource("timer"), due: time + Math.max(Math.ceil(ms ?? 0), 1) };
     timers.splice(timers.findLastIndex(({ due }) => due > timer.due) + 1, 0, timer);
     return timer;
   };
@@ -67,10 +68,10 @@ async function runTimers(seed, action) {
   );
   await settle();
   while (timers.length > 0 && outcome !== "failed") {
-    const { ring, due } = timers.pop();
+    const { ring, context, due } = timers.pop();
     if (!ring) continue;
     if ((time = due) > limit) throw new Error("timers still run after an hour");
-    ring();
+    context.runInAsyncScope(ring);
     await settle();
   }
   if (!outcome) throw new Error("it waits, but no timer runs");

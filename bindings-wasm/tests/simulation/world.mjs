@@ -44,7 +44,8 @@ export class World {
       store.sharing.hasReaderList = true;
     }
     const records = recordsHolders && recording(store, { record: () => sleep(link.roundTrip) }, "", assert.fail);
-    const process = { link, isWorker: Manager !== LockManager, locks: new Manager({ ...store, ...records }) };
+    const client = { ...store, ...records };
+    const process = { link, store: client, isWorker: Manager !== LockManager, locks: new Manager(client) };
     this.processes.push(process);
     return process;
   }

@@ -1,0 +1,114 @@
+import { whenAborted } from "../abort.js";
+import { abortReason } from "../errors.js";
+import { deferred } from "../held-lease.js";
+import type { Failure, Outcome, Part, PartOptions } from "../owner.js";
+import type { Shared } from "../shared.js";
+import type { Micros } from "../vocabulary.js";
+import { CallerContext } from "./caller-context.js";
+
+/** What decides whether two waiters can use each other's grants. */
+export interface Settings {
+  /** Their manager, which lists the lease and ends it at `close`. */
+  readonly shared: Shared;
+  readonly ttl: Micros;
+  readonly grace: Micros | undefined;
+  readonly isReader: boolean;
+  /** If not, it uses only its own attempt, which ends with it. */
+  readonly sharesAttempts: boolean;
+}
+
+/** One caller in a pool: its settings, signal and error hook, and the promise that it awaits. */
+export abstract class Waiter<Grant = unknown> implements Part {
+  readonly settings: Settings;
+  readonly options: PartOptions;
+  readonly context = new CallerContext();
+  readonly #result = deferred<Grant | null>();
+  #isWaiting = true;
+  #nestingName: string | undefined;
+  #unlisten: (() => void) | undefined;
+
+  constructor(settings: Settings, options: PartOptions) {
+    this.settings = settings;
+    this.options = options;
+  }
+
+  get isWaiting(): boolean {
+    return this.#isWaiting;
+  }
+
+  /** Whether it cannot use a grant, although it may not have told its pool yet. */
+  get hasLeft(): boolean {
+    return Boolean(this.options.signal?.aborted);
+  }
+
+  canUseGrantOf(other: this): boolean {
+    const ours = this.settings;
+    const theirs = other.settings;
+    if (!ours.sharesAttempts || !theirs.sharesAttempts) return this === other;
+
+    const hasEqualTiming = ours.ttl === theirs.ttl && ours.grace === theirs.grace;
+    return hasEqualTiming && ours.isReader === theirs.isReader && ours.shared === theirs.shared;
+  }
+
+  resolve(grant: Grant | null): void {
+    this.endWait();
+    this.#result.resolve(grant);
+  }
+
+  reject(error: unknown): void {
+    this.endWait();
+    this.#result.reject(error);
+  }
+
+  cancel(reason: unknown): void {
+    if (!this.#isWaiting) return;
+    this.leave(reason);
+    this.reject(reason);
+  }
+
+  record(outcome: Outcome): void {
+    this.options.owner.observer?.record(outcome);
+  }
+
+  report(failure: Failure): void {
+    const { owner, onError } = this.options;
+    if (owner.observer && !onError) return owner.observer.report(failure);
+
+    const { defaults, errors } = this.settings.shared;
+    const hook = onError ?? defaults.onError;
+    if (failure.reached.has(hook)) return;
+    failure.reached.add(hook);
+
+    const callHook = () => errors.failed(failure.error, failure.context, hook, failure.isWaiting);
+    if (this.#isWaiting) this.context.run(callHook);
+    else callHook();
+  }
+
+  /** The error that keeps it waiting, if any. */
+  protected abstract get lastError(): unknown;
+
+  /** Leaves its pool without a grant. */
+  protected abstract leave(reason: unknown): void;
+
+  /** Begins the wait. If it may be waiting for a lease of its own caller, `nestingName` is that lock's name. */
+  protected begin(nestingName: string | undefined): Promise<Grant | null> {
+    const { owner, signal, ifAvailable } = this.options;
+    owner.add(this);
+
+    // The waiters of an attempt can be older than any caller.
+    if (nestingName !== undefined && !ifAvailable && !owner.observer) {
+      this.#nestingName = nestingName;
+      this.settings.shared.nesting.waitBegan(nestingName, this);
+    }
+
+    if (signal) this.#unlisten = whenAborted(signal, () => this.cancel(abortReason(signal, this.lastError)));
+    return this.#result.promise;
+  }
+
+  protected endWait(): void {
+    this.#isWaiting = false;
+    this.#unlisten?.();
+    if (this.#nestingName !== undefined) this.settings.shared.nesting.waitEnded(this.#nestingName, this);
+    this.options.owner.delete(this);
+  }
+}
