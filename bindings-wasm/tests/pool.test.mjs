@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { between, chance, installFakeTime, now, oneOf, sleep } from "./simulation/time.mjs";
 
 installFakeTime();
-const { LockManager } = await import("tenure");
+const { LockManager, memory } = await import("tenure");
 const { LOCK, World } = await import("./simulation/world.mjs");
 const { POLL, checkHealthy, checkSlotsAreUsed, checkWritersKeepTheirPlace } = await import("./simulation/oracles.mjs");
 const { disturb, inWorker, network, scenario, times, waited } = await import("./simulation/scenario.mjs");
@@ -269,11 +269,62 @@ scenario("the attempt of a reader does not pass a local writer", 6, async (world
   assert.deepEqual(numbers(world.served), [1, 2]);
 });
 
-scenario("L15: more readers than the store's list has room for cost only the excess", 1, async (world) => {
+scenario("the attempt of a reader does not go to a writer", 1, async (world) => {
+  const reader = world.call(world.process(PROMPT), { ...SHARED, hold: 1_000 });
+  await sleep(100);
+
+  const process = world.process(PROMPT);
+  const [, writer] = await Promise.all([world.call(process, { ...SHARED, timeout: 5 }), world.call(process), reader]);
+  assert.ok(waited(writer) > 900);
+});
+
+scenario("a reader whose attempt was replaced keeps its place before a writer", 1, async (world) => {
+  const process = world.process({ ...PROMPT, roundTrip: 400, wholePermits: true });
+  const calls = [{ ...SHARED, ttl: 2_000 }, { ttl: 2_000 }, SHARED].map((options) => world.call(process, options));
+  await calls[2];
+
+  process.link.roundTrip = 20;
+  await Promise.all(calls);
+  assert.deepEqual(numbers(world.served), [2, 0, 1]);
+});
+
+scenario("waiters send nothing while their own process has every permit", 1, async (world) => {
   const process = world.process({ ...PROMPT, wholePermits: true });
-  await world.arrivals(process, 1_500, 4, () => ({ ...SHARED, hold: between(500, 1_500), timeout: 500 }));
-  // The list's 128 entries serve about 120 readers in each of six seconds.
-  assert.ok(world.served.length >= 700, `${world.served.length} were served`);
+  await times(10, () => world.call(process, { limit: 3, hold: 2_000 }));
+  assert.equal(process.link.requests, 2 * 10);
+});
+
+scenario("a permit is released in whichever microtask its only waiter leaves", 1, async () => {
+  const locks = new LockManager(memory());
+  let isServed = false;
+
+  for (let delay = 0; !isServed; delay++) {
+    const controller = new AbortController();
+    const request = locks.request(LOCK, { limit: 1, signal: controller.signal }, () => true).catch(() => false);
+    for (let microtask = 0; microtask < delay; microtask++) await Promise.resolve();
+    controller.abort();
+
+    isServed = await request;
+    assert.deepEqual(await locks.query(), { held: [], pending: [] });
+  }
+});
+
+scenario("only the readers ahead of a local writer ask together", 4, async (world) => {
+  const process = world.process({ ...PROMPT, wholePermits: chance(0.5) });
+  await Promise.all([SHARED, SHARED, SHARED, {}, SHARED].map((options) => world.call(process, options)));
+  assert.deepEqual(numbers(world.served), [0, 1, 2, 3, 4]);
+  assert.equal(world.grants.filter(({ lock }) => lock === LOCK).length, 5);
+});
+
+scenario("L15: more readers than the store's list has room for cost only the excess", 1, async (world) => {
+  const process = world.process({ ...PROMPT, roundTrip: 2, wholePermits: true });
+  const fiveEachMs = (_, number) =>
+    sleep(number / 5).then(() => world.call(process, { ...SHARED, hold: between(25, 75), timeout: 50 }));
+  const calls = await times(1_500, fiveEachMs);
+
+  // Each of the 128 entries serves a reader in 76 ms, which is a third of those that arrive.
+  const served = calls.slice(750).filter(({ outcome }) => outcome === "served");
+  assert.ok(served.length >= 0.8 * 250, `${served.length} of the last 750 were served`);
 });
 
 scenario("L14: a try whose requests time out does not block a waiter", 1, async (world) => {
@@ -282,4 +333,35 @@ scenario("L14: a try whose requests time out does not block a waiter", 1, async 
   const tried = world.call(process, { ttl: 12_000, ifAvailable: true });
   assert.ok(waited(await world.call(process)) < 2_000 + POLL);
   await tried;
+});
+
+scenario("in a Worker, a waiter whose timer is late is passed, and then waits again", 1, async (world) => {
+  const process = world.process({ ...PROMPT, ...inWorker });
+  const holder = world.call(process, { hold: 5_000 });
+
+  const { setTimeout } = globalThis;
+  globalThis.setTimeout = (ring) => setTimeout(ring, 8_000);
+  const late = world.call(process, { ttl: 9_000 });
+  globalThis.setTimeout = setTimeout;
+
+  await Promise.all([holder, late, world.call(process)]);
+  assert.deepEqual(numbers(world.served), [0, 2, 1]);
+});
+
+scenario("in a Worker, an attempt that is replaced is cleaned up by its own HTTP request", 1, async (world) => {
+  const { store } = world.process({ ...PROMPT, roundTrip: 400 });
+  const storage = new AsyncLocalStorage();
+  const senders = new Set();
+  const ask = (call) => {
+    if (call.request.kind === "release") senders.add(storage.getStore());
+    return store.ask(call);
+  };
+  const process = { locks: new inWorker.Manager({ ...store, ask }) };
+
+  const short = storage.run("short", () => world.call(process, { ttl: 2_000, timeout: 10_000 }));
+  await sleep(335);
+  const long = storage.run("long", () => world.call(process));
+  await sleep(10);
+  assert.deepEqual([...senders], ["short"]);
+  await Promise.all([short, long]);
 });
