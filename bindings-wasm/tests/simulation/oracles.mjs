@@ -1,6 +1,7 @@
 // What must hold for the record of a `World`. The numbers are those of docs/invariants.md.
 import assert from "node:assert/strict";
 
+import { RESERVATION_TTL } from "./reservation-server.mjs";
 import { LOCK } from "./world.mjs";
 
 /** The longest pause between two polls, in ms. */
@@ -97,9 +98,10 @@ function checkBusy({ calls, grants }) {
 }
 
 /** L14: from `calm` on, the lock is not free for long while somebody waits. */
-export function checkProgress({ calls, grants }, calm) {
+export function checkProgress({ calls, grants, reservationRefusals }, calm) {
   let last = { until: calm };
   for (const next of [...grants, { from: Infinity }]) {
+    const refusals = reservationRefusals.filter(({ at }) => last.until <= at && at <= next.from);
     for (const { number, from, until, process, ifAvailable } of calls) {
       const { link } = process;
       const idle = Math.min(until, next.from) - Math.max(from, last.until);
@@ -108,7 +110,10 @@ export function checkProgress({ calls, grants }, calm) {
       // A reader is not woken when the turnstile is released.
       const isTold = last.isReleased && last.lock === LOCK && (link.wakeUps === "prompt" || isLocal);
       const delay = ifAvailable ? 0 : isTold ? longestPause(link) : POLL;
-      assert.ok(idle <= 4 * link.roundTrip + delay, `L14: call ${number} waited ${idle} ms for a free lock`);
+      // The waiter that has reserved the lock may be further away, or have missed its wake-up (L20).
+      const isBehindReservation = !ifAvailable && refusals.some((refusal) => refusal.link === link);
+      const allowed = 4 * link.roundTrip + delay + (isBehindReservation ? RESERVATION_TTL : 0);
+      assert.ok(idle <= allowed, `L14: call ${number} waited ${idle} ms for a free lock`);
     }
     if (next.until > last.until) last = next;
   }

@@ -1,9 +1,11 @@
 // Reservations beside the memory store, with the rules of adapters/dialects/src/redis/reservation.lua.
 import { now } from "./time.mjs";
 
-const TTL = 2_000;
+export const RESERVATION_TTL = 2_000;
 
 export class ReservationServer {
+  /** When a free lock was refused because it was reserved, and to which link. */
+  refusals = [];
   #server;
   #reservations = new Map();
   #watches = new Set();
@@ -26,13 +28,16 @@ export class ReservationServer {
     const since = now() - ageMs;
     const current = this.#reservations.get(call.lock);
     const isBehind = current?.expiresAt > now() && current.id !== id && current.since <= since;
-    if (isBehind && !(await this.#server.isTaken(call.lock))) return { kind: "busy" };
+    if (isBehind && !(await this.#server.isTaken(call.lock))) {
+      this.refusals.push({ at: now(), link: call.link });
+      return { kind: "busy" };
+    }
 
     const reply = await this.#server.ask(call);
     if (reply.kind === "granted") {
       if (current?.id === id) this.#reservations.delete(call.lock);
     } else if (reserves && !isBehind) {
-      this.#reservations.set(call.lock, { id, since, expiresAt: now() + TTL });
+      this.#reservations.set(call.lock, { id, since, expiresAt: now() + RESERVATION_TTL });
     }
     return reply;
   }

@@ -32,6 +32,10 @@ export class World {
     this.#server.reservations = new ReservationServer(this.#server);
   }
 
+  get reservationRefusals() {
+    return this.#server.reservations.refusals;
+  }
+
   /**
    * If `recordsHolders`, each grant takes another round trip. If `wholePermits`, a permit is one request and the readers
    * are limited, as on Redis. A Worker has its own `Manager`.
