@@ -1,0 +1,158 @@
+//! When the queue asks the store, and with whose settings.
+
+use std::{sync::Arc, task::Context};
+
+use tenure_core::Wait;
+use tokio::time::Instant;
+
+use super::LocalQueue;
+use crate::{
+    contention::Epoch,
+    error::AcquireError,
+    local_queue::{attempt::Attempt, caller::Caller},
+};
+
+impl LocalQueue {
+    /// Starts an attempt if one is due, and otherwise returns when it will be.
+    pub(super) fn ask(
+        &mut self,
+        cx: &Context<'_>,
+        now: Instant,
+        is_urgent: bool,
+    ) -> Option<Instant> {
+        let caller = Arc::clone(self.next_to_ask()?);
+        if self.must_replace_attempt(&caller) {
+            self.cancel_attempt();
+        }
+
+        let asked = if self.store_blocks() {
+            self.ask_blocking_store(&caller, cx, now, is_urgent)
+        } else {
+            self.ask_polled_store(&caller, cx, now, is_urgent)
+        };
+        match asked {
+            Ok(due) => due,
+            Err(error) => {
+                self.fail(&caller, error);
+                Some(now)
+            }
+        }
+    }
+
+    /// Runs one attempt, except behind a local holder and during the pause for other processes.
+    fn ask_polled_store(
+        &mut self,
+        caller: &Caller,
+        cx: &Context<'_>,
+        now: Instant,
+        is_urgent: bool,
+    ) -> Result<Option<Instant>, AcquireError> {
+        if let Some(attempt) = &self.attempt {
+            if is_urgent {
+                attempt.driver.hint();
+            }
+            return Ok(None);
+        }
+
+        if let Some(due) = self.next_attempt_at(caller)
+            && due > now
+            && !is_urgent
+        {
+            return Ok(Some(due));
+        }
+        self.postpone_check(now);
+        self.pause.until = None;
+
+        // Behind a local holder it asks only once, in case that lease was broken.
+        let wait = if self.holder.is_some() { Wait::Once } else { Wait::Forever };
+        self.attempt = Some(self.start_attempt(caller, wait)?);
+        self.poll_attempts(cx, now);
+        Ok(None)
+    }
+
+    /// Keeps one attempt blocked in the store, and probes whenever the waiters need an answer.
+    fn ask_blocking_store(
+        &mut self,
+        caller: &Caller,
+        cx: &Context<'_>,
+        now: Instant,
+        is_urgent: bool,
+    ) -> Result<Option<Instant>, AcquireError> {
+        let must_wait = self.holder.is_some() || self.probe.has_finished_one();
+        if self.attempt.is_none() && must_wait {
+            let mut attempt = self.start_attempt(caller, self.blocking_wait(caller))?;
+            attempt.is_contended = true;
+            self.attempt = self.poll_attempt(attempt, cx, now);
+        }
+
+        let Some(due) = self.next_probe_at(caller, now, is_urgent) else { return Ok(None) };
+        if due > now {
+            return Ok(Some(due));
+        }
+
+        self.probe.started(self.start_attempt(caller, Wait::Once)?, now);
+        self.poll_attempts(cx, now);
+        Ok(None)
+    }
+
+    /// Passes a lone waiter's timeout on to the store. A wait that the store ends keeps its
+    /// connection, and one that is cancelled does not.
+    fn blocking_wait(&self, caller: &Caller) -> Wait {
+        match caller.timeout {
+            Some(timeout) if self.waiters.len() == 1 => Wait::Until(timeout.end),
+            Some(_) | None => Wait::Forever,
+        }
+    }
+
+    fn next_probe_at(&self, caller: &Caller, now: Instant, is_urgent: bool) -> Option<Instant> {
+        if self.probe.running.is_some() {
+            return None;
+        }
+        if self.attempt.is_none() || is_urgent {
+            return Some(now);
+        }
+
+        // Only a reply ends an outage, and the blocked attempt gets none while the lock is held.
+        let is_down = matches!(self.outcomes.obstacle(Epoch::default()), Some(Err(_)));
+        let (_, longest_poll_pause) = caller.lock.config.poll_pause();
+        is_down.then(|| self.probe.next_at(longest_poll_pause, now))
+    }
+
+    /// Returns the waiter whose settings the next attempt has. That is the first, or while requests time
+    /// out, the first that allows them more time.
+    fn next_to_ask(&self) -> Option<&Arc<Caller>> {
+        if let Some(too_short) = self.slow_link.too_short()
+            && let Some(caller) = self.waiters.first_with_more_than(too_short)
+        {
+            return Some(caller);
+        }
+        self.waiters.first()
+    }
+
+    /// Returns whether the running attempt must give way to one with the settings of `next`.
+    fn must_replace_attempt(&self, next: &Caller) -> bool {
+        let Some(attempt) = &self.attempt else { return false };
+        if next.lock.has_settings_of(attempt.lock()) {
+            return false;
+        }
+
+        if self.slow_link.suits(attempt.lock()) {
+            // The store answers again, so the waiter that was overtaken gets its place back.
+            attempt.overtakes && attempt.is_contended
+        } else {
+            self.slow_link.suits(&next.lock)
+        }
+    }
+
+    /// Returns when the local holder is to be checked, or else when the pause for others ends.
+    fn next_attempt_at(&self, caller: &Caller) -> Option<Instant> {
+        let Some(holder) = self.holder else { return self.pause.until };
+        let (_, longest_poll_pause) = caller.lock.config.poll_pause();
+        Some(holder.checked_at + longest_poll_pause)
+    }
+
+    fn start_attempt(&self, caller: &Caller, wait: Wait) -> Result<Attempt, AcquireError> {
+        let overtakes = !self.waiters.is_first(caller);
+        Attempt::start(&caller.lock, wait, overtakes, self.outcomes.clone())
+    }
+}
