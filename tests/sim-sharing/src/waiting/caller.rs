@@ -75,10 +75,18 @@ async fn call(world: &Arc<World>, client: &Client, id: usize) {
         let call = &mut history.calls[id];
         (call.outcome, call.ended) = (outcome, call.ended.min(report.now));
     };
+
+    let obstacle = matches!(caller.wait, Wait::Cancel(_)).then(|| lock.track_obstacle());
     let guard = match acquire(lock.clone(), other, caller, world.scenario.limit).await {
         Ok(guard) => guard,
-        Err(outcome) => return record(outcome),
+        Err(outcome) => {
+            let was_explained = obstacle.is_some_and(|obstacle| obstacle().is_some());
+            world.state().history.calls[id].was_explained = was_explained;
+            return record(outcome);
+        }
     };
+    drop(obstacle);
+
     let token = guard.holdings()[0].token().filter(|_| caller.mode.is_exclusive());
     let granted = |until| record(Outcome::Granted { token, until });
     granted(world.time.now());

@@ -34,6 +34,8 @@ pub(super) struct CallRecord {
     pub(super) outcome: Outcome,
     pub(super) was_told_busy: bool,
     pub(super) was_told_failure: bool,
+    /// Whether it was cancelled, and could then say what had been in its way.
+    pub(super) was_explained: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,6 +94,7 @@ impl History {
             outcome: Outcome::Waiting,
             was_told_busy: false,
             was_told_failure: false,
+            was_explained: false,
         });
         id
     }

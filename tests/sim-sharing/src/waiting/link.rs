@@ -7,7 +7,9 @@ use tenure::{
     Failover, Fairness, Fencing, Grant, Guarantees, HolderInfo, Inspection, LockName, LockStatus,
     Sharing, Store, StoreError, Tenancy, Token,
 };
-use tenure_core::{Nonce, PermitRequest, Reply, RequestKind, Seniority, Waiting};
+use tenure_core::{
+    NodeReply, NodeRequest, Nonce, PermitRequest, Reply, RequestKind, Seniority, Waiting,
+};
 use tenure_store::{
     Admin, AdminFuture, Answer, Asking, BreakOutcome, Call, Executing, Inspecting, NodeCall, Nodes,
     Page, PermitFuture, Permits, Profile, Renewal, Renewals, Renewing,
@@ -280,6 +282,12 @@ impl Nodes for Link {
         if self.world.scenario.fault == Fault::NodeDown(node) {
             return Box::pin(async { Err(StoreError::not_sent("refused")) });
         }
+        if self.world.scenario.fault == Fault::NodeTaken(node)
+            && matches!(request, NodeRequest::Lock { .. })
+        {
+            return Box::pin(async { Ok(NodeReply::Busy { retry_after: None, counter: None }) });
+        }
+
         self.round_trip(Some(call.time_left), move |State { servers, report, .. }| {
             let reply = servers.quorum.execute(node, &name, request, report.now);
             report.note(format_args!(

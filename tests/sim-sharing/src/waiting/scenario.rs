@@ -86,6 +86,8 @@ pub(super) enum Fault {
     },
     /// One server of the quorum is down for the whole run.
     NodeDown(u8),
+    /// One server of the quorum keeps the lock of a client that never got a majority.
+    NodeTaken(u8),
     /// Wake-ups are late or lost.
     WakeUps,
     /// The queue loses its first waiters' entries, or moves them to the end.

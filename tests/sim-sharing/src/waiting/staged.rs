@@ -7,7 +7,7 @@ use super::{
     history::{History, StoreState},
     run::run,
     scenario::{
-        Caller, Fault, Mode, Scenario, Settings,
+        Caller, Fault, Mode, POLL, Scenario, Settings,
         StoreKind::{self, Blocking, Notifying, Polled, Quorum},
         Wait, Workload,
     },
@@ -34,6 +34,11 @@ pub(super) const CASES: &[fn(&mut Report)] = &[
     blocking_lock_passes_on_in_one_round_trip,
     blocked_waiters_learn_of_the_end_of_an_outage,
     blocked_waiter_is_told_of_the_holder,
+    refusal_of_one_node_does_not_replace_the_pause,
+    broken_lease_is_found_within_a_poll_pause,
+    closing_ends_a_wait_during_the_pause,
+    lazy_writer_behind_a_reader_takes_the_turnstile,
+    earlier_refusal_explains_a_cancelled_wait,
 ];
 
 /// A round trip that is too short to vary.
@@ -195,6 +200,59 @@ fn blocked_waiter_is_told_of_the_holder(report: &mut Report) {
 
     let call = &history.calls[1];
     report.require(call.was_told_busy, "L16", format_args!("no callback for {call:?}"));
+}
+
+fn refusal_of_one_node_does_not_replace_the_pause(report: &mut Report) {
+    let callers = [local(0, 100); 20];
+    let history = stage(Quorum, NEAR, Fault::NodeTaken(2), &callers, report);
+
+    let has_paused = gaps(&history).iter().any(|gap| *gap >= POLL / 4);
+    report.require(has_paused, "L13", format_args!("the process never paused"));
+}
+
+fn broken_lease_is_found_within_a_poll_pause(report: &mut Report) {
+    let callers = [local(0, 5_000), local(10, 1)];
+    let history = stage(Polled, NEAR, Fault::Break(100 * MILLIS), &callers, report);
+
+    let call = &history.calls[1];
+    report.require(
+        call.ended <= call.caller.at + POLL + NEAR,
+        "L14",
+        format_args!("the lock was free for {call:?}"),
+    );
+}
+
+fn closing_ends_a_wait_during_the_pause(report: &mut Report) {
+    let callers = [local(0, 1), local(1, 2_000), local(2, 1)];
+    let closed_at = 2_100 * MILLIS;
+    let history = stage(Polled, NEAR, Fault::Close(closed_at), &callers, report);
+
+    let call = &history.calls[2];
+    report.require(
+        call.ended == closed_at,
+        "C5",
+        format_args!("{call:?} did not end with its store"),
+    );
+}
+
+fn lazy_writer_behind_a_reader_takes_the_turnstile(report: &mut Report) {
+    let callers = [
+        Caller { mode: Mode::Reader, ..rival(0, 500) },
+        Caller { mode: Mode::LazyWriter, ..local(10, 1) },
+    ];
+    let history = stage(Notifying, NEAR, Fault::None, &callers, report);
+
+    let was_taken = history.states.iter().any(StoreState::has_turnstile);
+    report.require(was_taken, "L10", format_args!("a waiting writer took no turnstile"));
+}
+
+fn earlier_refusal_explains_a_cancelled_wait(report: &mut Report) {
+    let callers =
+        [rival(0, 500), local(10, 1), Caller { wait: Wait::Cancel(100 * MILLIS), ..local(100, 1) }];
+    let history = stage(Blocking, NEAR, Fault::None, &callers, report);
+
+    let call = &history.calls[2];
+    report.require(call.was_explained, "L16", format_args!("no obstacle for {call:?}"));
 }
 
 /// Returns a caller of the process under test.

@@ -48,7 +48,7 @@ fn cost_of_fault(scenario: &Scenario, history: &History) -> (Micros, Micros) {
     let timeout = if scenario.store == StoreKind::Blocking { SILENCE_LIMIT } else { ttl / 6 };
     let retried = CALM + timeout + ttl / 12;
     match &scenario.fault {
-        Fault::None | Fault::NodeDown(_) => (0, 0),
+        Fault::None | Fault::NodeDown(_) | Fault::NodeTaken(_) => (0, 0),
         Fault::Stall(during) => (during.end, 0),
         Fault::LateReplies => (retried, 0),
         Fault::Lossy | Fault::Outage { .. } => (retried, ttl),
