@@ -7,7 +7,7 @@ use tenure_core::PermitLease;
 use tenure_store::HolderInfo;
 use tokio::time::timeout;
 
-use crate::{driver::LeaseView, process::thread, store_call};
+use crate::{contention::Demand, driver::LeaseView, process::thread, store_call};
 
 /// Records the holder of `lease`, if its lock asks for that. A failure is only logged.
 pub(crate) async fn identify(lease: &LeaseView) {
@@ -39,7 +39,7 @@ async fn record(lease: &LeaseView, detached: bool) {
         let recorded = timeout(limit, try_join_all(records)).await.map(|result| result.map(drop));
         recorded.unwrap_or_else(|_| Err(store_call::timed_out()))
     };
-    if !detached && lease.is_rushed() {
+    if !detached && lease.demand() == Demand::Overload {
         return drop(thread::run_to_end(record));
     }
     let recorded =

@@ -2,6 +2,7 @@
 //!
 //! It decides only who asks, so a mistake here can cost time, but never exclusion.
 
+mod demand;
 pub(crate) mod holders;
 mod mode;
 mod outcomes;
@@ -9,6 +10,7 @@ mod registry;
 mod window;
 
 pub(crate) use self::{
+    demand::Demand,
     mode::Mode,
     outcomes::{Epoch, Obstacle, Outcomes, correct, timeout_error},
     registry::{Key, Registered, Registry},

@@ -9,7 +9,7 @@ use tokio::runtime::Handle;
 
 use super::{schedulers, task::LeaseTask, view::LeaseView};
 use crate::{
-    contention::{Mode, Outcomes},
+    contention::{Demand, Mode, Outcomes},
     context::LockContext,
     engine::{Engine, Milestone, Report},
     error::AcquireError,
@@ -104,11 +104,11 @@ impl Driver {
         &mut self,
         lock: &Arc<LockContext>,
         seen: Option<Token>,
-        is_rushed: bool,
+        demand: Demand,
     ) {
         self.view.1 = Arc::clone(lock);
         self.view.with_engine(|engine| {
-            engine.is_rushed = is_rushed;
+            engine.demand = demand;
             engine.hand_over(lock, seen);
         });
     }

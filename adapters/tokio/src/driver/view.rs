@@ -10,6 +10,7 @@ use tokio::{sync::watch, time::sleep};
 
 use super::task::LeaseTask;
 use crate::{
+    contention::Demand,
     context::LockContext,
     engine::{Engine, Usage},
     error::AcquireError,
@@ -86,9 +87,8 @@ impl LeaseView {
         self.with_engine(|engine| engine.publisher().keep_until_end(value));
     }
 
-    /// See [`Engine::is_rushed`].
-    pub(crate) fn is_rushed(&self) -> bool {
-        self.with_engine(|engine| engine.is_rushed).unwrap_or_default()
+    pub(crate) fn demand(&self) -> Demand {
+        self.with_engine(|engine| engine.demand).unwrap_or_default()
     }
 
     pub(crate) fn is_inherited(&self) -> bool {

@@ -24,7 +24,7 @@ use self::{
     history::History, in_flight::InFlight, publisher::StatusPublisher, queueing::Announced,
 };
 use crate::{
-    contention::{Epoch, Mode},
+    contention::{Demand, Epoch, Mode},
     context::LockContext,
     machine::{self, Machine},
     status::Stopping,
@@ -51,9 +51,7 @@ pub(crate) struct Engine {
     detaching: bool,
     /// Whether the lease is held for a job with a period, and so cannot be detached.
     pub(crate) has_period: bool,
-    /// Whether the caller must get its guard without another round trip. Under overload the first
-    /// waiter is always about to give up, and would waste every grant (L15).
-    pub(crate) is_rushed: bool,
+    pub(crate) demand: Demand,
     usage: Usage,
     announced: Announced,
     /// How the first step joins the local queue.
@@ -166,7 +164,7 @@ impl Engine {
             alarm: Instant::NEVER,
             detaching: false,
             has_period: false,
-            is_rushed: false,
+            demand: Demand::Alone,
             usage: Usage::Acquiring,
             announced: Announced::Never,
             joins_as: None,

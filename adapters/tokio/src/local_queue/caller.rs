@@ -13,7 +13,7 @@ use tenure_support::locked;
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::{
-    contention::{Epoch, Key, Mode, Obstacle},
+    contention::{Demand, Epoch, Key, Mode, Obstacle},
     context::LockContext,
     driver::Driver,
     engine::metrics,
@@ -152,10 +152,10 @@ impl Caller {
         &self,
         mut driver: Driver,
         token: Token,
-        is_rushed: bool,
+        demand: Demand,
     ) -> Result<(), Driver> {
         let Some(reply) = self.pending_reply() else { return Err(driver) };
-        driver.hand_over(&self.lock, self.seen, is_rushed);
+        driver.hand_over(&self.lock, self.seen, demand);
         decide(reply, Ok((driver, token)));
         Ok(())
     }

@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 
 use super::lease;
 use crate::{
-    contention::{Epoch, Mode, Outcomes, correct, timeout_error},
+    contention::{Demand, Epoch, Mode, Outcomes, correct, timeout_error},
     context::LockContext,
     error::AcquireError,
     guard::Guard,
@@ -66,11 +66,13 @@ pub(super) async fn acquire(
         never = keep_readers_out => match never {},
     };
 
-    let is_rushed = || granted.as_ref().is_ok_and(|(driver, _)| driver.view().is_rushed());
+    // The release is awaited, so that the readers who are woken by the writer's release find the
+    // turnstile free. That is not worth a round trip for each of several waiters.
+    let others_wait =
+        || granted.as_ref().is_ok_and(|(driver, _)| driver.view().demand() != Demand::Alone);
     if let Some(held) = held
-        && !is_rushed()
+        && !others_wait()
     {
-        // Awaited, so that the readers who are woken by the writer's release find it free.
         let _ = timeout(turnstile.config.attempt_timeout(), held.clean_up()).await;
     }
 

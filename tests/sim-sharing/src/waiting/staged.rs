@@ -39,6 +39,7 @@ pub(super) const CASES: &[fn(&mut Report)] = &[
     closing_ends_a_wait_during_the_pause,
     lazy_writer_behind_a_reader_takes_the_turnstile,
     earlier_refusal_explains_a_cancelled_wait,
+    lock_passes_between_writers_in_two_round_trips,
 ];
 
 /// A round trip that is too short to vary.
@@ -253,6 +254,19 @@ fn earlier_refusal_explains_a_cancelled_wait(report: &mut Report) {
 
     let call = &history.calls[2];
     report.require(call.was_explained, "L16", format_args!("no obstacle for {call:?}"));
+}
+
+/// Only the last writer awaits the release of its turnstile.
+fn lock_passes_between_writers_in_two_round_trips(report: &mut Report) {
+    let callers = [Caller { mode: Mode::Writer, ..local(0, 50) }; 4];
+    let history = stage(Notifying, NEAR, Fault::None, &callers, report);
+
+    let gaps = gaps(&history);
+    report.require(
+        gaps == [2 * NEAR, 2 * NEAR, 3 * NEAR],
+        "L17",
+        format_args!("the lock was free for {gaps:?}"),
+    );
 }
 
 /// Returns a caller of the process under test.

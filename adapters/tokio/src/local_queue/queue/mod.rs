@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     contention::{
-        Epoch, Obstacle, Outcomes,
+        Demand, Epoch, Obstacle, Outcomes,
         holders::{self, Release, Releases},
         timeout_error,
     },
@@ -273,10 +273,20 @@ impl LocalQueue {
             let Some(caller) = receiver.cloned() else { return };
 
             self.leave(caller.since);
-            match caller.grant(driver, token, self.is_overloaded) {
+            match caller.grant(driver, token, self.demand()) {
                 Ok(()) => return,
                 Err(unused) => driver = unused,
             }
+        }
+    }
+
+    fn demand(&self) -> Demand {
+        if self.is_overloaded {
+            Demand::Overload
+        } else if self.waiters.is_empty() {
+            Demand::Alone
+        } else {
+            Demand::OthersWait
         }
     }
 
