@@ -52,14 +52,21 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
 }
 
 /// Returns when the lock must have been held for `call` to be busy. A waiter for a permit relies on the
-/// latest reply to those before it, which a fault can make as old as an attempt timeout.
+/// latest reply to those before it, until they have been woken and have asked again.
 fn evidence_span(scenario: &Scenario, call: &CallRecord) -> Range<Micros> {
-    let mut span = call.wait();
-    let delays_replies = matches!(scenario.fault, Fault::LateReplies | Fault::Lossy);
-    if call.caller.mode == Mode::Permit && delays_replies {
-        span.start = span.start.saturating_sub(scenario.longest_ttl() / 6);
+    if call.caller.mode != Mode::Permit {
+        return call.wait();
     }
-    span
+
+    let delay = if matches!(scenario.fault, Fault::LateReplies | Fault::Lossy) {
+        scenario.longest_ttl() / 6
+    } else if scenario.fault == Fault::WakeUps {
+        POLL
+    } else {
+        0
+    };
+    let oldest_reply = delay + 2 * scenario.round_trip;
+    call.caller.at.saturating_sub(oldest_reply)..call.ended
 }
 
 fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mut Report) {
