@@ -40,6 +40,7 @@ pub(super) const CASES: &[fn(&mut Report)] = &[
     lazy_writer_behind_a_reader_takes_the_turnstile,
     earlier_refusal_explains_a_cancelled_wait,
     lock_passes_between_writers_in_two_round_trips,
+    multi_lock_keeps_its_place_long_after_a_wasted_grant,
 ];
 
 /// A round trip that is too short to vary.
@@ -267,6 +268,19 @@ fn lock_passes_between_writers_in_two_round_trips(report: &mut Report) {
         "L17",
         format_args!("the lock was free for {gaps:?}"),
     );
+}
+
+/// The first caller leaves while its holder is recorded. The multi-lock's turn comes after 7 s.
+fn multi_lock_keeps_its_place_long_after_a_wasted_grant(report: &mut Report) {
+    let mut callers =
+        vec![Caller { has_label: true, wait: Wait::Cancel(150 * MILLIS), ..local(0, 1) }];
+    callers.extend((1..=30).map(|at| local(at, 1)));
+    callers.push(Caller { mode: Mode::Pair, wait: Wait::Timeout(10 * SECONDS), ..local(40, 1) });
+    callers.push(local(50, 1));
+    let history = stage(Notifying, FAR, Fault::None, &callers, report);
+
+    let is_in_order = history.calls.is_sorted_by_key(|call| call.ended);
+    report.require(is_in_order, "L17", format_args!("a multi-lock was passed over"));
 }
 
 /// Returns a caller of the process under test.

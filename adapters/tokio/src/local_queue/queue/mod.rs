@@ -29,6 +29,10 @@ use crate::{
     store_call,
 };
 
+/// How many grants are rushed after a caller has given up between its grant and its guard (L15). The
+/// rush must end, because it passes over multi-locks. A lasting overload wastes one more each time.
+const RUSHED_GRANTS: u8 = 20;
+
 pub(super) struct LocalQueue {
     /// Any lock of this store and name.
     lock: Arc<LockContext>,
@@ -41,9 +45,8 @@ pub(super) struct LocalQueue {
     holder: Option<Holder>,
     pause: Pause,
     slow_link: SlowLink,
-    /// Whether a caller has given up between its grant and its guard. All further grants of this queue
-    /// are then rushed: no avoidable round trip stands before their guards (L15).
-    is_overloaded: bool,
+    /// What is left of [`RUSHED_GRANTS`].
+    rushed_grants: u8,
 }
 
 /// When the queue learned of a local holder, or last checked it with the store.
@@ -63,7 +66,7 @@ impl LocalQueue {
             holder: None,
             pause: Pause::default(),
             slow_link: SlowLink::default(),
-            is_overloaded: false,
+            rushed_grants: 0,
             lock,
         }
     }
@@ -154,7 +157,7 @@ impl LocalQueue {
         match release {
             Release::Begun { was_used } => {
                 if !was_used {
-                    self.is_overloaded = true;
+                    self.rushed_grants = RUSHED_GRANTS;
                 }
                 self.postpone_check(now);
             }
@@ -238,7 +241,7 @@ impl LocalQueue {
         // If a probe has found the lock free, the attempt beside it is stuck or backing off.
         self.cancel_attempt();
 
-        // A store that blocks serves other processes in turn, so they need no pause.
+        // In a store that blocks, other processes already wait for the release, and need no pause.
         if !self.store_blocks() {
             self.pause.granted(attempt.lock().config);
         }
@@ -247,9 +250,11 @@ impl LocalQueue {
         self.holder = is_still_held.then_some(Holder { checked_at: now });
 
         self.hand_over(attempt.driver, token);
+        self.rushed_grants = self.rushed_grants.saturating_sub(1);
     }
 
-    /// Fails the waiter that would have got the grant, unless the attempt has only run out of time.
+    /// Fails the waiter that would have got the grant. A try, or an attempt that has run out of time, fails
+    /// nobody: the next attempt meets the same error if that lasts.
     fn denied(&mut self, attempt: Attempt, error: AcquireError) {
         if !attempt.lock().can_wait(attempt.wait) {
             return;
@@ -265,7 +270,7 @@ impl LocalQueue {
     fn hand_over(&mut self, mut driver: Driver, token: Token) {
         loop {
             let lock = driver.view().context();
-            let receiver = if self.is_overloaded {
+            let receiver = if self.is_rushing() {
                 self.waiters.receiver_with_time(lock)
             } else {
                 self.waiters.receiver(lock)
@@ -280,8 +285,12 @@ impl LocalQueue {
         }
     }
 
+    const fn is_rushing(&self) -> bool {
+        self.rushed_grants > 0
+    }
+
     fn demand(&self) -> Demand {
-        if self.is_overloaded {
+        if self.is_rushing() {
             Demand::Overload
         } else if self.waiters.is_empty() {
             Demand::Alone
