@@ -20,7 +20,7 @@ use crate::{context::LockContext, process::fork::PerProcess};
 /// The table of holders does not shrink below this.
 const MIN_CAPACITY: usize = 1_024;
 
-type Holders = HashMap<u64, Token>;
+type Holders = HashMap<u64, Token, foldhash::quality::RandomState>;
 
 static HOLDERS: PerProcess<Mutex<Holders>> = PerProcess::new();
 static LISTENERS: Registry<Mutex<Listener>> = Registry::new();
