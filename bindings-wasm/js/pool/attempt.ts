@@ -40,7 +40,7 @@ export class Attempt<W extends Waiter> implements Owner, Observer, Part {
     return [...this.#parts].some((part) => part instanceof Waiter);
   }
 
-  /** Makes its leases and its clean-up those of the call of `waiter`, for good. */
+  /** Makes its leases and its clean-up those of the call of `waiter`, permanently. */
   giveTo(waiter: W): void {
     this.waiter = waiter;
     this.#owner = waiter.options.owner;
