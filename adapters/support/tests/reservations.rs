@@ -1,4 +1,5 @@
 //! Which of one store's waiters reserves, is woken, and cancels.
+#![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::{
     mem,

@@ -45,7 +45,7 @@ pub fn write<'a>(
 }
 
 /// Returns the argument for one request's seniority. To make a batch respect reservations, add one for
-/// each request after those of [`write`].
+/// each request after those of [`write()`].
 #[must_use]
 pub fn seniority_arg(seniority: Option<Seniority>) -> Word<'static> {
     seniority.map_or_else(|| "".into(), reservation::encode)
