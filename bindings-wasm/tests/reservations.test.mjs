@@ -1,4 +1,4 @@
-// A long waiter reserves the next grant, on Redis and PostgreSQL.
+// A long waiter reserves the next grant (L20), on Redis and PostgreSQL.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 

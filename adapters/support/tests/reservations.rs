@@ -1,4 +1,4 @@
-//! Which of one store's waiters reserves, is woken, and cancels.
+//! Which of one store's waiters reserves, is woken, and cancels (L20).
 #![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::{

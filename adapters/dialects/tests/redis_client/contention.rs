@@ -1,5 +1,5 @@
 //! A seeded simulation: one lock beside two clients that take turns, with random delays and resets.
-//! They are nearer to the server, and win every race after a release.
+//! They are nearer to the server, and win every race after a release, unless it reserves (L20).
 
 use core::mem;
 

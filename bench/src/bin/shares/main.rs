@@ -52,6 +52,8 @@ fn main() -> Result<()> {
 }
 
 fn compare(title: &str, url: &str, port: u16) -> Result<()> {
+    tokio::runtime::Runtime::new()?.block_on(tenure::init(url))?;
+
     let relay = delay::relay((Ipv4Addr::LOCALHOST, port).into(), DISTANCE)?;
     let far = url.replace(&format!(":{port}"), &format!(":{}", relay.port()));
     let addresses = Addresses { near: url.to_owned(), far };
