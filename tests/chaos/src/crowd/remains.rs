@@ -109,7 +109,9 @@ impl Remains {
         let kept = ["__tenure:1:token", str::from_utf8(counter.as_bytes())?, "__tenure:1:quorum"];
         self.only(&kept, "the key", keys.lines());
         let connections = cli(server, &["CLIENT", "LIST"])?;
-        self.at_most(self.allowed.clients, "connections", connections.lines().count() - 1);
+        // Wake-ups have a second connection, which is counted by its subscription.
+        let for_requests = connections.lines().filter(|line| line.contains(" sub=0 ")).count();
+        self.at_most(self.allowed.clients, "connections", for_requests - 1);
         let channels = connections.split(' ').filter_map(|field| field.strip_prefix("sub="));
         let channels = channels.map(str::parse::<usize>).sum::<Result<_, _>>()?;
         self.at_most(self.allowed.clients, "subscriptions", channels);
