@@ -16,7 +16,7 @@ export class Attempt<W extends Waiter> implements Owner, Observer, Part {
   waiter: W;
   lastOutcome: Outcome | undefined;
   isCancelled = false;
-  /** Ends the work. Whoever does that work sets it. */
+  /** Ends the work. The code that does that work sets it. */
   onCancel: ((reason: unknown) => void) | undefined;
   readonly #pool: AttemptObserver<W>;
   readonly #parts = new Set<Part>();
