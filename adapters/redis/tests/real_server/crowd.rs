@@ -17,7 +17,7 @@ use tokio::{
 };
 
 use crate::{
-    asking::{connect, run},
+    asking::{ask, connect, name, run, watch},
     cluster::until,
     renewals::scripts,
     support::Server,
@@ -150,6 +150,9 @@ async fn waiters_that_were_skipped_while_disconnected_enqueue_again() {
     run(&server, "ACL SETUSER app on >pw ~* &* +@all").await;
     let first = lock(&server).await.acquire().await.unwrap();
     let store = connect(format!("redis://app:pw@127.0.0.1:{}?queue=fair", server.port())).await;
+    // A release skips only the entries that were made or polled while their client was subscribed.
+    ask(&store, &name("room"), watch(1)).await.unwrap();
+
     // Most entries are dormant, and none is renewed within the limit.
     let lock = Lock::builder(store, "room").ttl(LIMIT * 30).build().unwrap();
     let room = Arc::<Room>::default();
