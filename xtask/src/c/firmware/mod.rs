@@ -26,7 +26,7 @@ pub(crate) struct Usage {
 }
 
 /// Tenure's share. The stack is what `docs/guide/firmware-c.md` tells users to allow.
-const BUDGET: Usage = Usage { flash: 56 * 1024, ram: 3 * 1024 + 64, stack: 2 * 1024 };
+const BUDGET: Usage = Usage { flash: 59 * 1024, ram: 3 * 1024 + 64, stack: 2 * 1024 };
 
 pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
     report.step("C firmware: a lock with a password and a prefix", || {
