@@ -1,9 +1,15 @@
 //! A Redis server and what a client without Tenure gets from it.
 
-use std::ops::{Deref, DerefMut};
+use std::{
+    ops::{Deref, DerefMut},
+    time::Duration,
+};
 
-use redis::{FromRedisValue, ToRedisArgs};
+use redis::{AsyncConnectionConfig, FromRedisValue, ToRedisArgs};
 use tenure_redis::RedisStore;
+
+/// Replaces the library's default of 0.5 s for a reply, which a busy machine exceeds.
+const RAW_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) struct Server(pub(crate) tenure_servers::Server);
 
@@ -32,7 +38,12 @@ impl Server {
     /// What a client without Tenure gets for this command.
     pub(crate) async fn raw<T: FromRedisValue>(&self, words: &[impl ToRedisArgs]) -> T {
         let client = redis::Client::open(self.url()).unwrap();
-        let mut connection = client.get_multiplexed_async_connection().await.unwrap();
+        let config = AsyncConnectionConfig::new()
+            .set_connection_timeout(Some(RAW_TIMEOUT))
+            .set_response_timeout(Some(RAW_TIMEOUT));
+        let mut connection =
+            client.get_multiplexed_async_connection_with_config(&config).await.unwrap();
+
         let mut command = redis::Cmd::new();
         words.iter().for_each(|word| {
             command.arg(word);
