@@ -7,6 +7,15 @@ import { Lease, LockManager, fromFunction } from "tenure";
 
 const CYCLES = 100_000;
 
+/** The first collection only schedules some clean-up, such as the release of an instance's memory. */
+async function collectGarbage() {
+  for (let collection = 0; collection < 2; collection++) {
+    // What a finished timer or an aborted signal still holds goes with the next turn.
+    await new Promise((resolve) => setTimeout(resolve, 10));
+    globalThis.gc();
+  }
+}
+
 test("what a Worker's runtime has cancelled leaves no memory behind", async (t) => {
   // Its timers never come, nor does any answer.
   const { setTimeout } = globalThis;
@@ -33,9 +42,7 @@ test(`${CYCLES} leases leave no memory behind`, { timeout: 300_000 }, async () =
   const locks = new LockManager(store);
   const use = async (cycles) => {
     for (let cycle = 0; cycle < cycles; cycle++) await locks.request(`lock ${cycle}`, () => {});
-    // What a finished timer or an aborted signal still holds goes with the next turn.
-    await new Promise((resolve) => setTimeout(resolve, 10));
-    globalThis.gc();
+    await collectGarbage();
     const { heapUsed, arrayBuffers, external } = memoryUsage();
     return heapUsed + arrayBuffers + external;
   };
@@ -49,8 +56,7 @@ test("machines that are dropped need no free()", async () => {
   const kept = new Lease();
   const use = async (machines) => {
     for (let made = 0; made < machines; made++) new Lease().poll();
-    // The first collection only schedules the release of an instance's memory.
-    for (const _ of [1, 2]) await new Promise((resolve) => setTimeout(resolve, 10)).then(globalThis.gc);
+    await collectGarbage();
     return memoryUsage().external;
   };
   const before = await use(10_000);
