@@ -23,7 +23,7 @@ use crate::{
 const STEPS_PER_POLL: usize = 64;
 
 /// The state that outlasts a call.
-pub(crate) struct Client<H, S> {
+pub(crate) struct Driver<H, S> {
     pub(crate) host: H,
     pub(crate) store: S,
     /// Whether an acquire has not reached [`Event::Closed`], so that it may have left a lease behind.
@@ -33,7 +33,7 @@ pub(crate) struct Client<H, S> {
     grant: Option<Arc<Grant>>,
 }
 
-impl<H: Host, S: Store> Client<H, S> {
+impl<H: Host, S: Store> Driver<H, S> {
     pub(crate) const fn new(host: H, store: S) -> Self {
         Self { host, store, is_active: false, name: String::new(), grant: None }
     }
@@ -52,7 +52,7 @@ impl<H: Host, S: Store> Client<H, S> {
 }
 
 pub(crate) struct Call<'a, H: Host, S: Store> {
-    client: &'a mut Client<H, S>,
+    driver: &'a mut Driver<H, S>,
     config: LeaseConfig,
     alarm: Alarm<H>,
     /// The last failure of a request, until the lease is granted or has recovered.
@@ -62,8 +62,8 @@ pub(crate) struct Call<'a, H: Host, S: Store> {
 }
 
 impl<'a, H: Host, S: Store> Call<'a, H, S> {
-    pub(crate) const fn new(client: &'a mut Client<H, S>, config: LeaseConfig) -> Self {
-        Self { client, config, alarm: Alarm::new(), cause: None, error: None }
+    pub(crate) const fn new(driver: &'a mut Driver<H, S>, config: LeaseConfig) -> Self {
+        Self { driver, config, alarm: Alarm::new(), cause: None, error: None }
     }
 
     pub(crate) async fn run<F: Future>(
@@ -72,12 +72,12 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
         wait: Wait,
         work: impl FnOnce(Guard<H>) -> F,
     ) -> Result<F::Output, Error> {
-        if self.client.is_active {
+        if self.driver.is_active {
             self.release_previous(name, wait).await?;
         }
-        self.client.store.acquire(&self.client.host, self.config, name, wait)?;
-        self.client.is_active = true;
-        name.clone_into(&mut self.client.name);
+        self.driver.store.acquire(&self.driver.host, self.config, name, wait)?;
+        self.driver.is_active = true;
+        name.clone_into(&mut self.driver.name);
         let result = self.work(work).await;
         self.release();
         let limit = self.attempt_deadline();
@@ -85,7 +85,7 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
         self.close(limit, |call| matches!(call.error, Some(Error::Lost { .. }))).await;
         match self.error.take() {
             Some(error) => Err(error),
-            None if self.client.store.found_gone() => {
+            None if self.driver.store.found_gone() => {
                 Err(Error::Lost { reason: LossReason::Gone, cause: None })
             }
             None => result,
@@ -95,7 +95,7 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
     /// Releases what a dropped call, a loss or an unconfirmed release has left.
     async fn release_previous(&mut self, name: &str, wait: Wait) -> Result<(), Error> {
         // A lease on the same name would block this call, so its release is never abandoned.
-        let (now, is_same) = (self.client.host.now(), self.client.name == name);
+        let (now, is_same) = (self.driver.host.now(), self.driver.name == name);
         let limit = match (wait, is_same) {
             (Wait::Forever, true) => Instant::NEVER,
             (Wait::Until(timeout), true) => timeout,
@@ -106,14 +106,14 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
         };
         self.release();
         self.close(limit, |_| false).await;
-        if self.client.is_active && !is_same {
-            self.client.reset();
+        if self.driver.is_active && !is_same {
+            self.driver.reset();
         }
         self.error = None;
         let cause = self.cause.take();
         // The lease would take a timeout that has passed for a try, which can last much longer.
-        let is_late = matches!(wait, Wait::Until(timeout) if timeout <= self.client.host.now());
-        if is_late || self.client.is_active {
+        let is_late = matches!(wait, Wait::Until(timeout) if timeout <= self.driver.host.now());
+        if is_late || self.driver.is_active {
             return Err(Error::Denied { reason: DenyReason::Failed(Failure::NotSent), cause });
         }
         Ok(())
@@ -133,7 +133,7 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
             if start.is_some()
                 && let Some(grant) = self.valid_grant()
             {
-                let guard = Guard { host: self.client.host.clone(), grant: Arc::clone(grant) };
+                let guard = Guard { host: self.driver.host.clone(), grant: Arc::clone(grant) };
                 running.set(start.take().map(|work| work(guard)));
             }
             if self.valid_grant().is_some()
@@ -142,7 +142,7 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
             {
                 return Poll::Ready(Ok(value));
             }
-            self.alarm.wake_by(until, &self.client.host, cx);
+            self.alarm.wake_by(until, &self.driver.host, cx);
             Poll::Pending
         })
         .await
@@ -150,7 +150,7 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
 
     /// Reads the clock, and returns the grant if the lease is valid. It also updates the guards.
     fn valid_grant(&self) -> Option<&Arc<Grant>> {
-        let Client { host, store, grant: Some(grant), .. } = &*self.client else { return None };
+        let Driver { host, store, grant: Some(grant), .. } = &*self.driver else { return None };
         let Held { basis: Basis::Term { until }, .. } = store.held(host.now())? else {
             return None;
         };
@@ -160,22 +160,22 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
     }
 
     fn release(&mut self) {
-        self.client.stop_guards();
-        self.client.store.release(self.client.host.now());
+        self.driver.stop_guards();
+        self.driver.store.release(self.driver.host.now());
     }
 
     fn attempt_deadline(&self) -> Instant {
-        after(self.client.host.now(), self.config.attempt_timeout())
+        after(self.driver.host.now(), self.config.attempt_timeout())
     }
 
     /// Waits for [`Event::Closed`], until `limit` or until `gives_up`.
     async fn close(&mut self, limit: Instant, gives_up: fn(&Self) -> bool) {
         poll_fn(|cx| {
             let until = self.drive(cx);
-            if !self.client.is_active || gives_up(self) || self.client.host.now() >= limit {
+            if !self.driver.is_active || gives_up(self) || self.driver.host.now() >= limit {
                 return Poll::Ready(());
             }
-            self.alarm.wake_by(until.min(limit), &self.client.host, cx);
+            self.alarm.wake_by(until.min(limit), &self.driver.host, cx);
             Poll::Pending
         })
         .await;
@@ -185,19 +185,19 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
     /// the work is dropped before a release is sent.
     fn drive(&mut self, cx: &mut Context<'_>) -> Instant {
         for _ in 0..STEPS_PER_POLL {
-            if !self.client.is_active {
+            if !self.driver.is_active {
                 break;
             }
-            match self.client.store.step(&self.client.host, cx) {
+            match self.driver.store.step(&self.driver.host, cx) {
                 Step::Continue => {}
                 Step::Failed(message) => {
                     if self.cause.as_ref() != Some(&message) {
-                        self.client.host.warn(&message);
+                        self.driver.host.warn(&message);
                     }
                     self.cause = Some(message);
                 }
                 Step::Event(Event::Lost { reason }) => {
-                    self.client.stop_guards();
+                    self.driver.stop_guards();
                     self.error = Some(Error::Lost { reason, cause: self.cause.clone() });
                     break;
                 }
@@ -212,7 +212,7 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
     fn handle(&mut self, event: Event) {
         match event {
             Event::Acquired { token, .. } => {
-                self.client.grant = Some(Arc::new(Grant::new(token, self.client.store.proof())));
+                self.driver.grant = Some(Arc::new(Grant::new(token, self.driver.store.proof())));
                 self.cause = None;
             }
             Event::Recovered { .. } => self.cause = None,
@@ -220,11 +220,11 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
             Event::Denied { reason } => {
                 self.error = Some(Error::Denied { reason, cause: self.cause.clone() });
             }
-            Event::TokenWentBack { seen, got } => self.client.host.warn(&format_args!(
+            Event::TokenWentBack { seen, got } => self.driver.host.warn(&format_args!(
                 "the store granted token {got} after {seen}, so it has lost data: a fence cannot \
                  tell two holders of one token apart, and rejects a lower token"
             )),
-            Event::Closed => self.client.is_active = false,
+            Event::Closed => self.driver.is_active = false,
             _ => {}
         }
     }
@@ -232,9 +232,9 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
 
 impl<H: Host, S: Store> Drop for Call<'_, H, S> {
     fn drop(&mut self) {
-        self.client.stop_guards();
-        if self.client.is_active {
-            self.client.store.disconnect(self.client.host.now());
+        self.driver.stop_guards();
+        if self.driver.is_active {
+            self.driver.store.disconnect(self.driver.host.now());
         }
     }
 }

@@ -5,7 +5,7 @@ use tenure_core::{Assurance, LeaseConfig, LeaseConfigBuilder, Wait, Waiting};
 
 use crate::{
     alarm::after,
-    call::{Call, Client},
+    call::{Call, Driver},
     endpoint::Endpoint,
     error::Error,
     guard::Guard,
@@ -20,7 +20,7 @@ use crate::{
 ///
 /// Its futures are `Send` if the host, the store and the work are, so they run in an axum handler.
 pub struct Locks<H, S> {
-    client: Client<H, S>,
+    driver: Driver<H, S>,
     settings: LeaseConfigBuilder,
 }
 
@@ -38,13 +38,13 @@ impl<H: Host, C: Connect> Locks<H, Redis<C>> {
     /// });
     /// ```
     pub fn redis(host: H, options: RedisOptions, connect: C) -> Self {
-        let client = Client::new(host, Redis::new(options, connect));
-        Self { client, settings: LeaseConfig::builder() }
+        let driver = Driver::new(host, Redis::new(options, connect));
+        Self { driver, settings: LeaseConfig::builder() }
     }
 
     /// Replaces the password for later connections.
     pub fn set_password(&mut self, password: impl Into<String>) {
-        self.client.store.set_password(password.into());
+        self.driver.store.set_password(password.into());
     }
 }
 
@@ -52,7 +52,7 @@ impl<H: Host, P: Post> Locks<H, Endpoint<P>> {
     /// Creates a client of a lock endpoint.
     pub fn endpoint(host: H, post: P) -> Self {
         let settings = tenure_dialects::endpoint::configure(LeaseConfig::builder());
-        Self { client: Client::new(host, Endpoint::new(post)), settings }
+        Self { driver: Driver::new(host, Endpoint::new(post)), settings }
     }
 }
 
@@ -69,7 +69,7 @@ impl<H: Host, S: Store> Locks<H, S> {
     ) -> Result<Self, Error> {
         self.settings = change(self.settings).waiting(Waiting::Poll).assurance(Assurance::Term);
         self.config()?;
-        self.client.reset();
+        self.driver.reset();
         Ok(self)
     }
 
@@ -106,7 +106,7 @@ impl<H: Host, S: Store> Locks<H, S> {
         timeout: Duration,
         work: impl FnOnce(Guard<H>) -> F,
     ) -> Result<F::Output, Error> {
-        let until = after(self.client.host.now(), timeout);
+        let until = after(self.driver.host.now(), timeout);
         let wait = if timeout.is_zero() { Wait::Once } else { Wait::Until(until) };
         self.call()?.run(name, wait, work).await
     }
@@ -127,7 +127,7 @@ impl<H: Host, S: Store> Locks<H, S> {
     }
 
     fn call(&mut self) -> Result<Call<'_, H, S>, Error> {
-        self.config().map(|config| Call::new(&mut self.client, config))
+        self.config().map(|config| Call::new(&mut self.driver, config))
     }
 
     /// Builds the settings with the caller's margin or the host's, whichever is larger.
@@ -140,6 +140,6 @@ impl<H: Host, S: Store> Locks<H, S> {
 
 impl<H, S: fmt::Debug> fmt::Debug for Locks<H, S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Locks").field("store", &self.client.store).finish_non_exhaustive()
+        f.debug_struct("Locks").field("store", &self.driver.store).finish_non_exhaustive()
     }
 }
