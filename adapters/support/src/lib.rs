@@ -29,7 +29,7 @@ mod server_text;
 mod signals;
 #[cfg(feature = "sql")]
 pub mod sql;
-#[cfg(feature = "tls")]
+#[cfg(feature = "tcp")]
 #[doc(hidden)]
 pub mod tcp;
 pub mod timeouts;

@@ -23,12 +23,22 @@ pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
     let stream = race_connect(attempts, STAGGER).await.map_err(|mut errors| {
         errors.pop().unwrap_or_else(|| io::Error::other("the host has no address"))
     })?;
+    configure(&stream)?;
+    Ok(stream)
+}
+
+/// Turns Nagle's algorithm off, and keepalives on.
+///
+/// # Errors
+///
+/// The system's error for an option.
+pub fn configure(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     // Keeps an idle connection known to a NAT, and detects a dead peer.
     let (idle, interval) = (Duration::from_secs(15), Duration::from_secs(5));
-    let socket = SockRef::from(&stream);
+    let socket = SockRef::from(stream);
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(idle).with_interval(interval))?;
     #[cfg(any(target_os = "android", target_os = "linux"))]
     socket.set_tcp_user_timeout(Some(Duration::from_secs(30)))?;
-    Ok(stream)
+    Ok(())
 }
