@@ -6,7 +6,7 @@ use tenure_core::Instant;
 use crate::host::Host;
 
 /// Timers may stop during a suspend, so the clock is read at least this often.
-const LONGEST_SLEEP: Duration = Duration::from_secs(1);
+pub(crate) const LONGEST_SLEEP: Duration = Duration::from_secs(1);
 
 /// A sleep, and the instant at which it should end.
 pub(crate) struct Alarm<H: Host>(Option<(Instant, Pin<Box<H::Sleep>>)>);

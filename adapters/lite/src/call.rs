@@ -5,6 +5,7 @@ use core::{
     future::poll_fn,
     pin::pin,
     task::{Context, Poll},
+    time::Duration,
 };
 
 use tenure_core::{
@@ -14,13 +15,22 @@ use tenure_core::{
 use crate::{
     alarm::{Alarm, after},
     error::Error,
-    guard::{Grant, Guard},
+    grant::Grant,
+    guard::Guard,
     host::Host,
-    store::{Step, Store},
+    late_polls::LatePolls,
+    store::{Machine, Step},
 };
 
 /// How many steps one poll takes, so that a stream that is always ready cannot block the executor.
 const STEPS_PER_POLL: usize = 64;
+
+/// Sees each step of a call.
+pub(crate) trait Observer {
+    fn observe(&self, _step: &Step, _config: &LeaseConfig) {}
+}
+
+impl Observer for () {}
 
 /// The state that outlasts a call.
 pub(crate) struct Driver<H, S> {
@@ -33,9 +43,13 @@ pub(crate) struct Driver<H, S> {
     grant: Option<Arc<Grant>>,
 }
 
-impl<H: Host, S: Store> Driver<H, S> {
+impl<H: Host, S: Machine> Driver<H, S> {
     pub(crate) const fn new(host: H, store: S) -> Self {
         Self { host, store, is_active: false, name: String::new(), grant: None }
+    }
+
+    pub(crate) const fn is_active(&self) -> bool {
+        self.is_active
     }
 
     /// Leaves any lease to expire.
@@ -46,30 +60,39 @@ impl<H: Host, S: Store> Driver<H, S> {
 
     fn stop_guards(&mut self) {
         if let Some(grant) = self.grant.take() {
-            grant.set_stop_time(Instant::ZERO);
+            grant.set_deadline(Instant::ZERO);
         }
     }
 }
 
-pub(crate) struct Call<'a, H: Host, S: Store> {
+pub(crate) struct Call<'a, H: Host, S: Machine, O> {
     driver: &'a mut Driver<H, S>,
     config: LeaseConfig,
+    observer: O,
     alarm: Alarm<H>,
+    late_polls: LatePolls,
     /// The last failure of a request, until the lease is granted or has recovered.
     cause: Option<String>,
     /// The denial or the loss.
     error: Option<Error>,
 }
 
-impl<'a, H: Host, S: Store> Call<'a, H, S> {
-    pub(crate) const fn new(driver: &'a mut Driver<H, S>, config: LeaseConfig) -> Self {
-        Self { driver, config, alarm: Alarm::new(), cause: None, error: None }
+impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
+    pub(crate) const fn new(
+        driver: &'a mut Driver<H, S>,
+        config: LeaseConfig,
+        observer: O,
+    ) -> Self {
+        let late_polls = LatePolls::new(config.attempt_timeout());
+        Self { driver, config, observer, alarm: Alarm::new(), late_polls, cause: None, error: None }
     }
 
+    /// After a denial, it waits for the withdrawal of its requests for `withdrawal_timeout`.
     pub(crate) async fn run<F: Future>(
         mut self,
         name: &str,
         wait: Wait,
+        withdrawal_timeout: Duration,
         work: impl FnOnce(Guard<H>) -> F,
     ) -> Result<F::Output, Error> {
         if self.driver.is_active {
@@ -78,9 +101,13 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
         self.driver.store.acquire(&self.driver.host, self.config, name, wait)?;
         self.driver.is_active = true;
         name.clone_into(&mut self.driver.name);
+
         let result = self.work(work).await;
+
         self.release();
-        let limit = self.attempt_deadline();
+        let timeout =
+            if result.is_ok() { self.config.attempt_timeout() } else { withdrawal_timeout };
+        let limit = after(self.driver.host.now(), timeout);
         // A loss is returned at once, so that the caller can stop what the work has started.
         self.close(limit, |call| matches!(call.error, Some(Error::Lost { .. }))).await;
         match self.error.take() {
@@ -126,22 +153,29 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
     ) -> Result<F::Output, Error> {
         let (mut start, mut running) = (Some(work), pin!(None));
         poll_fn(|cx| {
-            let until = self.drive(cx);
+            let mut until = self.drive(cx);
             if let Some(error) = &self.error {
                 return Poll::Ready(Err(error.clone()));
             }
+
             if start.is_some()
-                && let Some(grant) = self.valid_grant()
+                && let Some(grant) = self.valid_grant().cloned()
             {
-                let guard = Guard { host: self.driver.host.clone(), grant: Arc::clone(grant) };
+                let guard = Guard { host: self.driver.host.clone(), grant };
                 running.set(start.take().map(|work| work(guard)));
             }
+
             if self.valid_grant().is_some()
                 && let Some(work) = running.as_mut().as_pin_mut()
-                && let Poll::Ready(value) = work.poll(cx)
             {
-                return Poll::Ready(Ok(value));
+                self.late_polls.expect_poll(until);
+                if let Some(end) = self.renewal_head_start() {
+                    until = until.min(end);
+                } else if let Poll::Ready(value) = work.poll(cx) {
+                    return Poll::Ready(Ok(value));
+                }
             }
+
             self.alarm.wake_by(until, &self.driver.host, cx);
             Poll::Pending
         })
@@ -149,17 +183,28 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
     }
 
     /// Reads the clock, and returns the grant if the lease is valid. It also updates the guards.
-    fn valid_grant(&self) -> Option<&Arc<Grant>> {
+    fn valid_grant(&mut self) -> Option<&Arc<Grant>> {
         let Driver { host, store, grant: Some(grant), .. } = &*self.driver else { return None };
         let Held { basis: Basis::Term { until }, .. } = store.held(host.now())? else {
             return None;
         };
-        let stop_time = until.saturating_since(Instant::ZERO).saturating_sub(self.config.grace());
-        grant.set_stop_time(after(Instant::ZERO, stop_time));
+        if until > grant.deadline() {
+            self.late_polls.renewed();
+        }
+        grant.set_deadline(until);
         Some(grant)
     }
 
-    fn release(&mut self) {
+    /// Returns until when the work waits for a renewal after a late poll. It gets its whole grace period.
+    fn renewal_head_start(&self) -> Option<Instant> {
+        if !self.driver.store.renewal_needs_polls() {
+            return None;
+        }
+        let end = self.late_polls.head_start_end().min(self.driver.grant.as_ref()?.stop_time());
+        (self.driver.host.now() < end).then_some(end)
+    }
+
+    pub(crate) fn release(&mut self) {
         self.driver.stop_guards();
         self.driver.store.release(self.driver.host.now());
     }
@@ -183,22 +228,23 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
 
     /// Runs the store until it waits, and returns when to run it again. It stops at a loss, so that
     /// the work is dropped before a release is sent.
-    fn drive(&mut self, cx: &mut Context<'_>) -> Instant {
+    pub(crate) fn drive(&mut self, cx: &mut Context<'_>) -> Instant {
+        self.late_polls.polled(self.driver.host.now());
+
         for _ in 0..STEPS_PER_POLL {
             if !self.driver.is_active {
                 break;
             }
-            match self.driver.store.step(&self.driver.host, cx) {
-                Step::Continue => {}
-                Step::Failed(message) => {
-                    if self.cause.as_ref() != Some(&message) {
-                        self.driver.host.warn(&message);
-                    }
-                    self.cause = Some(message);
-                }
+
+            let step = self.driver.store.step(&self.driver.host, cx);
+            self.observer.observe(&step, &self.config);
+            match step {
+                Step::Continue | Step::Replied(_) => {}
+                Step::Failed(message) => self.request_failed(message),
                 Step::Event(Event::Lost { reason }) => {
                     self.driver.stop_guards();
-                    self.error = Some(Error::Lost { reason, cause: self.cause.clone() });
+                    let cause = self.late_polls.cause(self.cause.as_deref());
+                    self.error = Some(Error::Lost { reason, cause });
                     break;
                 }
                 Step::Event(event) => self.handle(event),
@@ -208,11 +254,24 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
         Instant::ZERO
     }
 
+    fn request_failed(&mut self, message: String) {
+        if self.late_polls.explains_failures()
+            && let Some(cause) = self.late_polls.cause(None)
+        {
+            self.driver.host.warn(&cause);
+        } else if self.cause.as_ref() != Some(&message) {
+            self.driver.host.warn(&message);
+            self.cause = Some(message);
+        }
+    }
+
     #[expect(clippy::wildcard_enum_match_arm, reason = "guards follow the deadline, not events")]
     fn handle(&mut self, event: Event) {
         match event {
             Event::Acquired { token, .. } => {
-                self.driver.grant = Some(Arc::new(Grant::new(token, self.driver.store.proof())));
+                let proof = self.driver.store.proof();
+                let grant = Grant::new(&self.driver.name, self.config, token, proof);
+                self.driver.grant = Some(Arc::new(grant));
                 self.cause = None;
             }
             Event::Recovered { .. } => self.cause = None,
@@ -230,11 +289,8 @@ impl<'a, H: Host, S: Store> Call<'a, H, S> {
     }
 }
 
-impl<H: Host, S: Store> Drop for Call<'_, H, S> {
+impl<H: Host, S: Machine, O> Drop for Call<'_, H, S, O> {
     fn drop(&mut self) {
         self.driver.stop_guards();
-        if self.driver.is_active {
-            self.driver.store.disconnect(self.driver.host.now());
-        }
     }
 }

@@ -1,108 +1,87 @@
+//! The lock endpoint, as a backend and as a store.
+
+#![expect(unnameable_types, reason = "`PendingReply` is only awaited")]
+
 use alloc::{
     boxed::Box,
-    format,
     string::{String, ToString as _},
-    vec::Vec,
 };
 use core::{
     fmt,
     pin::Pin,
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
 };
 
-use tenure_core::{
-    Event, Failure, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Reply,
-    RequestKind, Token, Wait,
-};
-use tenure_dialects::endpoint::{self, Request};
+use tenure_core::{Held, Instant, LeaseConfig, Reply, Wait};
+use tenure_dialects::endpoint as dialect;
 
 use crate::{
-    alarm::after,
+    backend::{Backend, BackendError, Request},
     error::Error,
     host::Host,
     post::Post,
+    requests::Requests,
     store::{Machine, Step, Store},
 };
 
-/// The store of [`Locks::endpoint`](crate::Locks::endpoint).
-pub struct Endpoint<P: Post> {
-    post: P,
-    name: String,
-    lease: Lease,
-    grant: Option<(Token, Nonce)>,
-    exchanges: Vec<Exchange<P>>,
-    /// Whether the lease has closed. That is reported when no late grant is left to release.
-    is_closed: bool,
+/// The backend of [`Client::endpoint`](crate::Client::endpoint).
+#[derive(Clone)]
+pub struct EndpointBackend<P>(pub(crate) P);
+
+impl<P: Post> Backend for EndpointBackend<P> {
+    const HAS_PROOFS: bool = true;
+
+    type Future = PendingReply<P>;
+
+    fn execute(&mut self, host: &impl Host, request: Request) -> PendingReply<P> {
+        let Request { name, kind, token, .. } = request;
+        match dialect::Request::new(host.entropy(), kind, token) {
+            Ok(request) => {
+                let response = Box::pin(self.0.post(request.body(&name).to_string()));
+                PendingReply(Ok(Posted { request, response }))
+            }
+            Err(error) => PendingReply(Err(error)),
+        }
+    }
+
+    fn validate(&self, name: &str) -> Result<(), Error> {
+        dialect::check_name(name).map_err(Error::invalid)?;
+        self.0.check().map_err(Error::invalid)
+    }
 }
 
-/// A request in flight.
-struct Exchange<P: Post> {
-    op: OpId,
-    kind: RequestKind,
-    respond_by: Instant,
-    request: Request,
+/// A request to the endpoint.
+pub struct PendingReply<P: Post>(Result<Posted<P>, dialect::Error<'static>>);
+
+struct Posted<P: Post> {
+    request: dialect::Request,
     response: Pin<Box<P::Future>>,
 }
 
-type Outcome = Result<Reply, (Failure, String)>;
+impl<P: Post> Future for PendingReply<P> {
+    type Output = Result<Reply, BackendError>;
 
-impl<P: Post> Exchange<P> {
-    fn poll(&mut self, now: Instant, cx: &mut Context<'_>) -> Option<Outcome> {
-        Some(match self.response.as_mut().poll(cx) {
-            Poll::Ready(Ok(response)) => self
-                .request
-                .read(response.status, response.retry_after.as_deref(), &response.body)
-                .map_err(|error| (error.failure(), error.to_string())),
-            Poll::Ready(Err(error)) => {
-                Err((Failure::Unknown, format!("cannot reach the lock endpoint: {error}")))
-            }
-            Poll::Pending if now < self.respond_by => return None,
-            Poll::Pending => {
-                Err((Failure::Unknown, "the lock endpoint did not reply in time".into()))
-            }
-        })
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let Posted { request, response } = self.0.as_mut().map_err(|error| convert(*error))?;
+        let response = ready!(response.as_mut().poll(cx)).map_err(|error| {
+            BackendError::unknown(format_args!("cannot reach the lock endpoint: {error}"))
+        })?;
+
+        let reply = request.read(response.status, response.retry_after.as_deref(), &response.body);
+        Poll::Ready(reply.map_err(convert))
     }
 }
 
+fn convert(error: dialect::Error<'_>) -> BackendError {
+    BackendError::new(error.failure(), error)
+}
+
+/// The store of [`Locks::endpoint`](crate::Locks::endpoint).
+pub struct Endpoint<P: Post>(Requests<EndpointBackend<P>>);
+
 impl<P: Post> Endpoint<P> {
     pub(crate) fn new(post: P) -> Self {
-        Self {
-            post,
-            name: String::new(),
-            lease: Lease::new(LeaseConfig::default(), 1),
-            grant: None,
-            exchanges: Vec::new(),
-            is_closed: false,
-        }
-    }
-
-    fn send(&mut self, host: &impl Host, now: Instant, op: OpId, kind: RequestKind) -> Step {
-        // The lease's `respond_by` ends with the wait, but a later grant must still be released.
-        let respond_by = after(now, self.lease.config().attempt_timeout());
-        match Request::new(host.entropy(), kind, self.grant.map(|(token, _)| token)) {
-            Ok(request) => {
-                let response = Box::pin(self.post.post(request.body(&self.name).to_string()));
-                self.exchanges.push(Exchange { op, kind, respond_by, request, response });
-                Step::Continue
-            }
-            Err(error) => self.complete(now, op, Err((error.failure(), error.to_string()))),
-        }
-    }
-
-    fn complete(&mut self, now: Instant, op: OpId, outcome: Outcome) -> Step {
-        match outcome {
-            Ok(reply) => {
-                self.lease.handle(now, Input::Reply { op, reply, as_of: None });
-                if let (Reply::Granted { nonce, .. }, Some(held)) = (reply, self.lease.held(now)) {
-                    self.grant.get_or_insert((held.token, nonce));
-                }
-                Step::Continue
-            }
-            Err((failure, message)) => {
-                self.lease.handle(now, Input::Failed { op, failure });
-                Step::Failed(message)
-            }
-        }
+        Self(Requests::new(EndpointBackend(post), LeaseConfig::default(), "".into()))
     }
 }
 
@@ -116,71 +95,51 @@ impl<P: Post> Machine for Endpoint<P> {
         name: &str,
         wait: Wait,
     ) -> Result<(), Error> {
-        endpoint::check_name(name).map_err(Error::invalid)?;
-        self.post.check().map_err(Error::invalid)?;
-        let entropy = host.entropy();
-        if entropy == [0; 16] {
-            return Err(Error::invalid("the entropy is all zeros: fill it with random bytes"));
-        }
-        // Each name has its own tokens.
-        let highest = self.lease.highest_token().filter(|_| self.name == name);
-        self.lease = Lease::new(config, 1);
-        highest.into_iter().for_each(|token| self.lease.remember(token));
-        (self.name, self.grant, self.is_closed) = (name.into(), None, false);
-        self.lease.handle(host.now(), Input::Acquire { entropy, wait });
-        Ok(())
+        self.0.acquire(host, config, name, wait)
     }
 
     fn release(&mut self, now: Instant) {
-        self.lease.handle(now, Input::Release);
-        self.exchanges.retain(|it| !matches!(it.kind, RequestKind::Renew { .. }));
+        self.0.release(now);
     }
 
     fn held(&self, now: Instant) -> Option<Held> {
-        self.lease.held(now)
+        self.0.held(now)
     }
 
     fn proof(&self) -> Option<String> {
-        self.grant.map(|(token, nonce)| endpoint::proof(token, nonce).to_string())
+        self.0.proof()
     }
 
     fn found_gone(&self) -> bool {
-        self.lease.release_found_gone()
+        self.0.found_gone()
+    }
+
+    fn renewal_needs_polls(&self) -> bool {
+        self.0.renewal_needs_polls()
     }
 
     fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step {
-        let now = host.now();
-        let mut exchanges = self.exchanges.iter_mut().enumerate();
-        if let Some((at, outcome)) = exchanges.find_map(|(at, it)| Some((at, it.poll(now, cx)?))) {
-            let op = self.exchanges.remove(at).op;
-            return self.complete(host.now(), op, outcome);
-        }
-        // With a later reading, the lease could report a timeout before its cause is known.
-        self.lease.handle(now, Input::Tick);
-        match self.lease.poll() {
-            Output::Request { op, kind, .. } => self.send(host, now, op, kind),
-            Output::Event { event: Event::Closed, .. } => {
-                self.is_closed = true;
-                Step::Continue
-            }
-            Output::Event { event, .. } => Step::Event(event),
-            Output::Wait(until) => {
-                match self.exchanges.iter().map(|it| it.respond_by).chain(until).min() {
-                    None if self.is_closed => Step::Event(Event::Closed),
-                    until => Step::Wait(until),
-                }
-            }
-        }
+        self.0.step(host, cx)
     }
 
     fn disconnect(&mut self, now: Instant) {
-        for Exchange { op, .. } in self.exchanges.drain(..) {
-            self.lease.handle(now, Input::Failed { op, failure: Failure::Unknown });
-        }
+        self.0.disconnect(now);
     }
 
     fn reset(&mut self) {
-        self.exchanges.clear();
+        self.0.reset();
+    }
+}
+
+impl<P> fmt::Debug for EndpointBackend<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EndpointBackend").finish_non_exhaustive()
+    }
+}
+
+impl<P: Post> fmt::Debug for PendingReply<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PendingReply").finish_non_exhaustive()
     }
 }
 

@@ -7,7 +7,7 @@ use tenure_core::{DenyReason, Failure, LossReason};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Error {
-    /// Another client held the lock for as long as the caller waited.
+    /// Another caller held the lock, or was ahead in the queue, for as long as this one waited.
     Busy,
     /// The lock was not acquired for another reason, such as a store that refused, or did not
     /// answer a limited wait.
@@ -23,7 +23,7 @@ pub enum Error {
     Lost {
         /// The reason.
         reason: LossReason,
-        /// The last failure of a request.
+        /// A late poll of the call, the last failure of a request, or both.
         cause: Option<String>,
     },
     /// The name, the address, the configuration or the host's entropy is invalid.

@@ -1,11 +1,9 @@
-use alloc::{string::String, sync::Arc};
+use alloc::sync::Arc;
 use core::{fmt, future::poll_fn, pin::Pin, task::Poll};
 
-use event_listener::Event;
-use portable_atomic::{AtomicU64, Ordering};
-use tenure_core::{Instant, Token};
+use tenure_core::Token;
 
-use crate::{alarm::Alarm, host::Host};
+use crate::{alarm::Alarm, grant::Grant, host::Host};
 
 /// The work's view of its lease. Give a clone to each task that the work starts.
 ///
@@ -23,7 +21,7 @@ impl<H: Host> Guard<H> {
         self.grant.token
     }
 
-    /// Returns the text for the lock endpoint's `verify`, or `None` on Redis.
+    /// Returns the text for the lock endpoint's `verify`, or `None` on another store.
     #[must_use]
     pub fn proof(&self) -> Option<&str> {
         self.grant.proof.as_deref()
@@ -58,30 +56,5 @@ impl<H: Host> Guard<H> {
 impl<H> fmt::Debug for Guard<H> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Guard").field("token", &self.grant.token).finish_non_exhaustive()
-    }
-}
-
-/// What a call shares with its guards.
-pub(crate) struct Grant {
-    token: Token,
-    proof: Option<String>,
-    /// The start of the grace period in microseconds, or 0 if the lease is not held.
-    stop_time: AtomicU64,
-    changed: Event,
-}
-
-impl Grant {
-    pub(crate) const fn new(token: Token, proof: Option<String>) -> Self {
-        Self { token, proof, stop_time: AtomicU64::new(0), changed: Event::new() }
-    }
-
-    fn stop_time(&self) -> Instant {
-        Instant::from_micros(self.stop_time.load(Ordering::SeqCst))
-    }
-
-    pub(crate) fn set_stop_time(&self, time: Instant) {
-        if time.as_micros() < self.stop_time.swap(time.as_micros(), Ordering::SeqCst) {
-            self.changed.notify(usize::MAX);
-        }
     }
 }

@@ -1,11 +1,12 @@
 use alloc::string::String;
-use core::{cmp, fmt, time::Duration};
+use core::{fmt, time::Duration};
 
-use tenure_core::{Assurance, LeaseConfig, LeaseConfigBuilder, Wait, Waiting};
+use tenure_core::{LeaseConfig, LeaseConfigBuilder, Wait};
 
 use crate::{
     alarm::after,
     call::{Call, Driver},
+    config,
     endpoint::Endpoint,
     error::Error,
     guard::Guard,
@@ -18,7 +19,10 @@ use crate::{
 
 /// A client of one store, which holds one lock at a time. Creating it does no I/O.
 ///
-/// Its futures are `Send` if the host, the store and the work are, so they run in an axum handler.
+/// It spawns nothing, so a dropped call keeps its lock until the next call or the end of the TTL. That
+/// suits one job. Request handlers share a [`Client`](crate::Client) instead.
+///
+/// Its futures are `Send` if the host, the store and the work are.
 pub struct Locks<H, S> {
     driver: Driver<H, S>,
     settings: LeaseConfigBuilder,
@@ -67,8 +71,8 @@ impl<H: Host, S: Store> Locks<H, S> {
         mut self,
         change: impl FnOnce(LeaseConfigBuilder) -> LeaseConfigBuilder,
     ) -> Result<Self, Error> {
-        self.settings = change(self.settings).waiting(Waiting::Poll).assurance(Assurance::Term);
-        self.config()?;
+        self.settings = change(self.settings);
+        config::build::<H>(self.settings)?;
         self.driver.reset();
         Ok(self)
     }
@@ -91,7 +95,7 @@ impl<H: Host, S: Store> Locks<H, S> {
         name: &str,
         work: impl FnOnce(Guard<H>) -> F,
     ) -> Result<F::Output, Error> {
-        self.call()?.run(name, Wait::Forever, work).await
+        self.run(name, Wait::Forever, work).await
     }
 
     /// Like [`with`](Self::with), but waits for the lock for at most `timeout`. It does not limit the
@@ -108,7 +112,7 @@ impl<H: Host, S: Store> Locks<H, S> {
     ) -> Result<F::Output, Error> {
         let until = after(self.driver.host.now(), timeout);
         let wait = if timeout.is_zero() { Wait::Once } else { Wait::Until(until) };
-        self.call()?.run(name, wait, work).await
+        self.run(name, wait, work).await
     }
 
     /// Like [`with`](Self::with), but does not wait for another holder. A request without a reply is
@@ -123,18 +127,29 @@ impl<H: Host, S: Store> Locks<H, S> {
         name: &str,
         work: impl FnOnce(Guard<H>) -> F,
     ) -> Result<F::Output, Error> {
-        self.call()?.run(name, Wait::Once, work).await
+        self.run(name, Wait::Once, work).await
     }
 
-    fn call(&mut self) -> Result<Call<'_, H, S>, Error> {
-        self.config().map(|config| Call::new(&mut self.driver, config))
+    async fn run<F: Future>(
+        &mut self,
+        name: &str,
+        wait: Wait,
+        work: impl FnOnce(Guard<H>) -> F,
+    ) -> Result<F::Output, Error> {
+        let config = config::build::<H>(self.settings)?;
+        let on_drop = DisconnectOnDrop(&mut self.driver);
+        Call::new(on_drop.0, config, ()).run(name, wait, config.attempt_timeout(), work).await
     }
+}
 
-    /// Builds the settings with the caller's margin or the host's, whichever is larger.
-    fn config(&self) -> Result<LeaseConfig, Error> {
-        let callers = self.settings.build().map_err(Error::invalid)?;
-        let hosts = self.settings.margin(H::CLOCK_MARGIN).build().map_err(Error::invalid)?;
-        Ok(cmp::min_by_key(callers, hosts, |config| config.usable(config.ttl())))
+/// Nothing polls an unfinished call's requests, so they must not keep their connections.
+struct DisconnectOnDrop<'a, H: Host, S: Store>(&'a mut Driver<H, S>);
+
+impl<H: Host, S: Store> Drop for DisconnectOnDrop<'_, H, S> {
+    fn drop(&mut self) {
+        if self.0.is_active() {
+            self.0.store.disconnect(self.0.host.now());
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use alloc::string::String;
 use core::task::Context;
 
-use tenure_core::{Event, Held, Instant, LeaseConfig, Wait};
+use tenure_core::{Event, Held, Instant, LeaseConfig, Reply, Wait};
 
 use crate::{error::Error, host::Host};
 
@@ -30,6 +30,11 @@ pub trait Machine {
     /// Returns whether a reply after the release showed that the lease had been lost.
     fn found_gone(&self) -> bool;
 
+    /// Returns whether a renewal is in flight that advances only when it is polled.
+    fn renewal_needs_polls(&self) -> bool {
+        false
+    }
+
     /// Handles one output of the state machine, or one result of the I/O.
     fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step;
 
@@ -43,6 +48,8 @@ pub trait Machine {
 #[derive(Debug)]
 pub enum Step {
     Continue,
+    /// A backend gave this reply.
+    Replied(Reply),
     /// A request or a connection failed with this message.
     Failed(String),
     Event(Event),

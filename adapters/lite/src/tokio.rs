@@ -3,7 +3,7 @@ use core::{fmt, pin::Pin, time::Duration};
 
 use tenure_core::Instant;
 use tenure_store::{Clock as _, SystemClock};
-use tokio::{io, net::TcpStream, time};
+use tokio::{io, net::TcpStream, runtime::Handle, time};
 
 use crate::{
     error::Error,
@@ -24,7 +24,8 @@ pub fn redis(address: &str, options: RedisOptions) -> Result<Locks<Tokio, Redis<
     if host.is_empty() || host.contains(['/', '@', ' ']) || port.parse::<u16>().is_err() {
         // It is not quoted, because a URL may contain a password.
         return Err(Error::invalid(
-            "the address must be HOST:PORT, not a URL: the login and the database are options",
+            "the address must be HOST:PORT, not a URL: the login and the database are options; \
+             for a URL or TLS, connect with redis-rs and call tenure_lite::redis_rs (feature redis-rs)",
         ));
     }
     Ok(Locks::redis(Tokio, options, Tcp(address.into())))
@@ -35,6 +36,15 @@ pub fn redis(address: &str, options: RedisOptions) -> Result<Locks<Tokio, Redis<
 #[derive(Clone, Copy, Debug, Default)]
 #[expect(clippy::exhaustive_structs, reason = "it has no state")]
 pub struct Tokio;
+
+impl Tokio {
+    /// The spawn function for a [`Client`](crate::Client). Outside a runtime, it drops the future.
+    pub fn spawn(future: impl Future<Output = ()> + Send + 'static) {
+        if let Ok(runtime) = Handle::try_current() {
+            runtime.spawn(future);
+        }
+    }
+}
 
 impl Host for Tokio {
     type Sleep = time::Sleep;
@@ -71,7 +81,7 @@ impl Connect for Tcp {
         let address = self.0.clone();
         Box::pin(async {
             let stream = TcpStream::connect(address).await?;
-            stream.set_nodelay(true)?;
+            tenure_support::tcp::configure(&stream)?;
             Ok(TokioIo(stream))
         })
     }

@@ -1,5 +1,5 @@
-use alloc::{boxed::Box, string::String};
-use core::{fmt, pin::Pin};
+use alloc::{boxed::Box, string::String, sync::Arc};
+use core::{fmt, panic::AssertUnwindSafe, pin::Pin};
 
 use js_sys::{Object, Promise, Reflect, Uint8Array};
 use wasm_bindgen::prelude::{JsCast as _, JsValue, wasm_bindgen};
@@ -9,6 +9,8 @@ use crate::post::{Post, Response};
 // JavaScript's own errors are not passed on, because they may quote a URL that has a secret.
 const INVALID_URL: &str = "the lock endpoint's URL must start with https:// or http://, or in a \
     page be a path such as /locks, and must have no user or password";
+const INVALID_HEADER: &str = "a header for the lock endpoint has an invalid name or value";
+const INVALID_CREDENTIALS: &str = "the credentials must be omit, same-origin or include";
 const FAILED: &str =
     "fetch failed: check the network, and in a page that the endpoint is on the page's origin";
 
@@ -32,6 +34,10 @@ extern "C" {
     fn array_buffer(this: &FetchResponse) -> Promise;
 
     type Headers;
+    #[wasm_bindgen(constructor)]
+    fn new() -> Headers;
+    #[wasm_bindgen(method, catch)]
+    fn set(this: &Headers, name: &str, value: &str) -> Result<(), JsValue>;
     #[wasm_bindgen(method)]
     fn get(this: &Headers, name: &str) -> Option<String>;
 
@@ -44,17 +50,63 @@ extern "C" {
     fn abort(this: &AbortController);
 }
 
-/// Sends the requests of [`endpoint()`](crate::endpoint()) with the global `fetch`.
+type AddHeaders = dyn Fn(&Headers) -> Result<(), JsValue> + Send + Sync;
+
+/// Sends requests to a lock endpoint with the global `fetch`. If its URL, a header or the credentials are
+/// invalid, each call fails with [`Invalid`](crate::Error::Invalid).
+#[derive(Clone)]
 pub struct Fetch {
-    /// `None` if it is invalid.
-    url: Option<String>,
+    /// The URL, or what is invalid.
+    url: Result<String, &'static str>,
+    add_headers: Option<Arc<AssertUnwindSafe<Box<AddHeaders>>>>,
+    credentials: Option<&'static str>,
 }
 
 impl Fetch {
     /// Resolves a relative URL now, because a page's address can change while it holds a lock.
-    pub(super) fn new(url: &str) -> Self {
+    #[must_use]
+    pub fn new(url: &str) -> Self {
         let request = Request::new(url).ok().filter(|_| !url.trim_ascii().is_empty());
-        Self { url: request.map(|request| request.url()).filter(|url| is_http_without_login(url)) }
+        let url = request.map(|request| request.url()).filter(|url| is_http_without_login(url));
+        Self { url: url.ok_or(INVALID_URL), add_headers: None, credentials: None }
+    }
+
+    /// Sets a function that returns the names and values of further headers. It runs for every request, so
+    /// a bearer token can change during a lease.
+    #[must_use]
+    pub fn headers<I, N, V>(self, pairs: impl Fn() -> I + Send + Sync + 'static) -> Self
+    where
+        I: IntoIterator<Item = (N, V)>,
+        N: AsRef<str>,
+        V: AsRef<str>,
+    {
+        let add: Box<AddHeaders> = Box::new(move |headers| {
+            for (name, value) in pairs() {
+                headers.set(name.as_ref(), value.as_ref())?;
+            }
+            Ok(())
+        });
+        Self { add_headers: Some(Arc::new(AssertUnwindSafe(add))), ..self }
+    }
+
+    /// Sets `fetch`'s option `credentials` in a page: `"omit"`, `"same-origin"` (the default), or
+    /// `"include"`, which also sends cookies to another origin.
+    #[must_use]
+    pub fn credentials(mut self, mode: &str) -> Self {
+        self.credentials = ["omit", "same-origin", "include"].into_iter().find(|it| *it == mode);
+        if self.credentials.is_none() {
+            self.url = Err(INVALID_CREDENTIALS);
+        }
+        self
+    }
+
+    fn build_headers(&self) -> Result<Headers, &'static str> {
+        let headers = Headers::new();
+        if let Some(add) = &self.add_headers {
+            (add.0)(&headers).map_err(|_| INVALID_HEADER)?;
+        }
+        headers.set("content-type", "application/json").map_err(|_| INVALID_HEADER)?;
+        Ok(headers)
     }
 }
 
@@ -69,27 +121,36 @@ impl Post for Fetch {
     type Future = Pin<Box<dyn Future<Output = Result<Response, Self::Error>>>>;
 
     fn post(&mut self, body: String) -> Self::Future {
-        let url = self.url.clone().ok_or(INVALID_URL);
-        Box::pin(async move { send(&url?, &body).await.map_err(|_| FAILED) })
+        let url = self.url.clone();
+        let headers = self.build_headers();
+        let credentials = self.credentials;
+        Box::pin(async move { send(&url?, headers?, credentials, &body).await.map_err(|_| FAILED) })
     }
 
     fn check(&self) -> Result<(), Self::Error> {
-        self.url.as_ref().map(drop).ok_or(INVALID_URL)
+        self.url.as_ref().map_err(|invalid| *invalid)?;
+        self.build_headers().map(drop)
     }
 }
 
-/// Omits the URL.
+/// Omits the URL and the headers.
 impl fmt::Debug for Fetch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Fetch").finish_non_exhaustive()
     }
 }
 
-async fn send(url: &str, body: &str) -> Result<Response, JsValue> {
+async fn send(
+    url: &str,
+    headers: Headers,
+    credentials: Option<&str>,
+    body: &str,
+) -> Result<Response, JsValue> {
     let controller = AbortOnDrop(AbortController::new());
     let options = object(&[
         ("method", "POST".into()),
-        ("headers", object(&[("content-type", "application/json".into())])?),
+        ("headers", headers.into()),
+        ("credentials", credentials.map_or(JsValue::UNDEFINED, JsValue::from_str)),
         ("body", body.into()),
         ("redirect", "manual".into()),
         ("signal", controller.0.signal()),

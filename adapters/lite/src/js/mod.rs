@@ -45,6 +45,14 @@ pub fn endpoint(url: &str) -> Locks<Js, Endpoint<Fetch>> {
 #[expect(clippy::exhaustive_structs, reason = "it has no state")]
 pub struct Js;
 
+impl Js {
+    /// The spawn function for a [`Client`](crate::Client). A Worker stops such a task when its request
+    /// ends, so pass a function that calls the context's `wait_until` there.
+    pub fn spawn(future: impl Future<Output = ()> + 'static) {
+        js_sys::futures::spawn_local(future);
+    }
+}
+
 impl Host for Js {
     const CLOCK_MARGIN: Duration = clock::MARGIN;
 

@@ -66,7 +66,15 @@ impl<T: AsRef<[u8]>> Options<T> {
         }
     }
 
-    pub(super) fn namespace(&self) -> Namespace<'_> {
+    /// Returns whether there is a login or a database. For `tenure-lite`; not a stable API.
+    #[doc(hidden)]
+    pub fn changes_the_connection(&self) -> bool {
+        self.credentials().is_some() || self.database != 0
+    }
+
+    /// For `tenure-lite`; not a stable API.
+    #[doc(hidden)]
+    pub fn namespace(&self) -> Namespace<'_> {
         let prefix = self.prefix.as_ref().map(T::as_ref).unwrap_or_default();
         Namespace::of_valid(prefix).with_clock_tokens(self.clock_tokens)
     }

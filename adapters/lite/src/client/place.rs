@@ -1,0 +1,130 @@
+//! A call's place in the queue of its name.
+
+use alloc::{collections::BTreeMap, sync::Arc};
+use core::{future::poll_fn, task::Poll, time::Duration};
+
+use tenure_core::{DenyReason, Event, Instant, LeaseConfig, Reply, Token};
+
+use super::queue::Queue;
+use crate::{alarm::Alarm, call::Observer, error::Error, host::Host, mutex::Mutex, store::Step};
+
+/// What the clones of a client share. A name takes no memory once its callers have left.
+#[derive(Default)]
+pub(super) struct Queues {
+    by_name: BTreeMap<Arc<str>, Queue>,
+    arrivals: u64,
+    /// The last grant, with which the next one of that name reveals a store that has lost its data.
+    last_grant: Option<(Arc<str>, Token)>,
+}
+
+/// Dropping it leaves the queue.
+pub(super) struct Place<H: Host> {
+    host: H,
+    queues: Arc<Mutex<Queues>>,
+    name: Arc<str>,
+    number: u64,
+}
+
+/// What a caller takes over from those before it.
+pub(super) struct Turn {
+    pub(super) waiting_since: Instant,
+    pub(super) last_token: Option<Token>,
+}
+
+impl<H: Host> Place<H> {
+    pub(super) fn join(host: H, shared: &Arc<Mutex<Queues>>, name: Arc<str>, now: Instant) -> Self {
+        let mut queues = shared.lock();
+        queues.arrivals += 1;
+        let number = queues.arrivals;
+
+        let queue = queues.by_name.entry(Arc::clone(&name)).or_insert_with(|| Queue::new(now));
+        queue.insert(number, None);
+        Self { host, queues: Arc::clone(shared), name, number }
+    }
+
+    /// Waits until the caller may ask the store. A `deadline` of `None` does not wait.
+    pub(super) async fn wait(&self, deadline: Option<Instant>) -> Result<Turn, Error> {
+        let end = deadline.unwrap_or(Instant::ZERO);
+        let mut alarm = Alarm::new();
+
+        poll_fn(|cx| {
+            let now = self.host.now();
+            let mut queues = self.queues.lock();
+            let Queues { by_name, last_grant, .. } = &mut *queues;
+            // Only a caller that has had its turn can be removed by another.
+            let Some(queue) = by_name.get_mut(&self.name) else { unreachable!() };
+
+            let start = queue.turn_start(self.number, now);
+            if start <= now {
+                let own_grant = last_grant.as_ref().filter(|(name, _)| *name == self.name);
+                let last_token = own_grant.map(|(_, token)| *token);
+                return Poll::Ready(Ok(Turn { waiting_since: queue.waiting_since(), last_token }));
+            }
+            if end <= now {
+                return Poll::Ready(Err(queue.refusal(deadline.is_some())));
+            }
+
+            let _old_waker = queue.insert(self.number, Some(cx.waker().clone()));
+            drop(queues);
+            alarm.wake_by(start.min(end), &self.host, cx);
+            Poll::Pending
+        })
+        .await
+    }
+
+    /// Lets the next caller proceed after `remaining`, even if this place still exists.
+    pub(super) fn limit_turn(&self, remaining: Duration) {
+        let now = self.host.now();
+        self.update(|queue| queue.limit_turn(now, remaining));
+    }
+
+    /// Changes the queue, unless this caller's turn is over.
+    fn update(&self, change: impl FnOnce(&mut Queue)) {
+        if let Some(queue) = self.queues.lock().by_name.get_mut(&self.name)
+            && queue.is_first(self.number)
+        {
+            change(queue);
+        }
+    }
+
+    fn holds(&self, config: LeaseConfig) {
+        let now = self.host.now();
+        self.update(|queue| queue.holds(now, config));
+    }
+}
+
+impl<H: Host> Observer for &Place<H> {
+    fn observe(&self, step: &Step, config: &LeaseConfig) {
+        match step {
+            Step::Event(Event::Acquired { token, .. }) => {
+                self.queues.lock().last_grant = Some((Arc::clone(&self.name), *token));
+                self.holds(*config);
+            }
+            Step::Replied(Reply::Renewed { .. }) => self.holds(*config),
+            Step::Replied(Reply::Busy { .. }) => self.update(Queue::found_busy),
+            Step::Failed(message) => self.update(|queue| queue.failed(Some(message))),
+            Step::Event(Event::Denied { reason: DenyReason::Failed(_) }) => {
+                self.update(|queue| queue.failed(None));
+            }
+            Step::Continue | Step::Event(_) | Step::Replied(_) | Step::Wait(_) => {}
+        }
+    }
+}
+
+impl<H: Host> Drop for Place<H> {
+    fn drop(&mut self) {
+        let now = self.host.now();
+        let mut queues = self.queues.lock();
+        let Some(queue) = queues.by_name.get_mut(&self.name) else { return };
+
+        let next = queue.remove(self.number, now);
+        if queue.is_empty() {
+            queues.by_name.remove(&self.name);
+        }
+
+        drop(queues);
+        if let Some(waker) = next {
+            waker.wake();
+        }
+    }
+}

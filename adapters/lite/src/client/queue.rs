@@ -1,0 +1,140 @@
+//! The callers of one name. Only the first asks the store, until its call has ended.
+
+use alloc::{collections::BTreeMap, string::String};
+use core::{task::Waker, time::Duration};
+
+use tenure_core::{DenyReason, Failure, Instant, LeaseConfig};
+
+use crate::{alarm::after, error::Error};
+
+pub(super) struct Queue {
+    /// By their numbers, which rise in the order of arrival.
+    callers: BTreeMap<u64, Option<Waker>>,
+    /// When the first caller loses its place, so that a future that nobody polls cannot block the others.
+    turn_end: Instant,
+    store: StoreState,
+    /// The end of this client's last lease, or the first arrival. It outlasts callers that time out.
+    waiting_since: Instant,
+    streak: Option<Streak>,
+    /// The end of the pause that gives other processes a turn (L13).
+    pause_end: Instant,
+}
+
+/// What the last request has shown.
+enum StoreState {
+    Unknown,
+    Replies,
+    Fails(Option<String>),
+}
+
+/// Consecutive grants to this queue, with no other holder seen in between.
+struct Streak {
+    /// The end of its first lease, so that one long lease causes no pause.
+    since: Option<Instant>,
+    /// The settings of the first caller, if it has had its grant.
+    holder: Option<LeaseConfig>,
+}
+
+impl Queue {
+    pub(super) const fn new(now: Instant) -> Self {
+        Self {
+            callers: BTreeMap::new(),
+            turn_end: Instant::NEVER,
+            store: StoreState::Unknown,
+            waiting_since: now,
+            streak: None,
+            pause_end: Instant::ZERO,
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.callers.is_empty()
+    }
+
+    pub(super) fn is_first(&self, caller: u64) -> bool {
+        self.callers.keys().next() == Some(&caller)
+    }
+
+    pub(super) const fn waiting_since(&self) -> Instant {
+        self.waiting_since
+    }
+
+    /// Adds a caller, or replaces its waker and returns the old one.
+    pub(super) fn insert(&mut self, caller: u64, waker: Option<Waker>) -> Option<Waker> {
+        self.callers.insert(caller, waker).flatten()
+    }
+
+    /// Returns when the caller may ask the store. Only the second caller ends an overdue turn.
+    pub(super) fn turn_start(&mut self, caller: u64, now: Instant) -> Instant {
+        if self.callers.keys().nth(1) == Some(&caller) {
+            if now < self.turn_end {
+                return self.turn_end;
+            }
+            self.end_turn(now);
+        }
+
+        if self.is_first(caller) { self.pause_end } else { Instant::NEVER }
+    }
+
+    /// Removes a caller, and returns the waker of the one whose turn has come.
+    pub(super) fn remove(&mut self, caller: u64, now: Instant) -> Option<Waker> {
+        if !self.is_first(caller) {
+            self.callers.remove(&caller);
+            return None;
+        }
+
+        self.end_turn(now);
+        self.callers.values_mut().next()?.take()
+    }
+
+    fn end_turn(&mut self, now: Instant) {
+        self.callers.pop_first();
+        self.turn_end = Instant::NEVER;
+
+        let Some(streak) = &mut self.streak else { return };
+        let Some(config) = streak.holder.take() else { return };
+        self.waiting_since = now;
+
+        let since = *streak.since.get_or_insert(now);
+        if let Some(pause) = config.pause_for_others(now.saturating_since(since)) {
+            self.pause_end = after(now, pause);
+            self.waiting_since = self.pause_end;
+            self.streak = None;
+        }
+    }
+
+    /// Ends the first caller's turn after `remaining`. The second one is polled at least once a second.
+    pub(super) fn limit_turn(&mut self, now: Instant, remaining: Duration) {
+        self.turn_end = after(now, remaining);
+    }
+
+    /// Records a grant or a renewal.
+    pub(super) fn holds(&mut self, now: Instant, config: LeaseConfig) {
+        let since = self.streak.as_ref().and_then(|streak| streak.since);
+        self.streak = Some(Streak { since, holder: Some(config) });
+        self.store = StoreState::Replies;
+        self.limit_turn(now, config.ttl());
+    }
+
+    pub(super) fn found_busy(&mut self) {
+        self.streak = None;
+        self.store = StoreState::Replies;
+    }
+
+    /// Records a failed request, or with `None` a wait that ended without a reply.
+    pub(super) fn failed(&mut self, cause: Option<&str>) {
+        if cause.is_some() || !matches!(self.store, StoreState::Fails(_)) {
+            self.store = StoreState::Fails(cause.map(String::from));
+        }
+    }
+
+    /// Returns the error of a caller that leaves before its turn. An outage must not look like a holder.
+    pub(super) fn refusal(&self, has_waited: bool) -> Error {
+        let reason = DenyReason::Failed(Failure::NotSent);
+        match &self.store {
+            StoreState::Fails(cause) => Error::Denied { reason, cause: cause.clone() },
+            StoreState::Unknown if has_waited => Error::Denied { reason, cause: None },
+            StoreState::Unknown | StoreState::Replies => Error::Busy,
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Redis, on the application's connection or pool of redis-rs.
+
+mod replies;
+mod self_check;
+
+use alloc::{boxed::Box, string::ToString as _, sync::Arc, vec};
+use core::{fmt, pin::Pin};
+
+use redis::{Cmd, aio::ConnectionLike};
+use tenure_core::{Reply, RequestKind};
+use tenure_dialects::redis::{Command, Layout, Namespace, Step, Trouble, is_reserved, reservation};
+use tenure_support::server_text;
+use tokio::sync::OnceCell;
+
+use self::replies::{convert, send};
+use crate::{
+    backend::{Backend, BackendError, Request},
+    client::Client,
+    error::Error,
+    host::Host,
+    preflight,
+    redis::RedisOptions,
+    tokio::Tokio,
+};
+
+type ReplyFuture = Pin<Box<dyn Future<Output = Result<Reply, BackendError>> + Send>>;
+
+/// Creates a client on a `ConnectionManager` or a `ClusterConnection` of redis-rs. A
+/// `MultiplexedConnection` works too, but never reconnects.
+///
+/// `options` has the prefix and the kind of tokens, which redis-rs does not read from a URL.
+///
+/// # Errors
+///
+/// [`Error::Invalid`] if `options` has a login or a database, which belong to the connection.
+pub fn redis_rs<C>(connection: C, options: RedisOptions) -> Result<Client<Tokio, RedisRs>, Error>
+where
+    C: ConnectionLike + Clone + Send + Sync + 'static,
+{
+    let server = Server::new(options)?;
+    Ok(client(move |request| Box::pin(Arc::clone(&server).execute(connection.clone(), request))))
+}
+
+/// Like [`redis_rs()`], but gets a connection for each request from a pool, such as deadpool's or bb8's.
+///
+/// ```
+/// # #[derive(Clone)] struct Pool(redis::aio::ConnectionManager);
+/// # impl Pool { async fn get(&self) -> std::io::Result<redis::aio::ConnectionManager> { Ok(self.0.clone()) } }
+/// # fn example(pool: Pool) -> Result<(), tenure_lite::Error> {
+/// let options = tenure_lite::RedisOptions::new();
+/// let locks = tenure_lite::redis_rs_pool(pool, async |pool| pool.get().await, options)?;
+/// # Ok(()) }
+/// ```
+///
+/// # Errors
+///
+/// Those of `redis_rs`.
+pub fn redis_rs_pool<P, F, C, E>(
+    pool: P,
+    get: impl Fn(P) -> F + Send + Sync + 'static,
+    options: RedisOptions,
+) -> Result<Client<Tokio, RedisRs>, Error>
+where
+    P: Clone + Send + Sync + 'static,
+    F: Future<Output = Result<C, E>> + Send + 'static,
+    C: ConnectionLike + Send + 'static,
+    E: fmt::Display,
+{
+    let server = Server::new(options)?;
+    Ok(client(move |request| {
+        let server = Arc::clone(&server);
+        let connection = get(pool.clone());
+
+        Box::pin(async move {
+            let connection = async { connection.await.map_err(pool_error) };
+            let connection = preflight::borrow(request.timeout, connection).await?;
+            server.execute(connection, request).await
+        })
+    }))
+}
+
+fn client(
+    execute: impl Fn(Request) -> ReplyFuture + Send + Sync + 'static,
+) -> Client<Tokio, RedisRs> {
+    Client::new(Tokio, RedisRs(Arc::new(execute)), Tokio::spawn)
+}
+
+fn pool_error(error: impl fmt::Display) -> BackendError {
+    let text = server_text(&error.to_string(), []);
+    BackendError::unknown(format_args!("the pool gave no connection to Redis: {text}"))
+}
+
+/// The backend of [`redis_rs()`] and [`redis_rs_pool`].
+#[derive(Clone)]
+pub struct RedisRs(Arc<dyn Fn(Request) -> ReplyFuture + Send + Sync>);
+
+impl Backend for RedisRs {
+    const HAS_RESERVATIONS: bool = true;
+
+    type Future = ReplyFuture;
+
+    fn execute(&mut self, _: &impl Host, request: Request) -> ReplyFuture {
+        (self.0)(request)
+    }
+
+    fn validate(&self, name: &str) -> Result<(), Error> {
+        if is_reserved(name.as_bytes()) {
+            Err(Error::invalid(Trouble::ReservedName))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+impl fmt::Debug for RedisRs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RedisRs").finish_non_exhaustive()
+    }
+}
+
+struct Server {
+    options: RedisOptions,
+    /// Set when the self-check has passed.
+    layout: OnceCell<Layout>,
+}
+
+impl Server {
+    fn new(options: RedisOptions) -> Result<Arc<Self>, Error> {
+        if options.changes_the_connection() {
+            return Err(Error::invalid(
+                "the login and the database belong to the connection: put them in the URL that \
+                 redis-rs gets, not in RedisOptions",
+            ));
+        }
+        Ok(Arc::new(Self { options, layout: OnceCell::new() }))
+    }
+
+    async fn execute(
+        self: Arc<Self>,
+        mut connection: impl ConnectionLike,
+        request: Request,
+    ) -> Result<Reply, BackendError> {
+        let Request { name, kind, seniority, .. } = request;
+        let checked = self.layout.get_or_try_init(|| self_check::run(&mut connection)).await;
+        let layout = *checked.map_err(preflight::not_sent)?;
+
+        let namespace = self.options.namespace();
+        let (mut conversation, mut step) =
+            reservation::start(namespace, layout, name.as_bytes(), kind, seniority);
+        let reply = loop {
+            let command = match step {
+                Step::Send(command) => pack(namespace, &command)?,
+                Step::Done(outcome) => break outcome.map_err(convert)?,
+            };
+            let received = send(&mut connection, &command).await?;
+            step = conversation.next(replies::answer(&received));
+        };
+
+        // The cluster client repeats commands, and a repeated release finds the lease gone (S9).
+        if layout == Layout::Cluster && matches!(kind, RequestKind::Release { .. }) {
+            return Ok(Reply::Released);
+        }
+        Ok(reply)
+    }
+}
+
+fn pack(namespace: Namespace<'_>, command: &Command<'_>) -> Result<Cmd, BackendError> {
+    let mut buffer = vec![0; namespace.buffer_len(command)];
+    let command =
+        namespace.apply(command, &mut buffer).ok_or(Trouble::Unsupported).map_err(convert)?;
+
+    let size = command.args().map(<[u8]>::len).sum();
+    let mut packed = Cmd::with_capacity(command.args().len(), size);
+    for arg in command.args() {
+        packed.arg(arg);
+    }
+    Ok(packed)
+}

@@ -1,0 +1,65 @@
+//! Asks a server for its settings, which the dialect judges.
+
+use alloc::string::String;
+
+use redis::{Cmd, Value, aio::ConnectionLike, from_redis_value_ref};
+use tenure_dialects::redis::{
+    Layout,
+    settings::{QUERIES, Query, Settings},
+};
+
+use super::replies::{convert, send};
+use crate::{backend::BackendError, preflight};
+
+/// Refuses an unsafe server, logs the other concerns, and returns the layout of the keys.
+pub(super) async fn run(connection: &mut impl ConnectionLike) -> Result<Layout, BackendError> {
+    let mut settings = Settings::default();
+
+    for &query in QUERIES {
+        let reply = ask(connection, &settings, query.args()).await?;
+        if query == Query::Info && !matches!(reply, Value::Map(_)) {
+            settings.read_text(query, text(&reply).as_bytes());
+            continue;
+        }
+
+        // A setting's name and its value, or a cluster's nodes and their `INFO`.
+        for (_, value) in pairs(&reply) {
+            settings.read_text(query, text(value).as_bytes());
+        }
+    }
+
+    // It shows the role even if `INFO` is forbidden. Without a version, it changes nothing.
+    let hello = ask(connection, &settings, &["HELLO"]).await?;
+    for (name, value) in pairs(&hello) {
+        settings.read_hello(text(name).as_bytes(), text(value).as_bytes());
+    }
+
+    for concern in settings.concerns() {
+        preflight::report(concern.is_unsafe(), concern.text())?;
+    }
+    Ok(settings.layout())
+}
+
+/// Returns `Nil` if the server lacks or forbids the command.
+async fn ask(
+    connection: &mut impl ConnectionLike,
+    settings: &Settings,
+    args: &[&str],
+) -> Result<Value, BackendError> {
+    match send(connection, Cmd::new().arg(args)).await? {
+        Ok(value) => Ok(value),
+        Err(line) => {
+            settings.read_error(line.as_bytes()).map_err(convert)?;
+            Ok(Value::Nil)
+        }
+    }
+}
+
+fn pairs(reply: &Value) -> impl Iterator<Item = (&Value, &Value)> {
+    reply.as_map_iter().into_iter().flatten()
+}
+
+/// Returns a string or a number as text, and anything else as the empty string.
+fn text(value: &Value) -> String {
+    from_redis_value_ref(value).unwrap_or_default()
+}

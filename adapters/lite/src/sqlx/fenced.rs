@@ -1,0 +1,185 @@
+//! A fenced transaction as one call. The dialect has its statements and retry rules.
+
+use alloc::{
+    string::{String, ToString as _},
+    vec::Vec,
+};
+use core::pin::pin;
+
+use sqlx::{AssertSqlSafe, PgConnection, PgPool, PgTransaction, Row as _};
+use tenure_dialects::fenced::{
+    self as dialect, Answer, Attempt, Call, Claim, Server, Stage, Statement, Step,
+};
+use tenure_support::fenced_queue::{FencedQueue, Place, Turn};
+
+use super::{connection::state_of, fenced_error::FencedError};
+use crate::{guard::Guard, host::Host};
+
+const NESTED: &str = "fenced transactions of one lease cannot be nested, because the inner one \
+    would wait for the outer one: use the outer transaction, or end it first";
+
+tokio::task_local! {
+    /// The queues of the leases whose blocks enclose the running code.
+    static OPEN_BLOCKS: Vec<FencedQueue>;
+}
+
+impl<H: Host> Guard<H> {
+    /// Runs `block` in a transaction that commits only if no later holder has written, and returns `Ok`
+    /// only if it has committed. The lock can be in any store; the pool's database needs Tenure's tables.
+    ///
+    /// The block runs at most once, at the session's isolation level. Only its own connection is fenced, so
+    /// read the data again on it. The transactions of one lease run one at a time, and each waits behind
+    /// another transaction for at most two TTLs.
+    ///
+    /// # Errors
+    ///
+    /// The block's own error, after a rollback, or a [`FencedError`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future rolls the transaction back, unless it has sent the commit. In both cases, the
+    /// next holder's block starts only after this transaction has ended.
+    pub async fn fenced<T, E: From<FencedError>>(
+        &self,
+        pool: &PgPool,
+        block: impl AsyncFnOnce(&mut PgConnection) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let queue = self.grant.fenced_queue();
+        let mut open_blocks = OPEN_BLOCKS.try_with(Vec::clone).unwrap_or_default();
+        if open_blocks.contains(&queue) {
+            return Err(FencedError::Refused(NESTED.into()).into());
+        }
+        open_blocks.push(queue.clone());
+
+        let place =
+            queue.join(self.grant.config.ttl().saturating_mul(dialect::DEFAULT_TIMEOUT_IN_TTLS));
+        let turn = self.wait_for_turn(&place).await?;
+
+        let call = Call {
+            dialect: Server::Postgres.dialect(),
+            claims: &[Claim { name: self.grant.name.as_bytes(), token: self.token() }],
+            isolation: None,
+            idle_timeout: None,
+            enclosing: &[],
+            is_in_test_transaction: false,
+        };
+        let stage = if queue.has_installed() { Stage::Work } else { Stage::Install };
+        let mut admitted = self.admit(pool, &call, stage, &place).await?;
+
+        turn.begin_block();
+        let output = OPEN_BLOCKS.scope(open_blocks, block(&mut admitted.transaction)).await?;
+        admitted.commit(&call).await?;
+        Ok(output)
+    }
+
+    async fn wait_for_turn(&self, place: &Place) -> Result<Turn, FencedError> {
+        let mut waiting = pin!(place.wait());
+        loop {
+            self.check_lease()?;
+            let slice = place.remaining().min(dialect::WAIT_SLICE);
+            if let Ok(turn) = tokio::time::timeout(slice, &mut waiting).await {
+                return Ok(turn);
+            }
+            if place.remaining().is_zero() {
+                return Err(FencedError::Timeout(place.timeout_message().into()));
+            }
+        }
+    }
+
+    /// Runs transactions until the fence admits one. Between them, the connection can serve a renewal.
+    async fn admit(
+        &self,
+        pool: &PgPool,
+        call: &Call<'_>,
+        stage: Stage,
+        place: &Place,
+    ) -> Result<Open, FencedError> {
+        let mut progress = stage.into();
+        loop {
+            let (attempt, step) = Attempt::start(call, progress, place.remaining());
+            let mut open = Open { transaction: pool.begin().await?, attempt };
+            let step = open.exchange(call, step).await?;
+            self.check_lease()?;
+
+            match step {
+                Step::RunBlock(_) => return Ok(open),
+                Step::CommitAndContinue(next) => {
+                    open.transaction.commit().await?;
+                    progress = next;
+                }
+                Step::RollBackAndContinue(next) => {
+                    open.transaction.rollback().await?;
+                    progress = next;
+                }
+                Step::Send(_) | Step::Fail(_) | Step::Commit => {
+                    unreachable!("the block comes first")
+                }
+            }
+        }
+    }
+
+    fn check_lease(&self) -> Result<(), FencedError> {
+        if self.host.now() < self.grant.deadline() { Ok(()) } else { Err(FencedError::Lost) }
+    }
+}
+
+/// A transaction, which is rolled back if it is dropped.
+struct Open {
+    transaction: PgTransaction<'static>,
+    attempt: Attempt,
+}
+
+impl Open {
+    /// Sends statements, from `step` on, and returns the first step of another kind.
+    async fn exchange<'a>(
+        &mut self,
+        call: &Call<'a>,
+        mut step: Step<'a>,
+    ) -> Result<Step<'a>, FencedError> {
+        let mut cause = None;
+        while let Step::Send(statement) = step {
+            step = match first_row(&mut self.transaction, statement).await {
+                Ok(cells) => {
+                    let row: Vec<&str> = cells.iter().map(String::as_str).collect();
+                    self.attempt.next(call, Answer::Done { row: &row, is_autocommit: false })
+                }
+                Err(error) => {
+                    let state = state_of(&error);
+                    cause = Some(error);
+                    self.attempt.next(call, Answer::Error(&state))
+                }
+            };
+        }
+
+        if let Step::Fail(error) = step { Err(FencedError::new(error, cause)) } else { Ok(step) }
+    }
+
+    /// Verifies that the block has left the transaction intact, and commits it.
+    async fn commit(mut self, call: &Call<'_>) -> Result<(), FencedError> {
+        let step = self.attempt.after_block(call);
+        self.exchange(call, step).await?;
+
+        self.transaction.commit().await.map_err(|error| {
+            if dialect::leaves_commit_unknown(Server::Postgres, &state_of(&error)) {
+                FencedError::CommitUnknown(error)
+            } else {
+                FencedError::Database(error)
+            }
+        })
+    }
+}
+
+async fn first_row(
+    connection: &mut PgConnection,
+    statement: Statement<'_>,
+) -> sqlx::Result<Vec<String>> {
+    // The text is the dialect's own, and names are parameters.
+    let mut query = sqlx::query(AssertSqlSafe(statement.to_string()));
+    for value in statement.values() {
+        query = query.bind(value.to_string());
+    }
+
+    let rows = query.fetch_all(connection).await?;
+    let Some(row) = rows.first() else { return Ok(Vec::new()) };
+    (0..row.len()).map(|column| row.try_get(column)).collect()
+}

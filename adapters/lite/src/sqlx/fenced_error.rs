@@ -1,0 +1,77 @@
+use alloc::string::{String, ToString as _};
+use core::{error, fmt};
+
+use tenure_core::StaleToken;
+use tenure_dialects::fenced as dialect;
+
+/// The error of a [fenced transaction](crate::Guard::fenced).
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum FencedError {
+    /// The lease or its call has ended, so the block did not run.
+    Lost,
+    /// The fence has seen a higher token, so the block did not run.
+    Stale(StaleToken),
+    /// Another transaction kept the fence locked, so the block did not run. The text says which.
+    Timeout(String),
+    /// The database has no table for fences: run `tenure store init` on it.
+    NotInitialised,
+    /// The transaction cannot be fenced, so the block did not run. The text says why.
+    Refused(String),
+    /// The block returned `Ok`, but its transaction had failed or ended. The text says which.
+    NotCommitted(String),
+    /// A statement or the commit failed, and nothing was committed.
+    Database(sqlx::Error),
+    /// The connection failed during the commit, which may have taken effect.
+    CommitUnknown(sqlx::Error),
+}
+
+impl FencedError {
+    /// Converts an error of the dialect. `cause` is that of the last statement, if it failed.
+    pub(super) fn new(error: dialect::Error, cause: Option<sqlx::Error>) -> Self {
+        let text = error.to_string();
+        match error {
+            dialect::Error::Stale { stale, .. } => Self::Stale(stale),
+            dialect::Error::Blocked { .. } => Self::Timeout(text),
+            dialect::Error::NotInitialised => Self::NotInitialised,
+            dialect::Error::Aborted | dialect::Error::Ended => Self::NotCommitted(text),
+            dialect::Error::Client => cause.map_or(Self::Refused(text), Self::Database),
+            dialect::Error::Nested
+            | dialect::Error::AlreadyOpen
+            | dialect::Error::NoTransaction
+            | dialect::Error::InstallUndone
+            | dialect::Error::Garbled => Self::Refused(text),
+        }
+    }
+}
+
+impl From<sqlx::Error> for FencedError {
+    fn from(error: sqlx::Error) -> Self {
+        Self::Database(error)
+    }
+}
+
+impl fmt::Display for FencedError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Lost => f.write_str("the lease has ended, so the block did not run"),
+            Self::Stale(stale) => stale.fmt(f),
+            Self::NotInitialised => dialect::Error::NotInitialised.fmt(f),
+            Self::Timeout(text) | Self::Refused(text) | Self::NotCommitted(text) => {
+                f.write_str(text)
+            }
+            Self::Database(_) => f.write_str("the fenced transaction failed, and did not commit"),
+            Self::CommitUnknown(_) => f.write_str(dialect::COMMIT_UNKNOWN),
+        }
+    }
+}
+
+impl error::Error for FencedError {
+    fn source(&self) -> Option<&(dyn error::Error + 'static)> {
+        if let Self::Database(error) | Self::CommitUnknown(error) = self {
+            Some(error)
+        } else {
+            None
+        }
+    }
+}

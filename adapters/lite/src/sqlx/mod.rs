@@ -1,0 +1,117 @@
+//! PostgreSQL's lease table, on the application's pool of sqlx.
+
+mod connection;
+mod fenced;
+mod fenced_error;
+
+use alloc::{boxed::Box, string::String, sync::Arc};
+use core::{fmt, pin::Pin};
+
+use sqlx::PgPool;
+use tenure_core::Reply;
+use tenure_dialects::{
+    postgres::{
+        reservation,
+        settings::{self, Concern, Settings},
+    },
+    sql::{Answer, Conversation as _, NAME_MAX, Step, Trouble},
+};
+use tokio::sync::OnceCell;
+
+use self::connection::{Connection, cells};
+pub use self::fenced_error::FencedError;
+use crate::{
+    backend::{Backend, BackendError, Request},
+    client::Client,
+    error::Error,
+    host::Host,
+    preflight,
+    tokio::Tokio,
+};
+
+/// Creates a client on a PostgreSQL pool. It takes a connection for each request, and none while a lock is
+/// held or awaited. The pool's `search_path` selects the schema of Tenure's tables.
+///
+/// # Errors
+///
+/// [`Error::Invalid`] if the pool is closed.
+pub fn sqlx(pool: PgPool) -> Result<Client<Tokio, Sqlx>, Error> {
+    if pool.is_closed() {
+        return Err(Error::invalid("the pool is closed"));
+    }
+    Ok(Client::new(Tokio, Sqlx { pool, checked: Arc::default() }, Tokio::spawn))
+}
+
+/// The backend of [`sqlx()`].
+#[derive(Clone)]
+pub struct Sqlx {
+    pool: PgPool,
+    checked: Arc<OnceCell<()>>,
+}
+
+impl Backend for Sqlx {
+    const HAS_RESERVATIONS: bool = true;
+
+    type Future = Pin<Box<dyn Future<Output = Result<Reply, BackendError>> + Send>>;
+
+    fn execute(&mut self, _: &impl Host, request: Request) -> Self::Future {
+        Box::pin(self.clone().run(request))
+    }
+
+    fn validate(&self, name: &str) -> Result<(), Error> {
+        if name.len() > NAME_MAX { Err(Error::invalid(Trouble::NameTooLong)) } else { Ok(()) }
+    }
+}
+
+impl Sqlx {
+    async fn run(self, request: Request) -> Result<Reply, BackendError> {
+        let Request { name, kind, timeout, seniority, .. } = request;
+        let mut connection = preflight::borrow(timeout, self.checked_connection()).await?;
+
+        let mut buffer = reservation::Buffer::default();
+        let (mut conversation, mut step) =
+            reservation::start(name.as_bytes(), kind, seniority, timeout, &mut buffer);
+        loop {
+            let statement = match step {
+                Step::Send(statement) => statement,
+                Step::Done(outcome) => {
+                    return outcome.map_err(|error| BackendError::new(error.failure(), error));
+                }
+            };
+            step = match connection.query(connection::bind(&statement)).await? {
+                Some(row) => conversation.next(Answer::Row(&cells(&row))),
+                None => conversation.next(Answer::done(0, 0)),
+            };
+        }
+    }
+
+    async fn checked_connection(&self) -> Result<Connection, BackendError> {
+        let mut connection = Connection::acquire(&self.pool).await?;
+        self.checked.get_or_try_init(|| self_check(&mut connection)).await?;
+        connection.refuse_open_transaction().await?;
+        Ok(connection)
+    }
+}
+
+/// Omits the pool's options.
+impl fmt::Debug for Sqlx {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Sqlx").finish_non_exhaustive()
+    }
+}
+
+/// Refuses an unsafe server, and logs the other concerns.
+async fn self_check(connection: &mut Connection) -> Result<(), BackendError> {
+    let row = connection.query(sqlx::query(settings::QUERY)).await?;
+    let row = row.as_ref().map(cells).unwrap_or_default();
+
+    // That waiters poll is no news here.
+    for concern in Settings::read(&row).concerns().filter(|it| *it != Concern::Pooled) {
+        let mut text = String::from(concern.text());
+        if let Some(remedy) = concern.statement(&row) {
+            text.extend([": ", remedy]);
+        }
+        preflight::report(concern.is_unsafe(), text)?;
+    }
+    Ok(())
+}
