@@ -17,6 +17,7 @@ mod deadlines;
 mod detach;
 mod election;
 mod fences;
+mod late_replies;
 #[cfg(feature = "defmt")]
 mod logging;
 mod outcomes;

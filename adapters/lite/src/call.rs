@@ -197,7 +197,7 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
 
     /// Returns until when the work waits for a renewal after a late poll. It gets its whole grace period.
     fn renewal_head_start(&self) -> Option<Instant> {
-        if !self.driver.store.renewal_needs_polls() {
+        if !self.driver.store.is_renewing() {
             return None;
         }
         let end = self.late_polls.head_start_end().min(self.driver.grant.as_ref()?.stop_time());

@@ -114,8 +114,8 @@ impl<P: Post> Machine for Endpoint<P> {
         self.0.found_gone()
     }
 
-    fn renewal_needs_polls(&self) -> bool {
-        self.0.renewal_needs_polls()
+    fn is_renewing(&self) -> bool {
+        self.0.is_renewing()
     }
 
     fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step {

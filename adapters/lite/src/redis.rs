@@ -31,7 +31,7 @@ pub struct Redis<C: Connect> {
     socket: Option<(u32, Socket<C>)>,
     /// Why the socket failed, for the lock's next error.
     socket_error: Option<String>,
-    /// Whether the socket has not been polled since the previous call.
+    /// Whether the socket has not been polled since the previous call, or since the lock last waited.
     was_idle: bool,
 }
 
@@ -115,8 +115,13 @@ impl<C: Connect> Machine for Redis<C> {
         self.lock.as_ref().is_some_and(|lock| lock.found_gone())
     }
 
+    fn is_renewing(&self) -> bool {
+        self.lock.as_ref().is_some_and(|lock| lock.is_renewing())
+    }
+
     fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step {
-        // If the server has closed the idle socket, a request on it would fail and wait for a retry.
+        // A reply that has arrived goes before its timeout. And if the server has closed the idle socket, a
+        // request on it would fail and wait for a retry.
         if mem::take(&mut self.was_idle) {
             self.poll_socket(host, cx);
         }
@@ -141,6 +146,7 @@ impl<C: Connect> Machine for Redis<C> {
             }
             Action::Wait(until) => {
                 if !self.poll_socket(host, cx) {
+                    self.was_idle = true;
                     return Step::Wait(until);
                 }
             }

@@ -144,7 +144,7 @@ impl<B: Backend> Requests<B> {
         if let Some(reservation) = self.reservation() {
             reply = reservation.shorten_pause(now, reply, shortest_pause);
         }
-        self.lease.handle(now, Input::Reply { op, reply, as_of: None });
+        self.lease.handle_reply_first(now, Input::Reply { op, reply, as_of: None });
 
         if let (Reply::Granted { nonce, .. }, Some(held)) = (reply, self.lease.held(now)) {
             self.grant.get_or_insert((held.token, nonce));
@@ -231,7 +231,7 @@ impl<B: Backend> Machine for Requests<B> {
         self.lease.release_found_gone()
     }
 
-    fn renewal_needs_polls(&self) -> bool {
+    fn is_renewing(&self) -> bool {
         self.exchanges.iter().any(Exchange::is_renewal)
     }
 

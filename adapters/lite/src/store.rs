@@ -30,10 +30,8 @@ pub trait Machine {
     /// Returns whether a reply after the release showed that the lease had been lost.
     fn found_gone(&self) -> bool;
 
-    /// Returns whether a renewal is in flight that advances only when it is polled.
-    fn renewal_needs_polls(&self) -> bool {
-        false
-    }
+    /// Returns whether a renewal is in flight.
+    fn is_renewing(&self) -> bool;
 
     /// Handles one output of the state machine, or one result of the I/O.
     fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step;

@@ -7,8 +7,8 @@ use super::{
     retry_pause,
 };
 use crate::{
-    Basis, Failure, Instant, LeaseConfig, LossReason, Nonce, Output, Promise, Reply, RequestKind,
-    Token, config::Timing, micros::Micros,
+    Basis, Failure, Instant, LeaseConfig, LossReason, Nonce, OpId, Output, Promise, Reply,
+    RequestKind, Token, config::Timing, micros::Micros,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -240,6 +240,16 @@ impl Lease {
             return Micros(u64::MAX);
         };
         self.time_before_grace(ttl).minus(self.renewal_delay(ttl)).max(grace_start.since(self.now))
+    }
+
+    /// Moves the timeout of `op` to the start of the grace period, if it is the renewal in flight. For a
+    /// session lock the timeout is the loss, which `held` may already have shown.
+    pub(super) fn extend_renewal_timeout(&mut self, op: OpId) {
+        let Phase::Held(holding) = &self.phase else { return };
+        let is_awaited = op.instance == self.instance && self.awaits(op);
+        if is_awaited && !holding.is_session() {
+            self.ttl_request.extend_timeout(holding.grace_start);
+        }
     }
 
     pub(super) fn renewal_answered(&mut self, reply: Reply, sent: Instant) {

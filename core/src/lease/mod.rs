@@ -246,6 +246,17 @@ impl Lease {
         self.advance();
     }
 
+    /// Like [`handle`](Self::handle), but a reply to the renewal in flight counts after its timeout, until
+    /// the grace period begins (L21). It serves a host that shares its thread with the work, and so can read
+    /// a timely reply late. For Tenure's own drivers; not a stable API.
+    #[doc(hidden)]
+    pub fn handle_reply_first(&mut self, now: Instant, input: Input) {
+        if let Input::Reply { op, .. } = input {
+            self.extend_renewal_timeout(op);
+        }
+        self.handle(now, input);
+    }
+
     /// Returns the next output. Call this until it returns [`Output::Wait`]. See the
     /// [legal orders of calls](crate#legal-orders-of-calls).
     pub fn poll(&mut self) -> Output {

@@ -78,6 +78,13 @@ impl RequestState {
         }
     }
 
+    /// Moves the timeout to `until`, if that is later.
+    pub(crate) fn extend_timeout(&mut self, until: Instant) {
+        if let Self::InFlight { respond_by, .. } = self {
+            *respond_by = until.max(*respond_by);
+        }
+    }
+
     pub(crate) const fn is_in_flight(&self) -> bool {
         matches!(self, Self::InFlight { .. })
     }

@@ -9,6 +9,7 @@
 
 mod contention;
 mod handshake;
+mod late_polls;
 mod reuse;
 mod server;
 mod wake_ups;
@@ -307,14 +308,14 @@ fn a_refused_renewal_is_retried_on_a_new_socket_if_that_can_help() {
     for (code, reconnects) in [("READONLY", true), ("NOAUTH", true), ("NOPERM", false)] {
         let mut host = Host::holding();
         host.wake();
-        host.answer("EVALSHA", &format!("-{code} no\r\n"));
+        host.answer("EVAL ", &format!("-{code} no\r\n"));
         assert_eq!(mem::take(&mut host.log).contains("close"), reconnects);
         host.wake();
         if reconnects {
             host.connect();
             host.check(SAFE);
         }
-        host.answer("EVALSHA", &bulk("renewed"));
+        host.answer(if reconnects { "EVAL " } else { "EVALSHA" }, &bulk("renewed"));
         host.expect(&["Recovered"]);
     }
 }
@@ -341,7 +342,7 @@ fn a_release_waits_for_the_renewal_and_reports_a_loss() {
     host.wake();
     host.lock.release(host.now);
     host.drain();
-    host.answer(&format!("EVALSHA {}", Script::RENEW.sha1), &bulk("renewed"));
+    host.answer(&format!("EVAL {}", Script::RENEW.source), &bulk("renewed"));
     host.answer(&format!("EVALSHA {}", Script::RELEASE.sha1), &bulk("gone"));
     host.expect(&["Lost { reason: Gone }", "Closed"]);
 }
@@ -410,7 +411,7 @@ fn a_loss_that_a_renewal_reveals_after_the_release_is_reported() {
     let mut host = Host::holding();
     host.wake();
     host.lock.release(host.now);
-    host.answer("EVALSHA", &bulk("gone"));
+    host.answer("EVAL ", &bulk("gone"));
     while !host.log.contains("Closed") {
         host.wake();
     }
@@ -475,7 +476,7 @@ fn a_holder_cannot_acquire_again_and_its_release_after_a_renewal_is_confirmed() 
     let mut host = Host::holding();
     assert_eq!(host.lock.acquire(host.now, [2; 16], Wait::Once), Err(UsageError::Busy));
     host.wake();
-    host.answer("EVALSHA", &bulk("renewed"));
+    host.answer("EVAL ", &bulk("renewed"));
     host.log.clear();
     host.lock.release(host.now);
     host.drain();

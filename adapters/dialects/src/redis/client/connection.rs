@@ -41,6 +41,8 @@ pub struct Connection<T> {
     /// Set if the request is a waiter's acquire, or the cancellation of its reservation.
     seniority: Option<Seniority>,
     reply: Option<Reply>,
+    /// Whether a renewal has been sent on this socket.
+    has_renewed: bool,
 }
 
 impl<T: AsRef<[u8]>> Connection<T> {
@@ -54,6 +56,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
             request: None,
             seniority: None,
             reply: None,
+            has_renewed: false,
         }
     }
 
@@ -106,11 +109,21 @@ impl<T: AsRef<[u8]>> Connection<T> {
 
     /// Takes bytes from the socket numbered `connection`, in pieces of any size. Those of an earlier
     /// socket are ignored.
-    pub fn received(&mut self, now: Instant, connection: u32, mut bytes: &[u8]) {
-        self.advance(now);
-        if connection != self.number {
-            return;
+    ///
+    /// Pass what has arrived before you poll. A renewal's reply then keeps its socket, even if the work has
+    /// delayed this call beyond the timeout.
+    pub fn received(&mut self, now: Instant, connection: u32, bytes: &[u8]) {
+        let awaits_renewal = self.is_renewing() && self.session.has_sent();
+        if !awaits_renewal {
+            self.advance(now);
         }
+        if connection == self.number {
+            self.read(bytes);
+        }
+        self.advance(now);
+    }
+
+    fn read(&mut self, mut bytes: &[u8]) {
         loop {
             let space = self.buffer.split_at_mut(REPLY_SPACE).0;
             let push = self.session.received(bytes, space, |text, is_whole| {
@@ -207,6 +220,11 @@ impl<T: AsRef<[u8]>> Connection<T> {
         self.session.is_open() && self.session.setup.is_active()
     }
 
+    /// Returns whether the request is a renewal.
+    pub(super) const fn is_renewing(&self) -> bool {
+        matches!(self.request, Some((_, RequestKind::Renew { .. })))
+    }
+
     /// Returns whether a request would be sent at once.
     pub(super) fn is_idle(&self) -> bool {
         self.session.is_ready() && !self.is_busy()
@@ -276,6 +294,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
             }
             Need::Connect => {
                 self.session.connect();
+                self.has_renewed = false;
                 self.number = self.number.wrapping_add(1);
                 let by = self.session.request_deadline();
                 return Action::Connect { connection: self.number, by };
@@ -293,6 +312,12 @@ impl<T: AsRef<[u8]>> Connection<T> {
 
     #[inline(never)] // A command takes much stack.
     fn write(&mut self) -> Option<usize> {
+        // A server that lacks the script would need a second round trip, for which a late poll leaves no time.
+        if self.is_renewing() && self.session.is_ready() && !self.has_renewed {
+            self.session.include_script();
+            self.has_renewed = true;
+        }
+
         let (space, name) = self.buffer.split_at_mut_checked(self.name_start)?;
         let Some((_, kind)) = self.request else { return self.session.write(None, space) };
         // It is borrowed in place, because each move would leave a copy on the stack.

@@ -222,6 +222,12 @@ impl<T: AsRef<[u8]>> Lock<T> {
         self.is_gone || self.lease.release_found_gone()
     }
 
+    /// Returns whether a renewal is in flight, or waits for a socket. For `tenure-lite`; not a stable API.
+    #[doc(hidden)]
+    pub const fn is_renewing(&self) -> bool {
+        self.connection.is_renewing()
+    }
+
     /// See [`Lease::remember`]. For `tenure-lite`; not a stable API.
     #[doc(hidden)]
     pub fn remember(&mut self, token: Token) {
@@ -234,7 +240,7 @@ impl<T: AsRef<[u8]>> Lock<T> {
         self.advance(now);
     }
 
-    /// See [`Connection::received`].
+    /// See [`Connection::received`]. Such a reply renews the lease, until the grace period begins.
     pub fn received(&mut self, now: Instant, connection: u32, bytes: &[u8]) {
         self.connection.received(now, connection, bytes);
         self.advance(now);
@@ -303,7 +309,7 @@ impl<T: AsRef<[u8]>> Lock<T> {
         let input = self.connection.take_outcome().map_or(Input::Tick, |outcome| outcome.input);
         self.is_gone |=
             self.is_renewing && matches!(input, Input::Reply { reply: Reply::Gone, .. });
-        self.lease.handle(now, input);
+        self.lease.handle_reply_first(now, input);
         let wake_ups = self.connection.wake_ups();
         let is_busy = matches!(input, Input::Reply { reply: Reply::Busy { .. }, .. });
         wake_ups.is_wanted |= is_busy && self.is_waiting && self.has_wake_ups;

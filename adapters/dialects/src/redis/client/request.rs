@@ -21,7 +21,7 @@ pub(super) struct Request {
     respond_by: Instant,
     /// Whether the host has been given any of its bytes.
     pub(super) is_sent: bool,
-    /// Whether the server lacks the script, so that the command includes it.
+    /// Whether the server may lack the script, so that the command includes it.
     pub(super) loads_script: bool,
 }
 

@@ -203,6 +203,13 @@ impl<S: Setup> Session<S> {
         self.request = Some(Request::new(self.now, respond_by));
     }
 
+    /// Sends the request with its script, instead of the script's hash. None of it may have been sent.
+    pub(super) const fn include_script(&mut self) {
+        if let Some(request) = &mut self.request {
+            request.loads_script = true;
+        }
+    }
+
     /// Fails the request. If any of it was sent, that ends the socket.
     pub fn withdraw(&mut self) {
         if self.has_sent() {

@@ -80,7 +80,11 @@ fn walk_lease(seed: u64) -> Result<Monitor, Violation> {
             }
         };
         monitor.queried(now, lease.held(now))?;
-        lease.handle(now, input);
+        if seed.is_multiple_of(2) {
+            lease.handle(now, input);
+        } else {
+            lease.handle_reply_first(now, input);
+        }
         monitor.handled(now, input, lease.held(now))?;
         // One detach changes how a machine treats late grants, so some walks have none.
         if seed.is_multiple_of(3) && host.one_in(30) {

@@ -1,0 +1,92 @@
+//! A renewal's reply that is read after its timeout (L21).
+
+use tenure_core::{Assurance, Basis, Event, Input, LossReason, OpId, Promise, Reply, Wait};
+
+use crate::common::*;
+
+const RENEWAL: u64 = 4_000;
+const TIMEOUT: u64 = 6_000;
+const GRACE_START: u64 = 10_000;
+const RENEWED: Reply = Reply::Renewed { term: span(TERM) };
+
+/// Returns a holder, and its renewal in flight.
+fn renewing() -> (Machine, OpId) {
+    let mut machine = Machine::new(config());
+    machine.hold(0, 1);
+
+    let renewal = machine.tick(RENEWAL).request();
+    assert_eq!(renewal.respond_by, ms(TIMEOUT));
+    (machine, renewal.op)
+}
+
+fn reply_first(machine: &mut Machine, millis: u64, op: OpId, reply: Reply) -> Said {
+    machine.lease.handle_reply_first(ms(millis), Input::Reply { op, reply, as_of: None });
+    machine.drain()
+}
+
+#[track_caller]
+fn assert_deadline(machine: &Machine, deadline: u64) {
+    let held = machine.lease.held(ms(deadline - 1)).expect("the lease is held");
+    assert_eq!(held.basis, Basis::Term { until: ms(deadline) });
+}
+
+#[test]
+fn it_counts_from_its_send_until_the_grace_period() {
+    for now in [TIMEOUT, GRACE_START - 1] {
+        let (mut machine, op) = renewing();
+        reply_first(&mut machine, now, op, RENEWED).nothing();
+        assert_deadline(&machine, RENEWAL + TERM);
+    }
+}
+
+#[test]
+fn it_saves_no_lease_in_its_grace_period_or_later() {
+    let (mut machine, op) = renewing();
+    let said = reply_first(&mut machine, GRACE_START, op, RENEWED);
+    assert!(said.events.contains(&Event::Stopping { until: ms(TERM) }), "{said:?}");
+    assert_deadline(&machine, TERM);
+
+    let (mut machine, op) = renewing();
+    let said = reply_first(&mut machine, TERM, op, RENEWED);
+    said.events(&[Event::Lost { reason: LossReason::Expired }]);
+}
+
+#[test]
+fn it_can_report_a_loss() {
+    let (mut machine, op) = renewing();
+    let said = reply_first(&mut machine, TIMEOUT, op, Reply::Gone);
+    said.events(&[Event::Lost { reason: LossReason::Gone }, Event::Closed]);
+}
+
+#[test]
+fn another_reply_does_not_postpone_the_timeout() {
+    let (_, op) = renewing();
+    for other in
+        [OpId { sequence: op.sequence - 1, ..op }, OpId { instance: op.instance + 1, ..op }]
+    {
+        let (mut machine, _) = renewing();
+        reply_first(&mut machine, TIMEOUT, other, RENEWED).events(&[Event::AtRisk]);
+        assert_deadline(&machine, TERM);
+    }
+}
+
+#[test]
+fn plain_handle_applies_the_timeout_first() {
+    let (mut machine, op) = renewing();
+    machine.reply(TIMEOUT, op, RENEWED).events(&[Event::AtRisk]);
+    assert_deadline(&machine, TERM);
+}
+
+#[test]
+fn it_does_not_revive_a_session_lock() {
+    let mut machine = Machine::new(config().assurance(Assurance::Session));
+    let acquire = machine.acquire(0, Wait::Once).request();
+    let grant =
+        Reply::Granted { nonce: acquire.nonce(), token: token(1), promise: Promise::Session };
+    machine.reply(0, acquire.op, grant);
+
+    let op = machine.tick(RENEWAL).request().op;
+    assert!(!machine.held(TIMEOUT));
+    reply_first(&mut machine, TIMEOUT, op, RENEWED);
+    assert!(!machine.held(TIMEOUT));
+}
