@@ -1,4 +1,4 @@
-//! The crate's tests. All but `server` run in virtual time.
+//! The crate's tests. Those without a server run in virtual time.
 
 /// Runs each of these functions as a test on both stores.
 macro_rules! on_both_stores {
@@ -18,10 +18,12 @@ macro_rules! on_both_stores {
 }
 
 mod calls;
+mod client;
 mod drops;
 #[expect(dead_code, reason = "the dialect's tests use more of it")]
 #[path = "../../../dialects/tests/redis_client/server.rs"]
 mod handshake;
+mod late_polls;
 mod losses;
 mod server;
 mod simulation;
@@ -34,4 +36,13 @@ type Open<S> = fn(&world::World) -> tenure_lite::Locks<world::World, S>;
 async fn bounded(test: impl Future<Output = ()>) {
     let month = world::ms(30 * 86_400_000);
     tokio::time::timeout(month, test).await.expect("the test ends");
+}
+
+/// Waits in real time until `condition` holds.
+async fn eventually(mut condition: impl FnMut() -> bool) {
+    let start = std::time::Instant::now();
+    while !condition() {
+        assert!(start.elapsed() < world::ms(60_000), "the condition never held");
+        world::sleep(20).await;
+    }
 }

@@ -69,6 +69,28 @@ async fn an_error_says_why_the_connect_failed() {
 fn an_invalid_address_is_not_quoted() {
     for address in ["redis://:hunter2@127.0.0.1:1", "hunter2", "hunter2:", ":1", ""] {
         let result = tenure_lite::redis(address, RedisOptions::new());
-        assert!(matches!(result, Err(Error::Invalid(why)) if !why.contains("hunter2")));
+        assert!(
+            matches!(result, Err(Error::Invalid(why)) if !why.contains("hunter2") && why.contains("redis_rs"))
+        );
     }
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_connection_has_tcp_keepalive() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let mut locks = tenure_lite::redis(&address.to_string(), RedisOptions::new()).unwrap();
+    let _call = tokio::spawn(async move { locks.with("job", async |_| ()).await });
+
+    // The fields are the peer's address, and the kind of the socket's timer.
+    let peer = format!("0100007F:{:04X}", address.port());
+    let has_keepalive = |line: &str| {
+        let fields: Vec<_> = line.split_whitespace().collect();
+        fields[2] == peer && fields[5].starts_with("02:")
+    };
+    crate::eventually(|| {
+        std::fs::read_to_string("/proc/net/tcp").unwrap().lines().any(has_keepalive)
+    })
+    .await;
 }

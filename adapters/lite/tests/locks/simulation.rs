@@ -12,7 +12,7 @@ use crate::{
 };
 
 const SEEDS: u64 = 60;
-const FAULTS_END: u64 = 10 * TTL;
+pub(crate) const FAULTS_END: u64 = 10 * TTL;
 
 on_both_stores! {
     work_runs_only_under_its_lease_and_every_call_ends_in_time,
@@ -37,7 +37,7 @@ async fn work_runs_only_under_its_lease_and_every_call_ends_in_time<S: Store>(
     }
 }
 
-async fn inject_faults(world: &World) {
+pub(crate) async fn inject_faults(world: &World) {
     while world.millis() < FAULTS_END {
         let kind = [Kind::Acquire, Kind::Renew, Kind::Release][world.below(3) as usize];
         let time = world.below(2 * ATTEMPT);

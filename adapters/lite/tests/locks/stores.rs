@@ -29,7 +29,7 @@ pub(crate) fn endpoint(world: &World) -> Locks<World, impl Store + use<>> {
     })
 }
 
-async fn answer(world: World, body: String) -> Response {
+pub(crate) async fn answer(world: World, body: String) -> Response {
     let request: Value = serde_json::from_str(&body).expect("the body is JSON");
     let [kind, name, nonce] = ["kind", "name", "nonce"].map(|it| request[it].as_str().expect(it));
     let kind = match kind {
@@ -57,7 +57,8 @@ pub(crate) fn redis(world: &World) -> Locks<World, impl Store + use<>> {
         world.state().connects += 1;
         async move {
             sleep(20).await;
-            let (client, server) = duplex(100);
+            let size = if open.0.state().has_large_buffers { 4_096 } else { 100 };
+            let (client, server) = duplex(size);
             tokio::spawn(serve(open.0.clone(), server));
             Ok::<_, Infallible>(Link {
                 io: TokioIo(BufWriter::with_capacity(64, client)),
@@ -107,6 +108,7 @@ async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
             () = sleep(60_000) => return Ok(()),
         }
         while let Some(command) = take_command(&mut received) {
+            let command = command.replace(Script::RENEW.source, Script::RENEW.sha1);
             let (kind, name, nonce, ttl) = match command.split(' ').collect::<Vec<_>>()[..] {
                 [_, sha, _, name, _, nonce, ttl, ..]
                     if [Script::ACQUIRE.sha1, Script::WAITER.sha1].contains(&sha) =>

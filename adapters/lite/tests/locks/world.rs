@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use tenure_core::Seniority;
 use tenure_lite::{Host, Instant};
 use tokio::{sync::broadcast, time};
 
@@ -60,10 +61,13 @@ pub(crate) struct State {
     /// The time that the clock has counted, but timers have not.
     paused: u64,
     pub(crate) locks: HashMap<String, Holder>,
+    pub(crate) reservations: HashMap<String, Reservation>,
     pub(crate) counters: HashMap<String, u64>,
     /// Each applies once, to the next request of its kind.
     pub(crate) faults: Vec<(Kind, Fault)>,
     pub(crate) is_cut: bool,
+    /// Whether a stream takes any command at once.
+    pub(crate) has_large_buffers: bool,
     pub(crate) requests: Vec<(Kind, String)>,
     pub(crate) warnings: Vec<String>,
     pub(crate) connects: usize,
@@ -75,6 +79,12 @@ pub(crate) struct State {
 pub(crate) struct Holder {
     pub(crate) nonce: String,
     token: u64,
+    until: u64,
+}
+
+pub(crate) struct Reservation {
+    pub(crate) id: u64,
+    since: u64,
     until: u64,
 }
 
@@ -123,8 +133,14 @@ impl World {
 
     /// Carries a request to the store and its reply back, in 10 ms each. `counter` names the source of
     /// its token.
-    pub(crate) async fn request(
+    pub(crate) async fn request(&self, kind: Kind, names: [&str; 3], ttl: u64) -> Option<Verdict> {
+        self.request_as(None, kind, names, ttl).await
+    }
+
+    /// Like [`request`](Self::request), for a waiter that respects reservations.
+    pub(crate) async fn request_as(
         &self,
+        waiter: Option<Seniority>,
         kind: Kind,
         [name, counter, nonce]: [&str; 3],
         ttl: u64,
@@ -142,10 +158,32 @@ impl World {
         let verdict = match fault {
             Some(Fault::LoseRequest) => return None,
             Some(Fault::Refuse) => Verdict::Refused,
+            _ if waiter.is_some_and(|it| self.must_yield(name, it)) => Verdict::Word("busy"),
             _ => self.execute(kind, [name, counter, nonce], ttl),
         };
         sleep(if let Some(Fault::DelayReply(delay)) = fault { delay } else { 10 }).await;
         (fault != Some(Fault::LoseReply)).then_some(verdict)
+    }
+
+    /// Applies the rules of [`Seniority`], and returns whether a free lock is refused.
+    fn must_yield(&self, name: &str, waiter: Seniority) -> bool {
+        let now = self.millis();
+        let since = now - u64::from(waiter.age_ms);
+        let is_free = self.holder(name).is_none();
+
+        let reservations = &mut self.state().reservations;
+        reservations.retain(|_, it| now < it.until);
+        if reservations.get(name).is_some_and(|it| it.id != waiter.id && it.since <= since) {
+            return is_free;
+        }
+
+        if is_free {
+            reservations.retain(|_, it| it.id != waiter.id);
+        } else if waiter.reserves {
+            let until = now + waiter.reservation_ms();
+            reservations.insert(name.into(), Reservation { id: waiter.id, since, until });
+        }
+        false
     }
 
     fn execute(&self, kind: Kind, [name, counter, nonce]: [&str; 3], ttl: u64) -> Verdict {

@@ -1,0 +1,101 @@
+//! Several processes at one saturated lock (L13, L20), and more callers than it can serve.
+
+use futures_util::future::join_all;
+use tenure_lite::{Backend, Client, Tokio};
+use tokio::{join, time::timeout};
+
+use super::backend::{client, with_jitter};
+use crate::{
+    stores::answer,
+    world::{World, ms, sleep},
+};
+
+const SEEDS: u64 = 10;
+const LENGTH: u64 = 60_000;
+const WORK: u64 = 50;
+/// The work, an acquire and a release.
+const TURN: u64 = WORK + 40;
+
+/// Takes the lock in a loop in each of `tasks`, and returns the number of turns.
+async fn saturate(
+    world: &World,
+    locks: Client<World, impl Backend + Clone>,
+    tasks: usize,
+    limit: u64,
+) -> u64 {
+    let task = async |number| {
+        sleep(7 * number as u64).await;
+        let mut turns = 0;
+        while world.millis() < LENGTH {
+            if locks.with_timeout("a", ms(limit), |_| sleep(WORK)).await.is_ok() {
+                turns += 1;
+            }
+        }
+        turns
+    };
+    join_all((0..tasks).map(task)).await.into_iter().sum()
+}
+
+#[tokio::test(start_paused = true)]
+async fn near_and_far_processes_share_a_lock_and_keep_it_busy() {
+    for seed in 0..SEEDS {
+        // A lone task never pauses, and a timeout of 300 ms ends before its caller could reserve.
+        for (tasks, limit) in [(1, LENGTH), (4, LENGTH), (4, 300)] {
+            let world = &World::new(seed);
+            let process = |jitter| saturate(world, with_jitter(world, jitter), tasks, limit);
+            let turns = join_all([0, 0, 0, 0, 20, 20].map(process)).await;
+
+            let context = format!("seed {seed}, {tasks} tasks, {limit} ms: {turns:?}");
+            assert!(*turns.iter().max().unwrap() <= 2 * turns.iter().min().unwrap(), "{context}");
+            assert!(turns.iter().sum::<u64>() * TURN >= LENGTH * 2 / 3, "{context}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_process_whose_callers_time_out_early_still_reserves() {
+    let world = &World::new(0);
+    let locks = client(world);
+    let holder = client(world);
+
+    let call = holder.with("a", async |_| {
+        let impatient = saturate(world, locks, 4, 200);
+        let reserved = async {
+            while world.state().reservations.is_empty() {
+                sleep(1).await;
+            }
+        };
+        join!(impatient, timeout(ms(600), reserved)).1
+    });
+    assert_eq!(call.await, Ok(Ok(())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_of_the_endpoint_pauses_for_others() {
+    let world = &World::new(0);
+    let served = world.clone();
+    let post = move |body| tokio::spawn(answer(served.clone(), body));
+    let locks = Client::endpoint(world.clone(), post, Tokio::spawn);
+    assert_eq!(locks.with("a", async |guard| guard.proof().is_some()).await, Ok(true));
+
+    let busy_percent = saturate(world, locks, 4, LENGTH).await * TURN * 100 / LENGTH;
+    assert!((78..85).contains(&busy_percent), "{busy_percent}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiter_backs_off_behind_a_long_holder() {
+    let world = &World::new(0);
+    let waiter = client(world);
+    let waiting = |_| waiter.with_timeout("a", ms(10 * LENGTH), async |_| ());
+    assert!(client(world).with("a", waiting).await.unwrap().is_err());
+
+    let seconds = 10 * LENGTH as usize / 1_000;
+    assert!(world.state().requests.len() < 3 * seconds);
+}
+
+#[tokio::test(start_paused = true)]
+async fn overload_costs_only_the_excess() {
+    let world = &World::new(0);
+    let turns = saturate(world, client(world), 150, 1_000).await;
+    assert!(turns * TURN >= LENGTH * 3 / 4, "{turns} turns");
+}

@@ -1,0 +1,163 @@
+//! Fenced transactions on sqlx (S17, S18).
+
+use std::future::pending;
+
+use futures_util::future::join_all;
+use sqlx::{PgConnection, PgPool, query, query_scalar, raw_sql};
+use tenure_lite::FencedError;
+use tenure_servers::{Server, postgres::psql};
+use tokio::{join, select, sync::Notify};
+
+use super::sqlx::{client, pool, start};
+use crate::{eventually, world::sleep};
+
+const BREAK_THE_LOCK: &str = "UPDATE tenure_v1_lease SET expires_at = '-infinity'";
+
+async fn start_with_counter(connections: u32) -> (Server, PgPool) {
+    let server = start().await;
+    psql(&server, &["CREATE TABLE counter AS SELECT 0 AS value"]).unwrap();
+    let pool = pool(&server, connections);
+    (server, pool)
+}
+
+async fn increment(connection: &mut PgConnection) -> Result<i32, FencedError> {
+    let value: i32 = query_scalar("SELECT value FROM counter").fetch_one(&mut *connection).await?;
+    query("UPDATE counter SET value = $1").bind(value + 1).execute(connection).await?;
+    Ok(value + 1)
+}
+
+async fn counter(pool: &PgPool) -> i32 {
+    query_scalar("SELECT value FROM counter").fetch_one(pool).await.unwrap()
+}
+
+#[tokio::test]
+async fn the_transactions_of_a_lease_run_in_order_and_end_with_it() {
+    let (_server, pool) = start_with_counter(3).await;
+
+    // `spawn` needs `Send`.
+    let handler = tokio::spawn(async move {
+        let locks = client(&pool);
+        let call = locks.with("job", async |guard| {
+            let mut calls = Vec::new();
+            for _ in 0..10 {
+                calls.push(guard.fenced(&pool, async |tx| increment(tx).await));
+            }
+            assert!(join_all(calls).await.into_iter().map(Result::unwrap).eq(1..=10));
+            guard
+        });
+
+        let guard = call.await.unwrap();
+        assert!(matches!(guard.fenced(&pool, increment).await, Err(FencedError::Lost)));
+    });
+    handler.await.unwrap();
+}
+
+#[tokio::test]
+async fn a_former_holder_is_rejected_even_if_its_successor_rolled_back() {
+    let (server, pool) = start_with_counter(1).await;
+    let [former, next] = [client(&pool), client(&pool)];
+    let failing = async |tx: &mut PgConnection| {
+        increment(tx).await?;
+        Err::<(), _>(FencedError::Database(sqlx::Error::RowNotFound))
+    };
+
+    let mut result = None;
+    let call = former.with("job", async |guard| {
+        guard.fenced(&pool, increment).await.unwrap();
+        psql(&server, &[BREAK_THE_LOCK]).unwrap();
+        next.with("job", async |guard| guard.fenced(&pool, failing).await)
+            .await
+            .unwrap()
+            .unwrap_err();
+        result = Some(guard.fenced(&pool, increment).await);
+    });
+
+    assert!(call.await.is_err());
+    assert!(matches!(result, Some(Err(FencedError::Stale(_)))), "{result:?}");
+    assert_eq!(counter(&pool).await, 1);
+}
+
+#[tokio::test]
+async fn the_next_holder_waits_for_an_open_transaction() {
+    let (server, pool) = start_with_counter(3).await;
+    let [former, next] = [client(&pool), client(&pool)];
+    let is_open = Notify::new();
+
+    let slow = async |tx: &mut PgConnection| {
+        psql(&server, &[BREAK_THE_LOCK]).unwrap();
+        is_open.notify_one();
+        let waits = "SELECT wait_event FROM pg_stat_activity";
+        eventually(|| psql(&server, &[waits]).unwrap().contains("transactionid")).await;
+        // Longer than one statement waits.
+        sleep(1_500).await;
+        increment(tx).await
+    };
+    let first = former.with("job", async |guard| guard.fenced(&pool, slow).await);
+    let second = async {
+        is_open.notified().await;
+        next.with("job", async |guard| guard.fenced(&pool, increment).await).await
+    };
+    assert_eq!(join!(first, second).1.unwrap().unwrap(), 2);
+}
+
+#[tokio::test]
+async fn a_dropped_call_rolls_back() {
+    let (_server, pool) = start_with_counter(1).await;
+    let locks = client(&pool);
+    let has_written = Notify::new();
+
+    let block = async |tx: &mut PgConnection| {
+        increment(tx).await?;
+        has_written.notify_one();
+        pending::<Result<(), FencedError>>().await
+    };
+    select! {
+        result = locks.with("job", async |guard| guard.fenced(&pool, block).await) => panic!("{result:?}"),
+        () = has_written.notified() => {}
+    }
+
+    let next = locks.with("job", async |guard| guard.fenced(&pool, increment).await);
+    assert_eq!(next.await.unwrap().unwrap(), 1);
+}
+
+#[tokio::test]
+async fn misuse_is_reported_and_commits_nothing() {
+    let (server, pool) = start_with_counter(1).await;
+    let locks = client(&pool);
+
+    let call = locks.with("job", async |guard| {
+        for statement in ["SELECT 1 / 0", "ROLLBACK"] {
+            let result = guard.fenced(&pool, async |tx| {
+                let value = increment(tx).await;
+                _ = raw_sql(statement).execute(tx).await;
+                value
+            });
+            assert!(matches!(result.await, Err(FencedError::NotCommitted(_))), "{statement}");
+        }
+
+        let nested = guard.fenced(&pool, async |_| guard.fenced(&pool, increment).await);
+        assert!(matches!(nested.await, Err(FencedError::Refused(_))));
+
+        raw_sql("BEGIN; UPDATE counter SET value = 7").execute(&pool).await.unwrap();
+        assert!(matches!(guard.fenced(&pool, increment).await, Err(FencedError::Refused(_))));
+        assert_eq!(counter(&pool).await, 0);
+
+        psql(&server, &["DROP TABLE tenure_v1_fence"]).unwrap();
+        assert!(matches!(guard.fenced(&pool, increment).await, Err(FencedError::NotInitialised)));
+    });
+    call.await.unwrap();
+}
+
+#[tokio::test]
+async fn a_connection_that_ends_during_the_commit_leaves_the_outcome_unknown() {
+    let (server, pool) = start_with_counter(1).await;
+    let die = "CREATE FUNCTION die() RETURNS trigger LANGUAGE plpgsql \
+        AS 'BEGIN PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60); RETURN NEW; END'";
+    let trigger = "CREATE CONSTRAINT TRIGGER die AFTER UPDATE ON counter INITIALLY DEFERRED \
+        FOR EACH ROW EXECUTE FUNCTION die()";
+    psql(&server, &[die, trigger]).unwrap();
+
+    let result =
+        client(&pool).with("job", async |guard| guard.fenced(&pool, increment).await).await;
+    assert!(matches!(result, Ok(Err(FencedError::CommitUnknown(_)))), "{result:?}");
+}

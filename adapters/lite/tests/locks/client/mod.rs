@@ -1,0 +1,14 @@
+//! The shared client.
+
+#![expect(clippy::unwrap_used, reason = "helpers fail their test")]
+
+mod backend;
+mod blocking_work;
+mod drops;
+mod fairness;
+mod fenced;
+mod on_any_server;
+mod queue;
+mod redis_rs;
+mod simulation;
+mod sqlx;

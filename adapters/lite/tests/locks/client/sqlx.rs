@@ -1,0 +1,137 @@
+//! The feature `sqlx` on real servers.
+
+use sqlx::{PgPool, postgres::PgPoolOptions};
+use tenure_lite::{Client, Error, Sqlx, Tokio};
+use tenure_servers::{
+    Server,
+    postgres::{self, psql},
+};
+
+use super::on_any_server::{self, excludes_the_full_client, refusal, unhurried};
+use crate::{eventually, world::ms};
+
+pub(super) fn url(server: &Server) -> String {
+    tenure_servers::url("postgres", &[server.port()])
+}
+
+/// Starts a server that has Tenure's tables.
+pub(super) async fn start() -> Server {
+    let server = postgres::start(&[]).unwrap();
+    tenure::init(&url(&server)).await.unwrap();
+    server
+}
+
+pub(super) fn pool(server: &Server, size: u32) -> PgPool {
+    PgPoolOptions::new().max_connections(size).connect_lazy(&url(server)).unwrap()
+}
+
+pub(super) fn client(pool: &PgPool) -> Client<Tokio, Sqlx> {
+    unhurried(tenure_lite::sqlx(pool.clone()))
+}
+
+#[tokio::test]
+async fn two_pools_share_locks() {
+    let server = start().await;
+    let clients = [client(&pool(&server, 4)), client(&pool(&server, 1))];
+
+    let reserved = "SELECT name FROM tenure_v1_lease WHERE nonce IS NOT NULL";
+    let is_reserved = || psql(&server, &[reserved]).unwrap().contains("tenure:next");
+    on_any_server::a_long_waiter_reserves_until_it_leaves(&clients, is_reserved).await;
+    on_any_server::callers_take_turns(&clients).await;
+    on_any_server::dropped_calls_leave_no_lock(&clients).await;
+    excludes_the_full_client(&clients[0], &url(&server)).await;
+
+    assert_eq!(clients[0].with("'; \0 größe", async |_| ()).await, Ok(()));
+    assert!(matches!(
+        clients[0].with(&"x".repeat(4_097), async |_| ()).await,
+        Err(Error::Invalid(_))
+    ));
+}
+
+#[tokio::test]
+async fn a_lease_is_renewed() {
+    let server = start().await;
+    let expiry = || psql(&server, &["SELECT max(expires_at) FROM tenure_v1_lease"]).unwrap();
+    let remove = || drop(psql(&server, &["DELETE FROM tenure_v1_lease"]).unwrap());
+    on_any_server::renews_until_the_lock_is_broken(client(&pool(&server, 1)), expiry, remove).await;
+}
+
+#[tokio::test]
+async fn the_search_path_selects_the_schema() {
+    let server = postgres::start(&[]).unwrap();
+    let plain = pool(&server, 1);
+    let separator = if url(&server).contains('?') { '&' } else { '?' };
+    let url = format!("{}{separator}schema=locks", url(&server));
+    psql(&server, &["CREATE SCHEMA locks"]).unwrap();
+    tenure::init(&url).await.unwrap();
+
+    assert!(refusal(&client(&plain)).await.contains("tenure store init"));
+
+    let options = (*plain.connect_options()).clone().options([("search_path", "public,locks")]);
+    excludes_the_full_client(&client(&PgPool::connect_lazy_with(options)), &url).await;
+}
+
+#[tokio::test]
+async fn a_standby_a_wrong_login_and_a_closed_pool_end_the_wait() {
+    let server = start().await;
+    let standby = postgres::standby_of(&server).unwrap();
+    assert!(refusal(&client(&pool(&standby, 1))).await.contains("standby and takes no locks"));
+
+    let pool = pool(&server, 1);
+    let options = (*pool.connect_options()).clone().username("nobody").password("hunter2");
+    let locks = client(&PgPool::connect_lazy_with(options));
+    let printed = format!("{} {locks:?}", refusal(&locks).await);
+    assert!(printed.contains("does not accept") && !printed.contains("hunter2"), "{printed}");
+
+    let locks = client(&pool);
+    pool.close().await;
+    assert!(refusal(&locks).await.contains("the pool is closed"));
+    assert!(tenure_lite::sqlx(pool).is_err());
+}
+
+#[tokio::test]
+async fn no_lease_is_taken_in_a_transaction_that_was_left_open() {
+    let server = start().await;
+    let other = client(&pool(&server, 1));
+    let pool = pool(&server, 1);
+
+    for leftover in ["BEGIN", "BEGIN; SELECT 1 / 0"] {
+        // The second round comes after the self-check.
+        let locks = client(&pool);
+        for _ in 0..2 {
+            _ = sqlx::raw_sql(leftover).execute(&pool).await;
+            let call = locks.with("job", |_| other.try_with("job", async |_| ()));
+            assert_eq!(call.await, Ok(Err(Error::Busy)));
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_exhausted_pool_is_named_as_the_cause() {
+    let server = start().await;
+    let pool = pool(&server, 1);
+    let _taken = pool.acquire().await.unwrap();
+
+    tokio::time::pause();
+    let error = tenure_lite::sqlx(pool).unwrap().try_with("job", async |_| ()).await.unwrap_err();
+    assert!(error.to_string().contains("all connections are in use"), "{error}");
+}
+
+#[tokio::test]
+async fn a_request_that_times_out_gives_up_its_place_in_the_pool() {
+    let server = start().await;
+    let pool = pool(&server, 1);
+    let hang = "CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql \
+        AS 'BEGIN PERFORM pg_sleep(3600); RETURN NEW; END'";
+    let trigger = "CREATE TRIGGER hang BEFORE INSERT ON tenure_v1_lease \
+        FOR EACH ROW WHEN (NEW.name = 'hangs') EXECUTE FUNCTION hang()";
+    psql(&server, &[hang, trigger]).unwrap();
+
+    let hasty = client(&pool).configure(|lease| lease.attempt_timeout(ms(3_000))).unwrap();
+    let waits = "SELECT wait_event FROM pg_stat_activity";
+    tokio::select! {
+        result = hasty.with("hangs", async |_| ()) => panic!("{result:?}"),
+        () = eventually(|| psql(&server, &[waits]).unwrap().contains("PgSleep")) => {}
+    }
+    assert_eq!(client(&pool).try_with("job", async |_| ()).await, Ok(()));
+}
