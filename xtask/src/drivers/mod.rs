@@ -90,7 +90,8 @@ fn embedded(variants: impl IntoIterator<Item = &'static Variant>, seed: u32) -> 
         test("the WebAssembly example", &host, seed, None),
         test("the Rust example", &command(target().join("debug/embedding-driver")), seed, None),
         test("embassy (`run_with`)", &embassy("run_with"), seed, None),
-        test("tenure-lite", &command(target().join("debug/lite-driver")), seed, None),
+        test("tenure-lite", &lite("socket"), seed, None),
+        test("tenure-lite on redis-rs", &lite("redis-rs"), seed, None),
     ];
     let variants =
         variants.into_iter().map(|it| test(it.name, &command(it.program()), seed, it.mistake));
@@ -101,6 +102,13 @@ fn embedded(variants: impl IntoIterator<Item = &'static Variant>, seed: u32) -> 
 fn embassy(method: &str) -> Command {
     let mut program = command(target().join("debug/embassy-driver"));
     program.arg(method);
+    program
+}
+
+/// Returns the program on `tenure-lite` that uses this client.
+fn lite(client: &str) -> Command {
+    let mut program = command(target().join("debug/lite-driver"));
+    program.arg(client);
     program
 }
 
