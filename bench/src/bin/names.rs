@@ -5,6 +5,7 @@ use std::{env, time::Duration};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use rslock::LockManager;
 use tenure::Lock;
+use tenure_lite::{RedisOptions, RedisRs, Tokio};
 use tokio::{runtime::Runtime, task::JoinSet, time::Instant};
 
 /// Odd, so that there is a median.
@@ -14,23 +15,31 @@ const PAIRS_PER_ROUND: u32 = 32_000;
 #[derive(Clone)]
 enum Client {
     Tenure(tenure::Client),
+    Lite(tenure_lite::Client<Tokio, RedisRs>),
     Rslock(LockManager),
 }
 
 fn main() -> Result<()> {
     let url = env::var("TENURE_STORE").context("TENURE_STORE is not set")?;
-    println!("| tasks | rslock, pairs/s | Tenure, pairs/s | ratio | least to most |");
-    println!("|---|---|---|---|---|");
-    let runtime = Runtime::new()?;
-    runtime.block_on(compare(&url, 16))?;
-    runtime.block_on(compare(&url, 640))?;
-    Ok(())
+    println!("| tasks | client | pairs/s | rslock, pairs/s | ratio | least to most |");
+    println!("|---|---|---|---|---|---|");
+
+    Runtime::new()?.block_on(async {
+        let rslock = Client::Rslock(LockManager::new(vec![&*url]));
+        let full = Client::Tenure(tenure::connect(&url).await?);
+        let connection = redis::Client::open(&*url)?.get_connection_manager().await?;
+        let lite = Client::Lite(tenure_lite::redis_rs(connection, RedisOptions::new())?);
+
+        for tasks in [1, 16, 640] {
+            compare("`tenure`", [&rslock, &full], tasks).await?;
+            compare("`tenure-lite` on redis-rs", [&rslock, &lite], tasks).await?;
+        }
+        Ok(())
+    })
 }
 
-/// Prints a row.
-async fn compare(url: &str, tasks: u32) -> Result<()> {
-    let clients =
-        [Client::Rslock(LockManager::new(vec![url])), Client::Tenure(tenure::connect(url).await?)];
+/// Prints a row. The first of `clients` is rslock.
+async fn compare(title: &str, clients: [&Client; 2], tasks: u32) -> Result<()> {
     let mut rounds = [[0.0; 2]; ROUNDS];
     for (round, rates) in rounds.iter_mut().enumerate() {
         // Each goes first in turn, so that a machine that slows down favours neither.
@@ -42,7 +51,9 @@ async fn compare(url: &str, tasks: u32) -> Result<()> {
     rounds.sort_by(|a, b| ratio(*a).total_cmp(&ratio(*b)));
     let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|at| ratio(rounds[at]));
     let [theirs, ours] = rounds[ROUNDS / 2];
-    println!("| {tasks} | {theirs:.0} | {ours:.0} | {median:.1} | {least:.1} to {most:.1} |");
+    println!(
+        "| {tasks} | {title} | {ours:.0} | {theirs:.0} | {median:.1} | {least:.1} to {most:.1} |"
+    );
     Ok(())
 }
 
@@ -62,6 +73,11 @@ impl Client {
                 for _ in 0..pairs {
                     let released = lock.acquire().await?.release().await;
                     ensure!(released.confirmed, "a release was not confirmed");
+                }
+            }
+            Self::Lite(locks) => {
+                for _ in 0..pairs {
+                    locks.with(&name, async |_| ()).await?;
                 }
             }
             Self::Rslock(manager) => {

@@ -44,6 +44,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("hand-offs", &["redis", "postgres"], hand_offs),
     ("contended", &["redis", "postgres", "etcd", "zookeeper"], contended),
     ("shares", &["redis", "postgres"], shares),
+    ("lite-contention", &["redis", "postgres"], lite_contention),
     ("sharing", &["redis", "zookeeper"], sharing),
     ("crowd", &["redis"], crowd),
     ("served", &[], served),
@@ -159,9 +160,20 @@ fn shares(printed: &mut String) -> Result<()> {
     printed.push_str("| | processes | racing: turns | longest wait ");
     printed.push_str("| reserving: turns | longest wait | of the racing rate |\n");
     printed.push_str("|---|---|---|---|---|---|---|\n");
+    on_redis_and_postgres("shares", printed)
+}
+
+fn lite_contention(printed: &mut String) -> Result<()> {
+    printed.push_str("| | clients | turns of a lite client | of a full client | working |\n");
+    printed.push_str("|---|---|---|---|---|\n");
+    on_redis_and_postgres("lite-contention", printed)
+}
+
+/// Runs a program whose arguments are the store's title, URL and port.
+fn on_redis_and_postgres(binary: &str, printed: &mut String) -> Result<()> {
     for (title, name) in [("Redis", "redis"), ("PostgreSQL", "postgres")] {
         let (server, url) = servers::start(name)?;
-        record(program("shares").args([title, &url, &server.port().to_string()]), printed)?;
+        record(program(binary).args([title, &url, &server.port().to_string()]), printed)?;
     }
     Ok(())
 }
