@@ -57,6 +57,12 @@ async function commandIsExcluded(redis) {
 
 const isHeld = async (redis) => (await redis.cli("exists", NAME)) === "1";
 
+/** Waits until the lock is free, and checks that it has not just expired. */
+async function assertIsReleased(redis) {
+  await until(async () => !(await isHeld(redis)));
+  assert.match(await redis.cli("info", "stats"), /^expired_keys:0\b/m);
+}
+
 /** Silences the link, and resolves to the time at which Redis frees the lock. */
 async function cut(link, redis) {
   link.holding = true;
@@ -123,6 +129,18 @@ describe("the Worker", { concurrency: true }, () => {
     await assertJobsTakeTurns([15, 1, 1, 1, 1].map((seconds) => job(worker, "binding", seconds)));
   });
 
+  test("/client: a call that the request drops releases its lock after the response", limit, async (t) => {
+    const redis = await startRedis(DURABLE);
+    const site = await siteOn(t, redis);
+    const worker = await serve(t, "worker", { ENDPOINT_URL: `http://${site.host}/locks` });
+    assert.equal((await job(worker, "client", 0)).outcome, "finished");
+
+    const response = fetch(`${worker}client/600`);
+    await until(() => isHeld(redis));
+    assert.match(await (await response).text(), /^abandoned/);
+    await assertIsReleased(redis);
+  });
+
   test("/url: a relative URL or one with a password is refused", limit, async (t) => {
     const { host } = await serve(t, "page", { REDIS_URL: "" });
     for (const ENDPOINT_URL of ["/locks?secret", `http://user:secret@${host}/locks`]) {
@@ -142,7 +160,7 @@ describe("the page", { concurrency: true }, () => {
   async function open(t, host) {
     const tab = await browser.open(`http://${host}/`, await browser.newContext());
     t.after(() => tab.close());
-    const elements = `Object.fromEntries([...document.querySelectorAll("*")].map((it) => [it.localName, it]))`;
+    const elements = `Object.fromEntries([...document.querySelectorAll("*")].reverse().map((it) => [it.localName, it]))`;
     return (code, ...args) => tab.call(`(${code}).bind(null, ${elements})`, ...args);
   }
 
@@ -156,7 +174,7 @@ describe("the page", { concurrency: true }, () => {
   /** Runs in the page. Resolves to the error of another call, which uses the endpoint at `url`. */
   async function errorWith({ textarea }, url) {
     const { edit } = await import("/pkg/example_page.js");
-    return edit(url, textarea.cloneNode(), Promise.resolve()).catch((error) => error.message);
+    return edit(url, textarea.cloneNode(), Promise.resolve(), new Promise(() => {})).catch((error) => error.message);
   }
 
   async function openEditing(t) {
@@ -200,6 +218,37 @@ describe("the page", { concurrency: true }, () => {
     const [expiry, end] = await Promise.all([cut(site, redis), stopped]);
     assert.ok(cutAt < end && end < expiry, `cut at ${cutAt}, stopped at ${end}, expired at ${expiry}`);
     assert.match(await resultOf(page), /could not be renewed/);
+  });
+
+  test("a dropped call releases its lock", limit, async (t) => {
+    const redis = await startRedis(DURABLE);
+    const page = await open(t, (await siteOn(t, redis)).host);
+    await until(() => page(isEditable));
+
+    await page(({ button }) => button.nextElementSibling.click());
+    assert.match(await resultOf(page), /cancelled/);
+    assert.equal(await page(isEditable), false);
+    await assertIsReleased(redis);
+  });
+
+  test("each request has the current headers and the credentials", limit, async (t) => {
+    const { page } = await openEditing(t);
+    await page(() => {
+      const { fetch } = window;
+      window.sent = [];
+      window.fetch = (url, options) => {
+        if (options) window.sent.push(`${options.headers.get("authorization")}, ${options.credentials}`);
+        return fetch(url, options);
+      };
+    });
+
+    for (const token of ["first", "second"]) {
+      await page((_, token) => sessionStorage.setItem("token", token), token);
+      await until(() => page((_, expected) => window.sent.includes(expected), `Bearer ${token}, same-origin`));
+    }
+
+    await page(() => sessionStorage.setItem("token", "secret\nvalue"));
+    assert.match(await page(errorWith, "/locks"), /^(?!.*secret).*invalid name or value/);
   });
 
   test("a suspend that only the wall clock has seen ends the lease", limit, async (t) => {

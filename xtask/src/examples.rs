@@ -2,16 +2,20 @@
 
 use std::fs;
 
+use anyhow::Result;
+
 use crate::{
     report::Report,
     shell::{cargo, root, run, target},
 };
 
-/// Builds the examples with the main workspace's versions, and runs them against servers.
 pub(crate) fn steps(report: &mut Report) {
-    report.step("examples: on Redis and PostgreSQL", || {
-        fs::copy(root().join("Cargo.lock"), root().join("examples/Cargo.lock"))?;
-        let mut tests = cargo(["test", "--manifest-path=examples/Cargo.toml", "--test=run"]);
-        run(tests.env("CARGO_TARGET_DIR", target().join("examples")))
-    });
+    report.step("examples: on Redis, PostgreSQL and etcd", || test(""));
+}
+
+/// Builds the examples with the main workspace's versions, and runs the tests that match `filter`.
+pub(crate) fn test(filter: &str) -> Result<()> {
+    fs::copy(root().join("Cargo.lock"), root().join("examples/Cargo.lock"))?;
+    let mut tests = cargo(["test", "--manifest-path=examples/Cargo.toml", "--test=run", filter]);
+    run(tests.env("CARGO_TARGET_DIR", target().join("examples")))
 }

@@ -1,4 +1,4 @@
-//! `tenure-lite` on other targets: its lints, its examples in workerd and Chromium, and its size.
+//! `tenure-lite` beyond its own tests: its lints for other targets, its examples, and its size.
 
 use std::{
     fs,
@@ -52,6 +52,7 @@ pub(crate) fn steps(report: &mut Report) {
     let mut tests = wasm::node_tests();
     tests.arg("rust-examples.mjs").env("TENURE_PROGRAM", target().join("debug/tenure"));
     report.tests("tests: tenure-lite in workerd and Chromium", &mut tests);
+    report.step("lite: the examples on sqlx and etcd", || crate::examples::test("lite::"));
 }
 
 /// Measures the size of the example Worker's module without a lock, and with each of its stores.
@@ -62,6 +63,7 @@ pub(crate) fn sizes(figures: &mut String) -> Result<()> {
         ("None", ""),
         ("The endpoint, by URL", "url"),
         ("The endpoint, by service binding", "binding"),
+        ("The endpoint, through `Client`", "client"),
         ("Redis", "redis"),
     ] {
         build("worker", &["--no-default-features", "--features", features], &output)?;

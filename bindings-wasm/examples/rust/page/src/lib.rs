@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_lite::FutureExt as _;
-use tenure_lite::{Guard, Js};
+use tenure_lite::{Client, Fetch, Guard, Js};
 use wasm_bindgen::prelude::*;
 use web_sys::{HtmlTextAreaElement, Request, RequestInit, Response, js_sys::Promise, window};
 
@@ -11,10 +11,19 @@ const TTL: Duration = Duration::from_secs(12);
 const GRACE: Duration = Duration::from_secs(3);
 
 /// Waits for the lock, loads the document into `editor`, and saves it when `save` resolves.
+///
+/// When `cancel` resolves, the call is dropped, as it is when a component unmounts. That frees the lock.
 #[wasm_bindgen]
-pub async fn edit(url: &str, editor: HtmlTextAreaElement, save: Promise) -> Result<(), JsValue> {
-    let locks = tenure_lite::endpoint(url).configure(|lease| lease.ttl(TTL).grace(GRACE));
-    let mut locks = locks.map_err(JsError::from)?;
+pub async fn edit(
+    url: &str,
+    editor: HtmlTextAreaElement,
+    save: Promise,
+    cancel: Promise,
+) -> Result<(), JsValue> {
+    let fetch = Fetch::new(url).headers(authorization).credentials("same-origin");
+    let locks = Client::endpoint(Js, fetch, Js::spawn);
+    let locks = locks.configure(|lease| lease.ttl(TTL).grace(GRACE)).map_err(JsError::from)?;
+
     let call = locks.with("lock:doc:1", async |guard| {
         editor.set_value(&send(&guard, "/load", "").await?);
         let stopping = async {
@@ -26,7 +35,19 @@ pub async fn edit(url: &str, editor: HtmlTextAreaElement, save: Promise) -> Resu
         drop(editable);
         send(&guard, "/save", &editor.value()).await.map(drop)
     });
-    call.await.map_err(JsError::from)?
+
+    let cancelled = async {
+        cancel.await?;
+        Err(JsError::new("editing was cancelled").into())
+    };
+    cancelled.or(async { call.await.map_err(JsError::from)? }).await
+}
+
+/// Returns the header of a user who has signed in. It runs for each request, so the token may change.
+fn authorization() -> Option<(&'static str, String)> {
+    let storage = window()?.session_storage().ok()??;
+    let token = storage.get_item("token").ok()??;
+    Some(("Authorization", format!("Bearer {token}")))
 }
 
 /// Makes the editor read-only again when it is dropped, as the whole work is at a loss.

@@ -5,7 +5,7 @@
 use std::{future::pending, time::Duration};
 
 use futures_lite::FutureExt as _;
-use tenure_lite::{Error, Js, Locks, RedisOptions, Store, TokioIo};
+use tenure_lite::{Client, Error, Fetch, Js, Locks, RedisOptions, Store, TokioIo};
 use worker::{
     Context, Date, Delay, Env, Method, Request, RequestInit, RequestRedirect, Response, Result,
     Socket, event,
@@ -14,13 +14,14 @@ use worker::{
 const TTL: Duration = Duration::from_secs(12);
 const GRACE: Duration = Duration::from_secs(3);
 const WAIT: Duration = Duration::from_secs(60);
+const REQUEST_LIMIT: Duration = Duration::from_secs(10);
 
 #[event(fetch)]
-async fn fetch(request: Request, env: Env, _: Context) -> Result<Response> {
+async fn fetch(request: Request, env: Env, context: Context) -> Result<Response> {
     let path = request.path();
     let (store, seconds) = path.rsplit_once('/').unwrap_or_default();
     let Ok(seconds) = seconds.parse() else { return Response::error("try /redis/5\n", 404) };
-    // A socket belongs to one request, so each request creates its own `Locks`.
+    // A socket belongs to one request, and so does a timer, so each request creates its own client.
     let result = match store {
         #[cfg(feature = "redis")]
         "/redis" => {
@@ -32,6 +33,8 @@ async fn fetch(request: Request, env: Env, _: Context) -> Result<Response> {
         "/url" => {
             run_locked(tenure_lite::endpoint(&env.var("ENDPOINT_URL")?.to_string()), seconds).await
         }
+        #[cfg(feature = "client")]
+        "/client" => run_briefly(&env.var("ENDPOINT_URL")?.to_string(), context, seconds).await,
         "/unlocked" => Ok(job(seconds, pending()).await),
         _ => return Response::error("unknown store\n", 404),
     };
@@ -48,6 +51,20 @@ async fn run_locked(locks: Locks<Js, impl Store>, seconds: u16) -> Result<String
         format!("token {}: {}", guard.token(), job(seconds, guard.stopping()).await)
     });
     call.await
+}
+
+/// Drops the call after [`REQUEST_LIMIT`]. `wait_until` lets its release continue after the response.
+async fn run_briefly(url: &str, context: Context, seconds: u16) -> Result<String, Error> {
+    let locks = Client::endpoint(Js, Fetch::new(url), move |cleanup| context.wait_until(cleanup));
+    let call = locks.with("lock:doc:1", async |guard| {
+        format!("token {}: {}", guard.token(), job(seconds, guard.stopping()).await)
+    });
+
+    let abandoned = async {
+        Delay::from(REQUEST_LIMIT).await;
+        Ok("abandoned\n".into())
+    };
+    call.or(abandoned).await
 }
 
 /// Stands in for real work, which would send the token with each write.

@@ -1,5 +1,7 @@
 //! Runs each example against servers of its own.
 
+mod lite;
+
 use std::{
     io::{BufRead as _, BufReader, Lines, Read as _, Write as _},
     net::TcpStream,

@@ -1,0 +1,64 @@
+//! An axum service that takes its locks, and fences its writes, on the sqlx pool that it already has.
+
+use std::{env, fmt::Debug, time::Duration};
+
+use axum::{
+    Router,
+    extract::{Path, State},
+    http::StatusCode,
+    routing::post,
+};
+use sqlx::{PgConnection, PgPool};
+use tenure_lite::{Client, Error, FencedError, Sqlx, Tokio};
+use tokio::net::TcpListener;
+
+const LOCK_TIMEOUT: Duration = Duration::from_secs(20);
+
+#[derive(Clone)]
+struct App {
+    pool: PgPool,
+    locks: Client<Tokio, Sqlx>,
+}
+
+#[tokio::main]
+async fn main() -> anyhow::Result<()> {
+    let pool = PgPool::connect(&env::var("DATABASE_URL")?).await?;
+    let table = "CREATE TABLE IF NOT EXISTS payments (order_id bigint, number bigint)";
+    sqlx::query(table).execute(&pool).await?;
+
+    let app = App { locks: tenure_lite::sqlx(pool.clone())?, pool };
+    let router = Router::new().route("/orders/{id}/pay", post(pay)).with_state(app);
+
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    println!("listening on {}", listener.local_addr()?);
+    Ok(axum::serve(listener, router).await?)
+}
+
+/// If the client disconnects, axum drops this future. The transaction rolls back, and the lock is released.
+async fn pay(State(app): State<App>, Path(id): Path<i64>) -> Result<String, StatusCode> {
+    let name = format!("order:{id}");
+    let call = app.locks.with_timeout(&name, LOCK_TIMEOUT, async |guard| {
+        guard.fenced(&app.pool, async |tx| record_payment(tx, id).await).await
+    });
+
+    match call.await {
+        Ok(Ok(number)) => Ok(format!("payment {number} of order {id}\n")),
+        Ok(Err(error)) => Err(unavailable(error)),
+        Err(Error::Busy) => Err(StatusCode::CONFLICT),
+        Err(error) => Err(unavailable(error)),
+    }
+}
+
+/// Reads and then writes, so two at once would give two payments the same number.
+async fn record_payment(tx: &mut PgConnection, id: i64) -> Result<i64, FencedError> {
+    let next = sqlx::query_scalar("SELECT count(*) + 1 FROM payments WHERE order_id = $1");
+    let number: i64 = next.bind(id).fetch_one(&mut *tx).await?;
+
+    sqlx::query("INSERT INTO payments VALUES ($1, $2)").bind(id).bind(number).execute(tx).await?;
+    Ok(number)
+}
+
+fn unavailable(error: impl Debug) -> StatusCode {
+    eprintln!("the payment failed: {error:?}");
+    StatusCode::SERVICE_UNAVAILABLE
+}
