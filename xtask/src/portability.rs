@@ -21,8 +21,9 @@ pub(crate) fn steps(report: &mut Report) {
     for system in SYSTEMS {
         report.step(&format!("portability: {system}, the library and the bindings"), || {
             run(check(system)?.arg("--package=tenure"))?;
-            let packages =
-                ["tenure", "tenure-lite", "tenure-python", "tenure-c", "tenure-c-client"];
+            // sqlx needs a later Rust.
+            run(check(system)?.args(["--package=tenure-lite", "--features=js,redis-rs"]))?;
+            let packages = ["tenure", "tenure-python", "tenure-c", "tenure-c-client"];
             let packages = packages.map(|name| format!("--package={name}"));
             run(check(system)?.args(packages).arg("--all-features"))
         });
