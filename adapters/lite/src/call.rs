@@ -239,7 +239,7 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
             let step = self.driver.store.step(&self.driver.host, cx);
             self.observer.observe(&step, &self.config);
             match step {
-                Step::Continue | Step::Replied(_) => {}
+                Step::Continue | Step::Replied { .. } => {}
                 Step::Failed(message) => self.request_failed(message),
                 Step::Event(Event::Lost { reason }) => {
                     self.driver.stop_guards();

@@ -47,6 +47,10 @@ impl fmt::Display for Error {
                     DenyReason::Failed(Failure::Refused { .. }) => "the request was refused",
                     DenyReason::TooLate => "the grant came too late to be used",
                     DenyReason::ClockWentBack => "the clock went backwards",
+                    DenyReason::Failed(_) if cause.is_none() => {
+                        "no request succeeded in time: the store is slow or unreachable, or no \
+                         connection was free"
+                    }
                     _ => "no request succeeded in time",
                 };
                 ("the lock was not acquired", why, cause)

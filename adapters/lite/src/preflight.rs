@@ -1,10 +1,45 @@
 //! The steps before a request of sqlx or redis-rs: getting a connection, and checking the server.
 
 use core::{fmt, time::Duration};
+use std::sync::OnceLock;
 
 use tenure_core::Failure;
+use tokio::sync::Mutex;
 
 use crate::{backend::BackendError, host::Host as _, tokio::Tokio};
+
+/// The result of a client's self-check, which runs until it has passed once.
+pub(crate) struct SelfCheck<T> {
+    passed: OnceLock<T>,
+    running: Mutex<()>,
+}
+
+impl<T: Copy> SelfCheck<T> {
+    /// How long a request waits for another's check, whose call may not be polled.
+    const LONGEST_WAIT: Duration = Duration::from_secs(1);
+
+    pub(crate) const fn new() -> Self {
+        Self { passed: OnceLock::new(), running: Mutex::const_new(()) }
+    }
+
+    /// Runs `check` unless one has passed.
+    pub(crate) async fn get_or_run(
+        &self,
+        check: impl Future<Output = Result<T, BackendError>>,
+    ) -> Result<T, BackendError> {
+        if let Some(result) = self.passed.get() {
+            return Ok(*result);
+        }
+
+        let _running = tokio::time::timeout(Self::LONGEST_WAIT, self.running.lock()).await;
+        if let Some(result) = self.passed.get() {
+            return Ok(*result);
+        }
+
+        let result = check.await?;
+        Ok(*self.passed.get_or_init(|| result))
+    }
+}
 
 /// Refuses the server if a concern is unsafe, and logs it otherwise.
 pub(crate) fn report(is_unsafe: bool, concern: impl fmt::Display) -> Result<(), BackendError> {

@@ -51,6 +51,7 @@ pub(crate) struct Requests<B: Backend> {
 struct Exchange<B: Backend> {
     op: OpId,
     kind: RequestKind,
+    sent: Instant,
     respond_by: Instant,
     /// Whether this is an acquire whose release has been sent, and may reach the store first.
     is_withdrawn: bool,
@@ -123,7 +124,14 @@ impl<B: Backend> Requests<B> {
             token: self.grant.map(|(token, _)| token),
         };
         let outcome = Box::pin(self.backend.execute(host, request));
-        self.exchanges.push(Exchange { op, kind, respond_by, is_withdrawn: false, outcome });
+        self.exchanges.push(Exchange {
+            op,
+            kind,
+            sent: now,
+            respond_by,
+            is_withdrawn: false,
+            outcome,
+        });
     }
 
     fn take_finished(
@@ -139,18 +147,18 @@ impl<B: Backend> Requests<B> {
         None
     }
 
-    fn replied(&mut self, now: Instant, op: OpId, mut reply: Reply) -> Step {
+    fn replied(&mut self, now: Instant, exchange: &Exchange<B>, mut reply: Reply) -> Step {
         let (shortest_pause, _) = self.lease.config().poll_pause();
         if let Some(reservation) = self.reservation() {
             reply = reservation.shorten_pause(now, reply, shortest_pause);
         }
-        self.lease.handle_reply_first(now, Input::Reply { op, reply, as_of: None });
+        self.lease.handle_reply_first(now, Input::Reply { op: exchange.op, reply, as_of: None });
 
         if let (Reply::Granted { nonce, .. }, Some(held)) = (reply, self.lease.held(now)) {
             self.grant.get_or_insert((held.token, nonce));
             self.reservation = None;
         }
-        Step::Replied(reply)
+        Step::Replied { reply, round_trip: now.saturating_since(exchange.sent) }
     }
 
     fn failed(&mut self, host: &impl Host, exchange: &Exchange<B>, error: BackendError) -> Step {
@@ -239,7 +247,7 @@ impl<B: Backend> Machine for Requests<B> {
         // Replies come before the tick, so that one still counts after a late poll.
         let now = host.now();
         match self.take_finished(now, cx) {
-            Some((exchange, Ok(reply))) => return self.replied(host.now(), exchange.op, reply),
+            Some((exchange, Ok(reply))) => return self.replied(host.now(), &exchange, reply),
             Some((exchange, Err(error))) => return self.failed(host, &exchange, error),
             None => {}
         }

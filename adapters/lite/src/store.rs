@@ -1,7 +1,7 @@
 #![expect(unnameable_types, reason = "`Store` is sealed")]
 
 use alloc::string::String;
-use core::task::Context;
+use core::{task::Context, time::Duration};
 
 use tenure_core::{Event, Held, Instant, LeaseConfig, Reply, Wait};
 
@@ -46,8 +46,11 @@ pub trait Machine {
 #[derive(Debug)]
 pub enum Step {
     Continue,
-    /// A backend gave this reply.
-    Replied(Reply),
+    /// A backend gave this reply, after `round_trip`.
+    Replied {
+        reply: Reply,
+        round_trip: Duration,
+    },
     /// A request or a connection failed with this message.
     Failed(String),
     Event(Event),

@@ -19,11 +19,9 @@ use crate::{
     guard::Guard, host::Host, mutex::Mutex, post::Post, requests::Requests,
 };
 
-/// How long a caller whose time is up still waits for a reply.
-///
-/// Under overload, every turn reaches a caller that is about to leave. Without this, each grant would
-/// come too late, and nobody would be served.
-const REPLY_ALLOWANCE: Duration = Duration::from_millis(100);
+/// The bounds of [`reply_allowance`].
+const SHORTEST_ALLOWANCE: Duration = Duration::from_millis(100);
+const LONGEST_ALLOWANCE: Duration = Duration::from_secs(1);
 
 /// A client of one store for any number of concurrent calls. Creating it does no I/O, and its clones
 /// share their queues.
@@ -117,7 +115,7 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
 
     /// Like [`with`](Self::with), but waits for the lock for at most `timeout`, which includes the time
     /// behind this client's other calls. It does not limit the work. Outstanding replies can add up to
-    /// 0.2 s. With zero, this is [`try_with`](Self::try_with).
+    /// 0.2 s, and with a slow store up to 1.1 s. With zero, this is [`try_with`](Self::try_with).
     ///
     /// # Errors
     ///
@@ -138,9 +136,9 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
         let turn = state.place.wait(deadline).await?;
         state.driver.store.inherit(turn.waiting_since, turn.last_token);
 
-        let earliest_end = after(self.host.now(), REPLY_ALLOWANCE);
+        let earliest_end = after(self.host.now(), reply_allowance(turn.round_trip));
         let wait = deadline.map_or(Wait::Once, |end| Wait::Until(end.max(earliest_end)));
-        state.call().run(name, wait, REPLY_ALLOWANCE, work).await
+        state.call().run(name, wait, SHORTEST_ALLOWANCE, work).await
     }
 
     fn join(&self, name: &str, now: Instant) -> Result<Box<CallState<H, B>>, Error> {
@@ -155,6 +153,14 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
         let place = Place::join(self.host.clone(), &self.queues, name, now);
         Ok(Box::new(CallState { driver, config, place }))
     }
+}
+
+/// Returns how long a caller waits for its first reply, even if its time is up.
+///
+/// Under overload, every turn reaches a caller that is about to leave. Without this, each grant would
+/// come too late, and nobody would be served.
+fn reply_allowance(round_trip: Duration) -> Duration {
+    round_trip.saturating_mul(2).clamp(SHORTEST_ALLOWANCE, LONGEST_ALLOWANCE)
 }
 
 impl<H: Host, B: Backend> fmt::Debug for Client<H, B> {

@@ -29,6 +29,8 @@ pub(super) struct Place<H: Host> {
 pub(super) struct Turn {
     pub(super) waiting_since: Instant,
     pub(super) last_token: Option<Token>,
+    /// How long the last acquire took, or zero.
+    pub(super) round_trip: Duration,
 }
 
 impl<H: Host> Place<H> {
@@ -49,22 +51,29 @@ impl<H: Host> Place<H> {
 
         poll_fn(|cx| {
             let now = self.host.now();
+            // Dropping a waker can drop a task and its calls, so it must outlast the mutex's guard.
+            let _old_waker;
             let mut queues = self.queues.lock();
             let Queues { by_name, last_grant, .. } = &mut *queues;
             // Only a caller that has had its turn can be removed by another.
             let Some(queue) = by_name.get_mut(&self.name) else { unreachable!() };
+            _old_waker = queue.take_waker(self.number);
 
             let start = queue.turn_start(self.number, now);
             if start <= now {
                 let own_grant = last_grant.as_ref().filter(|(name, _)| *name == self.name);
                 let last_token = own_grant.map(|(_, token)| *token);
-                return Poll::Ready(Ok(Turn { waiting_since: queue.waiting_since(), last_token }));
+                return Poll::Ready(Ok(Turn {
+                    waiting_since: queue.waiting_since(),
+                    last_token,
+                    round_trip: queue.round_trip(),
+                }));
             }
             if end <= now {
                 return Poll::Ready(Err(queue.refusal(deadline.is_some())));
             }
 
-            let _old_waker = queue.insert(self.number, Some(cx.waker().clone()));
+            queue.insert(self.number, Some(cx.waker().clone()));
             drop(queues);
             alarm.wake_by(start.min(end), &self.host, cx);
             Poll::Pending
@@ -100,13 +109,18 @@ impl<H: Host> Observer for &Place<H> {
                 self.queues.lock().last_grant = Some((Arc::clone(&self.name), *token));
                 self.holds(*config);
             }
-            Step::Replied(Reply::Renewed { .. }) => self.holds(*config),
-            Step::Replied(Reply::Busy { .. }) => self.update(Queue::found_busy),
+            Step::Replied { reply: Reply::Renewed { .. }, .. } => self.holds(*config),
+            Step::Replied { reply: Reply::Granted { .. }, round_trip } => {
+                self.update(|queue| queue.replied(*round_trip));
+            }
+            Step::Replied { reply: Reply::Busy { .. }, round_trip } => {
+                self.update(|queue| queue.found_busy(*round_trip));
+            }
             Step::Failed(message) => self.update(|queue| queue.failed(Some(message))),
             Step::Event(Event::Denied { reason: DenyReason::Failed(_) }) => {
                 self.update(|queue| queue.failed(None));
             }
-            Step::Continue | Step::Event(_) | Step::Replied(_) | Step::Wait(_) => {}
+            Step::Continue | Step::Event(_) | Step::Replied { .. } | Step::Wait(_) => {}
         }
     }
 }
@@ -117,6 +131,7 @@ impl<H: Host> Drop for Place<H> {
         let mut queues = self.queues.lock();
         let Some(queue) = queues.by_name.get_mut(&self.name) else { return };
 
+        let _own_waker = queue.take_waker(self.number);
         let next = queue.remove(self.number, now);
         if queue.is_empty() {
             queues.by_name.remove(&self.name);

@@ -13,6 +13,8 @@ pub(super) struct Queue {
     /// When the first caller loses its place, so that a future that nobody polls cannot block the others.
     turn_end: Instant,
     store: StoreState,
+    /// How long the last acquire took.
+    round_trip: Duration,
     /// The end of this client's last lease, or the first arrival. It outlasts callers that time out.
     waiting_since: Instant,
     streak: Option<Streak>,
@@ -41,6 +43,7 @@ impl Queue {
             callers: BTreeMap::new(),
             turn_end: Instant::NEVER,
             store: StoreState::Unknown,
+            round_trip: Duration::ZERO,
             waiting_since: now,
             streak: None,
             pause_end: Instant::ZERO,
@@ -59,9 +62,17 @@ impl Queue {
         self.waiting_since
     }
 
-    /// Adds a caller, or replaces its waker and returns the old one.
-    pub(super) fn insert(&mut self, caller: u64, waker: Option<Waker>) -> Option<Waker> {
-        self.callers.insert(caller, waker).flatten()
+    pub(super) const fn round_trip(&self) -> Duration {
+        self.round_trip
+    }
+
+    /// Adds a caller, or sets its waker.
+    pub(super) fn insert(&mut self, caller: u64, waker: Option<Waker>) {
+        self.callers.insert(caller, waker);
+    }
+
+    pub(super) fn take_waker(&mut self, caller: u64) -> Option<Waker> {
+        self.callers.get_mut(&caller)?.take()
     }
 
     /// Returns when the caller may ask the store. Only the second caller ends an overdue turn.
@@ -116,9 +127,15 @@ impl Queue {
         self.limit_turn(now, config.ttl());
     }
 
-    pub(super) fn found_busy(&mut self) {
-        self.streak = None;
+    /// Records the reply to an acquire.
+    pub(super) fn replied(&mut self, round_trip: Duration) {
         self.store = StoreState::Replies;
+        self.round_trip = round_trip;
+    }
+
+    pub(super) fn found_busy(&mut self, round_trip: Duration) {
+        self.streak = None;
+        self.replied(round_trip);
     }
 
     /// Records a failed request, or with `None` a wait that ended without a reply.

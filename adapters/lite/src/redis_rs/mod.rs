@@ -3,14 +3,13 @@
 mod replies;
 mod self_check;
 
-use alloc::{boxed::Box, string::ToString as _, sync::Arc, vec};
-use core::{fmt, pin::Pin};
+use alloc::{boxed::Box, format, string::ToString as _, sync::Arc, vec};
+use core::{error, fmt, iter, pin::Pin};
 
-use redis::{Cmd, aio::ConnectionLike};
+use redis::{Cmd, ErrorKind, RedisError, aio::ConnectionLike};
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::redis::{Command, Layout, Namespace, Step, Trouble, is_reserved, reservation};
 use tenure_support::server_text;
-use tokio::sync::OnceCell;
 
 use self::replies::{convert, send};
 use crate::{
@@ -18,7 +17,7 @@ use crate::{
     client::Client,
     error::Error,
     host::Host,
-    preflight,
+    preflight::{self, SelfCheck},
     redis::RedisOptions,
     tokio::Tokio,
 };
@@ -64,7 +63,7 @@ where
     P: Clone + Send + Sync + 'static,
     F: Future<Output = Result<C, E>> + Send + 'static,
     C: ConnectionLike + Send + 'static,
-    E: fmt::Display,
+    E: Into<Box<dyn error::Error + Send + Sync>>,
 {
     let server = Server::new(options)?;
     Ok(client(move |request| {
@@ -72,7 +71,7 @@ where
         let connection = get(pool.clone());
 
         Box::pin(async move {
-            let connection = async { connection.await.map_err(pool_error) };
+            let connection = async { connection.await.map_err(|error| pool_error(&*error.into())) };
             let connection = preflight::borrow(request.timeout, connection).await?;
             server.execute(connection, request).await
         })
@@ -85,9 +84,15 @@ fn client(
     Client::new(Tokio, RedisRs(Arc::new(execute)), Tokio::spawn)
 }
 
-fn pool_error(error: impl fmt::Display) -> BackendError {
+/// A refused login ends the wait. The pool's other errors are retried.
+fn pool_error(error: &(dyn error::Error + 'static)) -> BackendError {
     let text = server_text(&error.to_string(), []);
-    BackendError::unknown(format_args!("the pool gave no connection to Redis: {text}"))
+    let message = format!("the pool gave no connection to Redis: {text}");
+
+    let is_login_refused = iter::successors(Some(error), |error| error.source())
+        .filter_map(|error| error.downcast_ref::<RedisError>())
+        .any(|error| error.kind() == ErrorKind::AuthenticationFailed);
+    if is_login_refused { BackendError::refused(message) } else { BackendError::unknown(message) }
 }
 
 /// The backend of [`redis_rs()`] and [`redis_rs_pool`].
@@ -120,8 +125,7 @@ impl fmt::Debug for RedisRs {
 
 struct Server {
     options: RedisOptions,
-    /// Set when the self-check has passed.
-    layout: OnceCell<Layout>,
+    layout: SelfCheck<Layout>,
 }
 
 impl Server {
@@ -132,7 +136,7 @@ impl Server {
                  redis-rs gets, not in RedisOptions",
             ));
         }
-        Ok(Arc::new(Self { options, layout: OnceCell::new() }))
+        Ok(Arc::new(Self { options, layout: SelfCheck::new() }))
     }
 
     async fn execute(
@@ -141,8 +145,8 @@ impl Server {
         request: Request,
     ) -> Result<Reply, BackendError> {
         let Request { name, kind, seniority, .. } = request;
-        let checked = self.layout.get_or_try_init(|| self_check::run(&mut connection)).await;
-        let layout = *checked.map_err(preflight::not_sent)?;
+        let checked = self.layout.get_or_run(self_check::run(&mut connection)).await;
+        let layout = checked.map_err(preflight::not_sent)?;
 
         let namespace = self.options.namespace();
         let (mut conversation, mut step) =

@@ -26,6 +26,12 @@ const IS_OUTSIDE_TRANSACTION: &str = "SELECT transaction_timestamp() = statement
 
 const IN_FAILED_TRANSACTION: &str = "25P02";
 
+/// A prepared statement exists already, or does not exist.
+const WRONG_SESSION: [&str; 2] = ["42P05", "26000"];
+
+const POOLER: &str = "the session has other prepared statements than sqlx expects: behind \
+    PgBouncer, sqlx needs session mode, or version 1.21 or later with max_prepared_statements";
+
 const OPEN_TRANSACTION: &str = "the pool gave a connection with an open transaction, in which a \
     lease would not be committed, so it was closed: end each transaction before its connection \
     returns to the pool";
@@ -58,7 +64,7 @@ impl Connection {
         query: Query<'_, Postgres, PgArguments>,
     ) -> Result<Option<PgRow>, BackendError> {
         let rows = query.fetch_all(self.start_request()).await;
-        self.is_reusable = !rows.as_ref().is_err_and(|it| state_of(it) == IN_FAILED_TRANSACTION);
+        self.is_reusable = !rows.as_ref().is_err_and(spoils_the_session);
         Ok(rows.map_err(convert)?.into_iter().next())
     }
 
@@ -76,6 +82,11 @@ impl Drop for Connection {
             drop(connection.detach());
         }
     }
+}
+
+fn spoils_the_session(error: &sqlx::Error) -> bool {
+    let state = state_of(error);
+    state == IN_FAILED_TRANSACTION || WRONG_SESSION.contains(&&*state)
 }
 
 async fn is_in_transaction(connection: &mut PgConnection) -> sqlx::Result<bool> {
@@ -122,8 +133,14 @@ pub(super) fn state_of(error: &sqlx::Error) -> String {
 
 fn convert(error: sqlx::Error) -> BackendError {
     if let Some(reply) = error.as_database_error() {
-        let meaning = postgres::error(ErrorCode::state(state_of(&error).as_bytes()));
+        let state = state_of(&error);
         let text = server_text(reply.message(), []);
+        if WRONG_SESSION.contains(&&*state) {
+            let message = format_args!("PostgreSQL: {POOLER}; the server replied: {text}");
+            return BackendError::refused(message);
+        }
+
+        let meaning = postgres::error(ErrorCode::state(state.as_bytes()));
         let message = format_args!("PostgreSQL: {meaning}; the server replied: {text}");
         return BackendError::new(meaning.failure(), message);
     }

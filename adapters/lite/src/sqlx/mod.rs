@@ -16,7 +16,6 @@ use tenure_dialects::{
     },
     sql::{Answer, Conversation as _, NAME_MAX, Step, Trouble},
 };
-use tokio::sync::OnceCell;
 
 use self::connection::{Connection, cells};
 pub use self::fenced_error::FencedError;
@@ -25,7 +24,7 @@ use crate::{
     client::Client,
     error::Error,
     host::Host,
-    preflight,
+    preflight::{self, SelfCheck},
     tokio::Tokio,
 };
 
@@ -39,14 +38,14 @@ pub fn sqlx(pool: PgPool) -> Result<Client<Tokio, Sqlx>, Error> {
     if pool.is_closed() {
         return Err(Error::invalid("the pool is closed"));
     }
-    Ok(Client::new(Tokio, Sqlx { pool, checked: Arc::default() }, Tokio::spawn))
+    Ok(Client::new(Tokio, Sqlx { pool, checked: Arc::new(SelfCheck::new()) }, Tokio::spawn))
 }
 
 /// The backend of [`sqlx()`].
 #[derive(Clone)]
 pub struct Sqlx {
     pool: PgPool,
-    checked: Arc<OnceCell<()>>,
+    checked: Arc<SelfCheck<()>>,
 }
 
 impl Backend for Sqlx {
@@ -87,7 +86,7 @@ impl Sqlx {
 
     async fn checked_connection(&self) -> Result<Connection, BackendError> {
         let mut connection = Connection::acquire(&self.pool).await?;
-        self.checked.get_or_try_init(|| self_check(&mut connection)).await?;
+        self.checked.get_or_run(self_check(&mut connection)).await?;
         connection.refuse_open_transaction().await?;
         Ok(connection)
     }

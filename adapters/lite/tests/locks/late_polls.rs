@@ -45,7 +45,8 @@ impl Steps {
         loop {
             let until_a_step = poll_fn(|cx| match call.as_mut().poll(cx) {
                 Poll::Pending if self.current.get() > 0 => Poll::Ready(None),
-                polled => polled.map(Some),
+                Poll::Pending => Poll::Pending,
+                Poll::Ready(output) => Poll::Ready(Some(output)),
             });
             if let Some(output) = until_a_step.await {
                 return output;

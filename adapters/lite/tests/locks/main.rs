@@ -40,7 +40,7 @@ async fn bounded(test: impl Future<Output = ()>) {
 
 /// Waits in real time until `condition` holds.
 async fn eventually(mut condition: impl FnMut() -> bool) {
-    let start = std::time::Instant::now();
+    let start = tokio::time::Instant::now();
     while !condition() {
         assert!(start.elapsed() < world::ms(60_000), "the condition never held");
         world::sleep(20).await;

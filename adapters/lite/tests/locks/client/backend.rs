@@ -10,7 +10,9 @@ use crate::world::{Kind, Verdict, World, ms, sleep};
 #[derive(Clone)]
 pub(super) struct Simulated {
     pub(super) world: World,
-    /// Each request is delayed by up to this many ms, so requests overtake each other, as in a pool.
+    /// Each request is delayed by this many ms.
+    pub(super) delay: u64,
+    /// And by up to this many more, so requests overtake each other, as in a pool.
     pub(super) jitter: u64,
 }
 
@@ -19,7 +21,7 @@ pub(super) fn client(world: &World) -> Client<World, Simulated> {
 }
 
 pub(super) fn with_jitter(world: &World, jitter: u64) -> Client<World, Simulated> {
-    Client::new(world.clone(), Simulated { world: world.clone(), jitter }, Tokio::spawn)
+    Client::new(world.clone(), Simulated { world: world.clone(), delay: 0, jitter }, Tokio::spawn)
 }
 
 impl Backend for Simulated {
@@ -29,7 +31,7 @@ impl Backend for Simulated {
 
     fn execute(&mut self, _: &impl Host, request: Request) -> Self::Future {
         let open = self.world.open();
-        let delay = self.world.below(self.jitter + 1);
+        let delay = self.delay + self.world.below(self.jitter + 1);
 
         Box::pin(async move {
             // Getting a connection takes a poll. Once a request is sent, it arrives even if it is dropped.

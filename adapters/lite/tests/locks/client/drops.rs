@@ -12,7 +12,7 @@ use crate::world::{ATTEMPT, Fault, Kind, TTL, World, ms, sleep};
 async fn the_work_is_dropped_before_the_cleanup_is_spawned() {
     let world = World::new(0);
     let observed = world.clone();
-    let backend = Simulated { world: world.clone(), jitter: 0 };
+    let backend = Simulated { world: world.clone(), delay: 0, jitter: 0 };
     let locks = Client::new(world.clone(), backend, move |cleanup| {
         assert_eq!(observed.state().open, 0);
         tokio::spawn(cleanup);
@@ -61,7 +61,7 @@ async fn an_acquire_that_its_release_overtakes_is_released_again() {
 #[tokio::test(start_paused = true)]
 async fn a_cleanup_holds_up_the_next_caller_for_a_second() {
     let world = World::new(0);
-    let backend = Simulated { world: world.clone(), jitter: 0 };
+    let backend = Simulated { world: world.clone(), delay: 0, jitter: 0 };
     let never_polled = Client::new(world.clone(), backend, mem::forget);
 
     for locks in [client(&world), never_polled] {
@@ -85,7 +85,8 @@ async fn an_unconfirmed_release_is_repeated_in_the_background() {
 #[tokio::test(start_paused = true)]
 async fn without_a_spawn_function_the_lease_expires() {
     let world = World::new(0);
-    let locks = Client::new(world.clone(), Simulated { world: world.clone(), jitter: 0 }, drop);
+    let locks =
+        Client::new(world.clone(), Simulated { world: world.clone(), delay: 0, jitter: 0 }, drop);
     assert!(timeout(ms(100), locks.with("a", |_| pending::<()>())).await.is_err());
 
     let started = locks.with_timeout("a", ms(2 * TTL), async |_| world.millis()).await.unwrap();

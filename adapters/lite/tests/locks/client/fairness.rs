@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use tenure_lite::{Backend, Client, Tokio};
 use tokio::{join, time::timeout};
 
-use super::backend::{client, with_jitter};
+use super::backend::{Simulated, client, with_jitter};
 use crate::{
     stores::answer,
     world::{World, ms, sleep},
@@ -98,4 +98,21 @@ async fn overload_costs_only_the_excess() {
     let world = &World::new(0);
     let turns = saturate(world, client(world), 150, 1_000).await;
     assert!(turns * TURN >= LENGTH * 3 / 4, "{turns} turns");
+}
+
+#[tokio::test(start_paused = true)]
+async fn overload_on_a_slow_store_costs_only_the_excess() {
+    for seed in 0..SEEDS {
+        let turns = async |limit| {
+            let world = &World::new(seed);
+            let backend = Simulated { world: world.clone(), delay: 200, jitter: 100 };
+            let locks = Client::new(world.clone(), backend, Tokio::spawn);
+            let tasks = if limit == LENGTH { 4 } else { 150 };
+            saturate(world, locks, tasks, limit).await
+        };
+
+        let without_timeouts = turns(LENGTH).await;
+        let overloaded = turns(1_000).await;
+        assert!(overloaded * 10 >= without_timeouts * 9, "{overloaded} of {without_timeouts}");
+    }
 }

@@ -1,5 +1,8 @@
 //! The feature `redis-rs` on real servers.
 
+use std::pin::pin;
+
+use futures_util::FutureExt as _;
 use redis::{
     aio::{ConnectionManager, ConnectionManagerConfig},
     cluster::ClusterClient,
@@ -142,4 +145,28 @@ async fn an_error_of_the_pool_means_that_nothing_was_sent() {
     let error = locks.try_with("job", async |_| ()).await.unwrap_err();
     assert!(matches!(error, Error::Denied { reason: DenyReason::Failed(Failure::NotSent), .. }));
     assert!(error.to_string().ends_with(r"exhausted\u{1b}[2J"), "{error}");
+}
+
+#[tokio::test]
+async fn a_pools_wrong_password_ends_the_wait() {
+    let server = start(&[]).unwrap();
+    cli(&server, &["ACL", "SETUSER", "app", "on", ">right"]).unwrap();
+    let url = url(&server).replace("//", "//app:hunter2@");
+
+    let get = async |pool: redis::Client| pool.get_multiplexed_async_connection().await;
+    let pool = redis::Client::open(url).unwrap();
+    let locks = unhurried(tenure_lite::redis_rs_pool(pool, get, RedisOptions::new()));
+
+    let error = refusal(&locks).await;
+    assert!(error.contains("was refused") && !error.contains("hunter2"), "{error}");
+}
+
+#[tokio::test]
+async fn a_call_that_is_not_polled_during_its_self_check_holds_up_no_other_name() {
+    let server = start(&[]).unwrap();
+    let locks = client(&url(&server)).await;
+
+    let mut set_aside = pin!(locks.with("first", async |_| ()));
+    assert!((&mut set_aside).now_or_never().is_none());
+    assert_eq!(locks.with_timeout("second", LIMIT / 2, async |_| ()).await, Ok(()));
 }

@@ -135,3 +135,18 @@ async fn a_request_that_times_out_gives_up_its_place_in_the_pool() {
     }
     assert_eq!(client(&pool).try_with("job", async |_| ()).await, Ok(()));
 }
+
+#[tokio::test]
+async fn a_session_with_foreign_prepared_statements_is_blamed_on_a_pooler() {
+    let server = start().await;
+    let pool = pool(&server, 1);
+    let locks = client(&pool);
+
+    // As another client of a pooler's session would leave it.
+    sqlx::raw_sql("PREPARE sqlx_s_1 AS SELECT 1").execute(&pool).await.unwrap();
+    let error = locks.try_with("job", async |_| ()).await.unwrap_err();
+    assert!(error.to_string().contains("PgBouncer"), "{error}");
+
+    // That connection has been closed.
+    assert_eq!(locks.try_with("job", async |_| ()).await, Ok(()));
+}
