@@ -6,8 +6,9 @@ use tenure_servers::{
     Server,
     postgres::{self, psql},
 };
+use tokio::time::timeout;
 
-use super::on_any_server::{self, excludes_the_full_client, refusal, unhurried};
+use super::on_any_server::{self, LIMIT, excludes_the_full_client, refusal, unhurried};
 use crate::{eventually, world::ms};
 
 pub(super) fn url(server: &Server) -> String {
@@ -101,7 +102,7 @@ async fn no_lease_is_taken_in_a_transaction_that_was_left_open() {
         for _ in 0..2 {
             _ = sqlx::raw_sql(leftover).execute(&pool).await;
             let call = locks.with("job", |_| other.try_with("job", async |_| ()));
-            assert_eq!(call.await, Ok(Err(Error::Busy)));
+            assert_eq!(timeout(LIMIT, call).await.unwrap(), Ok(Err(Error::Busy)));
         }
     }
 }
