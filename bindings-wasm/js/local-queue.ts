@@ -86,6 +86,7 @@ export class LocalQueue implements PoolUser<Queued> {
     for (const blocker of this.#blockers) {
       if (blocker.seemsCancelled) this.forget(blocker);
     }
+    if (IN_WORKER) this.#forgetCancelledRequests();
     this.#pool.adjust();
 
     const head = this.#head;
@@ -95,8 +96,9 @@ export class LocalQueue implements PoolUser<Queued> {
     if (this.#members.size === 0 && this.#queues.get(this.#name) === this) this.#queues.delete(this.#name);
   }
 
-  width({ settings }: Queued): number {
-    if (this.#blockers.size > 0) return 0;
+  width(waiter: Queued): number {
+    const { settings } = waiter;
+    if (this.#blockers.size > 0 || this.#wouldPassQueuedWriter(waiter)) return 0;
     return settings.isReader && settings.sharesAttempts ? this.#readerWidth : 1;
   }
 
@@ -116,8 +118,29 @@ export class LocalQueue implements PoolUser<Queued> {
 
     this.#delete(waiter);
     waiter.unlist();
+    this.#pool.dropSeparate(waiter);
     for (const attempt of this.#requests.keys()) {
       if (attempt.waiter === waiter) this.#requests.delete(attempt);
+    }
+  }
+
+  /** If only writers have entries in the store's queue, that does not keep a later reader behind them. */
+  #wouldPassQueuedWriter(waiter: Queued): boolean {
+    if (!waiter.settings.isReader || usesStoreQueue(waiter)) return false;
+
+    for (const earlier of this.#members) {
+      if (earlier === waiter) break;
+      if (usesStoreQueue(earlier)) return true;
+    }
+    return false;
+  }
+
+  /** Requests in a store's queue hold back nobody here, so nothing else would notice that they were cancelled. */
+  #forgetCancelledRequests(): void {
+    for (const { waiter } of this.#requests.keys()) {
+      if (waiter.seemsCancelled) this.forget(waiter);
+      // Those behind a live waiter are checked when it is served, so that this stays cheap in a long queue.
+      else if (!waiter.lease) return;
     }
   }
 
@@ -277,6 +300,10 @@ export class LocalQueue implements PoolUser<Queued> {
     this.#blockers.delete(waiter);
     this.#deferredTries.delete(waiter);
   }
+}
+
+function usesStoreQueue({ plan }: Queued): boolean {
+  return plan.protocol.store.waiting === "queue";
 }
 
 function excludes(one: Queued, other: Queued): boolean {

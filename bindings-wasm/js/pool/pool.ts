@@ -93,6 +93,13 @@ export class Pool<W extends Waiter> implements AttemptObserver<W> {
     this.adjust(waiter, reason);
   }
 
+  /** Cancels the separate attempt of a waiter that has left without telling the pool. */
+  dropSeparate(waiter: W): void {
+    const own = this.#separate.get(waiter);
+    this.#separate.delete(waiter);
+    if (own) this.cancel(own);
+  }
+
   /** Ends an attempt that has a result, and removes and returns the waiter that gets it. Call `adjust` afterwards. */
   finish(attempt: Attempt<W>): W {
     const wasPooled = this.#attempts.delete(attempt);
