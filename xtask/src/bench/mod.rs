@@ -45,6 +45,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("contended", &["redis", "postgres", "etcd", "zookeeper"], contended),
     ("shares", &["redis", "postgres"], shares),
     ("lite-contention", &["redis", "postgres"], lite_contention),
+    ("durable-object", &[], durable_object),
     ("sharing", &["redis", "zookeeper"], sharing),
     ("crowd", &["redis"], crowd),
     ("served", &[], served),
@@ -122,6 +123,12 @@ fn fenced(printed: &mut String) -> Result<()> {
 fn downloads(printed: &mut String) -> Result<()> {
     wasm::package()?;
     record(command("node").arg(root().join("bindings-wasm/tests/downloads.mjs")), printed)
+}
+
+/// The queue in a Durable Object beside waiters that race, in workerd.
+fn durable_object(printed: &mut String) -> Result<()> {
+    wasm::package()?;
+    record(command("node").arg(root().join("bindings-wasm/tests/bench-object.mjs")), printed)
 }
 
 /// The wheel and two other libraries, on one Redis.
