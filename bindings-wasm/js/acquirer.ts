@@ -15,7 +15,7 @@ import type { Owner, PartOptions } from "./owner.js";
 import { type Protocol, locking } from "./protocol.js";
 import type { Role } from "./role.js";
 import type { Shared } from "./shared.js";
-import type { Store } from "./store.js";
+import { type Store, queueOf } from "./store.js";
 import type { Warn } from "./stores/self-check.js";
 import { TokenHistory } from "./token-history.js";
 import { WaitingWriter, behindTurnstile } from "./turnstile.js";
@@ -26,6 +26,8 @@ export class Acquirer {
   readonly shared: Shared;
   readonly queues = new Map<string, LocalQueue>();
   readonly #exclusive: Protocol;
+  /** For the callers that wait for an exclusive lock. */
+  readonly #waiting: Protocol;
   #exclusiveHold: Hold | undefined;
   #readers: Protocol | undefined;
   /** The timing that was checked last. Most requests of a manager have the same. */
@@ -34,6 +36,7 @@ export class Acquirer {
   constructor(store: Store, defaults: ManagerOptions, warn: Warn) {
     this.store = store;
     this.#exclusive = locking(store);
+    this.#waiting = locking(queueOf(store) ?? store);
     this.shared = {
       defaults,
       requests: new Set(),
@@ -90,7 +93,8 @@ export class Acquirer {
     }
 
     const when = hold.turnstile;
-    if (!when || options.ifAvailable) return this.plain(name, options, undefined, { takesTurns: true });
+    const protocol = options.ifAvailable ? this.#exclusive : this.#waiting;
+    if (!when || options.ifAvailable) return this.plain(name, options, protocol, { takesTurns: true });
 
     const turnstileFor = (owner: Owner) =>
       new WaitingWriter(this.store, name, when, (turnstile, signal) => {
@@ -98,7 +102,7 @@ export class Acquirer {
         // The writer's own requests report a store that fails.
         return this.plain(turnstile, { signal, owner, onError() {} }, this.#exclusive, role);
       });
-    return this.plain(name, options, this.#exclusive, { takesTurns: true, turnstileFor });
+    return this.plain(name, options, protocol, { takesTurns: true, turnstileFor });
   }
 }
 

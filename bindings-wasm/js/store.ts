@@ -1,7 +1,7 @@
 import { whenAborted } from "./abort.js";
 import type { Leading } from "./generated/types.js";
 import { type Closable, closable } from "./lifetime.js";
-import type { Micros, NodeReply, NodeRequest, Nonce, Reply, Request, Token } from "./vocabulary.js";
+import type { Instant, Micros, NodeReply, NodeRequest, Nonce, Reply, Request, Token } from "./vocabulary.js";
 
 export type { Leading };
 
@@ -25,6 +25,8 @@ export interface Call {
 export interface Store {
   /** How clients wait for a held lock. Default: `poll`. */
   readonly waiting?: "poll" | "pollAndWatch" | "queue";
+  /** Set if the waiters for a lock can also queue, while all others wait as `waiting` says. See `queueOf`. @internal */
+  readonly queue?: LockQueue;
   /** Set if a watch also reports that a lease has expired. @internal */
   readonly wakesAtExpiry?: boolean;
   /** The resolution of the store's clock. Default: 1 ms. */
@@ -63,6 +65,29 @@ export interface Store {
   readonly ticketRecorder?: (lock: string, token: Token) => (() => Promise<void>) | undefined;
   /** Set if the store has fences. Returns the highest token if `token` is stale. @internal */
   readonly raiseFence?: (resource: string, token: Token, signal: AbortSignal) => Promise<Token | undefined>;
+}
+
+/** A driver's own call, which has not passed through a store that wraps another. */
+export interface QueueCall extends Call {
+  /** When the request times out. */
+  readonly respondBy: Instant;
+}
+
+/** A store's queue for exclusive locks. */
+export interface LockQueue {
+  /** The `ask` of the store whose queue this is. */
+  readonly beside: Store["ask"];
+  ask(call: QueueCall): Promise<Reply>;
+}
+
+/**
+ * Returns `store` as the waiters in its queue use it. A copy of a store with another `ask` has no queue, because that
+ * must get every request, and was written for those that `waiting` announces.
+ * @internal
+ */
+export function queueOf(store: Store): Store | undefined {
+  const { ask, queue } = store;
+  return queue?.beside === ask ? { ...store, waiting: "queue", ask: queue.ask } : undefined;
 }
 
 /** The shared mode of a store. */

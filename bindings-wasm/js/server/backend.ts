@@ -33,7 +33,7 @@ export interface Backend {
   holds(grant: Grant, signal: AbortSignal): Promise<boolean>;
   /** Returns `undefined` for each free lock. A store with rights for each name calls `ifForbidden` for a refused one. */
   read(names: string[], signal: AbortSignal, ifForbidden?: IfForbidden): Promise<(Held | undefined)[]>;
-  /** Returns the grant of `nonce`, if it has one. Set if `read` depends on more than an acquire does. */
+  /** Returns the grant of `nonce`, if it has one. Set if `read` cannot take the place of a refused acquire. */
   readOwn?(name: string, nonce: Nonce, signal: AbortSignal): Promise<Held | undefined>;
   /** Stores the record of a grant that holds the lock. The first one stays, so no later request changes the mark. */
   record(grant: Grant, record: string, signal: AbortSignal): Promise<unknown>;

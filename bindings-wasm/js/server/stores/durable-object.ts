@@ -19,6 +19,11 @@ export function inObject({ send }: ObjectBackend): Backend {
   return {
     holds,
     read: (names, signal) => mapBounded(names, (name) => read(name, signal)),
+    // A waiting page must be refused by the object itself, which then keeps a turn for it.
+    async readOwn(name, nonce, signal) {
+      const reply = await send(name, { kind: "inspectOwn", nonce: nonce.toString(16) }, signal);
+      return reply.kind === "busy" ? { grant: { name, nonce, token: BigInt(reply.token) } } : undefined;
+    },
     record: ({ name, nonce, token }, holder, signal) =>
       send(name, { kind: "record", nonce: nonce.toString(16), token: `${token}`, holder }, signal),
     async publish(grant, published, signal) {

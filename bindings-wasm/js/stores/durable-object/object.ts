@@ -1,5 +1,7 @@
 import { StoreError } from "../../errors.js";
-import { OBJECT_URL, type ObjectReply, type ObjectRequest, VERSION_HEADER } from "./protocol.js";
+import type { AcquireRequest, ObjectReply, ObjectRequest, ReaderRequest } from "./protocol.js";
+import { OBJECT_URL, VERSION_HEADER } from "./protocol.js";
+import { type Contender, RESERVATION, WaiterQueue } from "./queue.js";
 import { type StoredLock, busy, freed, share } from "./record.js";
 import { Watchers } from "./watchers.js";
 
@@ -15,6 +17,9 @@ export interface ObjectState {
   acceptWebSocket(socket: any): void;
   getWebSockets(): { send(message: string): void }[];
 }
+
+/** A request that reads or changes the lock's record. */
+type LockRequest = Exclude<ObjectRequest, { kind: "watch" | "raise" }>;
 
 declare const WebSocketPair: new () => [unknown, unknown];
 
@@ -35,6 +40,9 @@ export class LockObject {
   declare readonly __DURABLE_OBJECT_BRAND: never;
   readonly #state: ObjectState;
   readonly #watchers = new Watchers();
+  readonly #queue = new WaiterQueue(() => this.#wake());
+  /** The `expires` of the lock's record, as last read or written. */
+  #expires = 0;
 
   constructor(state: ObjectState, _env?: unknown) {
     this.#state = state;
@@ -68,15 +76,29 @@ export class LockObject {
   }
 
   async #execute(request: Exclude<ObjectRequest, { kind: "watch" }>): Promise<ObjectReply> {
-    const { storage } = this.#state;
-    if (request.kind === "raise") {
-      const [token, highest] = [BigInt(request.token), ((await storage.get(FENCE_KEY)) ?? 0n) as bigint];
-      if (token < highest) return { kind: "stale", highest: `${highest}` };
-      if (token > highest) await storage.put(FENCE_KEY, token);
-      return { kind: "raised" };
-    }
-    const lock = ((await storage.get(KEY)) ?? { token: 0n, nonce: "", expires: 0 }) as StoredLock;
+    if (request.kind === "raise") return this.#raiseFence(BigInt(request.token));
+
+    const lock = ((await this.#state.storage.get(KEY)) ?? { token: 0n, nonce: "", expires: 0 }) as StoredLock;
     const now = Date.now();
+    this.#expires = lock.expires;
+
+    this.#queue.dropLapsed(this.#expires, now);
+    const reply = await this.#apply(request, lock, now);
+    this.#queue.advance(this.#expires);
+
+    if (request.kind === "claim" && reply.kind === "queued") await this.#queue.waitForTurn(request.nonce, request.open);
+    return reply;
+  }
+
+  async #raiseFence(token: bigint): Promise<ObjectReply> {
+    const { storage } = this.#state;
+    const highest = ((await storage.get(FENCE_KEY)) ?? 0n) as bigint;
+    if (token < highest) return { kind: "stale", highest: `${highest}` };
+    if (token > highest) await storage.put(FENCE_KEY, token);
+    return { kind: "raised" };
+  }
+
+  async #apply(request: LockRequest, lock: StoredLock, now: number): Promise<ObjectReply> {
     const [remaining, token] = [lock.expires - now, `${lock.token}`];
     const held = remaining > 0;
     if (request.kind === "look") {
@@ -85,18 +107,13 @@ export class LockObject {
     if (request.kind === "read" && held && !lock.readers) return { ...lock, kind: "held", token, remaining };
     if (request.kind === "inspect" || request.kind === "read") return held ? busy(lock, remaining) : GONE;
     if (request.kind === "acquireShared" || request.kind === "renewShared" || request.kind === "releaseShared") {
-      const [reply, next] = share(lock, request, now);
-      if (next) await storage.put(KEY, next);
-      // A writer waits for the last reader, and a reader for room in a full list.
-      if (reply.kind === "released") this.#wake();
-      return reply;
+      return this.#share(request, lock, now);
     }
     const ours = held && lock.nonce === request.nonce;
     if (request.kind === "acquire") {
       this.#watchers.wakeIn(held ? remaining : request.ttl);
       // A repeated request gets the same grant, with the expiry of the first.
-      if (held) return ours ? { kind: "granted", token } : busy(lock, remaining);
-      return this.#grant(lock, request.nonce, now + request.ttl);
+      return ours ? { kind: "granted", token } : this.#acquire(request, lock, now);
     }
     if (request.kind === "takeOver") {
       if (ours) return `${lock.token - 1n}` === request.token ? { kind: "granted", token } : GONE;
@@ -105,33 +122,94 @@ export class LockObject {
       this.#watchers.wakeIn(request.ttl);
       return this.#grant(lock, request.nonce, now + request.ttl);
     }
-    if (!ours) return GONE;
+    if (!ours) return this.#queue.has(request.nonce) ? this.#applyToEntry(request, lock, now) : GONE;
     if (request.kind === "record") {
       if (token !== request.token) return GONE;
-      if (!lock.holder) await storage.put(KEY, { ...lock, holder: request.holder });
+      if (!lock.holder) await this.#store({ ...lock, holder: request.holder });
       return { kind: "recorded" };
     }
     if (request.kind === "inspectOwn") return busy(lock, remaining);
     if (request.kind === "proclaim") {
       const { edition, value } = request;
       if (edition < (lock.leader?.edition ?? 0)) return GONE;
-      await storage.put(KEY, { ...lock, leader: { edition, value } });
+      await this.#store({ ...lock, leader: { edition, value } });
       return { kind: "proclaimed" };
     }
     if (request.kind === "release") {
-      await storage.put(KEY, freed(lock));
-      this.#wake();
+      await this.#store(freed(lock));
       return { kind: "released" };
     }
-    await storage.put(KEY, { ...lock, expires: Math.max(lock.expires, now + request.ttl) });
+    // A repeated claim gets its full TTL too, because the client counts that from the repeat.
+    await this.#store({ ...lock, expires: Math.max(lock.expires, now + request.ttl) });
     this.#watchers.wakeIn(Math.max(remaining, request.ttl));
-    return { kind: "renewed" };
+    return request.kind === "claim" ? { kind: "granted", token } : { kind: "renewed" };
+  }
+
+  async #acquire(request: AcquireRequest, lock: StoredLock, now: number): Promise<ObjectReply> {
+    const { nonce, ttl, enqueue, once } = request;
+    const queue = this.#queue;
+    const canEnqueue = enqueue && (queue.has(nonce) || !queue.isFull);
+    const contender = canEnqueue ? "newcomer" : once ? "try" : "writer";
+
+    if (lock.expires <= now && !queue.has(nonce) && queue.admits(contender)) {
+      queue.granted(contender);
+      return this.#grant(lock, nonce, now + ttl);
+    }
+    if (contender !== "newcomer") return this.#refuse(contender, lock, now);
+
+    queue.enqueue(nonce);
+    return QUEUED;
+  }
+
+  async #applyToEntry(request: LockRequest, lock: StoredLock, now: number): Promise<ObjectReply> {
+    if (request.kind === "claim") {
+      const isGranted = lock.expires <= now && this.#queue.takeTurn(request.nonce);
+      if (!isGranted) return QUEUED;
+
+      this.#watchers.wakeIn(request.ttl);
+      return this.#grant(lock, request.nonce, now + request.ttl);
+    }
+    if (request.kind === "release") {
+      this.#queue.leave(request.nonce);
+      return { kind: "released" };
+    }
+    // Only claims keep an entry, so that one whose claims are lost does not block the others.
+    return request.kind === "renew" ? QUEUED : GONE;
+  }
+
+  async #share(request: ReaderRequest, lock: StoredLock, now: number): Promise<ObjectReply> {
+    const [reply, next] = share(lock, request, now);
+
+    if (request.kind === "acquireShared") {
+      const contender = request.once ? "try" : "reader";
+      const isNewReader = next !== undefined && next.token > lock.token;
+      if (isNewReader && !this.#queue.admits(contender)) return this.#refuse(contender, lock, now);
+
+      if (isNewReader) this.#queue.granted(contender);
+      if (reply.kind === "busy") this.#queue.refused(contender);
+    }
+
+    if (next) await this.#store(next);
+    // A reader may wait for room in a full list. Once the lock is free, the queue wakes whoever is next.
+    if (reply.kind === "released" && this.#expires > now) this.#wake();
+    return reply;
+  }
+
+  /** The lock may be free, and reserved for a waiter in the queue. */
+  #refuse(contender: Contender, lock: StoredLock, now: number): ObjectReply {
+    this.#queue.refused(contender);
+    return busy(lock, lock.expires > now ? lock.expires - now : RESERVATION);
   }
 
   async #grant(last: StoredLock, nonce: string, expires: number): Promise<ObjectReply> {
     const token = last.token + 1n;
-    await this.#state.storage.put(KEY, { token, nonce, expires });
+    await this.#store({ token, nonce, expires });
     return { kind: "granted", token: `${token}` };
+  }
+
+  async #store(lock: StoredLock): Promise<void> {
+    await this.#state.storage.put(KEY, lock);
+    this.#expires = lock.expires;
   }
 
   #wake(): void {
@@ -141,17 +219,19 @@ export class LockObject {
 }
 
 const GONE = { kind: "gone" } as const;
+const QUEUED = { kind: "queued" } as const;
 
 function isRequest(message: unknown): message is ObjectRequest {
-  const { kind, nonce, ttl, edition, value, token, holder, mark } = Object(message) as Record<string, unknown>;
+  const { kind, nonce, ttl, open, edition, value, token, holder, mark } = Object(message) as Record<string, unknown>;
   if (kind === "look" || kind === "watch" || kind === "inspect" || kind === "read") return true;
   if (kind === "raise") return typeof token === "string" && /^[1-9]\d{0,18}$/.test(token) && BigInt(token) < 2n ** 63n;
   if (typeof nonce !== "string" || !/^[\da-f]{1,32}$/.test(nonce)) return false;
   if (kind === "proclaim") return Number.isSafeInteger(edition) && typeof value === "string";
   if (kind === "record") return typeof holder === "string";
   if (kind === "takeOver" && (typeof mark !== "string" || !mark)) return false;
+  if (kind === "claim" && !(Number.isSafeInteger(open) && Number(open) >= 0)) return false;
   if (kind === "release" || kind === "releaseShared" || kind === "inspectOwn") return true;
-  const hasTtl = ["acquire", "renew", "acquireShared", "renewShared", "takeOver"].includes(kind as string);
+  const hasTtl = ["acquire", "claim", "renew", "acquireShared", "renewShared", "takeOver"].includes(kind as string);
   return hasTtl && Number.isSafeInteger(ttl) && Number(ttl) > 0;
 }
 

@@ -2,7 +2,10 @@
 
 /** A nonce is hexadecimal, a token decimal, and a time in ms. */
 export type ObjectRequest =
-  | { kind: "acquire" | "renew"; nonce: string; ttl: number }
+  | AcquireRequest
+  /** Takes the lock if the turn of the entry has come. Otherwise it stays open until then, for at most `open` ms. */
+  | { kind: "claim"; nonce: string; ttl: number; open: number }
+  | { kind: "renew"; nonce: string; ttl: number }
   | { kind: "release"; nonce: string }
   | { kind: "proclaim"; nonce: string; edition: number; value: string }
   | { kind: "inspectOwn"; nonce: string }
@@ -16,9 +19,22 @@ export type ObjectRequest =
   | ReaderRequest
   | { kind: "raise"; token: string };
 
+/** An earlier object ignores `enqueue` and `once`, and so answers `granted` or `busy`. */
+export interface AcquireRequest {
+  kind: "acquire";
+  nonce: string;
+  ttl: number;
+  /** Asks for an entry in the queue instead of a refusal. */
+  enqueue?: boolean | undefined;
+  /** Says that the client will not ask again, so it needs no turn. */
+  once?: boolean | undefined;
+}
+
 /** These have kinds of their own, which an earlier object refuses. It would ignore an extra field, and grant the lock. */
 export type ReaderRequest =
-  { kind: "acquireShared" | "renewShared"; nonce: string; ttl: number } | { kind: "releaseShared"; nonce: string };
+  | { kind: "acquireShared"; nonce: string; ttl: number; once?: boolean | undefined }
+  | { kind: "renewShared"; nonce: string; ttl: number }
+  | { kind: "releaseShared"; nonce: string };
 
 export type ObjectReply =
   | { kind: "granted"; token: string }
@@ -33,6 +49,8 @@ export type ObjectReply =
       leader?: { edition: number; value: string };
     }
   | { kind: "stale"; highest: string }
+  /** The nonce has an entry in the queue, and no lease. */
+  | { kind: "queued" }
   | { kind: "renewed" | "released" | "proclaimed" | "recorded" | "raised" | "gone" };
 
 /**

@@ -1,11 +1,14 @@
 import { whenAborted } from "../../abort.js";
 import { StoreError } from "../../errors.js";
 import { type Closable, closable } from "../../lifetime.js";
+import { PendingCall } from "../../pending-call.js";
 import type { Call, Store } from "../../store.js";
 import type { Reply } from "../../vocabulary.js";
 import { permanent, serverText, timedOut } from "../failures.js";
 import { unlessAborted, warner } from "../self-check.js";
 import { OBJECT_URL, type ObjectReply, type ObjectRequest, VERSION_HEADER } from "./protocol.js";
+import { inQueue } from "./queued-wait.js";
+import { toNonce, toReply, toTtl } from "./translate.js";
 
 /** The binding of a Durable Object namespace, such as `env.LOCKS`. */
 export interface ObjectNamespace {
@@ -37,6 +40,8 @@ export interface ObjectBackend {
  * Returns a store on Cloudflare's Durable Objects. `namespace` must be bound to the class `LockObject`. The store keeps
  * no connection, so requests can share it.
  *
+ * Waiters for an exclusive lock are served in FIFO order, except through a copy of the store that has another `ask`.
+ *
  * A lock has at most 128 readers. A full semaphore costs three to six requests for each slot at first. Then its first
  * waiter polls twice a second, renews the queue, and reopens on average at most 8 watches in 30 s, with two requests
  * each. During an outage, it retries each slot. A cancelled waiter keeps an object active for up to 30 s. For a slot
@@ -55,6 +60,8 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
     const response = await post(lock, request).catch(rethrow);
     const body = await response.text().catch(rethrow);
     if (!response.headers.has(VERSION_HEADER)) throw wrongClass();
+    // The object was rolled back to a version without a queue.
+    if (response.status === 400 && request.kind === "claim") return { kind: "gone" };
     if (!response.ok) {
       const feature = FEATURES[request.kind] ?? "readers, and semaphores without slotsOnly";
       const isUnknown = response.status === 400 && (request.kind in FEATURES || /^inspect$|Shared$/.test(request.kind));
@@ -67,7 +74,7 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
   const send = (lock: string, request: ObjectRequest, signal: AbortSignal) =>
     unlessAborted(signal, () => timedOut("the Durable Object", true), exchange(lock, request));
 
-  async function watch(call: Call): Promise<void> {
+  async function watch(call: Pick<Call, "lock" | "signal" | "hint" | "slots">): Promise<void> {
     const { signal } = call;
     const response = await post(call.lock, { kind: "watch", slots: call.slots });
     const reader = response.body!.getReader();
@@ -96,28 +103,24 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
     wakesAtExpiry: true,
     async ask(call): Promise<Reply> {
       const { lock, request, signal } = call;
-      const nonce = request.nonce.toString(16);
+      const nonce = toNonce(request.nonce);
       if (request.kind === "watch") return watch(call).then(() => ({ kind: "watching" }), rethrow);
       if (request.kind === "release") {
         const { kind } = await send(lock, { kind: `release${mode}`, nonce }, signal);
         return { kind: kind === "released" ? kind : "gone" };
       }
       if (request.kind !== "acquire" && request.kind !== "renew") {
-        throw permanent("other", "a Durable Object has no queue and no sessions");
+        throw permanent("other", `a Durable Object does not take the request "${request.kind}"`);
       }
-      const ttl = Math.floor(request.term / 1_000);
-      const term = ttl * 1_000;
-      const reply = await send(lock, { kind: `${request.kind}${mode}`, nonce, ttl }, signal);
-      if (reply.kind === "granted") {
-        return { kind: "granted", nonce: request.nonce, token: BigInt(reply.token), promise: { kind: "term", term } };
-      }
-      if (reply.kind === "busy") {
-        const holder = reply.shared ? undefined : BigInt(reply.token);
-        return { kind: "busy", retryAfter: reply.remaining * 1_000, holder };
-      }
-      return reply.kind === "renewed" ? { kind: "renewed", term } : { kind: "gone" };
+      const ttl = toTtl(request.term);
+      const message: ObjectRequest =
+        request.kind === "renew"
+          ? { kind: `renew${mode}`, nonce, ttl }
+          : { kind: `acquire${mode}`, nonce, ttl, once: isTry(call) };
+      return toReply(await send(lock, message, signal), request.nonce, request.term);
     },
   });
+  const exclusive = locks("");
 
   async function inspect(lock: string, { signal }: Pick<Call, "signal">) {
     const reply = await send(lock, { kind: "inspect" }, signal);
@@ -125,7 +128,8 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
   }
 
   return closable<Store>({
-    ...locks(""),
+    ...exclusive,
+    queue: { beside: exclusive.ask, ask: inQueue({ send, watch, ask: exclusive.ask }) },
     backend: { durableObject: { send } satisfies ObjectBackend },
     isTaken: async (lock, timeout) => Boolean(await inspect(lock, timeout)),
     sharing: {
@@ -153,6 +157,10 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
       },
     },
   });
+}
+
+function isTry(call: Call): boolean {
+  return PendingCall.callerOf(call)?.wait?.wait.kind === "once";
 }
 
 function wrongClass(): StoreError {
