@@ -36,6 +36,13 @@ async function hold(world, duration, options) {
   await sleep(50);
 }
 
+/** Sends one message to the object, and returns the kind of its reply. */
+async function send(world, message) {
+  const init = { method: "POST", body: JSON.stringify(message) };
+  const response = await world.host().fetch("https://tenure.invalid/v1", init);
+  return (await response.json()).kind;
+}
+
 scenario("near and far waiters are served in the order of their arrival", 10, async (world) => {
   const calls = await world.arrivals(20, 20, () => ({ ...anyDistance(), ttl: oneOf(2_000, 30_000) }));
   assertServedInOrder(world, calls);
@@ -230,15 +237,25 @@ scenario("a waiter without a timeout is served at an overloaded lock", 3, async 
 
 scenario("waiters beyond the queue's limit are refused, and woken when there is room", 1, async (world) => {
   await hold(world, 500);
-  const send = async (message) => {
-    const init = { method: "POST", body: JSON.stringify(message) };
-    return (await (await world.host().fetch("https://tenure.invalid/v1", init)).json()).kind;
-  };
-  const enqueue = (number) => send({ kind: "acquire", nonce: number.toString(16), ttl: 30_000, enqueue: true });
+  const enqueue = (number) => send(world, { kind: "acquire", nonce: number.toString(16), ttl: 30_000, enqueue: true });
 
   for (let number = 1; number <= 1_000; number++) assert.equal(await enqueue(number), "queued");
   assert.deepEqual([await enqueue(1_001), await enqueue(1_000)], ["busy", "queued"]);
   assert.ok(waited(await world.call()) <= RESERVATION + 50);
+});
+
+scenario("a repeated claim gets its full TTL, and one after the release gets nothing", 1, async (world) => {
+  const claim = (ttl) => send(world, { kind: "claim", nonce: "7", ttl, open: 0 });
+  await hold(world, 100);
+  assert.equal(await send(world, { kind: "acquire", nonce: "7", ttl: 1_000, enqueue: true }), "queued");
+  await sleep(100);
+  assert.equal(await claim(1_000), "granted");
+
+  await sleep(900);
+  assert.deepEqual([await claim(1_000), await claim(1)], ["granted", "granted"]);
+  await sleep(999);
+  assert.equal(await send(world, { kind: "release", nonce: "7" }), "released");
+  assert.equal(await claim(1_000), "gone");
 });
 
 scenario("an entry with a holder's nonce does not renew its expired lease", 1, async (world) => {
