@@ -42,6 +42,8 @@ export class LocalQueue implements PoolUser<Queued> {
   readonly #members = new Set<Queued>();
   /** Those that keep the pool from asking: a writer that holds the lock, and a try that found no waiter ahead. */
   readonly #blockers = new Set<Queued>();
+  /** Those that got an entry in the store's queue, until they end. */
+  readonly #enqueued = new Set<Queued>();
   /** The tries that await the outcome of an earlier request. */
   readonly #deferredTries = new Set<Queued>();
   /** The requests that wait at the store or hold the lock, oldest first. */
@@ -112,7 +114,7 @@ export class LocalQueue implements PoolUser<Queued> {
     this.#resumeTries();
   }
 
-  /** It does no I/O, because that belongs to another HTTP request. */
+  /** Any clean-up at the store is left to the waiter's own HTTP request, in case that still runs. */
   forget(waiter: Queued): void {
     if (!waiter.seemsCancelled) return;
 
@@ -125,14 +127,8 @@ export class LocalQueue implements PoolUser<Queued> {
   }
 
   /** If only writers have entries in the store's queue, that does not keep a later reader behind them. */
-  #wouldPassQueuedWriter(waiter: Queued): boolean {
-    if (!waiter.settings.isReader || usesStoreQueue(waiter)) return false;
-
-    for (const earlier of this.#members) {
-      if (earlier === waiter) break;
-      if (usesStoreQueue(earlier)) return true;
-    }
-    return false;
+  #wouldPassQueuedWriter({ settings, plan }: Queued): boolean {
+    return settings.isReader && this.#enqueued.size > 0 && plan.protocol.store.waiting !== "queue";
   }
 
   /** Requests in a store's queue hold back nobody here, so nothing else would notice that they were cancelled. */
@@ -214,7 +210,7 @@ export class LocalQueue implements PoolUser<Queued> {
     return {
       record: (outcome) => this.#record(attempt, outcome),
       report: (failure) => attempt.report(failure),
-      enqueued: () => this.#letOthersPass(attempt),
+      enqueued: () => this.#entryAdded(attempt),
       granted: (lease) => this.#granted(attempt, lease),
       busy: () => this.#refuse(attempt, (waiter) => waiter.resolve(null)),
       denied: (error) => this.#refuse(attempt, (waiter) => waiter.reject(error)),
@@ -236,6 +232,11 @@ export class LocalQueue implements PoolUser<Queued> {
     // A TTL that is too short for the link must not block the waiters.
     if (plan.isTry && outcome.latency?.timedOut) this.#letOthersPass(attempt);
     if (isWaiting) this.#resumeTries();
+  }
+
+  #entryAdded(attempt: Attempt<Queued>): void {
+    if (this.has(attempt.waiter)) this.#enqueued.add(attempt.waiter);
+    this.#letOthersPass(attempt);
   }
 
   #letOthersPass(attempt: Attempt<Queued>): void {
@@ -298,12 +299,9 @@ export class LocalQueue implements PoolUser<Queued> {
   #delete(waiter: Queued): void {
     this.#members.delete(waiter);
     this.#blockers.delete(waiter);
+    this.#enqueued.delete(waiter);
     this.#deferredTries.delete(waiter);
   }
-}
-
-function usesStoreQueue({ plan }: Queued): boolean {
-  return plan.protocol.store.waiting === "queue";
 }
 
 function excludes(one: Queued, other: Queued): boolean {

@@ -97,6 +97,16 @@ scenario("a reader does not use another's turn to pass a writer of its own manag
   assert.deepEqual(world.served.slice(1), expected);
 });
 
+scenario("a writer whose request was lost does not block its manager's reader", 3, async (world) => {
+  const locks = world.manager({ roundTrip: 2, requests: 0 });
+  world.faults = { lost: 1 };
+  const calls = [world.call({ locks, ttl: 5_000 }), world.call({ locks, mode: "shared" })];
+  await sleep(100);
+  world.faults = {};
+
+  for (const call of await Promise.all(calls)) assert.ok(call.isServed && waited(call) < 5_000);
+});
+
 scenario("an expiry wakes the first waiter", 5, async (world) => {
   const ttl = between(2_000, 9_000);
   await hold(world, 60_000, { ttl, vanishesAfter: 20 });
@@ -140,6 +150,19 @@ scenario("vanished waiters do not add up, and the others keep their order", 10, 
   assert.ok(world.served.at(-1).until <= lastIdle + staying.length * 125);
 });
 
+scenario("a trickle of waiters that vanish does not keep a free lock idle", 5, async (world) => {
+  await hold(world, 9_000);
+  const gap = between(800, 1_900);
+  const calls = [];
+  while (calls.length < 30) {
+    calls.push(world.call({ hold: 20, vanishesAfter: 3_000, finishesWork: true }));
+    await sleep(gap);
+  }
+
+  const late = (await Promise.all(calls)).filter(({ from }) => from > world.served[0].until + 9_000 + 2 * LAPSE);
+  assert.ok(late.length > 0 && late.every(({ isServed }) => isServed));
+});
+
 scenario("a restart loses only the order", 20, async (world) => {
   const waiting = world.arrivals(15, 10, anyDistance);
   await sleep(between(0, 1_500));
@@ -150,9 +173,10 @@ scenario("a restart loses only the order", 20, async (world) => {
 
 scenario("late, lost and repeated messages, vanished waiters and restarts harm no lease", 30, async (world) => {
   world.faults = { lost: oneOf(0, 0.05, 0.2), late: oneOf(0, 0.05, 0.2), repeated: oneOf(0, 0.3) };
+  const locks = world.manager({ roundTrip: 10, requests: 0 });
   const waiting = world.arrivals(12, 700, () => ({
     ...anyDistance(),
-    as: oneOf(undefined, undefined, undefined, "racer"),
+    ...oneOf({}, {}, { locks }, { locks }, { as: "racer" }),
     mode: oneOf("exclusive", "exclusive", "exclusive", "shared"),
     ttl: oneOf(2_000, 6_000),
     hold: oneOf(1, 300, 7_000),
@@ -180,14 +204,14 @@ for (const [title, options] of Object.entries({
   "a page": { as: "page" },
   "a page whose endpoint allows take-overs": { as: "page with take-overs" },
 })) {
-  scenario(`${title} gets a turn in the first round of a saturated queue`, 4, async (world) => {
-    const crowd = world.crowd(8, 4_000);
+  scenario(`${title} gets a turn in the first round of a saturated queue`, 3, async (world) => {
+    const crowd = world.crowd(8, 6_000);
     await sleep(between(300, 1_000));
     const call = await world.call({ ...options, ...anyDistance() });
     await crowd;
 
-    // A round takes a second, and a page then needs one poll.
-    assert.ok(call.isServed && waited(call) < 2_800, `it waited ${waited(call)} ms`);
+    // A round takes a second, and a page needs one poll before it and one after it.
+    assert.ok(call.isServed && waited(call) < 4_200, `it waited ${waited(call)} ms`);
   });
 }
 
@@ -200,7 +224,16 @@ scenario("a crowd without a queue and one in the queue share the lock", 3, async
 scenario("waiting readers share one turn, and overlapping ones do not keep a writer out", 3, async (world) => {
   const readers = world.crowd(6, 5_000, { mode: "shared", hold: 300 });
   const writers = await world.crowd(4, 5_000);
-  for (const call of [...writers, ...(await readers)]) assert.ok(waited(call) < 1_500, `${waited(call)} ms`);
+  for (const call of [...writers, ...(await readers)]) assert.ok(waited(call) < 2_500, `${waited(call)} ms`);
+});
+
+scenario("a page's occasional tries delay nobody", 3, async (world) => {
+  const crowd = world.crowd(3, 8_000);
+  for (let tries = 0; tries < 3; tries++) {
+    await sleep(2_100);
+    await world.call({ as: "page", ifAvailable: true });
+  }
+  for (const call of await crowd) assert.ok(waited(call) < 400, `it waited ${waited(call)} ms`);
 });
 
 scenario("a racer that has left delays the queue by one reservation", 5, async (world) => {

@@ -115,7 +115,7 @@ export class ObjectWorld {
 
   /** Returns a manager at module level. */
   manager(client) {
-    return new LockManager(this.store(client));
+    return new LockManager(this.store(client), { onWarning() {} });
   }
 
   /** Makes `count` requests that are `gap` ms apart on average, whether or not earlier ones were served. */

@@ -37,7 +37,7 @@ export class WaiterQueue {
   readonly #wakeRacers: () => void;
   /** Oldest first. The racers never have two turns in a row. */
   #turns: Turn[] = [];
-  /** Who was woken for the free lock. It is the racers whenever no entry waits. */
+  /** Whom `advance` has woken last. It is not set while the lock is held. */
   #woken: Turn | undefined;
   #racersLapseAt = 0;
   #readersWindowEnd = 0;
@@ -88,7 +88,12 @@ export class WaiterQueue {
   refused(contender: Contender): void {
     if (contender === "try" || this.#entries.length === 0) return;
 
-    this.#racersLapseAt = Date.now() + RESERVATION;
+    // Pages and earlier versions do not mark a try, so only a second refusal shows that somebody waits.
+    const now = Date.now();
+    const isWaiting = now < this.#racersLapseAt;
+    this.#racersLapseAt = now + RESERVATION;
+    if (!isWaiting) return;
+
     // One turn serves all readers.
     const hasTurn = contender === "reader" ? this.#turns.includes(RACERS) : this.#turns.at(-1) === RACERS;
     if (!hasTurn) this.#turns.push(RACERS);
@@ -168,7 +173,10 @@ export class WaiterQueue {
     if (isUnusedTurn) this.#turns.shift();
   }
 
-  /** Whose turn it is while the lock is free. Under overload the newest waiter goes first, as it has most time left. */
+  /**
+   * Whose turn it is while the lock is free. A woken waiter keeps its turn, and without any waiter it is the racers'.
+   * Under overload the newest waiter goes first, because it has the most time left.
+   */
   get #next(): Turn {
     const woken = this.#woken;
     if (woken && woken !== RACERS && this.#turns.includes(woken)) return woken;
