@@ -10,6 +10,7 @@ import type { AnyRequest } from "../protocol.js";
 import type { HttpStore } from "../stores/http/store.js";
 import type { Token } from "../vocabulary.js";
 import { takingOver } from "./requests.js";
+import { Saves } from "./saves.js";
 import type { Editor } from "./types.js";
 
 /** It is not called after `end`. */
@@ -18,9 +19,15 @@ interface Owner {
   ended(reason: "busy" | "lost" | "failed", error?: Error): void;
 }
 
+/** In ms. */
+interface Times {
+  ttl: number | undefined;
+  saveTimeout: number;
+}
+
 export class TurnLease implements Listener {
   token: Token | undefined;
-  saves = 0;
+  readonly saves: Saves;
   readonly #driver: Driver;
   readonly #lifetime: Lifetime;
   readonly #cleanedUp = deferred<void>();
@@ -29,7 +36,8 @@ export class TurnLease implements Listener {
   #isStarted = false;
 
   /** With `seen`, it is a take-over. Throws if `ttl` is too short, or the store is closed. */
-  constructor(store: HttpStore, name: string, ttl: number | undefined, seen: Editor | undefined, owner: Owner) {
+  constructor(store: HttpStore, name: string, { ttl, saveTimeout }: Times, seen: Editor | undefined, owner: Owner) {
+    this.saves = new Saves(saveTimeout);
     this.#lifetime = lifetimeOf(store)!;
     if (this.#lifetime.isClosed) throw closedError(name);
     // An election, because an older instance of the endpoint shows only a holder that has published.
@@ -56,8 +64,9 @@ export class TurnLease implements Listener {
     this.#owner = undefined;
     this.#ended.abort();
     this.#driver.unref();
-    if (this.saves > 0 || !this.#isStarted) this.#driver.abandon();
+    if (this.saves.mayArrive || !this.#isStarted) this.#driver.abandon();
     else this.#driver.handle({ kind: this.token === undefined ? "cancel" : "release" });
+    this.saves.forget();
     return this.#cleanedUp.promise;
   }
 

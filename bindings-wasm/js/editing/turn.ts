@@ -11,6 +11,7 @@ import { TurnLease } from "./lease.js";
 import { Observable } from "./observable.js";
 import { Poller } from "./poller.js";
 import type { Row } from "./requests.js";
+import type { SaveOutcome } from "./saves.js";
 import { type TurnSettings, turnSettings } from "./settings.js";
 import { Timer } from "./timer.js";
 import type { EditingOptions, EditingState, EditingTurn, Editor } from "./types.js";
@@ -104,23 +105,22 @@ class Turn<Loaded> {
     if (this.snapshot().status === "editing") this.#startEditing({});
   }
 
-  async save<T>(write: (proof: string) => T | PromiseLike<T>): Promise<T> {
+  async save<T>(write: (proof: string, number: number) => T | PromiseLike<T>): Promise<T> {
     const { status, reason } = this.snapshot();
     if (status !== "editing" && status !== "ending") {
       throw new LeaseLostError(this.name, reason === "lost" ? "gone" : "released");
     }
-    const lease = this.#lease!;
-    let hasFailed = true;
-    lease.saves++;
+    const { saves } = this.#lease!;
+    const number = saves.start();
+    let outcome: SaveOutcome = "rejected";
     try {
-      const result = await write(this.#proof);
-      hasFailed = isErrorResponse(result);
+      const result = await write(this.#proof, number);
+      outcome = isErrorResponse(result) ? "refused" : "stored";
       return result;
     } finally {
-      // At a reload, Chromium rejects a `keepalive` request that is still in flight.
-      if (!isPageLeft()) lease.saves--;
+      saves.settle(number, outcome);
       // The cause may be a take-over.
-      if (hasFailed) this.#poller.refresh();
+      if (outcome !== "stored") this.#poller.refresh();
       if (this.snapshot().status === "ending") this.#releaseAfterSaves();
     }
   }
@@ -141,7 +141,7 @@ class Turn<Loaded> {
   #acquire(seen: Editor | undefined): void {
     if (isHidden()) return this.#finish("hidden");
     try {
-      const lease: TurnLease = (this.#lease = new TurnLease(this.store, this.name, this.settings.ttl, seen, {
+      const lease: TurnLease = (this.#lease = new TurnLease(this.store, this.name, this.settings, seen, {
         granted: (token) => void this.#load(lease, token),
         ended: (reason, error) => this.#finish(reason, error),
       }));
@@ -191,7 +191,7 @@ class Turn<Loaded> {
   /** It waits for the next task, so that a subscriber, or the caller of the last save, can start another save. */
   #releaseAfterSaves(): void {
     this.#release.set(0, () => {
-      if (this.#lease?.saves === 0) this.#finish(this.#observable.state.reason);
+      if (this.#lease?.saves.mayArrive === false) this.#finish(this.#observable.state.reason);
     });
   }
 

@@ -87,8 +87,11 @@ export interface EditingTurn<Loaded = unknown> extends Subscribable<EditingState
   /**
    * Calls `write` with the proof for the endpoint's `verify`, and returns its result. The lock is not released before
    * that has settled. Rejects with `LeaseLostError` unless the status is `editing` or `ending`.
+   *
+   * It does not wait for earlier saves, so one of those may arrive later. `number` counts the turn's saves from 1: the
+   * server must reject a save whose number is not above the last one that it has stored with that token.
    */
-  readonly save: <T>(write: (proof: string) => T | PromiseLike<T>) => Promise<T>;
+  readonly save: <T>(write: (proof: string, number: number) => T | PromiseLike<T>) => Promise<T>;
   /** Reports the user's activity, such as a keystroke. A save does not count as activity. */
   readonly touch: () => void;
   /** Waits for saves in flight, and releases. After `saveTimeout`, it lets the lease expire instead. It never rejects. */
