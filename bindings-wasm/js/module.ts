@@ -49,13 +49,14 @@ export function compile(text: string): WebAssembly.Module {
     const code = text.charCodeAt(index);
     bytes[length++] = code >= 40 ? code - 40 : (code - 35) * 86 + text.charCodeAt(++index) - 40;
   }
-  try {
-    return new WebAssembly.Module(bytes.subarray(0, length));
-  } catch (cause) {
-    if (!/\bCSP\b|Content.Security.Policy|unsafe-eval/i.test(`${cause}`)) throw cause;
-    const advice = "add 'wasm-unsafe-eval' to its script-src";
-    throw new Error(`the content security policy does not allow Tenure's WebAssembly: ${advice}`, { cause });
-  }
+  return new WebAssembly.Module(bytes.subarray(0, length));
+}
+
+/** Adds the remedy to the refusal of a content security policy. WebKit refuses to instantiate, and others to compile. */
+function withPolicyAdvice(cause: unknown): unknown {
+  if (!/\bCSP\b|Content.Security.Policy|unsafe-eval/i.test(`${cause}`)) return cause;
+  const advice = "add 'wasm-unsafe-eval' to its script-src";
+  return new Error(`the content security policy does not allow Tenure's WebAssembly: ${advice}`, { cause });
 }
 
 const functions = new Proxy({} as Bindings, { get: (_, name: keyof Bindings) => instance(name).bindings[name] });
@@ -95,7 +96,7 @@ function instanceOf(source: Source): Instance {
     return (source.current = { bindings, exports, machines: 0 });
   } catch (error) {
     // Browsers limit the number of instances, so a full one may have to take more.
-    if (!current || !isInstance(error, RangeError)) throw error;
+    if (!current || !isInstance(error, RangeError)) throw withPolicyAdvice(error);
     current.machines -= MAX_MACHINES;
     return current;
   }
