@@ -19,6 +19,8 @@ export class Poller {
   #current: AbortController | undefined;
   #isActive = false;
   #failures = 0;
+  /** Set from `retry` until that poll ends, so that frequent answers cannot keep restarting it. */
+  #isRetrying = false;
   /** The end of the pause after a 429, which nothing shortens. */
   #notBefore = 0;
 
@@ -35,9 +37,13 @@ export class Poller {
     if (this.#isActive) {
       lifetime.add(this);
       globalThis.document?.addEventListener("visibilitychange", this.refresh);
+      globalThis.addEventListener?.("online", this.refresh);
+      this.store.endpoint.onAnswer.add(this.retry);
     } else {
       lifetime.delete(this);
       globalThis.document?.removeEventListener("visibilitychange", this.refresh);
+      globalThis.removeEventListener?.("online", this.refresh);
+      this.store.endpoint.onAnswer.delete(this.retry);
     }
     this.refresh();
   }
@@ -50,6 +56,13 @@ export class Poller {
   readonly refresh = (): void => {
     this.#current?.abort();
     this.#schedule(0);
+  };
+
+  /** Ends the pause after a failed poll, because another request has shown that the server is back. */
+  readonly retry = (): void => {
+    if (this.#failures === 0 || this.#isRetrying) return;
+    this.#isRetrying = true;
+    this.refresh();
   };
 
   #schedule(pause: number): void {
@@ -77,6 +90,10 @@ export class Poller {
     }
     if (signal.aborted) return;
     this.#failures = error ? this.#failures + 1 : 0;
+    this.#isRetrying = false;
+    if (!error) {
+      for (const retry of this.store.endpoint.onAnswer) retry();
+    }
     const singleRequests = rows?.filter((row) => row.fallback).length ?? 0;
     this.#schedule(this.#pause(Math.max(2 ** this.#failures, singleRequests)));
     this.report(rows, error);

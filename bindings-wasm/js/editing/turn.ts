@@ -119,8 +119,9 @@ class Turn<Loaded> {
       return result;
     } finally {
       saves.settle(number, outcome);
-      // The cause may be a take-over.
-      if (outcome !== "stored") this.#poller.refresh();
+      // The cause of a failure may be a take-over.
+      if (outcome === "stored") this.#poller.retry();
+      else this.#poller.refresh();
       if (this.snapshot().status === "ending") this.#releaseAfterSaves();
     }
   }

@@ -25,6 +25,8 @@ export interface HttpStore extends Store {
       ...kinds: Kind[]
     ): Promise<WireReply & { kind: Kind }>;
     accept(call: Call, reply: WireReply): Reply;
+    /** These are called whenever the endpoint has answered a request. A poller calls them for its own polls. */
+    readonly onAnswer: Set<() => void>;
   };
 }
 
@@ -52,6 +54,7 @@ export function http(url: string | URL, options: HttpStoreOptions = {}): HttpSto
   const href = resolve(url, options);
   const settings = { ...options, headers: Object.fromEntries(new Headers(options.headers)) };
   const grants = new Map<Nonce, { name: string; token: Token }>();
+  const onAnswer = new Set<() => void>();
 
   /** Fails unless the reply is one of `kinds`. */
   async function ask<Kind extends WireReply["kind"]>(
@@ -61,6 +64,9 @@ export function http(url: string | URL, options: HttpStoreOptions = {}): HttpSto
   ): Promise<WireReply & { kind: Kind }> {
     if (!href) throw permanent("invalid_address", "outside a page, http() needs an absolute URL");
     const reply = await exchange(href, call.lock, request, call.signal, outlivingPage(call, settings));
+    if (request.kind !== "list" && request.kind !== "observe") {
+      for (const listener of onAnswer) listener();
+    }
     if (kinds.includes(reply.kind as Kind)) return reply as WireReply & { kind: Kind };
     throw new StoreError({ kind: "unknown" }, `the lock endpoint's reply does not answer "${request.kind}"`);
   }
@@ -89,7 +95,7 @@ export function http(url: string | URL, options: HttpStoreOptions = {}): HttpSto
   return closable<HttpStore>({
     madeBy: "http",
     polling: POLLING,
-    endpoint: { ask, accept },
+    endpoint: { ask, accept, onAnswer },
     async ask(call) {
       const { request } = call;
       const { kind, nonce } = request;
