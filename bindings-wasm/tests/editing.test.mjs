@@ -165,6 +165,66 @@ scenario("a save that the browser rejects while the page is left still counts as
   assert.deepEqual([alice.summary, alice.sent("release")], ["viewing: hidden", []]);
 });
 
+scenario("saves start at once, with numbers by which the server rejects the older one", async (site) => {
+  const [alice] = await pair(site);
+  const save = (text, delay) =>
+    alice.turn.save(async (proof, number) => {
+      await sleep(delay);
+      site.fence.admit(await site.locks.verify("alice", "doc", proof), BigInt(number));
+      site.text = text;
+    });
+
+  const older = assert.rejects(save("older", 3_000), { name: "OutOfOrderError", offered: 1n, last: 2n });
+  await save("newer", 10);
+  await older;
+  assert.equal(site.text, "newer");
+});
+
+for (const [what, next, releases] of [
+  ["withholds the release when the page is left", () => sleep(9_000), 0],
+  ["is forgotten after saveTimeout", () => sleep(11_000), 1],
+  ["is forgotten after a later success", (alice) => alice.save("later", 10), 1],
+]) {
+  scenario(`a rejected save ${what}`, async (site) => {
+    const [alice] = await pair(site);
+    await assert.rejects(alice.turn.save(() => Promise.reject(new TypeError("network error"))));
+    await next(alice);
+    page.leave();
+    page.setHidden(true);
+    assert.deepEqual([alice.summary, alice.sent("release").length], ["viewing: hidden", releases]);
+  });
+}
+
+for (const isNavigating of [true, false]) {
+  scenario(`a save that is rejected after done() ${isNavigating ? "by a" : "without a"} navigation`, async (site) => {
+    const [alice] = await pair(site);
+    const saved = alice.turn.save(() => sleep(500).then(() => Promise.reject(new TypeError("network error"))));
+    alice.turn.done();
+    if (isNavigating) page.beginNavigation();
+    await assert.rejects(saved);
+    await sleep(200);
+    assert.equal(alice.sent("release").length, isNavigating ? 0 : 1);
+  });
+}
+
+for (const [when, signal] of Object.entries({
+  "the browser is online again": () => page.goOnline(),
+  "another request is answered": ({ store }) => new LockManager(store).request("job", () => {}),
+  "another poll succeeds": ({ store }) => sleep(200).then(editorList(store, ["other"]).subscribe(() => {})),
+})) {
+  scenario(`the pause after failed polls ends when ${when}`, async (site) => {
+    const bob = site.tab("bob");
+    bob.route = failWith(502);
+    await sleep(40_000);
+    assert.ok(bob.state.pollError);
+
+    bob.route = undefined;
+    await signal(bob);
+    await sleep(200);
+    assert.equal(bob.state.pollError, undefined);
+  });
+}
+
 scenario("edit() continues a turn that is ending, and waits for a release that was sent", async (site) => {
   const [alice] = await pair(site);
   alice.turn.done();

@@ -11,17 +11,26 @@ export class Observable<State extends object> {
   readonly #subscribers = new Set<{ listener: (state: State) => void; seen?: State }>();
   readonly #setActive: (active: boolean) => void;
   #state: State;
+  readonly #observer: (() => void) | undefined;
   #isActive = false;
   #isPostponed = false;
 
-  /** `setActive` is called when the first subscriber arrives, and when the last one has left. */
-  constructor(state: State, setActive: (active: boolean) => void) {
+  /**
+   * `setActive` is called when the first subscriber arrives, and when the last one has left. `observer` is notified
+   * before the subscribers, and does not count as one.
+   */
+  constructor(state: State, setActive: (active: boolean) => void, observer?: () => void) {
+    this.#observer = observer;
     this.#state = Object.freeze(state);
     this.#setActive = setActive;
   }
 
   get state(): State {
     return this.#state;
+  }
+
+  get isActive(): boolean {
+    return this.#isActive;
   }
 
   subscribe(listener: (state: State) => void): () => void {
@@ -59,6 +68,7 @@ export class Observable<State extends object> {
   }
 
   #notify(): void {
+    this.#observer?.();
     for (const subscriber of this.#subscribers) {
       try {
         if (subscriber.seen !== this.#state) subscriber.listener((subscriber.seen = this.#state));

@@ -1,8 +1,9 @@
-// Checks the arguments of `editingTurn` and `editorList`, and fills in the defaults.
+// Checks the arguments of `editingDraft`, `editingTurn` and `editorList`, and fills in the defaults.
 import { checkPositive } from "../arguments.js";
 import type { HttpStore } from "../stores/http/store.js";
 import { warner } from "../stores/self-check.js";
 import { warnOfUnknown } from "../unknown-options.js";
+import type { DraftOptions } from "./draft-types.js";
 import type { EditingOptions, EditorListOptions } from "./types.js";
 
 export function listSettings(store: HttpStore, options: EditorListOptions, others: string[] = []) {
@@ -12,7 +13,7 @@ export function listSettings(store: HttpStore, options: EditorListOptions, other
   return { pollInterval: duration(options, "pollInterval") ?? 5_000 };
 }
 
-export function turnSettings<Loaded>(store: HttpStore, options: EditingOptions<Loaded>) {
+export function turnSettings<Loaded>(store: HttpStore, options: EditingOptions<Loaded>, others: string[] = []) {
   if (typeof options?.load !== "function") {
     throw new TypeError("editingTurn() needs load(proof), which raises the fence and returns the document");
   }
@@ -21,7 +22,19 @@ export function turnSettings<Loaded>(store: HttpStore, options: EditingOptions<L
   if (idleWarning >= idleTimeout) throw new RangeError("idleWarning must be less than idleTimeout");
   const saveTimeout = duration(options, "saveTimeout") ?? 10_000;
   const own = { load: options.load, ttl: duration(options, "ttl"), idleTimeout, idleWarning, saveTimeout };
-  return { ...own, ...listSettings(store, options, Object.keys(own)) };
+  return { ...own, ...listSettings(store, options, [...Object.keys(own), ...others]) };
+}
+
+/** Checks the options that a draft does not pass on to its turn, and returns a copy of all. */
+export function checkDraftOptions<Value>(options: DraftOptions<Value>): DraftOptions<Value> {
+  if (typeof options?.load !== "function" || typeof options.save !== "function") {
+    throw new TypeError("editingDraft() needs load(request, init) and save(request, init)");
+  }
+  const { storageKey } = options;
+  if (storageKey !== undefined && (typeof storageKey !== "string" || storageKey === "")) {
+    throw new TypeError('storageKey must be a string that names the user and the document, such as "draft:alice:1"');
+  }
+  return { ...options };
 }
 
 export type TurnSettings<Loaded> = ReturnType<typeof turnSettings<Loaded>>;

@@ -34,18 +34,24 @@ export function editingTurn<Loaded>(
     subscribe: (listener) => turn.subscribe(listener),
     getSnapshot: () => turn.snapshot(),
     edit: () => turn.begin(),
-    takeOver(seen?: Editor) {
-      // As an event handler, it gets an event.
-      const editor = seen?.canTakeOver === undefined ? turn.snapshot().editor : seen;
-      return turn.begin(editor?.canTakeOver ? editor : undefined);
-    },
+    takeOver: (seen?: Editor) => turn.takeOver(seen),
     save: (write) => turn.save(write),
     touch: () => turn.touch(),
     done: () => turn.end("done"),
   };
 }
 
-class Turn<Loaded> {
+/** What a draft learns of its turn, also while nobody subscribes. @internal */
+export interface TurnLayer {
+  changed: () => void;
+  /** A poll has ended, with or without success. */
+  polled(): void;
+  /** The turn is about to end without waiting for its saves. One more can still start. */
+  lastChance(): void;
+}
+
+/** @internal */
+export class Turn<Loaded> {
   readonly #observable: Observable<EditingState<Loaded>>;
   readonly #poller: Poller;
   /** Limits the load, the time without activity, or while ending, the wait for saves. */
@@ -64,6 +70,7 @@ class Turn<Loaded> {
     private readonly store: HttpStore,
     private readonly name: string,
     private readonly settings: TurnSettings<Loaded>,
+    private readonly layer?: TurnLayer,
   ) {
     this.#poller = new Poller(store, [name], settings.pollInterval, (rows, error) => this.#polled(rows?.[0], error));
     this.#observable = new Observable<EditingState<Loaded>>(
@@ -80,6 +87,7 @@ class Turn<Loaded> {
         this.#poller.setActive(active);
         if (!active) void this.end("done");
       },
+      layer?.changed,
     );
   }
 
@@ -99,6 +107,12 @@ class Turn<Loaded> {
     if (status === "viewing") this.#acquire(seen);
     else if (status === "ending" && !isHidden()) this.#startEditing({ reason: undefined });
     return promise;
+  }
+
+  takeOver(seen?: Editor): Promise<boolean> {
+    // As an event handler, it gets an event.
+    const editor = seen?.canTakeOver === undefined ? this.snapshot().editor : seen;
+    return this.begin(editor?.canTakeOver ? editor : undefined);
   }
 
   touch(): void {
@@ -126,12 +140,17 @@ class Turn<Loaded> {
     }
   }
 
+  /** Lets the release overtake the saves in flight. */
+  forgetSaves(): void {
+    this.#lease?.saves.forget();
+  }
+
   async end(reason: Reason): Promise<void> {
     const { status } = this.snapshot();
     const { promise } = this.#outcome;
     if (status === "acquiring" || status === "loading") this.#finish(reason);
     if (status === "editing") {
-      this.#limit.set(this.settings.saveTimeout, () => this.#finish(reason));
+      this.#limit.set(this.settings.saveTimeout, this.#leave);
       this.#releaseAfterSaves();
       this.#observable.update({ status: "ending", idle: false, reason });
     }
@@ -222,6 +241,7 @@ class Turn<Loaded> {
     const isGone = editor?.token ? editor.token !== `${token}` : editor === null && !row?.fallback;
     if (row && token !== undefined && isGone) this.#finish("lost", undefined, editor);
     this.#observable.update({ editor, pollError });
+    this.layer?.polled();
   }
 
   /** Each call moves the listeners behind the application's, which may save at `pagehide`. */
@@ -254,6 +274,7 @@ class Turn<Loaded> {
   };
 
   readonly #leave = (): void => {
+    if (this.#lease) this.layer?.lastChance();
     if (this.#lease) this.#finish(this.#observable.state.reason);
   };
 }

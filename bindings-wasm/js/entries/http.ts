@@ -1,6 +1,8 @@
 import "../generated/modules/election.js";
 
 export * from "../common.js";
+export type { DraftOptions, DraftSave, DraftState, EditingDraft } from "../editing/draft-types.js";
+export { editingDraft } from "../editing/draft.js";
 export { editorList } from "../editing/list.js";
 export type { Subscribable } from "../editing/observable.js";
 export { editingTurn } from "../editing/turn.js";

@@ -24,6 +24,9 @@ export const page = {
     document.hidden = hidden;
     for (const target of [document, window]) target.dispatchEvent(new Event("visibilitychange"));
   },
+  /** Returns `false` if the browser would ask the user first. */
+  beginNavigation: () => window.dispatchEvent(new Event("beforeunload", { cancelable: true })),
+  goOnline: () => window.dispatchEvent(new Event("online")),
   leave: () => window.dispatchEvent(new Event("pagehide")),
   restore: () => window.dispatchEvent(new Event("pageshow")),
   /** Time passes, and no timer runs. */

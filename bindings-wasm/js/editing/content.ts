@@ -1,0 +1,102 @@
+// The value of a draft, and how it relates to the stored document. It sends nothing, and has no timers.
+import { fingerprint } from "./fingerprint.js";
+
+/** A value with its fingerprint. */
+export interface Version<Value> {
+  readonly value: Value;
+  readonly print: string;
+}
+
+/** An unsaved value, and the fingerprints of the versions that it may replace. */
+export interface Unsaved<Value> {
+  value: Value;
+  seen: string[];
+}
+
+/** A version that the server may have. Two saves of equal values are told apart by the identity of this object. */
+export interface Candidate {
+  readonly print: string;
+}
+
+export function toVersion<Value>(value: Value): Version<Value> {
+  return { value, print: fingerprint(value) };
+}
+
+export class Content<Value> {
+  #own: Version<Value> | undefined;
+  /** The version that the user started from, and then those that were sent since, whose outcome is unknown. */
+  #seen: Candidate[] = [];
+  #conflict: Version<Value> | undefined;
+
+  get value(): Value | undefined {
+    return this.#own?.value;
+  }
+
+  get conflict(): { readonly value: Value } | undefined {
+    return this.#conflict;
+  }
+
+  /** An undo to the stored value still counts while a save of another value may arrive. */
+  get isModified(): boolean {
+    if (!this.#own) return false;
+    return this.#seen.length !== 1 || this.#seen[0]!.print !== this.#own.print;
+  }
+
+  get needsSave(): boolean {
+    return this.isModified && !this.#conflict;
+  }
+
+  get unsaved(): Unsaved<Value> | undefined {
+    if (!this.isModified) return undefined;
+    return { value: this.#own!.value, seen: this.#seen.map(({ print }) => print) };
+  }
+
+  change(value: Value): void {
+    this.#own = toVersion(value);
+  }
+
+  resolve(value: Value): void {
+    this.change(value);
+    if (this.#conflict) this.#startFrom(this.#conflict);
+  }
+
+  /** Replaces everything with a draft from storage, or with nothing. */
+  restore(draft: Unsaved<Value> | undefined): void {
+    this.#own = draft && toVersion(draft.value);
+    this.#seen = draft?.seen.map((print) => ({ print })) ?? [];
+    this.#conflict = undefined;
+  }
+
+  /** Notes that the value is about to be sent, and returns the argument for `confirm`. */
+  send(): Candidate {
+    const { print } = this.#own!;
+    if (this.#seen.at(-1)?.print !== print) this.#seen.push({ print });
+    return this.#seen.at(-1)!;
+  }
+
+  /** The server has stored a save, so it rejects the earlier ones. */
+  confirm(sent: Candidate): void {
+    const at = this.#seen.indexOf(sent);
+    if (at > 0) this.#seen = this.#seen.slice(at);
+  }
+
+  /** Compares with the stored document. If the fence was raised before that was read, no earlier save can arrive. */
+  receive(stored: Version<Value>, isFenced: boolean): void {
+    if (!this.isModified && this.#own?.print !== stored.print) this.#own = stored;
+
+    const at = this.#seen.findIndex(({ print }) => print === stored.print);
+    if (at >= 0 && !isFenced) {
+      this.#seen = this.#seen.slice(at);
+      this.#conflict = undefined;
+    } else if (at >= 0 || this.#own!.print === stored.print) {
+      this.#startFrom(stored);
+    } else if (this.#conflict?.print !== stored.print) {
+      this.#conflict = stored;
+    }
+  }
+
+  #startFrom({ print }: Version<Value>): void {
+    this.#seen = [{ print }];
+    this.#conflict = undefined;
+  }
+}
