@@ -23,6 +23,7 @@ export { etcd } from "./stores/etcd.js";
 export { memory } from "./stores/memory.js";
 export type { HttpOptions } from "./stores/post.js";
 export { PageBlobFence } from "./stores/page-blob-fence.js";
+export { PostgresDocuments } from "./stores/postgres/documents.js";
 export { PostgresFence } from "./stores/postgres/fence.js";
 export type { PostgresClient } from "./stores/postgres/database.js";
 export type { PostgresJs } from "./stores/postgres/postgres-js.js";

@@ -9,6 +9,7 @@ provideFenced(fenced);
 export * from "../common.js";
 export { CommitUnknownError, FenceTimeoutError } from "../fenced/errors.js";
 export type { PostgresClient } from "../stores/postgres/database.js";
+export { PostgresDocuments } from "../stores/postgres/documents.js";
 export { PostgresFence } from "../stores/postgres/fence.js";
 export type { PostgresJs } from "../stores/postgres/postgres-js.js";
 export { postgres } from "../stores/postgres/store.js";

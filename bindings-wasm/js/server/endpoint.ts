@@ -59,6 +59,12 @@ export interface LockEndpoint {
    * or a malformed proof also gives `LeaseLostError`. The store has 5 s to answer.
    */
   verify(user: EndpointUser, name: string, proof: unknown): Promise<Token>;
+  /**
+   * Releases the grant that `proof` names, for a page that could not wait for its last save. Call it after that save's
+   * write. It does nothing if the grant has ended, or is not this user's. A failure of the store only goes to `onError`,
+   * because the write has succeeded, and the lease expires anyway.
+   */
+  release(user: EndpointUser, name: string, proof: unknown): Promise<void>;
 }
 
 /**
@@ -114,7 +120,17 @@ export function lockEndpoint(store: Store, options: EndpointOptions): LockEndpoi
     throw notHeld(name, "this user does not hold the lock with this proof");
   }
 
-  return Object.assign(withCors(origins, endpoint), { verify });
+  async function release(given: EndpointUser, lock: string, proof: unknown): Promise<void> {
+    const user = toUser(given);
+    const name = toName(lock);
+    const claimed = readProof(proof);
+    if (!user || !claimed) return;
+
+    const context = { store, backend, report, allowTakeOver: undefined, arrived: performance.now() };
+    await execute({ kind: "release", nonce: claimed.nonce }, name, user, context).catch(report);
+  }
+
+  return Object.assign(withCors(origins, endpoint), { verify, release });
 }
 
 function checkOptions(options: EndpointOptions): EndpointOptions {

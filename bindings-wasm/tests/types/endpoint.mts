@@ -1,6 +1,7 @@
 // Compiled, never run.
-import { Election, LockManager, editingTurn, editorList, http } from "tenure/http";
+import { Election, LockManager, editingDraft, editingTurn, editorList, http } from "tenure/http";
 import { Fence, memory } from "tenure/memory";
+import { PostgresDocuments } from "tenure/postgres";
 import { lockEndpoint } from "tenure/server";
 
 const locks = lockEndpoint(memory(), { authorize: async ({ headers }, name) => name === "doc" && headers.get("User") });
@@ -22,3 +23,16 @@ export const written: number = await turn.save(async (proof) => proof.length);
 editorList(store, ["doc"]).subscribe(({ editors }) => editors["doc"] && turn.takeOver(editors["doc"]));
 // @ts-expect-error: nothing would raise the fence.
 editingTurn(store, "doc", {});
+export const numbered: number = await turn.save((_proof, number) => number);
+
+const post = (request: object, init: RequestInit) => fetch("/doc", { ...init, body: JSON.stringify(request) });
+const draft = editingDraft(store, "doc", { load: post, save: post });
+export const text: string | undefined = draft.getSnapshot().conflict?.value;
+export const draftHandlers: ((event: Event) => void)[] = [draft.edit, draft.takeOver, draft.done];
+editingDraft(store, "doc", { load: async () => ({ title: "" }), save: post }).change({ title: "a" });
+// @ts-expect-error: the value is a string.
+draft.change(7);
+
+const documents = new PostgresDocuments({ query: async () => ({ rows: [] }) }, "documents", "body");
+await documents.save("1", await locks.verify("7", "doc", proof), 1, await documents.read("1"));
+await locks.release("7", "doc", proof);
