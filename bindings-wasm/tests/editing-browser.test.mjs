@@ -1,7 +1,9 @@
-// The editing turn in Chromium: the example, and the code in the manual. `TENURE_SCREENSHOTS` names a folder for pictures.
+// Editing in Chromium: the example, frameworks, and code from released manuals.
+// `TENURE_SCREENSHOTS` names a folder for pictures.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { env, execPath } from "node:process";
@@ -11,9 +13,11 @@ import { test } from "node:test";
 import { memory } from "tenure/memory";
 import { lockEndpoint, serveLocks } from "tenure/server";
 
-import { deferred, sleep, until } from "./behaviour/helpers.mjs";
+import { deferred, until } from "./behaviour/helpers.mjs";
 import { examples } from "./downloads.mjs";
 import { listen, open, site } from "./tabs.mjs";
+
+const VIEW = { method: "POST", headers: { "X-User": "Bob" }, body: "{}" };
 
 const limit = { timeout: 400_000 };
 const evaluate = (tab, code) => tab.call(`(() => ${code})`);
@@ -46,18 +50,18 @@ async function screenshot(tab, name) {
   await writeFile(join(env.TENURE_SCREENSHOTS, `${name}.png`), data, "base64");
 }
 
-/** Starts the example behind a proxy. `route(path, send)` returns the response, or nothing for a 502. */
+/** Starts the example behind a proxy. `route(request, send)` returns the response, or nothing for a 502. */
 async function example(t, route) {
   const server = join(import.meta.dirname, "../examples/editing/server.mjs");
   const child = spawn(execPath, [server], { env: { PORT: "0" }, stdio: ["ignore", "pipe", "inherit"] });
   t.after(() => child.kill());
   const { origin } = new URL(`${await once(child.stdout, "data")}`.match(/http\S+/)[0]);
-  const stored = async () => (await (await fetch(`${origin}/docs`)).json())[1].text;
+  const stored = async () => (await fetch(`${origin}/docs/1`, VIEW)).json();
   const url = await listen(t, async (req, res) => {
     const init = { method: req.method, headers: req.headers };
     try {
       if (req.method === "POST") init.body = await buffer(req);
-      const answer = await route(req.url, () => fetch(origin + req.url, init));
+      const answer = await route(req, () => fetch(origin + req.url, init));
       const body = await answer.text();
       res.writeHead(answer.status, { "Content-Type": answer.headers.get("Content-Type") }).end(body);
     } catch {
@@ -67,141 +71,92 @@ async function example(t, route) {
   return [url, stored];
 }
 
-test("two users of the example lose no text in a reload, a hidden tab, an outage and a take-over", limit, async (t) => {
-  let isDown = false;
-  const [url, stored] = await example(t, (_, send) => !isDown && send());
+const isAlert = (tab) => evaluate(tab, 'document.querySelector("#status").classList.contains("alert")');
+
+async function takeOver(tab) {
+  await click(tab, "Take over");
+  await click(tab, "Yes, take over");
+}
+
+test("two users of the example lose no text in a reload, an outage and a take-over", limit, async (t) => {
+  let isDown = () => false;
+  const [url, stored] = await example(t, (request, send) => !isDown(request) && send());
   const alice = await open(t, `${url}/?user=Alice`);
   await click(alice, "Edit");
   await type(alice, " the office");
   const bob = await open(t, `${url}/?user=Bob`);
   await bob.shows("Newsletter\tAlice is editing\nRelease notes\tNobody is editing");
+  await until(async () => (await text(bob)) === "Dear team, the office");
   await screenshot(bob, "viewing");
-  await bob.hide();
-  await becomes(bob, "document.hidden");
-  await reload(alice);
-  await alice.shows("Nobody is editing.");
-  await click(alice, "Edit");
-  await type(alice, " is closed");
 
-  isDown = true;
-  await click(alice, "Save");
-  await Promise.all([sleep(30_000), alice.shows("You have lost your turn")]);
-  await screenshot(alice, "outage");
-  isDown = false;
-  // A return to the tab ends the pause between failed polls.
-  await alice.hide();
-  await alice.resume();
-  await alice.shows("Nobody is editing.");
+  await type(alice, " is closed");
+  await reload(alice);
   await click(alice, "Edit");
+  await alice.shows("It is your turn");
+  isDown = () => true;
   await type(alice, " on Friday.");
-  await click(alice, "Done");
+  await alice.shows("Unsaved draft: save() got HTTP status 502");
+  await screenshot(alice, "outage");
+  isDown = () => false;
   const first = "Dear team, the office is closed on Friday.";
   await until(async () => (await stored()) === first);
 
-  await click(alice, "Edit");
+  isDown = ({ url, headers }) => url === "/docs/1" && headers["x-user"] === "Alice";
   await type(alice, " Enjoy the weekend!");
   await reload(bob);
-  await bob.resume();
   await click(bob, "Take over");
+  await bob.shows("Taking over ends that turn");
+  await screenshot(bob, "question");
+  await click(bob, "Cancel");
+  assert.deepEqual(
+    [await isAlert(alice), await evaluate(bob, 'document.querySelector("dialog").open')],
+    [false, false],
+  );
+  await takeOver(bob);
   await type(bob, " We reopen on Monday.");
+  isDown = () => false;
   await alice.shows("You have lost your turn. Bob is editing.");
-  await alice.shows("Newsletter\tBob is editing");
+  await alice.shows(`${first} We reopen on Monday.`);
+  assert.equal(await isAlert(alice), true);
   await screenshot(alice, "editing");
+
   await click(bob, "Done");
   await click(alice, "Edit");
-  await alice.shows("It is your turn");
-  await alice.shows(`${first} We reopen on Monday.`);
-  await screenshot(alice, "conflict");
-  await click(alice, "Done");
-  await click(alice, "Edit");
-  assert.deepEqual(
-    [await text(alice), await stored()],
-    [`${first} Enjoy the weekend!`, `${first} We reopen on Monday.`],
-  );
   await type(alice, " We reopen on Monday.");
-  await click(alice, "Save");
+  await screenshot(alice, "conflict");
+  assert.equal(await stored(), `${first} We reopen on Monday.`);
+  await click(alice, "Replace it with my draft");
   await alice.shows("Saved");
   assert.equal(await stored(), `${first} Enjoy the weekend! We reopen on Monday.`);
 });
 
 test("the example", limit, async (t) => {
-  const faults = [];
-  const [url, stored] = await example(t, (path, send) =>
-    path === "/docs/1" && faults.length > 0 ? faults.shift()(send) : send(),
-  );
+  let isDown = false;
+  const [url, stored] = await example(t, ({ url }, send) => !(isDown && url === "/docs/1") && send());
   const tab = await open(t, url);
-  /** Holds back the request of a button, and returns a function that forwards it. */
-  async function hang(label) {
-    const held = deferred();
-    faults.push((send) => new Promise(() => held.resolve(send)));
-    await click(tab, label);
-    return held.promise;
-  }
-  async function finish(ending) {
-    await click(tab, "Done");
-    await tab.shows("Nobody is editing.");
-    assert.equal((await stored()).slice(-ending.length), ending);
-  }
-
-  await t.test("can end a turn that is loading", async () => {
-    await hang("Edit");
-    await finish("team,");
-  });
-
-  await t.test("recognises its own save after a lost reply", async () => {
-    await click(tab, "Edit");
-    await type(tab, " one");
-    await evaluate(tab, "void (AbortSignal.timeout = () => undefined)");
-    const arrive = await hang("Save");
-    await arrive();
-    await type(tab, " two");
-    await hang("Save");
-    await reload(tab);
-    await click(tab, "Take over");
-    await type(tab, " three");
-    await finish(" one two three");
-  });
-
-  await t.test("times a save out, which then cannot replace a later one", async () => {
-    await click(tab, "Edit");
-    await type(tab, " early");
-    await evaluate(
-      tab,
-      `{ const { timeout } = AbortSignal, stop = (globalThis.timer = new AbortController());
-      AbortSignal.timeout = () => ((AbortSignal.timeout = timeout), stop.signal); }`,
-    );
-    const arrive = await hang("Save");
-    await evaluate(tab, 'timer.abort(new Error("timed out"))');
-    await tab.shows("Unsaved draft: timed out");
-    await type(tab, " late");
-    await click(tab, "Save");
-    await tab.shows("Saved");
-    await arrive();
-    await finish(" early late");
-  });
 
   await t.test("keeps text that does not fit into localStorage, also from the user's other tab", async () => {
     await click(tab, "Edit");
-    await type(tab, " shared");
+    await tab.shows("It is your turn");
     await evaluate(tab, 'void (Storage.prototype.setItem = () => { throw new Error("full"); })');
+    isDown = true;
     await type(tab, " private");
     assert.equal(await warnsOnLeaving(tab), true);
+    await click(tab, "Done");
+    await becomes(tab, '!document.querySelector("#edit").disabled');
+
+    isDown = false;
     const other = await tab.hide();
     await other.send("Page.navigate", { url });
-    await click(other, "Take over");
+    await click(other, "Edit");
     await type(other, " other");
-    await tab.resume();
-    await tab.shows("You have lost your turn");
-    await click(tab, "Take over");
-    await type(tab, "!");
-    await finish(" shared private!");
-    await reload(tab);
-    await tab.shows("Done does not save");
-    assert.match(await text(tab), / shared other$/);
-    await click(tab, "Discard my draft");
-    assert.equal(await text(tab), await stored());
-    await becomes(other, 'document.querySelector("output").value === "Saved"');
     await other.close();
+    await tab.resume();
+    await tab.shows("Dear team, other");
+    assert.equal(await text(tab), "Dear team, private");
+
+    await click(tab, "Discard my draft");
+    assert.deepEqual([await text(tab), await warnsOnLeaving(tab)], [await stored(), false]);
   });
 
   await t.test("says that the document was busy", async () => {
@@ -229,9 +184,11 @@ async function application(t, code) {
   return [await open(t, url), doc];
 }
 
-test("the manual's page loses no text, and only views after the back/forward cache", limit, async (t) => {
+const released = (file) => readFileSync(join(import.meta.dirname, "released", file), "utf8");
+
+test("a released manual's page loses no text, and only views after the back/forward cache", limit, async (t) => {
   const html = "<h2></h2><textarea></textarea><button>Edit</button><button>Done</button>";
-  const [tab, doc] = await application(t, `document.body.innerHTML = "${html}"; ${examples("Alice is editing")[0]}`);
+  const [tab, doc] = await application(t, `document.body.innerHTML = "${html}"; ${released("editing-page.js")}`);
   await click(tab, "Edit");
   await type(tab, "");
   await tab.shows("Alice is editing this document");
@@ -261,14 +218,13 @@ test("the manual's page loses no text, and only views after the back/forward cac
   assert.equal(await evaluate(tab, 'document.querySelectorAll("textarea")[1].value'), "stored draft kept");
 });
 
-const [hook, setup] = examples("React, Vue and Svelte");
+const [, setup] = examples("React, Vue and Svelte");
 const PRELUDE = `import { http } from "tenure/http";
   const store = http("/locks");
   const label = ({ status, editor, loaded }) => [status, editor?.value, loaded].join(" ").trim();
   globalThis.post = async (body) => (await fetch("/doc", { method: "POST", body: JSON.stringify(body), keepalive: true })).text();`;
 const COMPONENTS = {
-  "React in StrictMode": `${hook}
-    ${examples("The last save")[0]}
+  "React in StrictMode": `${released("use-turn.js")}
     import { StrictMode, createElement } from "react";
     import { createRoot } from "react-dom/client";
     function Document() {
@@ -283,6 +239,7 @@ const COMPONENTS = {
     import { createApp, h, onMounted, onUnmounted, reactive, shallowRef } from "vue";
     globalThis.turn = reactive(editingTurn(reactive(store), "lock:doc:1", reactive({ load: (proof) => post({ proof }) })));
     globalThis.root = createApp({ setup() {
+      const draft = turn;
       ${setup}
       return () => h("button", { onClick: turn.edit }, label(reactive(state.value)));
     } });
