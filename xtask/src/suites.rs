@@ -155,7 +155,7 @@ pub(crate) fn ci(args: &[&str]) -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 29] = [
+const LONG: [(&str, Steps); 30] = [
     ("quick", |report, _| report.step("quick: as an ordinary user", ordinary_user::quick_tests)),
     ("ci", |report, length| {
         let options = ci::Options { strict: true, ..ci::Options::default() };
@@ -192,6 +192,7 @@ const LONG: [(&str, Steps); 29] = [
     ("examples", |report, _| examples::steps(report)),
     ("lite", |report, _| lite::steps(report)),
     ("orms", |report, _| wasm::orm_steps(report)),
+    ("firefox", |report, _| wasm::firefox_steps(report)),
     ("c", |report, length| c::long_steps(report, length.c_calls)),
     ("dotnet", |report, _| dist::nuget::install_step(report)),
     ("go", |report, _| go::install_step(report)),
@@ -228,7 +229,7 @@ fn setup_for(part: &str) -> Option<&str> {
         "quick" => None,
         "protocol" => Some("proof"),
         "ci" | "embedded" | "failover" | "network" | "dist" | "portability" | "dotnet" | "go"
-        | "drivers" | "lite" | "orms" | "install" => Some(part),
+        | "drivers" | "lite" | "orms" | "firefox" | "install" => Some(part),
         _ => Some("long"),
     }
 }

@@ -103,6 +103,12 @@ pub(crate) fn orm_steps(report: &mut Report) {
     report.tests("tests: Prisma, TypeORM and Sequelize", node_tests().arg("orms/long.mjs"));
 }
 
+/// Runs the editing guide's page in Firefox. The package's own tests run it in Chromium.
+pub(crate) fn firefox_steps(report: &mut Report) {
+    report.step("wasm: the npm package", package);
+    report.tests("tests: the editing guide in Firefox", node_tests().arg("saving/firefox-long.mjs"));
+}
+
 /// Builds the package, and returns the command that runs `script` where it is installed.
 pub(crate) fn program(script: &Path) -> Result<Command> {
     package()?;

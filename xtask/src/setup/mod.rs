@@ -114,6 +114,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &[System(BROWSER), System(OPENSSL), CrossTargets, Npm(NpmTree::Package)],
         )?,
         "orms" => all(&["wasm"], &[Npm(NpmTree::Orms)])?,
+        "firefox" => all(&["wasm"], &[System(system::FIREFOX)])?,
         "lite" => all(&["wasm"], &[Cargo(WASM_BINDGEN)])?,
         "embedded" => vec![
             System(REDIS),
@@ -182,6 +183,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
                 "embedded",
                 "lite",
                 "orms",
+                "firefox",
                 "etcd-3.5",
                 "kvrocks",
                 "postgres-18",

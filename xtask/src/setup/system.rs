@@ -54,6 +54,7 @@ pub(super) const NODE: &[Package] =
     &[("nodejs", Runs("node", VERSION)), ("npm", Runs("npm", VERSION))];
 pub(super) const BROWSER: &[Package] =
     &[("chromium", Runs("chromium", VERSION)), ("binaryen", Runs("wasm-opt", VERSION))];
+pub(super) const FIREFOX: &[Package] = &[("firefox-esr", Runs("firefox-esr", VERSION))];
 pub(super) const QEMU: &[Package] = &[("qemu-system-arm", Runs("qemu-system-arm", VERSION))];
 pub(super) const CMAKE: &[Package] =
     &[("cmake", Runs("cmake", VERSION)), ("make", Runs("make", VERSION))];
