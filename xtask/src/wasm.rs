@@ -106,7 +106,7 @@ pub(crate) fn orm_steps(report: &mut Report) {
 /// Runs the editing guide's page in Firefox. The package's own tests run it in Chromium.
 pub(crate) fn firefox_steps(report: &mut Report) {
     report.step("wasm: the npm package", package);
-    report.tests("tests: the editing guide in Firefox", node_tests().arg("saving/firefox-long.mjs"));
+    report.tests("tests: editing in Firefox", node_tests().arg("saving/firefox-long.mjs"));
 }
 
 /// Builds the package, and returns the command that runs `script` where it is installed.

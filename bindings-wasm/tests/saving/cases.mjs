@@ -178,13 +178,16 @@ export function guideCases(open, browser) {
     test(`${how} during a slow save keeps 70 kB, and does not lock its user out`, limit, async (t) => {
       const alice = await editing(t, LONG);
       const letArrive = await alice.typeSlowSave("one");
+      // Later saves hang too, so only storage can keep the text.
+      alice.site.gate = () => new Promise(() => {});
       await alice.type(" two");
       await alice.leave(navigation);
       await alice.isReleased();
       if (navigation === LINK) await alice.leave('location.assign("/")');
-      // Firefox rejects the slow save when the navigation begins, so the next one may be stored before the release.
-      await alice.becomes(`${AREA}.value.endsWith("one two")`);
+      await alice.shows("your text is not saved");
+      assert.deepEqual([await alice.shown(), await alice.stored()], ["one two", ""]);
 
+      alice.site.gate = undefined;
       await alice.edit();
       await alice.isStored("one two");
       assert.deepEqual([await letArrive(), await alice.stored()], [409, "one two"]);
