@@ -150,6 +150,8 @@ test("the example", limit, async (t) => {
     await other.send("Page.navigate", { url });
     await click(other, "Edit");
     await type(other, " other");
+    await click(other, "Done");
+    await other.shows("Nobody is editing.");
     await other.close();
     await tab.resume();
     await tab.shows("Dear team, other");
