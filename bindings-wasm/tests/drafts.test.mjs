@@ -277,6 +277,76 @@ for (const [choice, choose, result] of [
   });
 }
 
+scenario("a subscriber that arrives during a turn does not restore an older draft over the document", async (site) => {
+  const before = await site.editing();
+  before.type("old");
+  before.crash();
+  const record = site.storage.items.get(KEY);
+  site.storage.items.clear();
+  await site.bobEdits(() => "Bob's");
+
+  const alice = await site.open();
+  alice.unsubscribe();
+  await sleep(100);
+  await alice.draft.edit();
+  site.storage.items.set(KEY, record);
+  alice.unsubscribe = alice.draft.subscribe(() => {});
+  alice.type("new");
+  await alice.draft.done();
+  assert.equal(site.text, "Bob's new");
+});
+
+for (const [choice, resolve, summary] of [
+  ["discarding", (draft, shown) => draft.resolve(shown.value), "first second"],
+  ["keeping", (draft, shown) => draft.resolve("start a", shown), "start a (conflicts with first second)"],
+]) {
+  scenario(`${choice} a draft does not overwrite what was saved while the user was choosing`, async (site) => {
+    const alice = await site.editing();
+    alice.type("a");
+    await site.bobEdits(() => "first");
+    await sleep(6_000);
+    const shown = alice.state.conflict;
+    assert.deepEqual(shown, { value: "first" });
+    await site.bobEdits(() => "first second");
+    await sleep(6_000);
+
+    resolve(alice.draft, shown);
+    await alice.draft.edit();
+    await alice.draft.done();
+    assert.deepEqual([alice.summary, site.text], [summary, "first second"]);
+  });
+}
+
+scenario("a save that does not report its outcome keeps the draft", async (site) => {
+  for (const result of [undefined, false]) {
+    const alice = await site.editing({ save: async () => result });
+    alice.draft.change("mine");
+    await alice.draft.done();
+    assert.deepEqual([alice.summary, site.storage.items.size], ["mine (unsaved)", 1]);
+    assert.match(alice.state.saveError.message, /must resolve to/);
+  }
+});
+
+scenario("the save at an unmount is retried if storage does not have the text", async (site) => {
+  const alice = await site.editing({ storageKey: undefined });
+  site.route = (request, send) => request.number === 1 && failWith(502)(request, send);
+  alice.type("a");
+  alice.unsubscribe();
+  await sleep(3_000);
+
+  assert.equal(site.text, "start a");
+  await site.editing();
+});
+
+scenario("typing without a pause is saved too", async (site) => {
+  const alice = await site.editing();
+  for (let words = 0; words < 30; words++) {
+    alice.type("a");
+    await sleep(750);
+  }
+  assert.equal(site.saves.length, 2);
+});
+
 scenario("a viewer sees current text, and never goes back to the result of a slow load", async (site) => {
   const alice = await site.open();
   await site.bobEdits(() => "Bob's");
@@ -397,5 +467,5 @@ scenario("mistakes are reported, and lose nothing", async (site) => {
   }
   await alice.draft.done();
   assert.equal(alice.summary, "start a (unsaved)");
-  assert.match(alice.state.saveError.message, /must return the promise/);
+  assert.match(alice.state.saveError.message, /must resolve to/);
 });

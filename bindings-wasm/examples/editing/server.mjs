@@ -55,12 +55,13 @@ app.post("/docs/:id", async (c) => {
     // The token orders turns, and the number the saves of one turn. Nothing may be awaited before the write.
     doc.fence.admit(token, BigInt(number));
     doc.text = String(value);
-    if (last) await locks.release(user, name, proof);
     return c.body(null, 204);
   } catch (error) {
     const isTooLate = [LeaseLostError, StaleTokenError, OutOfOrderError].some((kind) => error instanceof kind);
     if (isTooLate) return c.body(null, 409);
     throw error;
+  } finally {
+    if (last) await locks.release(user, name, proof);
   }
 });
 

@@ -4,6 +4,9 @@ import { Timer } from "./timer.js";
 /** The time without a change after which a draft is saved, in ms. */
 const PAUSE = 1_000;
 
+/** How long changes can postpone a save, in ms. */
+const MAX_POSTPONEMENT = 10_000;
+
 /** The wait after a failure starts at twice `PAUSE`, and doubles up to this many ms. */
 const MAX_RETRY_DELAY = 30_000;
 
@@ -16,6 +19,8 @@ interface Draft {
 export class Autosave {
   readonly #draft: Draft;
   readonly #timer = new Timer();
+  /** Runs from the first change that is not sent yet. */
+  #limit: Timer | undefined;
   #isSaving = false;
   /** Whether another save starts as soon as the one in flight has ended. */
   #isDue = false;
@@ -28,17 +33,27 @@ export class Autosave {
 
   afterPause(): void {
     this.#timer.set(PAUSE, () => this.now());
+    if (this.#limit) return;
+
+    this.#limit = new Timer();
+    this.#limit.set(MAX_POSTPONEMENT, () => this.now());
   }
 
   now(): void {
-    this.#timer.clear();
+    this.#clearTimers();
     this.#isDue = this.#isSaving;
     if (!this.#isSaving && !this.#isStopped && this.#draft.needsSave()) void this.#save();
   }
 
   stop(): void {
     this.#isStopped = true;
+    this.#clearTimers();
+  }
+
+  #clearTimers(): void {
     this.#timer.clear();
+    this.#limit?.clear();
+    this.#limit = undefined;
   }
 
   async #save(): Promise<void> {

@@ -27,13 +27,17 @@ export class Content<Value> {
   /** The version that the user started from, and then those that were sent since, whose outcome is unknown. */
   #seen: Candidate[] = [];
   #conflict: Version<Value> | undefined;
+  /** What the state shows of `#conflict`. */
+  #shown: { readonly value: Value } | undefined;
+  /** The fingerprints of all stored versions that the present conflict has shown. */
+  readonly #theirs = new Set<string>();
 
   get value(): Value | undefined {
     return this.#own?.value;
   }
 
   get conflict(): { readonly value: Value } | undefined {
-    return this.#conflict;
+    return this.#shown;
   }
 
   /** An undo to the stored value still counts while a save of another value may arrive. */
@@ -55,16 +59,22 @@ export class Content<Value> {
     this.#own = toVersion(value);
   }
 
-  resolve(value: Value): void {
+  /** The stored document may have changed again since the user was shown it as `seen`. */
+  resolve(value: Value, seen: { readonly value: Value } | undefined): void {
+    const isOutdated = seen !== undefined && fingerprint(seen.value) !== this.#conflict?.print;
     this.change(value);
-    if (this.#conflict) this.#startFrom(this.#conflict);
+    if (!this.#conflict) return;
+
+    const isDiscarded = this.#theirs.has(this.#own!.print);
+    if (isDiscarded) this.#own = this.#conflict;
+    if (isDiscarded || !isOutdated) this.#startFrom(this.#conflict);
   }
 
   /** Replaces everything with a draft from storage, or with nothing. */
   restore(draft: Unsaved<Value> | undefined): void {
     this.#own = draft && toVersion(draft.value);
     this.#seen = draft?.seen.map((print) => ({ print })) ?? [];
-    this.#conflict = undefined;
+    this.#setConflict(undefined);
   }
 
   /** Notes that the value is about to be sent, and returns the argument for `confirm`. */
@@ -87,16 +97,23 @@ export class Content<Value> {
     const at = this.#seen.findIndex(({ print }) => print === stored.print);
     if (at >= 0 && !isFenced) {
       this.#seen = this.#seen.slice(at);
-      this.#conflict = undefined;
+      this.#setConflict(undefined);
     } else if (at >= 0 || this.#own!.print === stored.print) {
       this.#startFrom(stored);
     } else if (this.#conflict?.print !== stored.print) {
-      this.#conflict = stored;
+      this.#setConflict(stored);
     }
   }
 
   #startFrom({ print }: Version<Value>): void {
     this.#seen = [{ print }];
-    this.#conflict = undefined;
+    this.#setConflict(undefined);
+  }
+
+  #setConflict(stored: Version<Value> | undefined): void {
+    this.#conflict = stored;
+    this.#shown = stored && { value: stored.value };
+    if (stored) this.#theirs.add(stored.print);
+    else this.#theirs.clear();
   }
 }

@@ -41,9 +41,10 @@ export function saveDocument<Value>({ save }: DraftOptions<Value>, request: Draf
   const keepalive = mayBeLeft && fitsKeepalive(request.value);
 
   return timed("save", undefined, async (signal) => {
-    const reply = save(request, { ...INIT, signal, keepalive });
-    if (typeof reply?.then !== "function") throw new TypeError("save() must return the promise of its request");
-    checkStatus("save", await reply);
+    // A function that forgets to return its response would make a refusal look like a success.
+    const reply = await save(request, { ...INIT, signal, keepalive });
+    if (!reply) throw new TypeError("save() must resolve to the Response of its request, or to true if it was stored");
+    checkStatus("save", reply);
   });
 }
 

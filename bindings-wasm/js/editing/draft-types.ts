@@ -11,10 +11,11 @@ export interface DraftOptions<Value> extends Omit<EditingOptions<Value>, "load">
    */
   load: (request: { proof?: string }, init: RequestInit) => Value | Response | PromiseLike<Value | Response>;
   /**
-   * Sends `request` to the route that stores the document. It must reject, or resolve to a `Response` that is not `ok`,
-   * unless the value was stored. Pass `init` to `fetch`: it has a timeout of a minute, and `keepalive` where that helps.
+   * Sends `request` to the route that stores the document. It resolves to the `Response`. With another HTTP client, it
+   * resolves to `true` if the value was stored, and otherwise rejects. Pass `init` to `fetch`: it has a timeout of a
+   * minute, and `keepalive` where that helps.
    */
-  save: (request: DraftSave<Value>, init: RequestInit) => PromiseLike<unknown>;
+  save: (request: DraftSave<Value>, init: RequestInit) => PromiseLike<object | true>;
   /**
    * Mirrors unsaved changes to `localStorage` under this key, so that they survive a reload. It must name the user and
    * the document, or one user of a browser would get another's draft.
@@ -49,15 +50,16 @@ export interface DraftState<Value> extends Omit<EditingState<Value>, "loaded"> {
 export interface EditingDraft<Value = string>
   extends Subscribable<DraftState<Value>>, Pick<EditingTurn, "edit" | "takeOver"> {
   /**
-   * Replaces `value`, which is saved after a second without changes. Outside a turn, it is kept for the next one.
-   * Throws `TypeError` for anything but JSON data.
+   * Replaces `value`, which is saved after a second without changes, or at the latest after 10 s. Outside a turn, it is
+   * kept for the next one. It is sent as JSON, so `undefined`, a `Map` or an `Event` throws `TypeError`.
    */
   readonly change: (value: Value) => void;
   /**
    * Ends a conflict that the user has seen. Pass `conflict.value` to discard the draft, or any other value to save it
-   * over that version.
+   * over that version. If the user decides in a dialog, also pass the `conflict` that it shows as `seen`: a version that
+   * was saved meanwhile then stays a conflict.
    */
-  readonly resolve: (value: Value) => void;
+  readonly resolve: (value: Value, seen?: { readonly value: Value }) => void;
   /** Saves, waits for that, and releases. It never rejects: `unsaved` tells whether the save has succeeded. */
   readonly done: () => Promise<void>;
 }

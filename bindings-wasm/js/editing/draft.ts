@@ -28,7 +28,7 @@ export function editingDraft<Value = string>(
     edit: () => draft.turn.begin(),
     takeOver: (seen?: Editor) => draft.turn.takeOver(seen),
     change: (value) => draft.change(value),
-    resolve: (value) => draft.resolve(value),
+    resolve: (value, seen) => draft.resolve(value, seen),
     done: () => draft.turn.end("done"),
   };
 }
@@ -58,6 +58,7 @@ class Draft<Value> {
     this.turn = new Turn(store, name, settings, {
       changed: () => this.#follow(),
       polled: () => void this.#view(),
+      mustRetry: () => this.#content.needsSave && !this.#mirror?.isCurrent,
       lastChance: () => this.#saveLast(),
     });
 
@@ -79,8 +80,8 @@ class Draft<Value> {
     this.#changed();
   }
 
-  resolve(value: Value): void {
-    this.#content.resolve(value);
+  resolve(value: Value, seen: { readonly value: Value } | undefined): void {
+    this.#content.resolve(value, seen);
     this.#changed();
   }
 
@@ -95,7 +96,8 @@ class Draft<Value> {
 
   #setActive(active: boolean): void {
     if (active) {
-      this.#restore();
+      // During a turn, no load would follow that compares the restored draft with the stored document.
+      if (!this.#autosave) this.#restore();
       this.#unsubscribe = this.turn.subscribe(() => {});
     } else {
       this.#discardView();

@@ -46,6 +46,8 @@ export interface TurnLayer {
   changed: () => void;
   /** A poll has ended, with or without success. */
   polled(): void;
+  /** Whether the end of the turn must wait for the retry of a failed save, because nothing else keeps the text. */
+  mustRetry(): boolean;
   /** The turn is about to end without waiting for its saves. One more can still start. */
   lastChance(): void;
 }
@@ -211,7 +213,8 @@ export class Turn<Loaded> {
   /** It waits for the next task, so that a subscriber, or the caller of the last save, can start another save. */
   #releaseAfterSaves(): void {
     this.#release.set(0, () => {
-      if (this.#lease?.saves.mayArrive === false) this.#finish(this.#observable.state.reason);
+      if (this.#lease?.saves.mayArrive === false && !this.layer?.mustRetry())
+        this.#finish(this.#observable.state.reason);
     });
   }
 

@@ -59,19 +59,23 @@ export interface LockEndpoint {
    * or a malformed proof also gives `LeaseLostError`. The store has 5 s to answer.
    */
   verify(user: EndpointUser, name: string, proof: unknown): Promise<Token>;
+}
+
+/** It is not a member of `LockEndpoint`, because applications implement that type in wrappers and mocks. */
+type Releasing = {
   /**
    * Releases the grant that `proof` names, for a page that could not wait for its last save. Call it after that save's
-   * write. It does nothing if the grant has ended, or is not this user's. A failure of the store only goes to `onError`,
-   * because the write has succeeded, and the lease expires anyway.
+   * write, also if that has failed. It does nothing if the grant has ended, or is not this user's. A failure of the store
+   * only goes to `onError`, because the lease expires anyway.
    */
   release(user: EndpointUser, name: string, proof: unknown): Promise<void>;
-}
+};
 
 /**
  * Returns a request handler that lets pages take exclusive locks and hold elections without access to `store`, which is
  * from `redis()`, `postgres()`, `durableObject()` or `memory()`. It keeps no state, and is cheap to create.
  */
-export function lockEndpoint(store: Store, options: EndpointOptions): LockEndpoint {
+export function lockEndpoint(store: Store, options: EndpointOptions): LockEndpoint & Releasing {
   const backend = selectBackend(store);
   const { authorize, allowTakeOver, maxTtl = 60_000, onError = logError } = checkOptions(options);
   const origins = toOrigins(options.origins);
