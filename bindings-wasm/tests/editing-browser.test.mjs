@@ -151,7 +151,7 @@ test("the example", limit, async (t) => {
     await click(other, "Edit");
     await type(other, " other");
     await click(other, "Done");
-    await other.shows("Nobody is editing.");
+    await becomes(other, '!document.querySelector("#edit").disabled');
     await other.close();
     await tab.resume();
     await tab.shows("Dear team, other");
