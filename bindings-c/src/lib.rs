@@ -10,6 +10,7 @@ extern crate std;
 
 mod boundary;
 mod opaque;
+mod text;
 
 // In the order of the header.
 mod version;

@@ -10,8 +10,8 @@ use crate::{
     boundary::{Place, bytes, call, concatenate, read},
     input::{kinds, micros, token},
     opaque::{Opaque, init, open},
-    redis::Text,
     tenure_result::{self, TENURE_ERROR_NO_SUCH_VALUE, TENURE_ERROR_UNSUPPORTED},
+    text::Text,
 };
 
 /// The end of the year 9999. A later time is probably in a smaller unit, and would block the job.

@@ -1,7 +1,4 @@
-use core::{
-    ffi::c_char,
-    fmt::{self, Write as _},
-};
+use core::{ffi::c_char, fmt::Write as _};
 
 use tenure_core::{Failure, Nonce};
 use tenure_dialects::redis::{
@@ -18,6 +15,7 @@ use crate::{
     output::{tenure_request, tenure_request_kind::*},
     sql::ended,
     tenure_result::{self, *},
+    text::Text,
 };
 
 /// Encodes a request as a Redis command. `lock` is the name of a key. The server must be
@@ -244,18 +242,6 @@ pub(crate) fn next<A: Ask>(
         Step::Send(_) => None,
         Step::Done(outcome) => Some(outcome.map_err(Trouble::failure)),
     })
-}
-
-pub(crate) struct Text<'t>(pub(crate) &'t mut [u8]);
-
-impl fmt::Write for Text<'_> {
-    fn write_str(&mut self, text: &str) -> fmt::Result {
-        let fits = text.len().min(self.0.len());
-        let (place, rest) = core::mem::take(&mut self.0).split_at_mut(fits);
-        place.copy_from_slice(text.as_bytes().split_at(fits).0);
-        self.0 = rest;
-        if fits == text.len() { Ok(()) } else { Err(fmt::Error) }
-    }
 }
 
 impl From<Malformed> for tenure_result {

@@ -8,9 +8,9 @@ use crate::{
     boundary::{Place, bytes, call, read, room},
     input::{known, wait},
     opaque::{Opaque, init_in_place, open},
-    redis::Text,
     tenure_event,
     tenure_result::{self, *},
+    text::Text,
 };
 use tenure_action::*;
 

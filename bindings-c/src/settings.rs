@@ -15,9 +15,9 @@ use crate::{
     http::{answers, send, tenure_http_answer, tenure_http_request},
     input::kinds,
     opaque::{Opaque, init, open},
-    redis::Text,
     sql::{self, tenure_answer},
     tenure_result::{self, *},
+    text::Text,
 };
 
 /// A check of one server's settings, with the same rules as the `tenure` command. Run it on each
