@@ -85,6 +85,7 @@ kinds!(tenure_waiting {
 kinds!(tenure_assurance { TENURE_ASSURANCE_TERM, TENURE_ASSURANCE_SESSION });
 
 /// Fills `config` with the defaults.
+#[cfg(not(tenure_lock_only))]
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_config_init(config: *mut tenure_config) -> tenure_result {
     call(|| {

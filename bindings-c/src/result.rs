@@ -66,6 +66,7 @@ pub enum tenure_result {
 }
 
 /// Returns a static description of a result. Never returns NULL.
+#[cfg(not(tenure_lock_only))]
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_result_text(result: u32) -> *const c_char {
     text(result).as_ptr()
