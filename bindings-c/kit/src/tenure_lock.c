@@ -1,0 +1,544 @@
+// The loop that drives a tenure_redis_lock with the host's callbacks. The state machine decides what to
+// send and when to retry; this file only carries out its actions.
+
+#include "tenure_lock.h"
+
+#include <string.h>
+
+#define US_PER_MS UINT64_C(1000)
+
+// Tells an initialised lock from other memory.
+#define MARK UINT32_C(0x746e4c6b)
+
+#define DEFAULT_TTL_MS UINT32_C(30000)
+
+// The state machine's default attempt timeout, by which the host must limit a cleanup.
+#define ATTEMPTS_PER_TTL 6
+#define LONGEST_DEFAULT_ATTEMPT_MS UINT32_C(5000)
+
+// A host's timer may stop during a suspend, so the clock is read at least this often.
+#define LONGEST_WAIT_MS 1000
+
+// The state machine cannot be asked for its next deadline in the middle of a send, so a blocked send
+// checks this often whether the work must stop.
+#define LONGEST_SEND_WAIT_MS 10
+
+// Enough for the replies of a handshake. A flood of wake-ups must not keep a call from returning.
+#define MOST_BUFFERS_PER_TURN 64
+
+// What the program has asked for.
+enum claim {
+    CLAIM_NONE,
+    // An acquire that has not been given to the state machine, which may still clean up the last one.
+    CLAIM_QUEUED,
+    CLAIM_ACQUIRING,
+    // From the grant until the program releases, even if the lease is lost before that.
+    CLAIM_GRANTED
+};
+
+// What the state machine is doing.
+enum phase {
+    PHASE_IDLE,
+    PHASE_ACTIVE,
+    PHASE_CLEANUP,
+    // Its cleanup took too long. It must be initialised again before the next acquire.
+    PHASE_ABANDONED
+};
+
+enum link { LINK_CLOSED, LINK_CONNECTING, LINK_OPEN };
+
+// Time and messages
+
+static uint64_t now(const tenure_lock *lock) {
+    return lock->options.host.now_us(lock->options.host.context);
+}
+
+static uint64_t smaller(uint64_t first, uint64_t second) {
+    return first < second ? first : second;
+}
+
+static uint64_t microseconds(uint32_t milliseconds) {
+    return milliseconds == TENURE_LOCK_FOREVER ? TENURE_NEVER : milliseconds * US_PER_MS;
+}
+
+// Returns what is left of a `duration` from `start`. A clock that goes back ends any finite one.
+static uint64_t time_left(const tenure_lock *lock, uint64_t start, uint64_t duration) {
+    uint64_t elapsed = now(lock) - start;
+    return elapsed < duration ? duration - elapsed : 0;
+}
+
+// Rounds up, because the loop would otherwise spin through the last millisecond.
+static uint32_t callback_timeout(uint64_t wait) {
+    uint32_t limited = (uint32_t)smaller(wait, LONGEST_WAIT_MS * US_PER_MS);
+    return (limited + (uint32_t)US_PER_MS - 1) / (uint32_t)US_PER_MS;
+}
+
+static uint64_t attempt_timeout(const tenure_lock *lock) {
+    if (lock->options.attempt_timeout_ms != 0) {
+        return microseconds(lock->options.attempt_timeout_ms);
+    }
+    return smaller(lock->options.ttl_ms / ATTEMPTS_PER_TTL, LONGEST_DEFAULT_ATTEMPT_MS) * US_PER_MS;
+}
+
+static void report(const tenure_lock *lock, const char *message) {
+    if (lock->options.host.log != NULL) {
+        lock->options.host.log(lock->options.host.context, message);
+    }
+}
+
+// Options
+
+static size_t length_of(const char *text) {
+    return text == NULL ? 0 : strlen(text);
+}
+
+static tenure_result init_machine(tenure_lock *lock) {
+    const tenure_lock_options *options = &lock->options;
+    tenure_redis_lock *machine = &lock->machine;
+    uint64_t grace = options->grace_ms == 0 ? TENURE_NEVER : options->grace_ms * US_PER_MS;
+
+    tenure_result result = tenure_redis_lock_init(
+        machine, options->name, length_of(options->name), microseconds(options->ttl_ms), grace,
+        options->user, length_of(options->user), NULL, 0, options->database,
+        options->prefix, length_of(options->prefix), options->clock_tokens);
+
+    // A borrowed password may have any length, as a cloud's login token needs.
+    if (result == TENURE_OK) {
+        result = tenure_redis_lock_borrow_password(machine, options->password, length_of(options->password));
+    }
+    if (result == TENURE_OK && options->attempt_timeout_ms != 0) {
+        result = tenure_redis_lock_set_attempt_timeout(machine, options->attempt_timeout_ms * US_PER_MS);
+    }
+    if (result == TENURE_OK && options->drift_ppm != 0) {
+        result = tenure_redis_lock_set_drift(machine, options->drift_ppm);
+    }
+    if (result == TENURE_OK) {
+        result = tenure_redis_lock_set_wake_ups(machine, options->wake_ups);
+    }
+    return result;
+}
+
+// Returns what is wrong with the options, or NULL if the state machine is now initialised.
+static const char *apply_options(tenure_lock *lock) {
+    const tenure_lock_host *host = &lock->options.host;
+    if (tenure_abi_version() != TENURE_ABI_VERSION) {
+        return "tenure.h does not match the linked library";
+    }
+    if (host->connect == NULL || host->send == NULL || host->receive == NULL || host->close == NULL) {
+        return "the host needs connect, send, receive and close";
+    }
+    if (host->now_us == NULL || host->random == NULL) {
+        return "the host needs now_us and random";
+    }
+
+    switch (init_machine(lock)) {
+    case TENURE_OK:
+        return NULL;
+    case TENURE_ERROR_NAME:
+        return "the name is empty or reserved, the prefix is invalid, or both are too long";
+    case TENURE_ERROR_LENGTH:
+        return "the user is too long";
+    case TENURE_ERROR_TERM:
+        return "ttl_ms must be finite";
+    case TENURE_ERROR_DRIFT:
+        return "drift_ppm is too large";
+    default:
+        return "ttl_ms is too short for grace_ms, drift_ppm and two of attempt_timeout_ms";
+    }
+}
+
+// The connection
+
+static bool is_sending(const tenure_lock *lock) {
+    return lock->output_sent < lock->output_length;
+}
+
+static void close_link(tenure_lock *lock) {
+    if (lock->link != LINK_CLOSED) {
+        lock->options.host.close(lock->options.host.context);
+    }
+    lock->link = LINK_CLOSED;
+    lock->output_length = 0;
+    lock->output_sent = 0;
+}
+
+// Closes a connection that the state machine has not asked to close.
+static void drop_link(tenure_lock *lock) {
+    close_link(lock);
+    tenure_redis_lock_closed(&lock->machine, now(lock), lock->connection);
+}
+
+static void continue_connect(tenure_lock *lock, uint32_t timeout_ms) {
+    int result = lock->options.host.connect(lock->options.host.context, timeout_ms);
+    if (result < 0) {
+        drop_link(lock);
+    } else if (result > 0) {
+        lock->link = LINK_OPEN;
+        tenure_redis_lock_connected(&lock->machine, now(lock), lock->connection);
+    }
+}
+
+// Writes until the output is sent or the link is full. Only the first write may wait.
+static void continue_send(tenure_lock *lock, uint32_t timeout_ms) {
+    const tenure_lock_host *host = &lock->options.host;
+    while (is_sending(lock)) {
+        size_t unsent = (size_t)(lock->output_length - lock->output_sent);
+        int count = host->send(host->context, lock->output + lock->output_sent, unsent, timeout_ms);
+        if (count == 0) {
+            break;
+        }
+        if (count < 0 || (size_t)count > unsent) {
+            drop_link(lock);
+            return;
+        }
+        lock->output_sent = (uint16_t)(lock->output_sent + count);
+        timeout_ms = 0;
+    }
+
+    if (is_sending(lock) && time_left(lock, lock->send_start, attempt_timeout(lock)) == 0) {
+        drop_link(lock);
+    }
+}
+
+// Fills the input buffer before it passes that on, because a late reply counts only if it is complete.
+// Only the first read may wait. Returns whether more may have arrived.
+static bool receive_buffer(tenure_lock *lock, uint32_t timeout_ms) {
+    const tenure_lock_host *host = &lock->options.host;
+    size_t length = 0;
+    bool has_failed = false;
+    while (length < sizeof lock->input) {
+        size_t room = sizeof lock->input - length;
+        int count = host->receive(host->context, lock->input + length, room, timeout_ms);
+        has_failed = count < 0 || (size_t)count > room;
+        if (has_failed || count == 0) {
+            break;
+        }
+        length += (size_t)count;
+        timeout_ms = 0;
+    }
+
+    if (length > 0) {
+        tenure_redis_lock_received(&lock->machine, now(lock), lock->connection, lock->input, length);
+    }
+    if (has_failed) {
+        drop_link(lock);
+    }
+    return length == sizeof lock->input;
+}
+
+static void receive_input(tenure_lock *lock, uint32_t timeout_ms) {
+    bool has_more = receive_buffer(lock, timeout_ms);
+    for (int buffers = 1; has_more && buffers < MOST_BUFFERS_PER_TURN; buffers++) {
+        has_more = receive_buffer(lock, 0);
+    }
+}
+
+// Does the I/O that the connection is waiting for, or sleeps if there is no connection.
+static void exchange(tenure_lock *lock, uint32_t timeout_ms) {
+    if (lock->link == LINK_CONNECTING) {
+        continue_connect(lock, timeout_ms);
+    } else if (is_sending(lock)) {
+        continue_send(lock, timeout_ms);
+    } else if (lock->link == LINK_OPEN) {
+        receive_input(lock, timeout_ms);
+    } else if (timeout_ms > 0) {
+        lock->options.host.receive(lock->options.host.context, lock->input, sizeof lock->input, timeout_ms);
+    }
+}
+
+// The life of one acquire
+
+static bool is_running(const tenure_lock *lock) {
+    return lock->phase == PHASE_ACTIVE || lock->phase == PHASE_CLEANUP;
+}
+
+// Also fails for bytes that are all zero or the same as last time, which a working source never gives.
+static bool draw_entropy(tenure_lock *lock) {
+    uint8_t fresh[sizeof lock->entropy] = {0};
+    if (!lock->options.host.random(lock->options.host.context, fresh, sizeof fresh)) {
+        return false;
+    }
+
+    bool is_repeated = memcmp(fresh, lock->entropy, sizeof fresh) == 0;
+    memcpy(lock->entropy, fresh, sizeof fresh);
+    return !is_repeated;
+}
+
+static void start_acquire(tenure_lock *lock) {
+    if (lock->phase == PHASE_ABANDONED) {
+        init_machine(lock); // It has accepted these options before.
+        lock->phase = PHASE_IDLE;
+    }
+
+    if (draw_entropy(lock) &&
+        tenure_redis_lock_acquire(&lock->machine, now(lock), lock->entropy, lock->wait_until) == TENURE_OK) {
+        lock->claim = CLAIM_ACQUIRING;
+        lock->phase = PHASE_ACTIVE;
+        lock->outcome = TENURE_LOCK_NOT_HELD;
+    } else {
+        report(lock, "the host's random source failed, or its bytes are not random");
+        lock->claim = CLAIM_NONE;
+        lock->outcome = TENURE_LOCK_FAILED;
+    }
+}
+
+static void start_cleanup(tenure_lock *lock) {
+    if (lock->phase == PHASE_ACTIVE) {
+        lock->phase = PHASE_CLEANUP;
+        lock->cleanup_start = now(lock);
+    }
+}
+
+static void end_cleanup(tenure_lock *lock, enum phase next) {
+    drop_link(lock);
+    lock->phase = (uint8_t)next;
+    if (lock->claim == CLAIM_ACQUIRING) {
+        lock->claim = CLAIM_NONE;
+    }
+}
+
+static void note_loss(tenure_lock *lock, const char *cause) {
+    if (lock->outcome != TENURE_LOCK_LOST) {
+        report(lock, cause);
+    }
+    lock->outcome = TENURE_LOCK_LOST;
+}
+
+static const char *loss_cause(uint64_t reason) {
+    switch (reason) {
+    case TENURE_LOSS_GONE:
+        return "the server no longer has the lease";
+    case TENURE_LOSS_CLOCK_WENT_BACK:
+        return "the clock went back";
+    default:
+        return "the lease was not renewed in time";
+    }
+}
+
+static void note_denial(tenure_lock *lock, uint64_t reason) {
+    // The state machine has reported the other failures itself.
+    if (reason == TENURE_DENY_TOO_LATE) {
+        report(lock, "the grant came too late to use");
+    } else if (reason == TENURE_DENY_CLOCK_WENT_BACK) {
+        report(lock, loss_cause(TENURE_LOSS_CLOCK_WENT_BACK));
+    }
+
+    if (lock->claim == CLAIM_ACQUIRING) {
+        lock->outcome = reason == TENURE_DENY_BUSY ? TENURE_LOCK_BUSY : TENURE_LOCK_FAILED;
+    }
+}
+
+// The loop
+
+static void perform(tenure_lock *lock, uint32_t action, uint64_t value) {
+    switch (action) {
+    case TENURE_ACTION_CONNECT:
+        lock->connection = (uint32_t)value;
+        lock->link = LINK_CONNECTING;
+        continue_connect(lock, 0);
+        break;
+    case TENURE_ACTION_SEND:
+        lock->output_length = (uint16_t)value;
+        lock->output_sent = 0;
+        lock->send_start = now(lock);
+        continue_send(lock, 0);
+        break;
+    case TENURE_ACTION_CLOSE:
+        close_link(lock);
+        break;
+    case TENURE_ACTION_WARNING:
+    case TENURE_ACTION_ERROR:
+        report(lock, (const char *)lock->output);
+        break;
+    case TENURE_ACTION_ACQUIRED:
+        if (lock->claim == CLAIM_ACQUIRING) {
+            lock->claim = CLAIM_GRANTED;
+        }
+        break;
+    case TENURE_ACTION_STOPPING:
+        note_loss(lock, loss_cause(TENURE_LOSS_EXPIRED));
+        break;
+    case TENURE_ACTION_LOST:
+        note_loss(lock, loss_cause(value));
+        start_cleanup(lock);
+        break;
+    case TENURE_ACTION_DENIED:
+        note_denial(lock, value);
+        start_cleanup(lock);
+        break;
+    case TENURE_ACTION_FINISHED:
+        end_cleanup(lock, PHASE_IDLE);
+        break;
+    default:
+        break;
+    }
+}
+
+// Performs the actions that are due, without blocking. Returns how long the loop may then wait.
+static uint64_t perform_actions(tenure_lock *lock) {
+    // A poll would overwrite the unsent output.
+    while (is_running(lock) && !is_sending(lock)) {
+        uint32_t action;
+        uint64_t value;
+        uint64_t until;
+        uint64_t time = now(lock);
+        if (tenure_redis_lock_poll(&lock->machine, time, lock->output, sizeof lock->output, &action, &value,
+                                   &until) != TENURE_OK) {
+            report(lock, "internal error, or the lock's memory was overwritten");
+            close_link(lock);
+            lock->mark = 0;
+            return 0;
+        }
+
+        if (action == TENURE_ACTION_WAIT) {
+            return until > time ? until - time : 0;
+        }
+        perform(lock, action, value);
+    }
+    return is_sending(lock) ? LONGEST_SEND_WAIT_MS * US_PER_MS : 0;
+}
+
+// If the server is down, a cleanup can take a whole TTL. Ends it after one attempt timeout, and
+// otherwise returns the time until then.
+static uint64_t limit_cleanup(tenure_lock *lock) {
+    if (lock->phase != PHASE_CLEANUP) {
+        return TENURE_NEVER;
+    }
+
+    uint64_t left = time_left(lock, lock->cleanup_start, attempt_timeout(lock));
+    if (left == 0) {
+        end_cleanup(lock, PHASE_ABANDONED);
+    }
+    return left;
+}
+
+static bool is_initialised(const tenure_lock *lock) {
+    return lock != NULL && lock->mark == MARK;
+}
+
+static tenure_lock_status current_status(const tenure_lock *lock) {
+    if (!is_initialised(lock)) {
+        return TENURE_LOCK_INVALID;
+    }
+    if (lock->claim == CLAIM_GRANTED) {
+        return tenure_lock_should_stop(lock) ? TENURE_LOCK_LOST : TENURE_LOCK_OK;
+    }
+    if (lock->claim == CLAIM_QUEUED || is_running(lock)) {
+        return TENURE_LOCK_PENDING;
+    }
+    return (tenure_lock_status)lock->outcome;
+}
+
+// The public functions
+
+tenure_lock_status tenure_lock_init(tenure_lock *lock, const tenure_lock_options *options) {
+    if (lock == NULL) {
+        return TENURE_LOCK_INVALID;
+    }
+    memset(lock, 0, sizeof *lock);
+    if (options == NULL) {
+        return TENURE_LOCK_INVALID;
+    }
+
+    lock->options = *options;
+    if (options->ttl_ms == 0) {
+        lock->options.ttl_ms = DEFAULT_TTL_MS;
+    }
+
+    const char *problem = apply_options(lock);
+    if (problem != NULL) {
+        report(lock, problem);
+        return TENURE_LOCK_INVALID;
+    }
+
+    lock->outcome = TENURE_LOCK_NOT_HELD;
+    lock->mark = MARK;
+    return TENURE_LOCK_OK;
+}
+
+tenure_lock_status tenure_lock_acquire(tenure_lock *lock, uint32_t wait_ms, uint32_t timeout_ms) {
+    if (!is_initialised(lock)) {
+        return TENURE_LOCK_INVALID;
+    }
+    if (lock->claim == CLAIM_GRANTED) {
+        return tenure_lock_service(lock, 0);
+    }
+
+    if (lock->claim == CLAIM_NONE) {
+        bool has_deadline = wait_ms != 0 && wait_ms != TENURE_LOCK_FOREVER;
+        lock->wait_until = has_deadline ? now(lock) + microseconds(wait_ms) : microseconds(wait_ms);
+        lock->claim = CLAIM_QUEUED;
+    }
+    return tenure_lock_service(lock, timeout_ms);
+}
+
+tenure_lock_status tenure_lock_service(tenure_lock *lock, uint32_t timeout_ms) {
+    tenure_lock_status first = current_status(lock);
+    if (first == TENURE_LOCK_INVALID) {
+        return first;
+    }
+
+    bool may_block = first == TENURE_LOCK_OK || first == TENURE_LOCK_PENDING;
+    uint64_t timeout = may_block ? microseconds(timeout_ms) : 0;
+    uint64_t start = now(lock);
+    uint64_t wait = 0;
+    for (;;) {
+        // Input comes before the poll, which would time out a reply that has waited for this call.
+        exchange(lock, callback_timeout(wait));
+        if (lock->claim == CLAIM_QUEUED && !is_running(lock)) {
+            start_acquire(lock);
+        }
+        wait = perform_actions(lock);
+        wait = smaller(wait, limit_cleanup(lock));
+
+        tenure_lock_status status = current_status(lock);
+        uint64_t left = time_left(lock, start, timeout);
+        if (status != first || left == 0) {
+            return status;
+        }
+        wait = smaller(wait, left);
+    }
+}
+
+tenure_lock_status tenure_lock_release(tenure_lock *lock, uint32_t timeout_ms) {
+    if (!is_initialised(lock)) {
+        return TENURE_LOCK_INVALID;
+    }
+
+    // A reply that is waiting may tell that the lease is gone, or save the connection from a timeout.
+    exchange(lock, 0);
+    if (lock->claim == CLAIM_GRANTED && tenure_lock_should_stop(lock)) {
+        perform_actions(lock); // Reports the exact cause, if the state machine knows it.
+        note_loss(lock, loss_cause(TENURE_LOSS_EXPIRED));
+    } else if (lock->claim == CLAIM_QUEUED) {
+        lock->outcome = TENURE_LOCK_NOT_HELD;
+    }
+
+    lock->claim = CLAIM_NONE;
+    if (lock->phase == PHASE_ACTIVE) {
+        tenure_redis_lock_release(&lock->machine, now(lock));
+        start_cleanup(lock);
+    }
+
+    tenure_lock_status status = tenure_lock_service(lock, timeout_ms);
+    if (status == TENURE_LOCK_PENDING || status == TENURE_LOCK_LOST || status == TENURE_LOCK_INVALID) {
+        return status;
+    }
+    return TENURE_LOCK_OK;
+}
+
+bool tenure_lock_should_stop(const tenure_lock *lock) {
+    if (!is_initialised(lock) || lock->claim != CLAIM_GRANTED) {
+        return true;
+    }
+    return tenure_redis_lock_should_stop(&lock->machine, now(lock)) != 0;
+}
+
+uint64_t tenure_lock_token(const tenure_lock *lock) {
+    if (!is_initialised(lock) || lock->claim != CLAIM_GRANTED) {
+        return 0;
+    }
+
+    uint64_t token;
+    return tenure_redis_lock_held(&lock->machine, now(lock), &token) == TENURE_OK ? token : 0;
+}
