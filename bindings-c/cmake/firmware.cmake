@@ -3,7 +3,7 @@
 #
 #     set(TENURE_RUST_TARGET thumbv7em-none-eabihf)
 #     include(tenure/bindings-c/cmake/firmware.cmake)
-#     target_link_libraries(app PRIVATE tenure::tenure)
+#     set_property(TARGET app APPEND PROPERTY LINK_LIBRARIES tenure::tenure)
 #     target_link_options(app PRIVATE LINKER:--gc-sections)
 #
 # Without --gc-sections, the firmware contains the whole library. The target does not add that

@@ -82,7 +82,7 @@ pub(crate) fn missing_linker() -> Option<String> {
 }
 
 /// Asks the compiler in use, because it may not be one of rustup's.
-fn has_target(target: &str) -> bool {
+pub(crate) fn has_target(target: &str) -> bool {
     let mut rustc = command(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
     let printed = rustc.args(["--print=target-libdir", "--target", target]).output();
     printed.is_ok_and(|it| Path::new(String::from_utf8_lossy(&it.stdout).trim()).is_dir())

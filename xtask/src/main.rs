@@ -90,7 +90,7 @@ Test tiers
                           default) or `soak` needs; may run `sudo apt-get install`. `dist` is for
                           that part of `long`, `dist-build` for `cargo xtask dist`,
                           `dist-tools` for `cargo xtask dist TARGET`, `docs` for the manual,
-                          `fuzz` for `cargo xtask fuzz`,
+                          `c-kit` for `cargo xtask dist c-kit`, `fuzz` for `cargo xtask fuzz`,
                           `proof` for the proofs and `long protocol`, and `linters` for
                           `check --quick`
   prepare                 the start of `.ci/run`: `check --quick` with every linter, and `setup ci`
@@ -144,6 +144,7 @@ Single steps
                           tests), `hostile N` (N random call sequences), or the long suite's
                           `installed [--debug]` or `sanitisers`
   c firmware              build the C firmware with CMake, measure it, and run it in QEMU
+  c kit                   build the C kit's archive, and test it as its users would use it
   c wasm                  build the sans-IO C library as a WebAssembly module
   wasm [--docs]           build, pack and test the npm package; --docs then builds the manual
   site                    build and test only the page that demonstrates fencing
@@ -153,8 +154,9 @@ Other
                           reuses the npm package and the fencing page of the last build
   release                 record the interfaces and stored data of this commit in tests/released
   dist [TARGET…]          build the release files for these Rust targets into target/dist; by
-                          default those for x86-64 Linux, the sdist, the crates, and the npm and
-                          NuGet packages; the target `nuget` packs the latter again
+                          default those for x86-64 Linux, the C kit, the sdist, the crates, and the
+                          npm and NuGet packages; the target `nuget` packs the latter again, and
+                          `c-kit` builds only the kit
   package                 package every published crate into target/package
   servers [NAME] [-- COMMAND]
                           start redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table,

@@ -272,4 +272,5 @@ fn embedded(report: &mut Report) {
     determinism::step(report, compiler);
     firmware::steps(report, compiler);
     c::firmware::steps(report, compiler);
+    c::kit::steps(report);
 }

@@ -27,6 +27,7 @@ fn every_file_is_there_and_has_its_checksum() {
         format!("tenure-{VERSION}-aarch64-unknown-linux-musl.tar.gz"),
         format!("tenure-c-{VERSION}-x86_64-unknown-linux-gnu.tar.gz"),
         format!("tenure-c-{VERSION}-wasm32-unknown-unknown.tar.gz"),
+        format!("tenure-c-kit-{VERSION}.tar.gz"),
         format!("tenure-{VERSION}-cp39-abi3-manylinux_2_28_x86_64.whl"),
         format!("tenure-{VERSION}.tar.gz"),
         format!("tenure-{VERSION}.tgz"),

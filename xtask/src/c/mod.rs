@@ -9,6 +9,7 @@ pub(crate) mod firmware;
 pub(crate) mod format;
 mod hostile;
 pub(crate) mod install;
+pub(crate) mod kit;
 pub(crate) mod library;
 mod life;
 mod parallel;
@@ -55,6 +56,10 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
         ["firmware"] => {
             setup::require("embedded")?;
             report::of(|report| firmware::steps(report, Compiler::find()))
+        }
+        ["kit"] => {
+            setup::require("embedded")?;
+            report::of(kit::steps)
         }
         ["hostile", sequences] => hostile::calls(sequences.parse()?),
         ["examples"] => {
@@ -128,6 +133,7 @@ fn consumer_tests() -> Result<Vec<Test>> {
         replication::of_the_example()?,
         refusals::of_the_examples()?,
         behaviour::without_a_store()?,
+        kit::programs::on_the_whole_library()?,
         parallel::test("find_package", || find_package::takes_a_lock(&find_package::TARGETS[..3])),
     ]);
     Ok(tests)

@@ -76,7 +76,7 @@ fn unpack_the_command() -> Result<PathBuf> {
 }
 
 /// Fills a folder that can replace `PATH`. Rust may share its folder with programs that are needed.
-fn link_all_programs_but_rust(folder: &Path) -> Result<()> {
+pub(crate) fn link_all_programs_but_rust(folder: &Path) -> Result<()> {
     let mut programs = BTreeMap::new();
     let path = env::var_os("PATH").unwrap_or_default();
     for entry in env::split_paths(&path).filter_map(|it| fs::read_dir(it).ok()).flatten() {

@@ -1,6 +1,7 @@
 //! Writes the release files and their checksums into `target/dist`. Nothing is published.
 
 mod archive;
+pub(crate) mod c_kit;
 mod c_libraries;
 mod checks;
 mod checksums;
@@ -13,4 +14,7 @@ mod packages;
 mod plan;
 mod platform;
 
-pub(crate) use self::{checks::steps, plan::write};
+pub(crate) use self::{
+    checks::{link_all_programs_but_rust, steps},
+    plan::write,
+};

@@ -5,7 +5,7 @@ use std::fs;
 use anyhow::Result;
 
 use super::{
-    c_libraries, checksums, command,
+    c_kit, c_libraries, checksums, command,
     compiler::Compiler,
     folders, nuget, packages,
     platform::{Platform, System, X86_64_GLIBC},
@@ -19,6 +19,7 @@ enum Product {
     Wheel(Platform),
     CLibraries(Platform),
     CWasm,
+    CKit,
     Sdist,
     Crates,
     Npm,
@@ -32,7 +33,7 @@ pub(crate) fn write(targets: &[&str]) -> Result<()> {
         platform.ensure_buildable()?;
         Compiler::find(platform)?;
     }
-    setup::require(if products.contains(&Product::NuGet) { "dist-build" } else { "dist-tools" })?;
+    setup::require(tools_for(&products))?;
     [folders::build(), folders::release()].iter().try_for_each(fs::create_dir_all)?;
     let built = products.into_iter().try_for_each(Product::build);
     // Also after a failure, because the files before it have changed.
@@ -46,16 +47,34 @@ pub(crate) fn write(targets: &[&str]) -> Result<()> {
     Ok(())
 }
 
+/// Returns the part of `cargo xtask setup` that installs what `products` need.
+fn tools_for(products: &[Product]) -> &'static str {
+    if products.contains(&Product::NuGet) {
+        "dist-build"
+    } else if products == [Product::CKit] {
+        "c-kit"
+    } else {
+        "dist-tools"
+    }
+}
+
 fn products(targets: &[&str]) -> Result<Vec<Product>> {
     if targets.is_empty() {
-        let portable =
-            [Product::CWasm, Product::Sdist, Product::Crates, Product::Npm, Product::NuGet];
+        let portable = [
+            Product::CWasm,
+            Product::CKit,
+            Product::Sdist,
+            Product::Crates,
+            Product::Npm,
+            Product::NuGet,
+        ];
         return Ok(products_of(X86_64_GLIBC).into_iter().chain(portable).collect());
     }
     let mut products = Vec::new();
     for &target in targets {
         let wanted = match target {
             wasm::TARGET => vec![Product::CWasm],
+            "c-kit" => vec![Product::CKit],
             "nuget" => vec![Product::NuGet],
             _ => products_of(Platform::named(target)?),
         };
@@ -82,7 +101,7 @@ impl Product {
     fn platform(&self) -> Option<Platform> {
         match *self {
             Self::Command(it) | Self::Wheel(it) | Self::CLibraries(it) => Some(it),
-            Self::CWasm | Self::Sdist | Self::Crates | Self::Npm | Self::NuGet => None,
+            Self::CWasm | Self::CKit | Self::Sdist | Self::Crates | Self::Npm | Self::NuGet => None,
         }
     }
 
@@ -92,6 +111,7 @@ impl Product {
             Self::Wheel(platform) => packages::wheel(platform),
             Self::CLibraries(platform) => c_libraries::build(platform),
             Self::CWasm => c_libraries::build_wasm(),
+            Self::CKit => c_kit::build(),
             Self::Sdist => packages::sdist(),
             Self::Crates => packages::crates(),
             Self::Npm => packages::npm(),

@@ -2,7 +2,7 @@
 
 mod variants;
 
-use std::process::Command;
+use std::{ops::RangeInclusive, process::Command};
 
 use anyhow::{Result, ensure};
 
@@ -80,6 +80,12 @@ pub(crate) fn long_steps(report: &mut Report) {
     library("JavaScript", &|| wasm::program(&sources.join("driver.mjs")));
     library("Go", &|| go::program(&sources.join("driver.go")));
     library(".NET", &|| dotnet::program(&sources.join("dotnet"), "Driver"));
+}
+
+/// Fails unless `program` passes the check on each seed.
+pub(crate) fn passes(name: &str, program: &Command, seeds: RangeInclusive<u32>) -> Result<()> {
+    shell::build(&[CHECK])?;
+    run_all(seeds.map(|seed| test(name, program, seed, None)).collect())
 }
 
 /// Returns the tests of the Rust example, the WebAssembly host, the thin adapters and `variants`.

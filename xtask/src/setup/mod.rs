@@ -121,9 +121,12 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             System(QEMU),
             System(CMAKE),
             System(C_FIRMWARE),
+            System(system::C_KIT_CHECKS),
             System(NODE),
             CrossTargets,
+            Need::PortableRust,
         ],
+        "c-kit" => vec![Need::PortableRust],
         "dotnet" => vec![System(REDIS), Need::Sdk(DOTNET)],
         "go" => vec![System(REDIS), System(system::CGO), Need::Sdk(GO)],
         "drivers" => all(&["c", "wasm", "dotnet", "go"], &[])?,
@@ -167,7 +170,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "dist-tools" if cfg!(target_os = "linux") => vec![System(PYTHON), Need::DistTools],
         "dist-tools" => vec![Need::DistTools],
         "dist-build" => all(
-            &["dist-tools"],
+            &["dist-tools", "c-kit"],
             &[System(NODE), System(system::BINARYEN), CrossTargets, Need::Sdk(DOTNET)],
         )?,
         "dist" => all(

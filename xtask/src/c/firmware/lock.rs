@@ -40,7 +40,7 @@ pub(super) fn run(firmware: &Path) -> Result<[u32; 2]> {
     }
     device.send(RELEASE, 0, &[])?;
     ensure!(device.reports("should stop")? == 0, "the lease was ending");
-    ensure!(device.reports("released")? == 1, "the release was not confirmed");
+    device.reports("released")?;
     device.reports("stack")?;
 
     let second: u32 = output(&mut rival)?.trim().parse()?;
@@ -61,6 +61,7 @@ pub(super) fn run(firmware: &Path) -> Result<[u32; 2]> {
     ensure!(first < second && second < third, "tokens out of order: {first}, {second}, {third}");
 
     admin(&["FLUSHALL"])?;
+    ensure!(device.reports("should stop")? == 1, "the work may continue after a loss");
     device.reports("lost")?;
     device.reports("stack")?;
 

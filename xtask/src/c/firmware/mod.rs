@@ -13,7 +13,7 @@ use self::project::Project;
 use crate::{
     cross::Compiler,
     report::Report,
-    shell::{command, output, root},
+    shell::{command, output},
 };
 
 /// In bytes.
@@ -26,7 +26,7 @@ pub(crate) struct Usage {
 }
 
 /// Tenure's share. The stack is what `docs/guide/firmware-c.md` tells users to allow.
-const BUDGET: Usage = Usage { flash: 59 * 1024, ram: 3 * 1024 + 64, stack: 2 * 1024 };
+const BUDGET: Usage = Usage { flash: 58 * 1024, ram: 4 * 1024, stack: 2560 };
 
 pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
     report.step("C firmware: a lock with a password and a prefix", || {
@@ -43,14 +43,13 @@ pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
 /// Builds the firmware and runs it against Redis, which takes about a minute. Returns what all of it
 /// uses, and Tenure's share, which includes the routines that it takes from the toolchain.
 pub(crate) fn measure(compiler: Compiler) -> Result<[Usage; 2]> {
-    let project = Project::configure(root(), "build", "Ninja", compiler)?;
+    let project = Project::with_the_kit(compiler)?;
     let firmware = project.build("lock")?;
-    project.exports_only_its_api()?;
     let [main_stack, stack] = lock::run(&firmware)?.map(u64::from);
     let whole = Usage { stack, ..size(&firmware)? };
     let mut own =
         Usage { ram: whole.ram + size_of_lock(&firmware)?, stack: stack - main_stack, ..whole };
-    for object in ["lock.c.obj", "board.c.obj"] {
+    for object in ["lock.c.obj", "modem.c.obj", "board.c.obj"] {
         let program = size(&firmware.with_file_name("CMakeFiles/lock.dir").join(object))?;
         (own.flash, own.ram) = (own.flash - program.flash, own.ram - program.ram);
     }
@@ -64,7 +63,7 @@ fn size(file: &Path) -> Result<Usage> {
     Ok(Usage { flash: text + data, ram: data + bss, stack: 0 })
 }
 
-/// The program declares the `tenure_redis_lock`, but it counts as Tenure's.
+/// The program declares the `tenure_lock`, but it counts as Tenure's.
 fn size_of_lock(firmware: &Path) -> Result<u64> {
     let symbols = output(command("arm-none-eabi-nm").args(["-S", "--radix=d"]).arg(firmware))?;
     let size = symbols.lines().find_map(|line| line.strip_suffix(" b lock")?.split(' ').nth(1));

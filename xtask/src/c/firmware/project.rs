@@ -8,6 +8,7 @@ use std::{
 use anyhow::{Result, ensure};
 
 use crate::{
+    c::kit,
     cross::Compiler,
     shell::{command, output, root, run, target},
 };
@@ -33,6 +34,17 @@ impl Project {
         let project = Self { build: folder().join(name), compiler };
         // CMake refuses a cache that was made for another source folder.
         run(project.configuration(repository).args(["--fresh", "-G", generator]))?;
+        Ok(project)
+    }
+
+    /// Configures the project with a kit that has the board's object.
+    pub(super) fn with_the_kit(compiler: Compiler) -> Result<Self> {
+        let kit = folder().join("kit");
+        kit::files::write_for("thumbv7m-none-eabi", &kit)?;
+
+        let project = Self { build: folder().join("build"), compiler };
+        let mut cmake = project.configuration(root());
+        run(cmake.args(["--fresh", "-G", "Ninja"]).arg(format!("-DTENURE_KIT={}", kit.display())))?;
         Ok(project)
     }
 

@@ -28,13 +28,14 @@ pub(super) fn with_a_panic(compiler: Compiler) -> Result<()> {
     for generator in ["Unix Makefiles", "Ninja"] {
         update(&copy)?;
         let project = Project::configure(&copy, &format!("with {generator}"), generator, compiler)?;
-        let firmware = project.build("panic")?;
+        let firmware = project.build("app")?;
+        project.exports_only_its_api()?;
         call(&firmware, HOOK)?.reports("exited")?;
         let linked = firmware.metadata()?.modified()?;
-        ensure!(project.build("panic")?.metadata()?.modified()? == linked, "linked needlessly");
+        ensure!(project.build("app")?.metadata()?.modified()? == linked, "linked needlessly");
 
         fs::write(copy.join(FILE), source.replace(FUNCTION, &planted))?;
-        project.build("panic")?;
+        project.build("app")?;
         for mode in [HOOK, NO_HOOK, REMOVED_HOOK] {
             let device = call(&firmware, mode)?;
             if mode == HOOK {

@@ -1,0 +1,32 @@
+//! The C kit in `bindings-c/kit`: its files, and its tests on the release archive.
+
+pub(crate) mod files;
+mod newcomer;
+mod object;
+pub(crate) mod processors;
+pub(super) mod programs;
+
+use std::path::Path;
+
+use anyhow::Result;
+
+use crate::{dist, report::Report, shell::target};
+
+pub(crate) fn steps(report: &mut Report) {
+    let kit = target().join("c-kit/unpacked");
+    let is_built = report.passes(|report| {
+        report.step("C kit: the archive", || dist::c_kit::build_and_unpack(&kit));
+    });
+    if !is_built {
+        return;
+    }
+
+    let mut step = |name, test: fn(&Path) -> Result<()>| {
+        report.step(&format!("C kit: {name}"), || test(&kit));
+    };
+    step("each object exports only the lock, and links", processors::link_each);
+    step("the socket port compiles for lwIP", processors::compile_for_lwip);
+    step("the README's program, without Rust", newcomer::follow_readme);
+    step("faults under ASan and UBSan", programs::behaves_with_its_object);
+    step("tenure-driver-check", programs::passes_the_driver_check);
+}

@@ -1,0 +1,91 @@
+//! Follows the quick start of the kit's README, and runs its program beside `tenure run`.
+
+use std::{
+    fs,
+    io::{BufRead as _, BufReader},
+    path::Path,
+    process::{Command, Stdio},
+};
+
+use anyhow::{Context as _, Result, ensure};
+use tenure_servers::{Server, redis, until, url};
+
+use crate::{
+    dist,
+    shell::{self, command, output, run, target},
+};
+
+const EXIT_BUSY: i32 = 75;
+
+pub(super) fn follow_readme(kit: &Path) -> Result<()> {
+    let readme = fs::read_to_string(kit.join("README.md"))?;
+    let source = first_block(&readme, "c")?;
+    let example = fs::read_to_string(kit.join("examples/hold.c"))?;
+    ensure!(source == example, "the README's program is not examples/hold.c");
+
+    shell::build(&["tenure"])?;
+    let programs = tempfile::tempdir()?;
+    dist::link_all_programs_but_rust(programs.path())?;
+
+    for (language, file) in [("C", "hold.c"), ("CXX", "hold.cpp")] {
+        let project = tempfile::tempdir()?;
+        let lists = first_block(&readme, "cmake")?.replace("hold.c", file);
+        let lists = lists.replace("project(hold C)", &format!("project(hold {language})"));
+        fs::write(project.path().join("CMakeLists.txt"), lists)?;
+        fs::write(project.path().join(file), source)?;
+        run(command("cp").arg("-R").arg(kit).arg(project.path().join("tenure")))?;
+
+        let build = first_block(&readme, "sh")?.lines().next().context("no build command")?;
+        let mut sh = command("sh");
+        output(sh.args(["-c", build]).env("PATH", programs.path()).current_dir(&project))?;
+        excludes_the_command(&project.path().join("build/hold")).context(language)?;
+    }
+    Ok(())
+}
+
+fn first_block<'a>(page: &'a str, language: &str) -> Result<&'a str> {
+    let start = page.split_once(&format!("```{language}\n"));
+    let block = start.and_then(|(_, rest)| rest.split_once("```"));
+    Ok(block.with_context(|| format!("the README has no block in {language}"))?.0)
+}
+
+fn excludes_the_command(program: &Path) -> Result<()> {
+    let server = redis::start(&[])?;
+    let state = tempfile::tempdir()?;
+    let rival = |script| tenure_run(&server, state.path(), script);
+
+    let mut holder = rival("cat").stdin(Stdio::piped()).spawn()?;
+    until("the command holds", || Ok(!redis::cli(&server, &["KEYS", "*:lock:*"])?.is_empty()))?;
+    redis::cli(&server, &["CONFIG", "RESETSTAT"])?;
+
+    let mut hold = command("timeout");
+    hold.arg("120").arg(program).arg(server.port().to_string());
+    let mut hold = hold.stdout(Stdio::piped()).spawn()?;
+    // The script that acquires reads the time left only if the lock is busy.
+    until("the program finds the lock busy", || {
+        Ok(redis::cli(&server, &["INFO", "commandstats"])?.contains("cmdstat_pttl"))
+    })?;
+    ensure!(holder.wait()?.success(), "the command lost its lock");
+
+    let mut steps = BufReader::new(hold.stdout.take().context("no output")?).lines();
+    let first = steps.next().context("the program got no lock")??;
+    ensure!(first == "step 0 with token 2", "the program printed {first}");
+
+    // Stopped, the program cannot finish before the command has tried. `timeout` leads its group.
+    let signal = |name| run(command("kill").args([name, "--", &format!("-{}", hold.id())]));
+    signal("-STOP")?;
+    let refused = rival("true").status();
+    signal("-CONT")?;
+    ensure!(refused?.code() == Some(EXIT_BUSY), "the command ran beside the program");
+
+    ensure!(steps.count() == 9 && hold.wait()?.success(), "the program did not finish its work");
+    ensure!(output(&mut rival("echo $TENURE_TOKEN"))?.trim() == "3", "the lock was not released");
+    Ok(())
+}
+
+fn tenure_run(server: &Server, state: &Path, script: &str) -> Command {
+    let mut tenure = command(target().join("debug/tenure"));
+    tenure.env("TENURE_STORE", url("redis", &[server.port()])).env("XDG_STATE_HOME", state);
+    tenure.args(["run", "-q", "-n", "--ttl=1h", "nightly", "-c", script]);
+    tenure
+}

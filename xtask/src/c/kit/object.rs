@@ -1,0 +1,32 @@
+//! Builds the sans-IO library with only the functions that the kit ships, as one object file.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+
+use crate::{
+    cross, oldest_rust,
+    shell::{cargo, run, target},
+};
+
+/// Builds the object for the Rust target `triple`, and returns its path.
+pub(super) fn build(triple: &str) -> Result<PathBuf> {
+    let mut build;
+    if cross::has_target(triple) {
+        build = cargo(["rustc", "--locked", "--target", triple]);
+    } else {
+        build = oldest_rust::cargo("rustc", triple)?;
+        // `-Zbuild-std` is unstable, and a released compiler accepts it only with this variable.
+        build.env("RUSTC_BOOTSTRAP", "1").arg("-Zbuild-std=core");
+    }
+
+    let folder = target().join("c-kit");
+    let object = folder.join(triple).join("firmware/tenure.o");
+    build.env("CARGO_TARGET_DIR", &folder);
+    build.args(["--package=tenure-c", "--lib", "--no-default-features"]);
+    build.args(["--crate-type=staticlib", "--profile=firmware"]);
+    // After LTO this object is the whole library. The archive would also replace the C library's `memset`.
+    build.args(["--", "--cfg=tenure_lock_only"]).arg(format!("--emit=obj={}", object.display()));
+    run(&mut build)?;
+    Ok(object)
+}
