@@ -8,7 +8,10 @@ use std::{
 use anyhow::Result;
 
 use super::object;
-use crate::{c::library::SANS_IO, shell::root};
+use crate::{c::library::SANS_IO, lanes, shell::root};
+
+/// How many objects are built at once. Each build mostly uses one core.
+const LANES: usize = 4;
 
 const SOURCES: [&str; 7] = [
     "CMakeLists.txt",
@@ -35,8 +38,9 @@ pub(crate) fn build(triples: &[&str]) -> Result<Vec<(String, PathBuf)>> {
     for path in SOURCES {
         files.push((path.to_owned(), source_folder().join(path)));
     }
-    for triple in triples {
-        files.push((object_path(triple), object::build(triple)?));
+    let objects = lanes::map(LANES, triples, |triple| object::build(triple));
+    for (triple, object) in triples.iter().zip(objects) {
+        files.push((object_path(triple), object?));
     }
     Ok(files)
 }

@@ -18,10 +18,13 @@ pub(super) fn build(triple: &str) -> Result<PathBuf> {
         build = oldest_rust::cargo("rustc", triple)?;
         // `-Zbuild-std` is unstable, and a released compiler accepts it only with this variable.
         build.env("RUSTC_BOOTSTRAP", "1").arg("-Zbuild-std=core");
+        // The object would otherwise call generic functions in `compiler_builtins`, which LTO leaves out.
+        build.env("RUSTFLAGS", "-Zshare-generics=no");
     }
 
-    let folder = target().join("c-kit");
-    let object = folder.join(triple).join("firmware/tenure.o");
+    // With a folder each, several targets can be built at once.
+    let folder = target().join("c-kit").join(triple);
+    let object = folder.join("tenure.o");
     build.env("CARGO_TARGET_DIR", &folder);
     build.args(["--package=tenure-c", "--lib", "--no-default-features"]);
     build.args(["--crate-type=staticlib", "--profile=firmware"]);
