@@ -54,8 +54,10 @@ fn excludes_the_command(program: &Path) -> Result<()> {
     let state = tempfile::tempdir()?;
     let rival = |script| tenure_run(&server, state.path(), script);
 
-    let mut holder = rival("cat").stdin(Stdio::piped()).spawn()?;
-    until("the command holds", || Ok(!redis::cli(&server, &["KEYS", "*:lock:*"])?.is_empty()))?;
+    let mut holder =
+        rival("echo held; cat").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    let mut said = BufReader::new(holder.stdout.take().context("no output")?).lines();
+    ensure!(said.next().is_some(), "the command got no lock");
     redis::cli(&server, &["CONFIG", "RESETSTAT"])?;
 
     let mut hold = command("timeout");
