@@ -31,7 +31,7 @@ typedef enum {
     TENURE_LOCK_FAILED = 3,
     // The lease was lost or is about to end. Stop the work, treat it as failed, and release the lock.
     TENURE_LOCK_LOST = 4,
-    // The lock has been released, or was never acquired.
+    // The lock is not held, and there is no failure to report.
     TENURE_LOCK_NOT_HELD = 5,
     // An option or an argument is invalid, or the lock is not initialised.
     TENURE_LOCK_INVALID = 6
@@ -82,7 +82,8 @@ typedef struct {
     // How long the lease lasts without a renewal. Default: 30 s.
     uint32_t ttl_ms;
     // How long before the lease ends the work is told to stop. It must cover your longest step.
-    // Default: a tenth of the TTL, from 100 ms to 5 s.
+    // Default: a tenth of the TTL, from 100 ms to 5 s. Keep it below a quarter of the TTL, because it
+    // must leave room for two renewals with the default attempt timeout.
     uint32_t grace_ms;
     // How long to wait for a reply. Default: a sixth of the TTL, at most 5 s.
     uint32_t attempt_timeout_ms;
@@ -108,6 +109,7 @@ typedef struct {
     uint64_t wait_until;
     uint64_t cleanup_start;
     uint64_t send_start;
+    uint64_t last_token;
     uint32_t mark;
     uint32_t connection;
     uint16_t output_length;
@@ -116,6 +118,7 @@ typedef struct {
     uint8_t phase;
     uint8_t link;
     uint8_t outcome;
+    bool has_forgotten_token;
     uint8_t entropy[16];
     uint8_t input[128];
     uint8_t output[TENURE_ACTION_BUFFER];
@@ -129,7 +132,8 @@ tenure_lock_status tenure_lock_init(tenure_lock *lock, const tenure_lock_options
 // Returns OK, PENDING, BUSY, FAILED or LOST. After BUSY or FAILED there is nothing to release.
 //
 // While an acquire is pending, this continues it with its first `wait_ms`. While the lock is held or
-// LOST, it is tenure_lock_service(lock, 0): the lock is not recursive.
+// LOST, it is tenure_lock_service(lock, 0): the lock is not recursive. Otherwise it starts a new
+// acquire at once, even if tenure_lock_service() has just returned BUSY or FAILED.
 tenure_lock_status tenure_lock_acquire(tenure_lock *lock, uint32_t wait_ms, uint32_t timeout_ms);
 
 // Renews the lease when that is due, or continues an acquire or a release. Call it at least every
@@ -141,10 +145,11 @@ tenure_lock_status tenure_lock_service(tenure_lock *lock, uint32_t timeout_ms);
 
 // Releases the lock, or cancels an acquire, and closes the connection. Stop the work first.
 // Blocks for at most `timeout_ms`. If the server does not answer within the attempt timeout, the
-// release ends all the same, and the lease expires.
+// release ends all the same, logs that, and the lease expires.
 //
 // Returns OK, PENDING, or LOST if the work had to stop or the release found the lease gone. A repeated
-// call gives the same result, until the next acquire.
+// call gives the same result, until the next acquire. If that begins while the release is pending, a
+// loss is only logged.
 tenure_lock_status tenure_lock_release(tenure_lock *lock, uint32_t timeout_ms);
 
 // Returns true if the grace period has begun or the lock is not held. Call it before each step of the

@@ -18,7 +18,8 @@ typedef struct {
 } tenure_lock_socket;
 
 // Sets the `context`, `connect`, `send`, `receive` and `close` of `host` to use TCP. It does no I/O.
-// Each lock needs its own `server`, which must stay in place while the lock is in use.
+// Each lock needs its own `server`, which must stay in place while the lock is in use. It is also the
+// context of your own callbacks, so to give them data, make it the first member of your own struct.
 //
 // On Linux and macOS it also sets `now_us`, `random` and `log` (to standard error) where they are NULL,
 // so `host` must start as zeros. On other systems, set them yourself.

@@ -26,6 +26,8 @@
 // Enough for the replies of a handshake. A flood of wake-ups must not keep a call from returning.
 #define MOST_BUFFERS_PER_TURN 64
 
+#define NOT_CONFIRMED "the server did not confirm the release, so a lease may stay until it expires"
+
 // What the program has asked for.
 enum claim {
     CLAIM_NONE,
@@ -143,7 +145,7 @@ static const char *apply_options(tenure_lock *lock) {
     case TENURE_ERROR_DRIFT:
         return "drift_ppm is too large";
     default:
-        return "ttl_ms is too short for grace_ms, drift_ppm and two of attempt_timeout_ms";
+        return "ttl_ms is too short for grace_ms, drift_ppm and two attempt timeouts, both yours and the default";
     }
 }
 
@@ -268,6 +270,7 @@ static void start_acquire(tenure_lock *lock) {
     if (lock->phase == PHASE_ABANDONED) {
         init_machine(lock); // It has accepted these options before.
         lock->phase = PHASE_IDLE;
+        lock->has_forgotten_token = true;
     }
 
     if (draw_entropy(lock) &&
@@ -294,6 +297,19 @@ static void end_cleanup(tenure_lock *lock, enum phase next) {
     lock->phase = (uint8_t)next;
     if (lock->claim == CLAIM_ACQUIRING) {
         lock->claim = CLAIM_NONE;
+    }
+}
+
+static void note_grant(tenure_lock *lock, uint64_t token) {
+    // The state machine gives this warning itself, unless it has been initialised again since its last grant.
+    if (lock->has_forgotten_token && token <= lock->last_token) {
+        report(lock, "the token did not rise, so the server has lost data");
+    }
+    lock->has_forgotten_token = false;
+    lock->last_token = token;
+
+    if (lock->claim == CLAIM_ACQUIRING) {
+        lock->claim = CLAIM_GRANTED;
     }
 }
 
@@ -351,9 +367,7 @@ static void perform(tenure_lock *lock, uint32_t action, uint64_t value) {
         report(lock, (const char *)lock->output);
         break;
     case TENURE_ACTION_ACQUIRED:
-        if (lock->claim == CLAIM_ACQUIRING) {
-            lock->claim = CLAIM_GRANTED;
-        }
+        note_grant(lock, value);
         break;
     case TENURE_ACTION_STOPPING:
         note_loss(lock, loss_cause(TENURE_LOSS_EXPIRED));
@@ -365,6 +379,11 @@ static void perform(tenure_lock *lock, uint32_t action, uint64_t value) {
     case TENURE_ACTION_DENIED:
         note_denial(lock, value);
         start_cleanup(lock);
+        break;
+    case TENURE_ACTION_RELEASED:
+        if (value == 0) {
+            report(lock, NOT_CONFIRMED);
+        }
         break;
     case TENURE_ACTION_FINISHED:
         end_cleanup(lock, PHASE_IDLE);
@@ -407,6 +426,7 @@ static uint64_t limit_cleanup(tenure_lock *lock) {
 
     uint64_t left = time_left(lock, lock->cleanup_start, attempt_timeout(lock));
     if (left == 0) {
+        report(lock, NOT_CONFIRMED);
         end_cleanup(lock, PHASE_ABANDONED);
     }
     return left;

@@ -213,10 +213,23 @@ static void a_release_gives_up_after_one_attempt(void) {
     CHECK(first.host.now_ms == start + 77);
     CHECK(tenure_lock_release(lock, FOREVER) == TENURE_LOCK_OK);
     CHECK(first.host.now_ms <= start + ATTEMPT && !first.host.has_connection);
+    CHECK(has_logged(&first, "did not confirm"));
 
     // The server never got the release.
     first.host.blocks_sends = false;
     CHECK(tenure_lock_acquire(lock, 0, FOREVER) == TENURE_LOCK_BUSY);
+}
+
+static void lost_data_is_noticed_after_a_release_that_gave_up(void) {
+    tenure_lock *lock = hold(&first, "restarted");
+    first.host.blocks_sends = true;
+    CHECK(tenure_lock_release(lock, FOREVER) == TENURE_LOCK_OK);
+
+    first.host.blocks_sends = false;
+    delete_all_leases();
+    CHECK(tenure_lock_acquire(lock, 0, FOREVER) == TENURE_LOCK_OK);
+    CHECK(has_logged(&first, "lost data"));
+    CHECK(tenure_lock_release(lock, FOREVER) == TENURE_LOCK_OK);
 }
 
 static void a_release_reveals_a_loss(void) {
@@ -319,6 +332,7 @@ int main(int argc, char **argv) {
     outage_stops_the_work_on_time("silent", &first.host.hides_replies);
     a_blocked_send_does_not_delay_the_stop();
     a_release_gives_up_after_one_attempt();
+    lost_data_is_noticed_after_a_release_that_gave_up();
     a_release_reveals_a_loss();
     bad_random_bytes_are_refused();
     a_refused_login_is_logged_without_the_password();
