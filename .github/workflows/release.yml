@@ -52,6 +52,8 @@ jobs:
           persist-credentials: false
       - run: rustup update --no-self-update stable && rustup default stable
       - run: rustup target add ${{ matrix.rust-targets }}
+      - if: matrix.setup == 'dist-build'
+        uses: mamba-org/setup-micromamba@v2
       - run: cargo xtask setup ${{ matrix.setup }}
       - run: cargo xtask dist ${{ matrix.targets }}
       - uses: actions/upload-artifact@v7
@@ -73,6 +75,7 @@ jobs:
           merge-multiple: true
           path: target/dist
       - run: rustup update --no-self-update stable && rustup default stable
+      - uses: mamba-org/setup-micromamba@v2
       - run: cargo xtask setup dist-build
       - run: cargo xtask dist nuget
       - uses: actions/upload-artifact@v7
