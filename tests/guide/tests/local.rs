@@ -113,8 +113,8 @@ fn examples_in_other_languages_are_excerpts_of_tested_programs() -> Result<()> {
                 // The packages' tests run these blocks themselves.
                 "python" | "js" if RUN_BY_PACKAGES.contains(path) => continue,
                 "python" => first_example("bindings-python/README.md", "python")?,
-                // `editing-browser.test.mjs` runs these blocks themselves.
-                "js" if path.contains("editing") => continue,
+                // `editing-browser.test.mjs` and `saving/cases.mjs` run these blocks themselves.
+                "js" | "html" if path.contains("editing") => continue,
                 "js" => first_example("bindings-wasm/README.md", "js")?,
                 "go" => first_example("bindings-go/README.md", "go")?,
                 "csharp" => first_example("bindings-dotnet/README.md", "csharp")?,
