@@ -276,13 +276,13 @@ test("a Durable Object checks the mark, and keeps no name after a release", limi
   assert.deepEqual(lock(), { token: 1n, nonce: "", expires: 0 });
 });
 
-test("a busy poll is one request, and a failed read costs a grant only its mark", limit, async () => {
+test("a busy poll is two requests, and a failed read costs a grant only its mark", limit, async () => {
   let requests = 0;
   const app = site(objectStore((body) => (requests++ === 0 ? assert.fail() : body)).store, "doc");
   assert.equal(outcome(await app.acquire("Alice")), "granted");
   assert.deepEqual([await app.recorded("Alice"), app.errors.length], [{ state: "held", value: "Alice" }, 1]);
   const before = requests;
-  assert.deepEqual([outcome(await app.acquire("Bob")), requests - before], ["busy", 1]);
+  assert.deepEqual([outcome(await app.acquire("Bob")), requests - before], ["busy", 2]);
 });
 
 // Stores hold records like this one, so never change it.

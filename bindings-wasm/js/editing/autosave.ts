@@ -31,6 +31,10 @@ export class Autosave {
     this.#draft = draft;
   }
 
+  get isSaving(): boolean {
+    return this.#isSaving;
+  }
+
   afterPause(): void {
     this.#timer.set(PAUSE, () => this.now());
     if (this.#limit) return;

@@ -12,6 +12,9 @@ import { checkDraftOptions, turnSettings } from "./settings.js";
 import { Turn } from "./turn.js";
 import type { EditingState, Editor } from "./types.js";
 
+/** A `Response` says nothing about the document's type, so that must not be inferred from it. */
+type LoadsResponse = { load: (request: { proof?: string }, init: RequestInit) => Response | PromiseLike<Response> };
+
 /**
  * Shows the document that the lock `name` guards, lets this tab edit it in turns, and saves the changes. Creating it has
  * no effect. It polls while it has a subscriber, and takes the lock only in `edit` and `takeOver`.
@@ -19,8 +22,15 @@ import type { EditingState, Editor } from "./types.js";
 export function editingDraft<Value = string>(
   store: HttpStore,
   name: string,
+  options: Omit<DraftOptions<Value>, "load"> & LoadsResponse,
+): EditingDraft<Value>;
+/** The same, for a `load` that returns the document itself, whose type is then inferred. */
+export function editingDraft<Value = string>(
+  store: HttpStore,
+  name: string,
   options: DraftOptions<Value>,
-): EditingDraft<Value> {
+): EditingDraft<Value>;
+export function editingDraft<Value>(store: HttpStore, name: string, options: DraftOptions<Value>): EditingDraft<Value> {
   const draft = new Draft(store, toName(name), checkDraftOptions(options));
   return {
     subscribe: (listener) => draft.subscribe(listener),
@@ -184,6 +194,9 @@ class Draft<Value> {
   #saveLast(): void {
     if (!this.#content.needsSave) return;
     this.#writeMirror();
+
+    // The retries have failed. One more would fail too, and keep the lock until it expires.
+    if (!isPageLeft() && !this.#autosave?.isSaving) return;
 
     // Such a save would not be sent, and to keep the lock for it would only lock the user out of the restored draft.
     const mustStay = isPageLeft() && !fitsKeepalive(this.#content.value);

@@ -38,6 +38,11 @@ export class PostgresDocuments<Value = string> {
     this.#key = column;
   }
 
+  /** Keeps Vue from wrapping it in a proxy. @internal */
+  get [Symbol.toStringTag](): string {
+    return "PostgresDocuments";
+  }
+
   /** Returns the document for a viewer, and changes nothing. */
   async read(id: Id): Promise<Value> {
     const row = await this.#first(`SELECT to_jsonb(${this.#column})::text FROM ${this.#table} WHERE id = $1`, [id]);
