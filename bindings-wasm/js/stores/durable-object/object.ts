@@ -190,7 +190,7 @@ export class LockObject {
     }
 
     if (next) await this.#store(next);
-    // A reader may wait for room in a full list. Once the lock is free, the queue wakes whoever is next.
+    // A reader may wait for room in a full list. Once the lock is free, the queue wakes the next waiter.
     if (reply.kind === "released" && this.#expires > now) this.#wake();
     return reply;
   }

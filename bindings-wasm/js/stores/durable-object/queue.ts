@@ -147,7 +147,7 @@ export class WaiterQueue {
   }
 
   /**
-   * Drops what has lapsed, and wakes whoever is next if the lock is free. `expires` is when the lock's lease ends, in ms
+   * Drops what has lapsed, and wakes the next waiter if the lock is free. `expires` is when the lock's lease ends, in ms
    * since 1970. Call it after each request.
    */
   advance(expires: number): void {
