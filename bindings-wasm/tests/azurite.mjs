@@ -13,7 +13,7 @@ export const KEY = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6
 /** Starts it with an empty container, and gives back that container's address and what stops the server. */
 export async function azurite() {
   const folder = await mkdtemp(join(tmpdir(), "tenure-azurite-"));
-  // `cargo xtask setup` installs the packages of tests/servers here.
+  // `cargo xtask setup` installs the packages of tests/support/servers here.
   const target = resolvePath(import.meta.dirname, "../..", env.CARGO_TARGET_DIR ?? "target");
   const program = join(target, "tools/servers/node_modules/azurite/dist/src/blob/main.js");
   const flags = ["--blobPort=0", "--skipApiVersionCheck", "--disableTelemetry", `--location=${folder}`];

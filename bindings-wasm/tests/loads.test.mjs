@@ -1,4 +1,4 @@
-// Runs the loads of tests/sim-sharing/scenarios.tsv in virtual time: overload (L15) and starvation (L13, L20).
+// Runs the loads of tests/verification/sim-client/scenarios.tsv in virtual time: overload (L15) and starvation (L13, L20).
 import assert from "node:assert/strict";
 import { test } from "node:test";
 

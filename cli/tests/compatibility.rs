@@ -1,7 +1,7 @@
 //! The command line, environment, exit codes and JSON of the first release (commit 09fa933).
 //!
 //! Add to these lists, but never remove from them. The events that need a server are checked in
-//! `tests/cli`.
+//! `tests/system/cli`.
 
 use std::fs;
 

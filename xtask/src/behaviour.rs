@@ -10,7 +10,7 @@ use crate::{
     shell::{self, cargo_test},
 };
 
-/// Each store's crate, without `tenure-`. Their configurations are in `tests/catalogue`.
+/// Each store's crate, without `tenure-`. Their configurations are in `tests/support/catalogue`.
 pub(crate) const STORES: &[&str] = &[
     "file",
     "memory",

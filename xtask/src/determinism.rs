@@ -40,7 +40,7 @@ fn same_everywhere(compiler: Compiler) -> Result<()> {
 fn on_wasm(compiler: Compiler) -> Result<String> {
     run(cross(compiler, WASM).args(["--example", "wasm"]))?;
     let mut node = command("node");
-    node.arg("tests/determinism/run.mjs").arg(built(WASM).join("examples/wasm.wasm"));
+    node.arg("tests/verification/determinism/run.mjs").arg(built(WASM).join("examples/wasm.wasm"));
     output(&mut node)
 }
 

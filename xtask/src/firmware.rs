@@ -19,7 +19,7 @@ const FLASH: u64 = 28 * 1024;
 /// What one lease may take of the RAM, in bytes.
 const RAM: u64 = 528;
 
-/// A program of `tests/firmware`.
+/// A program of `tests/system/firmware`.
 struct Program {
     title: &'static str,
     file: &'static str,

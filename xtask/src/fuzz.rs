@@ -1,4 +1,4 @@
-//! The fuzz targets. The ordinary test run only replays what they found: see tests/fuzz-replay.
+//! The fuzz targets. The ordinary test run only replays what they found: see tests/verification/fuzz-replay.
 
 use std::{
     fs::{self, File},

@@ -80,7 +80,7 @@ fn on_python_sources(python: &Path, tool: &[&str], config_flag: &str) -> Result<
     };
     lint("bindings-python", &[])?;
     lint("bindings-python", &[config_flag, "pyproject.toml", PYTHON_EXAMPLE])?;
-    lint("tests/proof", &[])
+    lint("tests/verification/proof", &[])
 }
 
 /// Parses the statements for SQL Server, which no test runs on a real one.

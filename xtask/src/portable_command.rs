@@ -12,7 +12,7 @@ use crate::{
     timing,
 };
 
-/// The modules of `tests/cli` that exercise signals, terminals and deadlines.
+/// The modules of `tests/system/cli` that exercise signals, terminals and deadlines.
 const WITH_SERVERS: [&str; 3] = ["redis::", "signals::", "terminal::"];
 
 /// Their tests whose job starts a new session. Those of `cli/tests` are marked `ignore` instead.
@@ -34,7 +34,8 @@ pub(crate) fn build(report: &mut Report) {
         // The tests would also pass on the Linux variant.
         let is_portable = own.contains(r#""cfgs":["tenure_portable"]"#);
         ensure!(is_portable, "cli/build.rs did not select the portable variant");
-        let built = [executables(&own, "cli")?, executables(&with_servers, "tests/cli")?].concat();
+        let built =
+            [executables(&own, "cli")?, executables(&with_servers, "tests/system/cli")?].concat();
         Ok(fs::write(list(), serde_json::to_vec(&built)?)?)
     });
 }
@@ -56,7 +57,7 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
             // Orphans must be reaped, as they are on macOS. A container's process 1 may not do that.
             let mut tests = command("tini");
             tests.args(["-s", "--"]).arg(&executable).arg("--test-threads=4");
-            tests.current_dir(root().join(if has_servers { "tests/cli" } else { "cli" }));
+            tests.current_dir(root().join(if has_servers { "tests/system/cli" } else { "cli" }));
             tests.env("TENURE", target().join("portable/debug/tenure"));
             Ok(tests)
         });

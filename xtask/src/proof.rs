@@ -1,4 +1,4 @@
-//! The proofs in `tests/proof`.
+//! The proofs in `tests/verification/proof`.
 
 use anyhow::Result;
 
@@ -15,10 +15,10 @@ pub(crate) fn steps(report: &mut Report) {
 }
 
 fn protocol() -> Result<()> {
-    run(command(Z3.program("python")).arg("tests/proof/prove_protocol.py"))
+    run(command(Z3.program("python")).arg("tests/verification/proof/prove_protocol.py"))
 }
 
 fn arithmetic() -> Result<()> {
     let mut python = command(Z3.program("python"));
-    run(python.arg("tests/proof/prove_arithmetic.py").env("RUSTC", proof_rustc()?))
+    run(python.arg("tests/verification/proof/prove_arithmetic.py").env("RUSTC", proof_rustc()?))
 }

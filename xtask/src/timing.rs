@@ -5,7 +5,7 @@
 pub(crate) const WITHOUT_SERVERS: [&str; 1] =
     ["ending::a_killed_holders_command_is_gone_before_the_next_holder_starts"];
 
-/// Those of `tests/cli`.
+/// Those of `tests/system/cli`.
 pub(crate) const WITH_SERVERS: [&str; 6] = [
     "redis::a_silent_server_ends_the_command_by_the_deadline",
     "redis::a_silent_server_ends_a_process_group_by_the_deadline",

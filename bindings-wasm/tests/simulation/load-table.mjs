@@ -1,7 +1,7 @@
 // Reads the table of loads that the Rust client's simulation runs too. Its head describes the columns.
 import { readFileSync } from "node:fs";
 
-const TABLE = new URL("../../../tests/sim-sharing/scenarios.tsv", import.meta.url);
+const TABLE = new URL("../../../tests/verification/sim-client/scenarios.tsv", import.meta.url);
 
 export function readLoads() {
   const lines = readFileSync(TABLE, "utf8").split(/\r?\n/);

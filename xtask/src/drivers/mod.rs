@@ -73,7 +73,7 @@ pub(crate) fn long_steps(report: &mut Report) {
             run_all(LONG_SEEDS.map(|seed| test(name, &program, seed, None)).into())
         });
     };
-    let sources = root().join("tests/drivers/languages");
+    let sources = root().join("tests/system/drivers/languages");
     library("Rust", &|| rust("library-driver", "library"));
     library("embassy (`run`)", &|| Ok(embassy("run")));
     library("Python", &|| python::program(&sources.join("driver.py")));
@@ -144,7 +144,7 @@ fn run_all(tests: Vec<Test>) -> Result<()> {
     Ok(())
 }
 
-/// Builds a program of `tests/drivers`, and returns the command that runs it.
+/// Builds a program of `tests/system/drivers`, and returns the command that runs it.
 fn rust(name: &str, features: &str) -> Result<Command> {
     if shell::is_build_shared() {
         shell::build(&[name])?;

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use crate::shell::{command, root, run, target};
 
 const EXAMPLE: &str = "examples/embedding/driver.c";
-const ON_LEASES: &str = "tests/drivers/lease_driver.c";
+const ON_LEASES: &str = "tests/system/drivers/lease_driver.c";
 
 /// Text of the source, and its replacement.
 type Edit = (&'static str, &'static str);

@@ -14,7 +14,8 @@ use super::{
 use crate::shell::{cargo, root, run, target};
 
 /// What is copied: the machines and what judges them.
-const MEMBERS: [&str; 4] = ["core", "adapters/dialects", "tests/proof/monitor", "tests/sim"];
+const MEMBERS: [&str; 4] =
+    ["core", "adapters/dialects", "tests/verification/proof/monitor", "tests/verification/sim"];
 
 /// What is copied for the simulator of shared locks.
 const SHARING_MEMBERS: [&str; 6] = [
@@ -23,7 +24,7 @@ const SHARING_MEMBERS: [&str; 6] = [
     "adapters/store",
     "adapters/support",
     "adapters/tokio",
-    "tests/sim-sharing",
+    "tests/verification/sim-client",
 ];
 
 /// Mutants are chosen at run time, so the core's `const fn`s and their callers lose that keyword.
@@ -38,7 +39,7 @@ pub(super) const CORE: &str = "tenure-core";
 pub(super) const DIALECTS: &str = "tenure-dialects";
 
 /// The file that both simulators compile.
-const RANDOM: &str = "tests/sim/src/random.rs";
+const RANDOM: &str = "tests/verification/sim/src/random.rs";
 
 /// The part of the etcd adapter that the simulator of shared locks compiles.
 const ETCD_ATTEMPTS: &str = "adapters/etcd/src/attempts";
@@ -127,7 +128,7 @@ impl Copy {
         self.put(Path::new("Cargo.toml"), &manifest::of_workspace(&workspace, members)?)?;
         self.put(Path::new("Cargo.lock"), &fs::read_to_string(root().join("Cargo.lock"))?)?;
         self.put(&Path::new(manifest::SWITCH).join("Cargo.toml"), manifest::OF_SWITCH)?;
-        let switch = include_str!("../../../tests/sabotage/switch.rs");
+        let switch = include_str!("../../../tests/verification/mutants/switch.rs");
         self.put(&Path::new(manifest::SWITCH).join("src/lib.rs"), switch)
     }
 

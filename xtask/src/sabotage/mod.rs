@@ -1,6 +1,6 @@
 //! The machines, broken on purpose in one place at a time. A check that cannot fail is a defect.
 //!
-//! `tests/sabotage/mutants.toml` lists the mutants. They are woven into a copy of the code for each
+//! `tests/verification/mutants/mutants.toml` lists the mutants. They are woven into a copy of the code for each
 //! simulator, each behind a choice at run time, so that the shipped code knows nothing of them and
 //! two builds serve all. Then each is chosen once, and must be killed by an invariant that its entry
 //! names. With none chosen everything must pass.

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use crate::{invariants, shell::root};
 
 /// The list, from the root of the workspace.
-pub(super) const LIST: &str = "tests/sabotage/mutants.toml";
+pub(super) const LIST: &str = "tests/verification/mutants/mutants.toml";
 
 /// One mistake in the protocol.
 #[derive(Debug, Deserialize)]
@@ -50,10 +50,10 @@ pub(crate) struct Mutant {
 #[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Simulator {
-    /// `tests/sim`, which runs the core's machines.
+    /// `tests/verification/sim`, which runs the core's machines.
     #[default]
     Machines,
-    /// `tests/sim-sharing`, which runs the crate `tenure`. Its mutants cannot be in a `const fn`.
+    /// `tests/verification/sim-client`, which runs the crate `tenure`. Its mutants cannot be in a `const fn`.
     Sharing,
 }
 

@@ -12,7 +12,7 @@ use crate::shell::{self, cargo, command, root, succeeds, tools};
 
 /// The folders whose `requirements.txt` make up the Python environment.
 const REQUIREMENTS: [&str; 3] =
-    ["bindings-python/tests", "tests/interop", "adapters/dialects/tests"];
+    ["bindings-python/tests", "tests/system/interop", "adapters/dialects/tests"];
 
 /// Returns the Python that has the tests' packages, or says how to install it.
 pub(crate) fn python() -> Result<PathBuf> {
@@ -75,8 +75,8 @@ impl NpmTree {
     /// Returns the folder that lists the packages.
     pub(super) const fn list(self) -> &'static str {
         match self {
-            Self::Servers => "tests/servers",
-            Self::Interop => "tests/interop",
+            Self::Servers => "tests/support/servers",
+            Self::Interop => "tests/system/interop",
             Self::Orms => "bindings-wasm/tests/orms",
             Self::Package | Self::TypeScript => "bindings-wasm",
         }
@@ -144,7 +144,7 @@ pub(crate) fn npm(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Returns where the npm packages of `tests/interop` are installed.
+/// Returns where the npm packages of `tests/system/interop` are installed.
 pub(crate) fn node_packages() -> PathBuf {
     NpmTree::Interop.folder().join("node_modules")
 }

@@ -12,7 +12,7 @@ use super::conda;
 use crate::shell::{command, run, succeeds, tools};
 
 pub(super) const VERSION: &str =
-    include_str!("../../../tests/proof/arithmetic/rust-version").trim_ascii();
+    include_str!("../../../tests/verification/proof/arithmetic/rust-version").trim_ascii();
 
 /// Returns a `rustc` of that version: the one from conda-forge, the one in use, or rustup's.
 pub(crate) fn proof_rustc() -> Result<PathBuf> {

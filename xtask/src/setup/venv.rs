@@ -13,14 +13,16 @@ pub(crate) struct Venv {
     requirements: &'static str,
 }
 
-pub(super) const MOTO: Venv = Venv { name: "moto", requirements: "tests/servers/requirements.txt" };
+pub(super) const MOTO: Venv =
+    Venv { name: "moto", requirements: "tests/support/servers/requirements.txt" };
 
 /// maturin and zig, which build the release files.
 pub(crate) const DIST_TOOLS: Venv =
     Venv { name: "dist", requirements: "xtask/src/dist/requirements.txt" };
 
 /// The solver of the proofs.
-pub(crate) const Z3: Venv = Venv { name: "z3", requirements: "tests/proof/requirements.txt" };
+pub(crate) const Z3: Venv =
+    Venv { name: "z3", requirements: "tests/verification/proof/requirements.txt" };
 
 impl Venv {
     /// Returns the folder of its programs.

@@ -1,4 +1,4 @@
-//! Reads the lists in `tests/sabotage/stores`, and turns each mutant into replacements of text.
+//! Reads the lists in `tests/verification/mutants/stores`, and turns each mutant into replacements of text.
 
 use std::{
     fs,
@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use crate::shell::root;
 
-const FOLDER: &str = "tests/sabotage/stores";
+const FOLDER: &str = "tests/verification/mutants/stores";
 const DIALECTS: &str = "adapters/dialects/src";
 
 /// A text in the test executable, and the text of equal length that replaces it.

@@ -1,6 +1,6 @@
 //! Mutation testing of the Lua scripts and SQL statements, on real servers.
 //!
-//! `tests/sabotage/stores/STORE.toml` lists the mutants. Each drops or flips one condition, and
+//! `tests/verification/mutants/stores/STORE.toml` lists the mutants. Each drops or flips one condition, and
 //! names the test that must then fail. Scripts and statements are constants, so a mutant is made by
 //! overwriting its text in a copy of the test executable: one build serves all mutants, and the
 //! product has no hook for them. This needs a system that runs unsigned executables, such as Linux.

@@ -1,7 +1,7 @@
 //! Executes the requests of lock attempts: reuses leases, replaces polls with watches, and batches
 //! renewals.
 //!
-//! `tests/sim-sharing` compiles this folder with a simulated [`Transport`], so it must not use the
+//! `tests/verification/sim-client` compiles this folder with a simulated [`Transport`], so it must not use the
 //! rest of this crate, and must be deterministic on a paused clock.
 
 mod leases;

@@ -1,4 +1,4 @@
-//! One election with `etcdctl elect`. That the two exclude each other is shown in `tests/interop`.
+//! One election with `etcdctl elect`. That the two exclude each other is shown in `tests/system/interop`.
 
 use std::process::Stdio;
 

@@ -24,7 +24,7 @@ impl Kazoo {
     fn start(port: u16, path: &str, patterns: &[&str]) -> Self {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/real_server/kazoo_client.py");
         let server = format!("127.0.0.1:{port}");
-        // One with the packages of `tests/interop/requirements.txt`, as `cargo xtask test` has it.
+        // One with the packages of `tests/system/interop/requirements.txt`, as `cargo xtask test` has it.
         let python = env::var_os("TENURE_PYTHON").unwrap_or_else(|| "python3".into());
         let mut command = Command::new(python);
         command.arg(script).arg(server).arg(path).args(patterns);

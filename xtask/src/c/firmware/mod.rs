@@ -1,4 +1,4 @@
-//! The C firmware in `tests/firmware-c`: built with CMake, measured, and run in QEMU.
+//! The C firmware in `tests/system/firmware-c`: built with CMake, measured, and run in QEMU.
 
 mod lock;
 mod modem;

@@ -1,5 +1,5 @@
 //! Runs a firmware in QEMU, and plays the modem on its UART, which opens sockets to one port.
-//! `tests/firmware-c/board.h` describes the frames.
+//! `tests/system/firmware-c/board.h` describes the frames.
 
 use std::{
     io::{self, Read, Write as _},

@@ -67,7 +67,7 @@ impl Project {
 
     fn configuration(&self, repository: &Path) -> Command {
         let mut cmake = self.cmake();
-        cmake.arg("-S").arg(repository.join("tests/firmware-c")).arg("-B").arg(&self.build);
+        cmake.arg("-S").arg(repository.join("tests/system/firmware-c")).arg("-B").arg(&self.build);
         cmake.arg(match self.compiler {
             Compiler::Rustup => "-UTENURE_CARGO",
             Compiler::Distribution => "-DTENURE_CARGO=/usr/bin/cargo",

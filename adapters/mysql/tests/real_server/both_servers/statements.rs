@@ -1,4 +1,4 @@
-//! The conditions of the statements, one by one. `tests/sabotage/stores/mysql.toml` lists them.
+//! The conditions of the statements, one by one. `tests/verification/mutants/stores/mysql.toml` lists them.
 
 use tenure_core::{Leader, Promise, Reply, RequestKind, Token};
 use tenure_dialects::{

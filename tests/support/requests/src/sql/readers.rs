@@ -1,0 +1,174 @@
+use std::{
+    collections::BTreeSet,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+use tenure_core::{Nonce, Reply, RequestKind};
+use tenure_store::{BreakOutcome, Inspection, LockName, Store};
+use tokio::task::JoinSet;
+
+use crate::requests::{TERM, acquire, ask, granted, name, release, renew, token};
+
+const VECTORS: &str = include_str!("../../../../../adapters/dialects/tests/readers.tsv");
+
+/// The vectors' times are stretched by this factor, so that the time that a test takes does not count.
+const STRETCH: i64 = 1000;
+const SECOND: i64 = 1_000_000;
+
+/// The row of a lock that readers hold.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "tests build it")]
+pub struct StoredRow {
+    /// The last token.
+    pub token: i64,
+    /// The reader list.
+    pub readers: String,
+    /// The row's expiry, in microseconds since the epoch.
+    pub expires_at: i64,
+}
+
+/// Runs the test vectors of the reader list on a lease table. `write` inserts the row of a name, and
+/// `read` returns it unless its nonce is null.
+pub async fn follows_the_vectors(
+    store: &impl Store,
+    write: impl AsyncFn(&str, &StoredRow),
+    read: impl AsyncFn(&str) -> Option<StoredRow>,
+) {
+    let vectors = VECTORS.lines().filter(|line| !line.starts_with('#'));
+    let vectors: Vec<_> = vectors.filter(|line| !line.starts_with("boundary:")).collect();
+    assert!(vectors.len() > 30);
+    for line in vectors {
+        let columns: Vec<_> = line.split('\t').collect();
+        let [case, stored, now, request, outcome, list, expiry] = columns[..] else {
+            panic!("{line}");
+        };
+        let (now, real_now): (i64, _) = (now.parse().unwrap(), micros_since_epoch());
+        let real = |time: i64| real_now + (time - now) * STRETCH;
+        let unreal = |time: i64| now + ((time - real_now) / STRETCH).div_euclid(SECOND) * SECOND;
+        let request: Vec<_> = request.split(' ').collect();
+
+        let highest = fields(stored, 1).max().unwrap_or(1);
+        let latest = if outcome == "malformed" { None } else { fields(stored, 2).max() };
+        let before = StoredRow {
+            token: request.get(3).map_or(highest, |next| next.parse::<i64>().unwrap() - 1),
+            readers: map_expiries(stored, |time| Some(real(time))),
+            expires_at: real(latest.unwrap_or(if stored == "-" { now } else { now + SECOND })),
+        };
+        write(case, &before).await;
+
+        let told = execute(store, case, &request).await;
+        let expected = match outcome.split(' ').collect::<Vec<_>>()[..] {
+            ["joined" | "listed", token] => format!("granted {token}"),
+            ["full" | "malformed", ..] if request[0] == "acquire" => "busy".into(),
+            ["malformed"] => "gone".into(),
+            _ => outcome.into(),
+        };
+        assert_eq!(told, expected, "{case}");
+
+        let mut after = read(case).await;
+        if let Some(row) = after.as_mut().filter(|row| row.expires_at == before.expires_at + 1) {
+            // On MySQL, a repeated acquire adds a microsecond, so that it waits for the disk.
+            row.expires_at -= i64::from(outcome.starts_with("listed"));
+        }
+        if list == "=" || list == "-" {
+            assert_eq!(after, (list == "=").then_some(before), "{case}");
+            continue;
+        }
+        // A store may keep expired entries, which do not count.
+        let StoredRow { token, readers, expires_at } = after.unwrap();
+        let readers = map_expiries(&readers, |time| (time > real_now).then(|| unreal(time)));
+        assert_eq!((&*readers, &*unreal(expires_at).to_string()), (list, expiry), "{case}");
+        assert_eq!(token, before.token + i64::from(outcome.starts_with("joined")), "{case}");
+    }
+}
+
+/// Lets 128 readers on several clients acquire, renew and release one lock at once, without retries.
+pub async fn concurrent_readers_all_succeed(stores: &[impl Store]) {
+    let (writer, lock) = (&stores[0], name("crowd"));
+    let readers: Vec<_> = stores.iter().map(|store| store.shared().unwrap()).collect();
+    let all = async |request: fn(u8) -> RequestKind| {
+        let mut requests = JoinSet::new();
+        for (number, store) in (0..128).zip(readers.iter().cycle()) {
+            let (store, lock) = (Arc::clone(store), lock.clone());
+            let mut request = request(number);
+            if let RequestKind::Acquire { term, .. } | RequestKind::Renew { term, .. } =
+                &mut request
+            {
+                *term = TERM * 100;
+            }
+            requests.spawn(async move { ask_patiently(&store, &lock, request).await });
+        }
+        requests.join_all().await
+    };
+    let tokens = all(acquire).await.into_iter().map(|reply| {
+        let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
+        token
+    });
+    assert_eq!(tokens.collect::<BTreeSet<_>>(), (1..=128).map(token).collect());
+    assert!(matches!(ask(&readers[0], &lock, acquire(200)).await, Ok(Reply::Busy { .. })));
+    assert!(matches!(ask(writer, &lock, acquire(200)).await, Ok(Reply::Busy { .. })));
+    assert_eq!(all(renew).await, [Reply::Renewed { term: TERM * 100 }; 128]);
+    assert_eq!(all(release).await, [Reply::Released; 128]);
+    assert_eq!(writer.inspect(&lock).await.unwrap(), Inspection::Free);
+    assert_eq!(ask(writer, &lock, acquire(200)).await.unwrap(), granted(200, 129));
+    assert!(matches!(ask(&readers[0], &lock, acquire(1)).await, Ok(Reply::Busy { .. })));
+    assert_eq!(ask(&readers[0], &lock, release(200)).await.unwrap(), Reply::Gone);
+}
+
+/// Asks again only after the timeout for a locked row, which a slow disk can cause.
+async fn ask_patiently(store: &impl Store, lock: &LockName, request: RequestKind) -> Reply {
+    loop {
+        match ask(store, lock, request).await {
+            Err(error) if matches!(error.code(), Some("55P03" | "1205")) => {}
+            reply => return reply.unwrap(),
+        }
+    }
+}
+
+async fn execute(store: &impl Store, lock: &str, request: &[&str]) -> String {
+    let nonce = || Nonce::from_hex(request[1].as_bytes()).unwrap();
+    let term =
+        || Duration::from_micros(request[2].parse::<u64>().unwrap() * STRETCH.unsigned_abs());
+    let request = match request[0] {
+        "acquire" => RequestKind::Acquire { nonce: nonce(), term: term(), block: false },
+        "renew" => RequestKind::Renew { nonce: nonce(), term: term() },
+        "release" => RequestKind::Release { nonce: nonce() },
+        _ => {
+            let token = token(request[1].parse().unwrap());
+            return match store.admin().unwrap().break_lock(&name(lock), token).await {
+                Ok(BreakOutcome::Freed { remaining: Some(left) }) if left > TERM => {
+                    "removed".into()
+                }
+                Ok(BreakOutcome::NotHeld) => "gone".into(),
+                other => format!("{other:?}"),
+            };
+        }
+    };
+    match ask(&store.shared().unwrap(), &name(lock), request).await {
+        Ok(Reply::Granted { token, .. }) => format!("granted {token}"),
+        Ok(Reply::Busy { .. }) => "busy".into(),
+        Ok(Reply::Renewed { .. }) => "renewed".into(),
+        Ok(Reply::Released) => "removed".into(),
+        Ok(Reply::Gone) => "gone".into(),
+        other => format!("{other:?}"),
+    }
+}
+
+/// Returns one numeric field of each entry of a list.
+fn fields(list: &str, index: usize) -> impl Iterator<Item = i64> {
+    list.split(' ').filter_map(move |entry| entry.split(':').nth(index)?.parse().ok())
+}
+
+/// Changes the expiry of each well-formed entry, or drops the entry.
+fn map_expiries(list: &str, change: impl Fn(i64) -> Option<i64>) -> String {
+    let entry = |entry: &str| match entry.split(':').collect::<Vec<_>>()[..] {
+        [nonce, token, time] => Some(format!("{nonce}:{token}:{}", change(time.parse().ok()?)?)),
+        _ => Some(entry.to_owned()),
+    };
+    list.split(' ').filter_map(entry).collect::<Vec<_>>().join(" ")
+}
+
+fn micros_since_epoch() -> i64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros().try_into().unwrap()
+}
