@@ -1228,13 +1228,13 @@ tenure_result tenure_redis_decode_leader(tenure_request *request,
 // token) in the transaction of each write.
 const char *tenure_postgres_schema(void);
 
-// Encodes a request about `lock` as a PostgreSQL statement. `patience` is how long, in
+// Encodes a request about `lock` as a PostgreSQL statement. `timeout` is how long, in
 // microseconds, the server may wait for another client's concurrent update. Keep it below your
 // response timeout.
 tenure_result tenure_postgres_encode(const tenure_request *request,
                                      const char *lock,
                                      size_t lock_length,
-                                     uint64_t patience,
+                                     uint64_t timeout,
                                      tenure_statement *statement);
 
 // Decodes PostgreSQL's response to a request. Pass `input` to the state machine.

@@ -1,7 +1,7 @@
 use core::ffi::c_char;
 
 use tenure_core::RequestKind;
-use tenure_dialects::azure_blob::{Answer, Step, Trouble, start};
+use tenure_dialects::azure_blob::{Answer, DialectError, Step, start};
 
 use crate::{
     boundary::{Place, call, read},
@@ -48,7 +48,7 @@ pub unsafe extern "C" fn tenure_azure_blob_next(
             let answer = answer?;
             step = conversation.next(Answer::new(answer.status, answer.headers));
         };
-        let failed = |trouble: Trouble| conversation.interrupted(trouble.failure());
+        let failed = |trouble: DialectError| conversation.interrupted(trouble.failure());
         input.put(tenure_input::outcome(request.op, outcome.map_err(failed)));
         Ok(())
     })

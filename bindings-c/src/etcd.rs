@@ -1,7 +1,7 @@
 use core::ffi::c_char;
 
 use tenure_core::RequestKind;
-use tenure_dialects::etcd::{Seat, Step, Trouble, gateway, start};
+use tenure_dialects::etcd::{DialectError, ReusableLease, Step, gateway, start};
 
 use crate::{
     boundary::{Place, bytes, call, read},
@@ -44,7 +44,7 @@ pub unsafe extern "C" fn tenure_etcd_next(
         let asked = RequestKind::try_from(request)?;
         // SAFETY: as the header says.
         let mut answers = unsafe { answers(answered, count) };
-        let (mut conversation, mut step) = start(lock, asked, Seat::own(asked.nonce()));
+        let (mut conversation, mut step) = start(lock, asked, ReusableLease::own(asked.nonce()));
         let outcome = loop {
             let operation = match step {
                 Step::Send(operation) => operation,
@@ -61,7 +61,7 @@ pub unsafe extern "C" fn tenure_etcd_next(
             };
             step = gateway::read(&operation, answer?.body, |answer| conversation.next(answer));
         };
-        input.put(tenure_input::outcome(request.op, outcome.map_err(Trouble::failure)));
+        input.put(tenure_input::outcome(request.op, outcome.map_err(DialectError::failure)));
         Ok(())
     })
 }

@@ -3,7 +3,7 @@ use core::ffi::c_char;
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::{
     mysql::{SCHEMA, SESSION, lease},
-    sql::{Answer, Conversation as _, Step, Trouble},
+    sql::{Answer, Conversation as _, DialectError, Step},
 };
 
 use crate::{
@@ -73,7 +73,7 @@ pub unsafe extern "C" fn tenure_mysql_decode(
             request.put(tenure_request { round: 1, ..asked });
             return Err(TENURE_AGAIN);
         };
-        input.put(tenure_input::outcome(asked.op, outcome.map_err(Trouble::failure)));
+        input.put(tenure_input::outcome(asked.op, outcome.map_err(DialectError::failure)));
         Ok(())
     })
 }

@@ -3,7 +3,7 @@ use core::{ffi::c_char, time::Duration};
 use tenure_core::RequestKind;
 use tenure_dialects::{
     postgres::{SCHEMA, lease, replication},
-    sql::{Conversation as _, Step, Trouble},
+    sql::{Conversation as _, DialectError, Step},
 };
 
 use crate::{
@@ -25,7 +25,7 @@ pub extern "C" fn tenure_postgres_schema() -> *const c_char {
     ENDED.as_ptr().cast()
 }
 
-/// Encodes a request about `lock` as a PostgreSQL statement. `patience` is how long, in
+/// Encodes a request about `lock` as a PostgreSQL statement. `timeout` is how long, in
 /// microseconds, the server may wait for another client's concurrent update. Keep it below your
 /// response timeout.
 #[unsafe(no_mangle)]
@@ -33,7 +33,7 @@ pub unsafe extern "C" fn tenure_postgres_encode(
     request: *const tenure_request,
     lock: *const c_char,
     lock_length: usize,
-    patience: u64,
+    timeout: u64,
     statement: *mut tenure_statement,
 ) -> tenure_result {
     call(|| {
@@ -42,7 +42,7 @@ pub unsafe extern "C" fn tenure_postgres_encode(
         // SAFETY: as the header says.
         let place = unsafe { Place::at(statement) }?;
         let request = RequestKind::try_from(request)?;
-        sql::put(place, lease::start(lock, request, Duration::from_micros(patience)).1, text, lock)
+        sql::put(place, lease::start(lock, request, Duration::from_micros(timeout)).1, text, lock)
     })
 }
 
@@ -63,7 +63,7 @@ pub unsafe extern "C" fn tenure_postgres_decode(
         let answer = unsafe { sql::answer(&answer, &mut cells) }?;
         let (mut conversation, _) = lease::start(b"", request.try_into()?, Duration::ZERO);
         let outcome = match conversation.next(answer) {
-            Step::Done(outcome) => outcome.map_err(Trouble::failure),
+            Step::Done(outcome) => outcome.map_err(DialectError::failure),
             Step::Send(_) => return Err(tenure_result::TENURE_ERROR_UNSUPPORTED),
         };
         input.put(tenure_input::outcome(request.op, outcome));

@@ -2,7 +2,7 @@ use core::{ffi::c_char, fmt::Write as _};
 
 use tenure_core::{Failure, Nonce};
 use tenure_dialects::redis::{
-    Answer, Ask, Conversation, ErrorReply, Layout, Script, Step, Trouble,
+    Answer, Ask, Conversation, DialectError, ErrorReply, Layout, Script, Step,
     fence::key_prefix,
     quorum,
     resp::{self, Malformed, Value},
@@ -240,7 +240,7 @@ pub(crate) fn next<A: Ask>(
     let Step::Send(_) = step else { return Err(TENURE_ERROR_UNSUPPORTED) };
     Ok(match conversation.next(answer) {
         Step::Send(_) => None,
-        Step::Done(outcome) => Some(outcome.map_err(Trouble::failure)),
+        Step::Done(outcome) => Some(outcome.map_err(DialectError::failure)),
     })
 }
 
@@ -250,13 +250,13 @@ impl From<Malformed> for tenure_result {
     }
 }
 
-impl From<Trouble> for tenure_result {
-    fn from(trouble: Trouble) -> Self {
+impl From<DialectError> for tenure_result {
+    fn from(trouble: DialectError) -> Self {
         match trouble {
-            Trouble::ReservedName => TENURE_ERROR_NAME,
-            Trouble::TermTooShort => TENURE_ERROR_TERM,
-            Trouble::Garbled => TENURE_ERROR_MALFORMED,
-            Trouble::Unsupported | Trouble::Answered(_) | _ => TENURE_ERROR_UNSUPPORTED,
+            DialectError::ReservedName => TENURE_ERROR_NAME,
+            DialectError::TermTooShort => TENURE_ERROR_TERM,
+            DialectError::Garbled => TENURE_ERROR_MALFORMED,
+            DialectError::Unsupported | DialectError::Answered(_) | _ => TENURE_ERROR_UNSUPPORTED,
         }
     }
 }

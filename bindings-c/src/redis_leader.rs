@@ -3,7 +3,7 @@ use core::ffi::c_char;
 use tenure_core::Failure;
 use tenure_dialects::redis::{
     Answer, Ask,
-    leader::{self, Sight},
+    leader::{self, Observation},
     resp,
 };
 
@@ -53,7 +53,7 @@ pub unsafe extern "C" fn tenure_redis_encode_leader(
             // SAFETY: as the header says.
             unsafe { encode(resumed(&request, begun).1, buffer, capacity, length) }
         } else if kind == TENURE_REQUEST_LOOK {
-            let begun = leader::look(lock, key, Look);
+            let begun = leader::look(lock, key, ReadLeader);
             // SAFETY: as the header says.
             unsafe { encode(resumed(&request, begun).1, buffer, capacity, length) }
         } else {
@@ -95,10 +95,10 @@ pub unsafe extern "C" fn tenure_redis_decode_leader(
                 Err(failure) => Err(failure),
             })
         } else if kind == TENURE_REQUEST_LOOK {
-            if let Some(Some(sight)) = Sight::read(answer) {
+            if let Some(Some(sight)) = Observation::read(answer) {
                 shown = sight.value;
             }
-            next(resumed(&asked, leader::look(b"", b"", Look)), answer)?
+            next(resumed(&asked, leader::look(b"", b"", ReadLeader)), answer)?
         } else {
             return Err(TENURE_ERROR_UNSUPPORTED);
         };
@@ -118,19 +118,22 @@ fn of(kind: tenure_reply_kind) -> tenure_reply {
     tenure_reply { kind: kind as u32, ..tenure_reply::default() }
 }
 
-struct Look;
+struct ReadLeader;
 
-impl Ask for Look {
+impl Ask for ReadLeader {
     type Reply = tenure_reply;
 
     fn read(&self, answer: Answer<'_>) -> Option<tenure_reply> {
         let seen = of(TENURE_REPLY_SEEN);
-        Some(Sight::read(answer)?.map_or(seen, |Sight { leader, remaining, .. }| tenure_reply {
-            nonce: leader.nonce.to_bytes(),
-            token: leader.token.get(),
-            edition: leader.edition,
-            retry_after: remaining.map_or(TENURE_NEVER, micros),
-            ..seen
-        }))
+        Some(Observation::read(answer)?.map_or(
+            seen,
+            |Observation { leader, remaining, .. }| tenure_reply {
+                nonce: leader.nonce.to_bytes(),
+                token: leader.token.get(),
+                edition: leader.edition,
+                retry_after: remaining.map_or(TENURE_NEVER, micros),
+                ..seen
+            },
+        ))
     }
 }

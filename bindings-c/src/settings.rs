@@ -204,7 +204,7 @@ pub unsafe extern "C" fn tenure_settings_read_http(
                 // A learner, and some releases that deny access, answer with such a status.
                 let before = *known;
                 known.read(query, answer.body);
-                *known != before || known.concerns().any(etcd::Concern::is_unsafe)
+                *known != before || known.concerns().any(etcd::SettingsIssue::is_unsafe)
             }
             (Some(Query::Azure), Known::Azure(known)) => {
                 known.read_account(azure_blob::Answer::new(answer.status, answer.headers));

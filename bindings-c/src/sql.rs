@@ -2,7 +2,7 @@ use core::ffi::c_char;
 
 use tenure_answer_kind::*;
 use tenure_core::Reply;
-use tenure_dialects::sql::{self, Answer, Cell, ErrorCode, Step, Trouble};
+use tenure_dialects::sql::{self, Answer, Cell, DialectError, ErrorCode, Step};
 use tenure_value_kind::*;
 
 use crate::{
@@ -205,15 +205,16 @@ pub(crate) const fn ended<const N: usize>(text: &str) -> [u8; N] {
     ended
 }
 
-impl From<Trouble> for tenure_result {
-    fn from(trouble: Trouble) -> Self {
+impl From<DialectError> for tenure_result {
+    fn from(trouble: DialectError) -> Self {
         match trouble {
-            Trouble::NameTooLong => TENURE_ERROR_NAME,
-            Trouble::TermOutOfRange => TENURE_ERROR_TERM,
-            Trouble::Garbled => TENURE_ERROR_MALFORMED,
-            Trouble::Unsupported | Trouble::Answered(_) | Trouble::Halfway(_) | _ => {
-                TENURE_ERROR_UNSUPPORTED
-            }
+            DialectError::NameTooLong => TENURE_ERROR_NAME,
+            DialectError::TermOutOfRange => TENURE_ERROR_TERM,
+            DialectError::Garbled => TENURE_ERROR_MALFORMED,
+            DialectError::Unsupported
+            | DialectError::Answered(_)
+            | DialectError::Halfway(_)
+            | _ => TENURE_ERROR_UNSUPPORTED,
         }
     }
 }

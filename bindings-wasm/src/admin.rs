@@ -6,7 +6,7 @@ use tenure_core::{Instant, Nonce, RequestKind, Token};
 use tenure_dialects::{
     postgres::{admin::LEASES, lease, shared},
     readers::ReaderList,
-    redis::{Answer, Ask, Namespace, Word, admin, is_reserved, queue},
+    redis::{Answer, Arg, Ask, Namespace, admin, is_reserved, queue},
     sql::{AdminStatements, Key, Statement},
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
@@ -60,7 +60,7 @@ dialect! {
     fn redis_admin_status(question: RedisName, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<RedisStatus, Stop> {
         let (keyspace, lock) = (&question.keyspace, question.name.as_bytes());
         let key = certain(Namespace::new(keyspace.prefix.as_bytes()).ok()).key_of(lock);
-        let key = key.each_ref().map(Word::as_bytes).concat();
+        let key = key.each_ref().map(Arg::as_bytes).concat();
         redis::run(keyspace, admin::status(lock, ReadStatus(&key)), exchange)
     }
 
@@ -90,7 +90,7 @@ dialect! {
 
     fn postgres_admin_inspect(lock: String, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<PostgresSight>, Stop> {
         let sight = postgres::run(lease::inspect(lock.as_bytes()), exchange)?;
-        let lease::Sight::Held { token, remaining, shared, .. } = sight else { return Ok(None) };
+        let lease::Observation::Held { token, remaining, shared, .. } = sight else { return Ok(None) };
         Ok(Some(PostgresSight { token, remaining, shared }))
     }
 

@@ -97,7 +97,7 @@ fn ask_azure<R>(
     blob: &BlobName<'_>,
     operation: Operation,
     exchange: &mut Exchange<Message, HttpResponse>,
-    read: fn(azure_blob::Answer<'_>) -> Result<R, azure_blob::Trouble>,
+    read: fn(azure_blob::Answer<'_>) -> Result<R, azure_blob::DialectError>,
 ) -> Result<(R, Bytes), Stop> {
     let HttpResponse { head, body } = exchange.send(|| Message::new(blob, &operation))?;
     let result = read(azure_blob::Answer::read(text(&head)));

@@ -14,10 +14,10 @@ use tenure_dialects::{
         self, CHANNEL, SCHEMA, fence,
         leader::{self, Kind},
         lease, permit, replication, reservation,
-        settings::{Concern, QUERY, Settings},
+        settings::{QUERY, Settings, SettingsIssue},
         shared,
     },
-    sql::{Answer, Cell, Conversation, ErrorCode, Key, Statement, Step, Trouble, Value},
+    sql::{Answer, Cell, Conversation, DialectError, ErrorCode, Key, Statement, Step, Value},
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
@@ -100,12 +100,12 @@ dialect! {
 
     /// Returns whether a lock is held.
     fn postgres_taken(lock: String, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<bool, Stop> {
-        Ok(run(lease::inspect(lock.as_bytes()), exchange)? != lease::Sight::Free)
+        Ok(run(lease::inspect(lock.as_bytes()), exchange)? != lease::Observation::Free)
     }
 
     /// Returns whether readers hold a lock.
     fn postgres_shared(lock: String, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<bool, Stop> {
-        Ok(matches!(run(lease::inspect(lock.as_bytes()), exchange)?, lease::Sight::Held { shared: true, .. }))
+        Ok(matches!(run(lease::inspect(lock.as_bytes()), exchange)?, lease::Observation::Held { shared: true, .. }))
     }
 
     /// Checks a reader's token, and may install it. Returns the token of a later writer.
@@ -135,9 +135,9 @@ dialect! {
             let probed = exchange.send(|| plain(replication::PROBE))?;
             settings = settings.sees_notices(!probed.notices.is_empty());
         }
-        let concerns = settings.concerns().filter(|&concern| concern != Concern::Pooled);
+        let concerns = settings.concerns().filter(|&concern| concern != SettingsIssue::Pooled);
         Ok(lines(concerns.map(|concern| {
-            let is_standby = concern == Concern::Standby;
+            let is_standby = concern == SettingsIssue::Standby;
             let mut message = String::from(text(concern));
             if let Some(statement) = concern.statement(&row) {
                 message.push_str(": ");
@@ -169,11 +169,11 @@ dialect! {
 }
 
 /// Returns the text of a concern. Those of advisory locks cannot arise, and stay out of the module.
-fn text(concern: Concern) -> &'static str {
+fn text(concern: SettingsIssue) -> &'static str {
     macro_rules! texts {
         ($($Variant:ident)*) => {
             match concern {
-                $(Concern::$Variant => const { Concern::$Variant.text() },)*
+                $(SettingsIssue::$Variant => const { SettingsIssue::$Variant.text() },)*
                 _ => "the server has a setting that weakens locks; the command `tenure` names it",
             }
         };
@@ -244,13 +244,13 @@ fn accepted(response: SqlResponse) -> Result<SqlResponse, Stop> {
     let unreplicated = response.notices.iter().find_map(|routine| replication::notice(&routine.0));
     let refused = || Some(postgres::error(ErrorCode::state(response.error.as_ref()?.as_bytes())));
     match unreplicated.or_else(refused) {
-        Some(error) => Err(failed(Trouble::Answered(error))),
+        Some(error) => Err(failed(DialectError::Answered(error))),
         None => Ok(response),
     }
 }
 
 #[inline(never)]
-pub(crate) fn failed(error: Trouble) -> Stop {
+pub(crate) fn failed(error: DialectError) -> Stop {
     Stop::failed(error.failure(), &error)
 }
 

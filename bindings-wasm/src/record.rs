@@ -11,7 +11,7 @@ use core::time::Duration;
 
 use tenure_core::{Instant, Leader as Leading, Reply, RequestKind as Request, Token};
 use tenure_dialects::record::{
-    self, Answer, Document, Id, Operation, Record, Seen, Step, Trouble, Version, fence,
+    self, Answer, DialectError, Document, Id, Operation, Record, Seen, Step, Version, fence,
     leader::Value, s3::ObjectKey, sqlite,
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
@@ -178,14 +178,14 @@ fn send(
 
 impl StoredRecord {
     #[inline(never)]
-    fn seen(&self) -> Result<Seen, Trouble> {
-        let (record, writes) = Document::read(&self.document.0).ok_or(Trouble::NoRecord)?;
-        let version = Version::read(&self.version).ok_or(Trouble::Nonsense)?;
+    fn seen(&self) -> Result<Seen, DialectError> {
+        let (record, writes) = Document::read(&self.document.0).ok_or(DialectError::NoRecord)?;
+        let version = Version::read(&self.version).ok_or(DialectError::Nonsense)?;
         Ok(Seen::at(NOW, record, version.with_writes(writes), self.age))
     }
 }
 
 #[inline(never)]
-fn failed(error: Trouble) -> Stop {
+fn failed(error: DialectError) -> Stop {
     Stop::failed(error.failure(), &error)
 }

@@ -12,12 +12,12 @@ use tenure_core::{
     RequestKind as Request, Seniority, Token,
 };
 use tenure_dialects::redis::{
-    self as dialect, Answer, Ask, Command, Conversation, Layout, Namespace, Step, Trouble, Word,
-    admin, fence, leader, permit,
+    self as dialect, Answer, Arg, Ask, Command, Conversation, DialectError, Layout, Namespace,
+    Step, admin, fence, leader, permit,
     queue::{self, Client},
-    quorum::{self, Member, Standing},
+    quorum::{self, Member, Membership},
     reservation,
-    settings::{Concern, QUERIES, Query, Settings},
+    settings::{QUERIES, Query, Settings, SettingsIssue},
     shared,
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
@@ -133,7 +133,7 @@ dialect! {
     fn redis_permit(question: RedisPermit, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<PermitReply, Stop> {
         let RedisPermit { keyspace, name, request, permit } = question;
         if keyspace.cluster && matches!(request, Request::Acquire { .. }) {
-            return Err(failed(Trouble::Unsupported));
+            return Err(failed(DialectError::Unsupported));
         }
         let started = permit::Conversation::new(keyspace.namespace(), name.as_bytes(), permit.request(request));
         let mut conversation = started.map_err(failed)?;
@@ -152,7 +152,7 @@ dialect! {
     /// Returns whether a lock is held.
     fn redis_taken(question: RedisName, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<bool, Stop> {
         let RedisName { keyspace, name } = question;
-        Ok(run(&keyspace, dialect::inspect(name.as_bytes()), exchange)? != dialect::Sight::Free)
+        Ok(run(&keyspace, dialect::inspect(name.as_bytes()), exchange)? != dialect::Observation::Free)
     }
 
     /// Returns whether readers hold a lock.
@@ -187,15 +187,15 @@ dialect! {
         let RedisCensus { keyspace, change } = question;
         if let Some(RedisMember { node: Some(node), quorum, size }) = change {
             let started = match quorum.zip(size) {
-                Some((quorum, size)) => quorum::seat(Member::new(node, quorum, size), None),
+                Some((quorum, size)) => quorum::enable_voting(Member::new(node, quorum, size), None),
                 None => quorum::form(node),
             };
             run(&keyspace, started, exchange)?;
         }
         let (node, quorum, size) = match run(&keyspace, quorum::census(), exchange)?.standing {
-            Standing::Vacant => (None, None, None),
-            Standing::Forming(node) => (Some(node), None, None),
-            Standing::Seated(member) => (Some(member.node), Some(member.quorum), Some(member.nodes)),
+            Membership::Vacant => (None, None, None),
+            Membership::Forming(node) => (Some(node), None, None),
+            Membership::Seated(member) => (Some(member.node), Some(member.quorum), Some(member.nodes)),
         };
         Ok(RedisMember { node, quorum, size })
     }
@@ -223,14 +223,14 @@ dialect! {
                 settings.read_text(query, value.as_bytes());
             }
         }
-        if settings.concerns().any(|concern| concern == Concern::InfoHidden) {
+        if settings.concerns().any(|concern| concern == SettingsIssue::InfoHidden) {
             let hello = exchange.send(|| vec!["HELLO".into()])?.items.unwrap_or_default();
             for [name, value] in hello.as_chunks().0 {
                 settings.read_hello(name.as_bytes(), value.as_bytes());
             }
         }
         let concerns = lines(settings.concerns().map(|concern| {
-            let is_replica = concern == Concern::Replica;
+            let is_replica = concern == SettingsIssue::Replica;
             (if is_replica { REPLICA } else { level(concern.is_unsafe()) }, concern.text())
         }));
         Ok(RedisSettings { concerns, cluster: settings.layout() == Layout::Cluster })
@@ -300,7 +300,7 @@ fn send(
 }
 
 #[inline(never)]
-fn failed(error: Trouble) -> Stop {
+fn failed(error: DialectError) -> Stop {
     Stop::failed(error.failure(), &error)
 }
 
@@ -310,7 +310,7 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// Returns the key of a queue, fence or leader that belongs to `name`.
-pub(crate) fn beside(prefix: fn(&[u8]) -> Word<'static>, name: &str) -> Vec<u8> {
+pub(crate) fn beside(prefix: fn(&[u8]) -> Arg<'static>, name: &str) -> Vec<u8> {
     let mut key = prefix(name.as_bytes()).as_bytes().to_vec();
     key.extend_from_slice(name.as_bytes());
     key
@@ -357,7 +357,7 @@ impl Ask for CopyRecord {
     type Reply = Option<LeaderRecord>;
 
     fn read(&self, answer: Answer<'_>) -> Option<Self::Reply> {
-        Some(leader::Sight::read(answer)?.map(|seen| LeaderRecord {
+        Some(leader::Observation::read(answer)?.map(|seen| LeaderRecord {
             leader: seen.leader,
             remaining: seen.remaining,
             value: Bytes(seen.value.into()),

@@ -6,7 +6,7 @@ use tenure_core::{Leader, Nonce, Role, Token};
 use tenure_dialects::{
     page::Change,
     postgres::{
-        lease::{Sight, inspect_own},
+        lease::{Observation, inspect_own},
         page as statements,
     },
     redis::{Answer, Ask, is_reserved, leader, page as commands},
@@ -82,7 +82,7 @@ dialect! {
 
     fn postgres_holds(question: PostgresGrant, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<bool, Stop> {
         let found = postgres::run(inspect_own(question.name.as_bytes(), question.nonce), exchange)?;
-        Ok(matches!(found, Sight::Held { token, .. } if token == question.token))
+        Ok(matches!(found, Observation::Held { token, .. } if token == question.token))
     }
 }
 

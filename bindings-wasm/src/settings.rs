@@ -29,7 +29,7 @@ dialect! {
             }
         }
         Ok(lines(settings.concerns().map(|concern| {
-            let is_learner = concern == etcd::Concern::OnlyLearners;
+            let is_learner = concern == etcd::SettingsIssue::OnlyLearners;
             (if is_learner { REPLICA } else { level(concern.is_unsafe()) }, concern.text())
         })))
     }

@@ -34,7 +34,7 @@ dialect! {
     #[cfg(feature = "etcd")]
     fn etcd_gateway(question: LockRequest, exchange: Exchange<Message, Bytes>) -> Result<Reply, Stop> {
         let LockRequest { lock, request } = question;
-        let seat = etcd::Seat::own(request.nonce());
+        let seat = etcd::ReusableLease::own(request.nonce());
         let (mut conversation, step) = etcd::start(lock.as_bytes(), request, seat);
         crate::etcd::run(step, exchange, |answer| conversation.next(answer))
             .map_err(|stop| stop.interrupted(|failure| conversation.interrupted(failure)))
@@ -43,7 +43,7 @@ dialect! {
     #[cfg(feature = "etcd")]
     fn etcd_reader(question: LockRequest, exchange: Exchange<Message, EtcdQueue>) -> Result<Reply, Stop> {
         let LockRequest { lock, request } = question;
-        let seat = etcd::Seat::own(request.nonce());
+        let seat = etcd::ReusableLease::own(request.nonce());
         let (mut conversation, step) = etcd::start_shared(lock.as_bytes(), request, seat);
         crate::etcd::run(step, exchange, |answer| conversation.next(answer))
             .map_err(|stop| stop.interrupted(|failure| conversation.interrupted(failure)))
@@ -53,7 +53,7 @@ dialect! {
     #[cfg(feature = "etcd")]
     fn etcd_taken(lock: String, exchange: Exchange<Message, Bytes>) -> Result<bool, Stop> {
         let (mut look, step) = etcd::inspect(lock.as_bytes());
-        Ok(crate::etcd::run(step, exchange, |answer| look.next(answer))? != etcd::Sight::Free)
+        Ok(crate::etcd::run(step, exchange, |answer| look.next(answer))? != etcd::Observation::Free)
     }
 
     /// Returns the highest token if this one is stale.
@@ -89,8 +89,8 @@ dialect! {
     #[cfg(feature = "azure")]
     fn azure_taken(lock: String, exchange: Exchange<Message, Bytes>) -> Result<bool, Stop> {
         let head = exchange.send(|| Message::new(&BlobName::of(lock.as_bytes()), &azure_blob::inspect()))?;
-        let sight = azure_blob::Sight::read(azure_blob::Answer::read(text(&head)));
-        Ok(sight.map_err(|error| Stop::failed(error.failure(), &error))? != azure_blob::Sight::Free)
+        let sight = azure_blob::Observation::read(azure_blob::Answer::read(text(&head)));
+        Ok(sight.map_err(|error| Stop::failed(error.failure(), &error))? != azure_blob::Observation::Free)
     }
 
     /// The fence of a page blob. The result is the rejection, if there is one.

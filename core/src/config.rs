@@ -102,10 +102,16 @@ impl Mode {
 impl LeaseConfig {
     /// The shortest TTL, 1 ms. Stores that count in milliseconds cannot distinguish a shorter one
     /// from zero.
-    pub const MIN_TERM: Duration = Duration::from_millis(1);
+    pub const MIN_TTL: Duration = Duration::from_millis(1);
 
     /// The longest TTL, 365 days.
-    pub const MAX_TERM: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+    pub const MAX_TTL: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+
+    #[doc(hidden)]
+    pub const MIN_TERM: Duration = Self::MIN_TTL;
+
+    #[doc(hidden)]
+    pub const MAX_TERM: Duration = Self::MAX_TTL;
 
     /// Returns a builder with the default settings, including a TTL of 30 s.
     pub const fn builder() -> LeaseConfigBuilder {
@@ -191,7 +197,7 @@ impl LeaseConfig {
     /// (D1).
     ///
     /// The result is `term − ⌈term·ρ⌉ − quantum − margin`, where ρ is the drift bound, or zero if
-    /// that is negative. `term` is capped at [`MAX_TERM`](Self::MAX_TERM).
+    /// that is negative. `term` is capped at [`MAX_TTL`](Self::MAX_TTL).
     #[must_use]
     pub const fn usable(&self, term: Duration) -> Duration {
         self.usable_micros(Micros::of(term)).get()
@@ -203,7 +209,7 @@ impl LeaseConfig {
     }
 
     pub(crate) const fn usable_micros(&self, term: Micros) -> Micros {
-        let longest = Micros::of(Self::MAX_TERM);
+        let longest = Micros::of(Self::MAX_TTL);
         let term = if term.0 > longest.0 { longest } else { term };
         term.minus(self.drift.of_micros(term)).minus(self.quantum).minus(self.margin)
     }
@@ -387,10 +393,10 @@ impl LeaseConfigBuilder {
     /// lose the lease.
     pub fn build(self) -> Result<LeaseConfig, ConfigError> {
         let Self { term, drift, poll_floor, poll_ceiling, .. } = self;
-        if term < LeaseConfig::MIN_TERM {
+        if term < LeaseConfig::MIN_TTL {
             return Err(ConfigError::TermTooShort { term });
         }
-        if term > LeaseConfig::MAX_TERM {
+        if term > LeaseConfig::MAX_TTL {
             return Err(ConfigError::TermTooLong { term });
         }
         if drift.ppm() >= 1_000_000 {

@@ -211,7 +211,7 @@ fn arithmetic_saturates_towards_an_earlier_end() {
         let reply = Reply::Granted { nonce: asked.nonce(), token: token(1), promise };
         machine.reply(0, asked.op, reply);
         assert_eq!(machine.held(0), term > Duration::ZERO);
-        let longest = tenure_core::LeaseConfig::MAX_TERM;
+        let longest = tenure_core::LeaseConfig::MAX_TTL;
         assert!(!machine.held(u64::try_from(longest.as_millis()).unwrap()));
     }
 }

@@ -60,10 +60,10 @@ fn names_and_errors_say_what_they_are() {
 
 #[test]
 fn the_longest_term_is_a_year_and_the_bounds_belong_to_the_range() {
-    assert_eq!(LeaseConfig::MAX_TERM, Duration::from_secs(365 * 24 * 3600));
-    let longest = LeaseConfig::builder().term(LeaseConfig::MAX_TERM);
+    assert_eq!(LeaseConfig::MAX_TTL, Duration::from_secs(365 * 24 * 3600));
+    let longest = LeaseConfig::builder().term(LeaseConfig::MAX_TTL);
     assert!(longest.build().is_ok());
-    assert!(longest.term(LeaseConfig::MAX_TERM + Duration::from_nanos(1)).build().is_err());
+    assert!(longest.term(LeaseConfig::MAX_TTL + Duration::from_nanos(1)).build().is_err());
     let shortest_pause = Duration::from_millis(1);
     assert!(LeaseConfig::builder().poll_pause(shortest_pause, shortest_pause).build().is_ok());
 }

@@ -166,7 +166,7 @@ impl<'a> World<'a> {
     }
 
     fn spawn(&mut self) -> io::Result<Instance> {
-        let proxy = self.runtime.block_on(Proxy::before(self.server.port))?;
+        let proxy = self.runtime.block_on(Proxy::start(self.server.port))?;
         proxy.close_port(self.is_server_stopped);
         self.started += 1;
         let note = format!("starts process {} with {} {}", self.started, proxy.port(), self.args);

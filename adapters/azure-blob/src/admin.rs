@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use tenure_core::{Leader, Nonce, Reply, RequestKind, Token};
-use tenure_dialects::azure_blob::{BlobName, LONGEST_TERM, Sight, leader};
+use tenure_dialects::azure_blob::{BlobName, LONGEST_TERM, Observation, leader};
 use tenure_store::{
     Admin, AdminFuture, BreakOutcome, HolderInfo, LockName, LockStatus, Page, Store as _,
     StoreError,
@@ -50,7 +50,8 @@ impl Admin for AzureBlobStore {
 
     fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome> {
         Box::pin(async move {
-            let Sight::Held { last: Some((nonce, last)), .. } = self.sight(lock).await? else {
+            let Observation::Held { last: Some((nonce, last)), .. } = self.sight(lock).await?
+            else {
                 return Ok(BreakOutcome::NotHeld);
             };
             // The service compares the lease's id, so a later grant is never released.

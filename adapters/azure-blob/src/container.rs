@@ -6,10 +6,10 @@ use std::{
 use bytes::Bytes;
 use tenure_azure::{
     Identity, service_error,
-    storage::{Account, Asked, Service},
+    storage::{Account, Service, ServiceRequest},
 };
 use tenure_core::{Reply, RequestKind};
-use tenure_dialects::azure_blob::{self, BlobName, Operation, Step, Trouble};
+use tenure_dialects::azure_blob::{self, BlobName, DialectError, Operation, Step};
 use tenure_store::{ConnectError, ErrorKind, Finding, StoreError};
 use tenure_support::{Attempts, http::Response};
 
@@ -86,7 +86,9 @@ impl Container {
         let path = format!("/{}/{blob}", self.name);
         let headers = format!("{}{more_headers}", operation.headers());
         let (method, query) = (operation.method(), operation.query());
-        self.account.ask(Asked { method, path: &path, query, headers: &headers, body }).await
+        self.account
+            .ask(ServiceRequest { method, path: &path, query, headers: &headers, body })
+            .await
     }
 
     /// Sends a request about the container itself, with a timeout.
@@ -97,7 +99,7 @@ impl Container {
     ) -> Result<Response, StoreError> {
         let path = format!("/{}", self.name);
         let headers = &format!("x-ms-version: {}", azure_blob::VERSION);
-        let request = Asked { method, path: &path, query, headers, body: Bytes::new() };
+        let request = ServiceRequest { method, path: &path, query, headers, body: Bytes::new() };
         self.background(self.account.ask(request)).await
     }
 
@@ -113,7 +115,7 @@ impl Container {
     pub(crate) fn decode<'r, T>(
         &self,
         response: &'r Response,
-        decode: impl FnOnce(azure_blob::Answer<'r>) -> Result<T, Trouble>,
+        decode: impl FnOnce(azure_blob::Answer<'r>) -> Result<T, DialectError>,
     ) -> Result<T, StoreError> {
         decode(read(response)).map_err(|trouble| self.error(trouble, [response]))
     }
@@ -121,10 +123,10 @@ impl Container {
     /// Converts `trouble`, and quotes the one of `responses` that caused it, if any.
     pub(crate) fn error<'r>(
         &self,
-        trouble: Trouble,
+        trouble: DialectError,
         responses: impl IntoIterator<Item = &'r Response>,
     ) -> StoreError {
-        match responses.into_iter().find(|response| Trouble::of(read(response)) == trouble) {
+        match responses.into_iter().find(|response| DialectError::of(read(response)) == trouble) {
             Some(response) => service_error(self, response, trouble.failure(), &trouble),
             None => StoreError::new(trouble.failure(), format!("{self}: {trouble}"))
                 .with_kind(ErrorKind::Other),

@@ -1,4 +1,4 @@
-use tenure_dialects::azure_blob::Trouble;
+use tenure_dialects::azure_blob::DialectError;
 use tenure_store::ConnectError;
 
 use crate::container::{Container, read};
@@ -15,6 +15,8 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
     let answer = answer.map_err(ConnectError::Unreachable)?;
     match answer.status {
         201 | 409 => Ok(()),
-        _ => Err(ConnectError::Unreachable(container.error(Trouble::of(read(&answer)), [&answer]))),
+        _ => Err(ConnectError::Unreachable(
+            container.error(DialectError::of(read(&answer)), [&answer]),
+        )),
     }
 }

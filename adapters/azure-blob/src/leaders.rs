@@ -1,7 +1,7 @@
 use bytes::Bytes;
 use tenure_core::Leader;
 use tenure_dialects::azure_blob::{BlobName, leader};
-use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
+use tenure_store::{LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, StoreError};
 
 use crate::store::AzureBlobStore;
 
@@ -20,7 +20,7 @@ impl Leaders for AzureBlobStore {
         })
     }
 
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(async move {
             let (container, blob) = (self.container(), BlobName::of_leader(lock.as_bytes()));
             // The value comes first: if its leader still holds the lock afterwards, it was current.
@@ -30,7 +30,7 @@ impl Leaders for AzureBlobStore {
             let Some((leader, _)) = who else { return Ok(None) };
             let leads = self.is_held_by(lock, leader).await?;
             // The service does not say what is left of a lease.
-            Ok(leads.then(|| Shown::new(leader, None, &shown.body)))
+            Ok(leads.then(|| LeaderRecord::new(leader, None, &shown.body)))
         })
     }
 }

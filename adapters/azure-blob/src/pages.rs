@@ -2,7 +2,7 @@ use bytes::Bytes;
 use tenure_core::Token;
 use tenure_dialects::azure_blob::{
     BlobName, Step,
-    fence::{self, Offer, Verdict},
+    fence::{self, FenceCheck, Verdict},
 };
 use tenure_store::{FenceError, StoreError};
 
@@ -62,7 +62,7 @@ impl AzureBlobStore {
     async fn offer(
         &self,
         blob: &str,
-        (mut offer, mut step): (Offer, Step<Verdict>),
+        (mut offer, mut step): (FenceCheck, Step<Verdict>),
         pages: Bytes,
     ) -> Result<(), FenceError> {
         let container = self.container();

@@ -1,7 +1,7 @@
 use bytes::Bytes;
 use tenure_dialects::azure_blob::{
-    Answer, BlobName, Sight, inspect,
-    settings::{ACCOUNT_METHOD, ACCOUNT_QUERY, Concern, Settings},
+    Answer, BlobName, Observation, inspect,
+    settings::{ACCOUNT_METHOD, ACCOUNT_QUERY, Settings, SettingsIssue},
 };
 use tenure_store::{
     ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
@@ -14,7 +14,7 @@ pub(crate) async fn self_check(container: &Container) -> Result<Guarantees, Conn
     let looked = async {
         let probe = BlobName::of(b"tenure self-check");
         let answer = container.send(&probe, &inspect(), Bytes::new()).await?;
-        container.decode(&answer, Sight::read)?;
+        container.decode(&answer, Observation::read)?;
         Ok::<_, StoreError>(())
     };
     container.background(looked).await.map_err(ConnectError::Unreachable)?;
@@ -35,13 +35,13 @@ fn assess(account: Answer<'_>) -> Result<Guarantees, ConnectError> {
         if concern.is_unsafe() {
             return Err(ConnectError::Unsafe(concern.text().to_owned()));
         }
-        if matches!(concern, Concern::GeoRedundant | Concern::UnknownRedundancy) {
+        if matches!(concern, SettingsIssue::GeoRedundant | SettingsIssue::UnknownRedundancy) {
             guarantees.failover = Failover::MayLose;
         }
-        if concern == Concern::Emulator {
+        if concern == SettingsIssue::Emulator {
             guarantees.fencing = Fencing::LostWithData;
         }
-        let sku = Settings::sku(account).filter(|_| concern == Concern::GeoRedundant);
+        let sku = Settings::sku(account).filter(|_| concern == SettingsIssue::GeoRedundant);
         let sku = sku.map(|sku| format!(" (it is {})", sku.escape_default())).unwrap_or_default();
         guarantees.findings.push(Finding::new(format!("{}{sku}", concern.text())));
     }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use tenure_azure::{Identity, service_error};
 use tenure_core::{Token, Waiting};
 use tenure_dialects::{
-    azure_blob::{BlobName, LONGEST_TERM, LeaseId, SHORTEST_TERM, Sight, inspect, mark},
+    azure_blob::{BlobName, LONGEST_TERM, LeaseId, Observation, SHORTEST_TERM, inspect, mark},
     record::{Answer, Step, fence},
 };
 use tenure_store::{
@@ -78,19 +78,19 @@ impl AzureBlobStore {
         token: Token,
     ) -> Result<Option<String>, StoreError> {
         Ok(match self.sight(lock).await? {
-            Sight::Held { last: Some((nonce, last)), .. } if last == token => {
+            Observation::Held { last: Some((nonce, last)), .. } if last == token => {
                 Some(LeaseId(nonce).to_string())
             }
-            Sight::Held { .. } | Sight::Free => None,
+            Observation::Held { .. } | Observation::Free => None,
             _ => return Err(unknown_state()),
         })
     }
 
-    pub(crate) async fn sight(&self, lock: &LockName) -> Result<Sight, StoreError> {
+    pub(crate) async fn sight(&self, lock: &LockName) -> Result<Observation, StoreError> {
         let container = self.container();
         let (blob, look) = (BlobName::of(lock.as_bytes()), inspect());
         let answer = container.background(container.send(&blob, &look, Bytes::new())).await?;
-        container.decode(&answer, Sight::read)
+        container.decode(&answer, Observation::read)
     }
 
     async fn mark<T>(
@@ -133,7 +133,7 @@ impl AzureBlobStore {
 impl Store for AzureBlobStore {
     fn profile(&self) -> Profile {
         let profile = Profile::new(Waiting::Poll, Duration::from_secs(1));
-        profile.with_terms(SHORTEST_TERM, LONGEST_TERM)
+        profile.with_ttl_range(SHORTEST_TERM, LONGEST_TERM)
     }
 
     fn guarantees(&self) -> &Guarantees {
@@ -157,12 +157,12 @@ impl Store for AzureBlobStore {
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
         Box::pin(async move {
             Ok(match self.sight(lock).await? {
-                Sight::Held { last, .. } => Inspection::Held {
+                Observation::Held { last, .. } => Inspection::Held {
                     token: last.map(|(_, token)| token),
                     remaining: None,
                     holder: None,
                 },
-                Sight::Free => Inspection::Free,
+                Observation::Free => Inspection::Free,
                 _ => return Err(unknown_state()),
             })
         })

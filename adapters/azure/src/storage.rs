@@ -20,6 +20,10 @@ use crate::{
     sas,
 };
 
+// Released names.
+#[doc(hidden)]
+pub use self::ServiceRequest as Asked;
+
 /// What a token of Entra is asked for.
 const SCOPE: &str = "https://storage.azure.com/.default";
 
@@ -78,7 +82,7 @@ impl Entry {
 /// A request to a service.
 #[expect(clippy::exhaustive_structs, reason = "the stores build it")]
 #[expect(missing_debug_implementations, reason = "it is built where it is sent")]
-pub struct Asked<'a> {
+pub struct ServiceRequest<'a> {
     /// The method.
     pub method: &'a str,
     /// The escaped path, relative to the account.
@@ -187,7 +191,7 @@ impl Account {
     /// # Errors
     ///
     /// See [`Link::ask`].
-    pub async fn ask(&self, asked: Asked<'_>) -> Result<Answer, StoreError> {
+    pub async fn ask(&self, asked: ServiceRequest<'_>) -> Result<Answer, StoreError> {
         let mut headers = HeaderMap::new();
         for line in asked.headers.to_string().lines() {
             let (name, value) = line.split_once(": ").unwrap_or((line, ""));
@@ -234,7 +238,12 @@ impl Account {
     }
 
     /// <https://learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key>
-    fn signed_of_blob(&self, asked: &Asked<'_>, path: &str, headers: &HeaderMap) -> String {
+    fn signed_of_blob(
+        &self,
+        asked: &ServiceRequest<'_>,
+        path: &str,
+        headers: &HeaderMap,
+    ) -> String {
         let length = Some(asked.body.len()).filter(|length| *length > 0);
         let length = length.map(|length| length.to_string()).unwrap_or_default();
         let text = |name| text(headers, name);
@@ -262,7 +271,12 @@ impl Account {
     }
 
     /// The same page; a table signs less.
-    fn signed_of_table(&self, asked: &Asked<'_>, path: &str, headers: &HeaderMap) -> String {
+    fn signed_of_table(
+        &self,
+        asked: &ServiceRequest<'_>,
+        path: &str,
+        headers: &HeaderMap,
+    ) -> String {
         let date = text(headers, HeaderName::from_static("x-ms-date"));
         let kind = text(headers, header::CONTENT_TYPE);
         format!("{}\n\n{kind}\n{date}\n/{}{path}", asked.method, self.name)

@@ -6,9 +6,9 @@ use std::{
 
 use tenure_azure::{
     Identity, service_error,
-    storage::{self, Asked},
+    storage::{self, ServiceRequest},
 };
-use tenure_dialects::record::{AGE_SLACK, Answer, Exchange, Operation, Service, Trouble};
+use tenure_dialects::record::{AGE_SLACK, Answer, DialectError, Exchange, Operation, Service};
 use tenure_store::{ConnectError, StoreAddress, StoreError};
 use tenure_support::{
     http::Response,
@@ -56,11 +56,11 @@ impl Collection {
             Self::Cosmos { account, .. } => account.ask(method, &path, &headers, body).await?,
             Self::Table { account, .. } => {
                 let (path, headers, body) = (&path, &headers, body.into());
-                account.ask(Asked { method, path, query: "", headers, body }).await?
+                account.ask(ServiceRequest { method, path, query: "", headers, body }).await?
             }
         };
         let answer = exchange.read(response.status, &response.headers, &response.body);
-        if let Answer::Failed(trouble @ Trouble::NoRecord) = answer {
+        if let Answer::Failed(trouble @ DialectError::NoRecord) = answer {
             return Err(StoreError::refused(format!("{self}, record {}: {trouble}", key.id())));
         }
         if let Answer::Failed(trouble) = answer {
@@ -87,10 +87,10 @@ impl Collection {
 
     /// Returns the error for a response whose status the caller did not expect.
     pub(crate) fn unexpected(&self, response: &Response) -> StoreError {
-        self.error(Trouble::of(response.status, &response.headers), response)
+        self.error(DialectError::of(response.status, &response.headers), response)
     }
 
-    pub(crate) fn error(&self, trouble: Trouble, response: &Response) -> StoreError {
+    pub(crate) fn error(&self, trouble: DialectError, response: &Response) -> StoreError {
         service_error(self, response, trouble.failure(), &trouble)
     }
 }
@@ -108,7 +108,7 @@ impl Backend for Collection {
                 Ok(Some(Stored::new(record, version).with_age(age).with_value_of(&response.body)))
             }
             Answer::Written(_) | Answer::Changed | Answer::Failed(_) => {
-                Err(self.error(Trouble::Nonsense, &response))
+                Err(self.error(DialectError::Nonsense, &response))
             }
         }
     }
@@ -119,7 +119,7 @@ impl Backend for Collection {
             Answer::Written(version) => Ok(Some(version)),
             Answer::Changed => Ok(None),
             Answer::Found(..) | Answer::Missing | Answer::Failed(_) => {
-                Err(self.error(Trouble::Nonsense, &response))
+                Err(self.error(DialectError::Nonsense, &response))
             }
         }
     }

@@ -1,7 +1,7 @@
 use std::fmt::Display;
 
 use serde_json::json;
-use tenure_azure::{Answer, storage::Asked};
+use tenure_azure::{Answer, storage::ServiceRequest};
 use tenure_store::ConnectError;
 use tenure_support::record::Backend as _;
 
@@ -44,7 +44,8 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
                             dataserviceversion: 3.0;NetFx\nmaxdataserviceversion: 3.0;NetFx\n\
                             accept: application/json;odata=nometadata\nprefer: return-no-content";
             let body = json!({ "TableName": table }).to_string().into();
-            let asked = Asked { method: "POST", path: "/Tables", query: "", headers, body };
+            let asked =
+                ServiceRequest { method: "POST", path: "/Tables", query: "", headers, body };
             let answer = collection.background(account.ask(asked)).await;
             done(answer.map_err(ConnectError::Unreachable)?)
         }

@@ -1,6 +1,6 @@
 use serde_json::{Map, Value};
 use tenure_core::Token;
-use tenure_dialects::record::{Trouble, fence::verdict};
+use tenure_dialects::record::{DialectError, fence::verdict};
 use tenure_store::{FenceError, StoreError};
 use tenure_support::record::Backend as _;
 
@@ -64,7 +64,7 @@ impl RecordStore {
                 collection.background(account.ask("GET", &path, &headers, String::new())).await?;
             let mut fields: Map<String, Value> = match read.status {
                 200 => serde_json::from_slice(&read.body).map_err(StoreError::refused)?,
-                404 if Trouble::of(404, &read.headers) != Trouble::Lagging => Map::new(),
+                404 if DialectError::of(404, &read.headers) != DialectError::Lagging => Map::new(),
                 _ => return Err(collection.unexpected(&read).into()),
             };
             let highest = match fields.get(FIELD) {
@@ -72,7 +72,7 @@ impl RecordStore {
                 Some(digits) => {
                     let number = digits.as_str().and_then(|digits| digits.parse().ok());
                     let seen = number.and_then(Token::new);
-                    Some(seen.ok_or_else(|| collection.error(Trouble::NoRecord, &read))?)
+                    Some(seen.ok_or_else(|| collection.error(DialectError::NoRecord, &read))?)
                 }
             };
             verdict(highest, token)?;

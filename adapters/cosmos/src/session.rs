@@ -6,7 +6,7 @@ use std::{
 };
 
 use tenure_azure::Answer;
-use tenure_dialects::record::Trouble;
+use tenure_dialects::record::DialectError;
 
 /// The most partitions to remember, which bounds the size of the header.
 const MAX_PARTITIONS: usize = 128;
@@ -39,7 +39,7 @@ impl Session {
     /// Remembers the token of a response about an item, unless a newer one is known.
     pub(crate) fn observe(&self, answer: &Answer) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if Trouble::of(answer.status, &answer.headers) == Trouble::Lagging {
+        if DialectError::of(answer.status, &answer.headers) == DialectError::Lagging {
             state.lagging_reads += 1;
             if state.lagging_reads == MAX_LAGGING_READS {
                 *state = State::default();

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use tenure_azure::Identity;
 use tenure_core::{Leader, Token};
 use tenure_store::{
-    AdminFuture, Admitting, ConnectError, Fences, Leaders, LockName, Looking, Proclaiming,
+    AdminFuture, Admitting, ConnectError, Fences, LeaderFuture, Leaders, LockName, Proclaiming,
 };
 use tenure_support::record;
 
@@ -81,7 +81,7 @@ impl Leaders for RecordStore {
         self.0.proclaim(lock, leader, value)
     }
 
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         self.0.look(lock)
     }
 }

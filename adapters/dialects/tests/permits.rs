@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use tenure_core::{Nonce, PermitLease, PermitReply, PermitRequest, Reply, RequestKind};
 use tenure_dialects::{
     postgres,
-    redis::{self, Answer, Namespace, Trouble, permit::Conversation},
+    redis::{self, Answer, DialectError, Namespace, permit::Conversation},
     sql::{self, Cell, Conversation as _},
 };
 
@@ -26,12 +26,12 @@ fn args(conversation: &Conversation<'_>) -> Vec<String> {
     args
 }
 
-fn on_redis(text: &[u8]) -> Result<PermitReply, Trouble> {
+fn on_redis(text: &[u8]) -> Result<PermitReply, DialectError> {
     let mut conversation = Conversation::new(Namespace::default(), b"a", acquire(3, 2)).unwrap();
     conversation.next(Answer::Text(text)).unwrap()
 }
 
-fn on_postgres(cells: [i64; 5], repeats: u32) -> Result<Option<PermitReply>, sql::Trouble> {
+fn on_postgres(cells: [i64; 5], repeats: u32) -> Result<Option<PermitReply>, sql::DialectError> {
     let (mut permit, _) = postgres::permit::start(b"a", acquire(3, 2), TTL, repeats);
     let sql::Step::Done(result) = permit.next(sql::Answer::Row(&cells.map(Cell::Integer))) else {
         panic!("not done")
@@ -49,7 +49,7 @@ fn redis_is_sent_every_key_and_the_script_only_once() {
     let missing = Answer::Error(b"NOSCRIPT No matching script.");
     assert_eq!(conversation.next(missing), None);
     assert_eq!(args(&conversation)[..2], ["EVAL", redis::Script::PERMIT.source]);
-    assert!(matches!(conversation.next(missing), Some(Err(Trouble::Answered(_)))));
+    assert!(matches!(conversation.next(missing), Some(Err(DialectError::Answered(_)))));
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_grant_on_redis_names_its_slot_by_position() {
     assert_eq!((slot.number, slot.token.get()), (0, 8));
     for text in ["granted 7", "granted 7 3:8", "granted 7 1:0", "granted 7 1:", "busy 1 - 1:8", ":"]
     {
-        assert_eq!(on_redis(text.as_bytes()), Err(Trouble::Garbled), "{text}");
+        assert_eq!(on_redis(text.as_bytes()), Err(DialectError::Garbled), "{text}");
     }
 }
 
@@ -68,7 +68,7 @@ fn postgres_repeats_a_collision_once_for_each_slot() {
     let last = on_postgres([2, 7, 0, 0, 5], 3).unwrap().unwrap();
     assert!(matches!(last, PermitReply { reply: Reply::Busy { .. }, slot: None }));
     for cells in [[3, 7, 0, 8, 5], [1, 0, 0, 8, 5], [1, 7, -1, 8, 5], [1, 7, 0, 0, 5]] {
-        assert_eq!(on_postgres(cells, 0), Err(sql::Trouble::Garbled), "{cells:?}");
+        assert_eq!(on_postgres(cells, 0), Err(sql::DialectError::Garbled), "{cells:?}");
     }
 }
 

@@ -3,7 +3,7 @@ use tenure_core::{
     LeaseConfigBuilder, Nonce, OpId, Output, RequestKind, Waiting,
 };
 use tenure_dialects::redis::{
-    Answer, Ask as _, Command, Layout, Trouble,
+    Answer, Ask as _, Command, DialectError, Layout,
     client::{UsageError, internal::command},
 };
 
@@ -73,7 +73,7 @@ impl Request {
         let Kind::Lease(kind) = self.kind else { return Err(UsageError::Unsupported) };
         match &mut command(Layout::Standalone, name.as_bytes(), kind) {
             Ok(Some(command)) => send(command),
-            Err(Trouble::ReservedName) => return Err(UsageError::ReservedName),
+            Err(DialectError::ReservedName) => return Err(UsageError::ReservedName),
             Ok(None) | Err(_) => return Err(UsageError::Unsupported),
         }
         Ok(())

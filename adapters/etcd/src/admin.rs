@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tenure_core::{Nonce, Token};
-use tenure_dialects::etcd::{self as dialect, LeaseId, Operation, Trouble, admin};
+use tenure_dialects::etcd::{self as dialect, DialectError, LeaseId, Operation, admin};
 use tenure_store::{
     Admin, AdminFuture, BreakOutcome, ErrorKind, Grant, HolderInfo, Inspection, LockName,
     LockStatus, Page, StoreError,
@@ -57,7 +57,7 @@ impl Admin for Shared {
             let has_token = |found: &&dialect::KeyValue<'_>| {
                 u64::try_from(found.create_revision) == Ok(token.get())
             };
-            if let Some(found) = admin::strangers(lock, &queue).find(has_token) {
+            if let Some(found) = admin::foreign_keys(lock, &queue).find(has_token) {
                 return Err(StoreError::unsupported(format!(
                     "nothing was freed: {}",
                     warning(found)
@@ -83,8 +83,8 @@ impl Shared {
         let queue: Vec<_> = queue.iter().map(key_value).collect();
         let holders: Vec<_> = admin::holders(lock.as_bytes(), &queue).collect();
         let mut status = LockStatus::new(lock.clone(), Inspection::Free);
-        let strangers = admin::strangers(lock.as_bytes(), &queue);
-        status.warnings.extend(strangers.take(MAX_WARNINGS).map(warning));
+        let foreign_keys = admin::foreign_keys(lock.as_bytes(), &queue);
+        status.warnings.extend(foreign_keys.take(MAX_WARNINGS).map(warning));
         if status.warnings.is_empty() {
             let holds =
                 |found: &&dialect::KeyValue<'_>| holders.iter().any(|it| it.key == found.key);
@@ -206,14 +206,14 @@ impl Shared {
     async fn remaining(&self, lease: Option<LeaseId>) -> Result<Option<Duration>, StoreError> {
         let Some(lease) = lease else { return Ok(None) };
         let Received::Left(left) = self.send(Operation::TimeToLive { lease }).await? else {
-            return Err(self.error(Trouble::Garbled, []));
+            return Err(self.error(DialectError::Garbled, []));
         };
         Ok(u64::try_from(left.ttl).ok().map(Duration::from_secs))
     }
 
     pub(crate) async fn read(&self, range: Operation<'_>) -> Result<Vec<KeyValue>, StoreError> {
         let Received::Found(found) = self.send(range).await? else {
-            return Err(self.error(Trouble::Garbled, []));
+            return Err(self.error(DialectError::Garbled, []));
         };
         Ok(found.kvs)
     }
@@ -222,7 +222,7 @@ impl Shared {
     async fn send(&self, operation: Operation<'_>) -> Result<Received, StoreError> {
         let received = self.client.send(&operation, deadline(None)).await?;
         match received.status() {
-            Some(status) => Err(self.error(Trouble::Answered(status), received.error())),
+            Some(status) => Err(self.error(DialectError::Answered(status), received.error())),
             None => Ok(received),
         }
     }

@@ -1,6 +1,6 @@
 use std::{sync::Arc, time::Duration};
 
-use tenure_dialects::etcd::{Answer, Bytes, LeaseId, Operation, Range, Status, Trouble};
+use tenure_dialects::etcd::{Answer, Bytes, DialectError, LeaseId, Operation, Range, Status};
 use tenure_store::StoreError;
 use tenure_support::{Reconnecting, timeouts};
 use tokio::time::Instant;
@@ -105,7 +105,7 @@ impl Transport for Client {
         response.pass_to(next)
     }
 
-    fn error(&self, trouble: Trouble, responses: &[Received]) -> StoreError {
+    fn error(&self, trouble: DialectError, responses: &[Received]) -> StoreError {
         from_trouble(self.address(), trouble, responses.iter().filter_map(Received::error))
     }
 }

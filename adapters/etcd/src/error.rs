@@ -3,7 +3,7 @@
 use std::{error::Error, fmt::Display, iter};
 
 use tenure_core::Failure;
-use tenure_dialects::etcd::{Status, Trouble};
+use tenure_dialects::etcd::{DialectError, Status};
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::{server_text, tls};
 use tonic::Code;
@@ -96,10 +96,10 @@ impl ServerError {
 /// Converts the dialect's error, and quotes the one of `errors` that caused it, if any.
 pub(crate) fn from_trouble<'a>(
     server: &dyn Display,
-    trouble: Trouble,
+    trouble: DialectError,
     errors: impl IntoIterator<Item = &'a ServerError>,
 ) -> StoreError {
-    if let Trouble::Answered(status) | Trouble::Halfway(status) = trouble
+    if let DialectError::Answered(status) | DialectError::Halfway(status) = trouble
         && let Some(error) = errors.into_iter().find(|error| error.status() == status)
     {
         return error.explained(server, trouble.failure(), &trouble);

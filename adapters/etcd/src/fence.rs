@@ -1,7 +1,7 @@
 use tenure_core::{ReadToken, Token};
 use tenure_dialects::etcd::{
     Step, admin,
-    fence::{self, Offer, Verdict},
+    fence::{self, FenceCheck, Verdict},
     read_fence,
 };
 use tenure_store::{
@@ -69,7 +69,10 @@ impl EtcdStore {
             .map_err(|trouble| self.0.error(trouble, received.error()))
     }
 
-    async fn offer(&self, (offer, step): (Offer, Step<'_, Verdict>)) -> Result<(), FenceError> {
+    async fn offer(
+        &self,
+        (offer, step): (FenceCheck, Step<'_, Verdict>),
+    ) -> Result<(), FenceError> {
         Ok(self.0.run(step, |answer| offer.next(answer)).await??)
     }
 }

@@ -1,6 +1,6 @@
 use tenure_core::Leader;
 use tenure_dialects::etcd::leader;
-use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
+use tenure_store::{LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, StoreError};
 
 use crate::store::EtcdStore;
 
@@ -20,12 +20,12 @@ impl Leaders for EtcdStore {
         })
     }
 
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(async move {
-            let shown = |leader, value: &[u8]| Shown::new(leader, None, value);
+            let shown = |leader, value: &[u8]| LeaderRecord::new(leader, None, value);
             let (mut look, step) = leader::look(lock.as_bytes(), shown);
             let seen = self.0.run(step, |answer| look.next(answer)).await?;
-            Ok(seen.map(|(shown, remaining)| Shown { remaining, ..shown }))
+            Ok(seen.map(|(shown, remaining)| LeaderRecord { remaining, ..shown }))
         })
     }
 }

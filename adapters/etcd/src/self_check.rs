@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use futures_util::future::{join, join_all};
-use tenure_dialects::etcd::settings::{Concern, Settings};
+use tenure_dialects::etcd::settings::{Settings, SettingsIssue};
 use tenure_store::{
     ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, Sharing, StoreError,
     Tenancy,
@@ -106,23 +106,23 @@ fn judge(in_use: Settings, named: &[(String, Settings)]) -> Result<Guarantees, C
     let all = named.iter().fold(in_use, |all, (_, member)| all.merge(*member));
     if let Some(concern) = all.concerns().find(|concern| concern.is_unsafe()) {
         let names: Vec<_> = named.iter().map(|(name, _)| name.as_str()).collect();
-        let refuse = if concern == Concern::OnlyLearners {
+        let refuse = if concern == SettingsIssue::OnlyLearners {
             ConnectError::not_primary
         } else {
             ConnectError::Unsafe
         };
         return Err(refuse(format!("{}: {}", names.join(","), concern.text())));
     }
-    let has = |wanted: &[Concern]| all.concerns().any(|concern| wanted.contains(&concern));
-    let unknown = has(&[Concern::StatusUnknown, Concern::VersionUnknown]);
-    let fencing = if unknown || has(&[Concern::RevisionsMayGoBack]) {
+    let has = |wanted: &[SettingsIssue]| all.concerns().any(|concern| wanted.contains(&concern));
+    let unknown = has(&[SettingsIssue::StatusUnknown, SettingsIssue::VersionUnknown]);
+    let fencing = if unknown || has(&[SettingsIssue::RevisionsMayGoBack]) {
         Fencing::LostWithData
     } else {
         Fencing::Durable
     };
     let failover = if all.voters() == Some(1) {
         Failover::Impossible
-    } else if unknown || has(&[Concern::MembersUnknown, Concern::LeasesMayEndEarly]) {
+    } else if unknown || has(&[SettingsIssue::MembersUnknown, SettingsIssue::LeasesMayEndEarly]) {
         Failover::MayLose
     } else {
         Failover::Keeps
@@ -132,7 +132,7 @@ fn judge(in_use: Settings, named: &[(String, Settings)]) -> Result<Guarantees, C
         .flat_map(|(name, member)| member.concerns().filter_map(move |c| finding(name, member, c)))
         .collect();
     match all.voters() {
-        None => findings.push(Concern::MembersUnknown.text().into()),
+        None => findings.push(SettingsIssue::MembersUnknown.text().into()),
         Some(voters @ 2..) if named.len() < 2 => findings.push(format!(
             "the address names 1 of {voters} members: when it fails, the others are not found; name \
              several, etcd://one,two,three"
@@ -147,12 +147,15 @@ fn judge(in_use: Settings, named: &[(String, Settings)]) -> Result<Guarantees, C
 }
 
 /// Describes a concern about one member, unless it is judged for the cluster as a whole.
-fn finding(name: &str, member: &Settings, concern: Concern) -> Option<String> {
+fn finding(name: &str, member: &Settings, concern: SettingsIssue) -> Option<String> {
     let text = concern.text();
     Some(match (concern, member.version()) {
-        (Concern::OnlyLearners | Concern::MembersUnknown, _) => return None,
-        (Concern::StatusUnknown, _) => format!("{name} did not say how it is: {text}"),
-        (Concern::RevisionsMayGoBack | Concern::LeasesMayEndEarly, Some((major, minor, patch))) => {
+        (SettingsIssue::OnlyLearners | SettingsIssue::MembersUnknown, _) => return None,
+        (SettingsIssue::StatusUnknown, _) => format!("{name} did not say how it is: {text}"),
+        (
+            SettingsIssue::RevisionsMayGoBack | SettingsIssue::LeasesMayEndEarly,
+            Some((major, minor, patch)),
+        ) => {
             format!("{name} is etcd {major}.{minor}.{patch}: {text}")
         }
         _ => format!("{name}: {text}"),

@@ -1,7 +1,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::Waiting;
-use tenure_dialects::etcd::{self as dialect, Sight, Step, Trouble};
+use tenure_dialects::etcd::{self as dialect, DialectError, Observation, Step};
 use tenure_store::{
     Admin, Call, Clock, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection,
     Leaders, LockName, Profile, Renewal, Renewals, Renewing, Store, StoreError, SystemClock,
@@ -59,8 +59,8 @@ impl Shared {
     async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
         let (mut look, step) = dialect::inspect(lock.as_bytes());
         match self.run(step, |answer| look.next(answer)).await? {
-            Sight::Free => Ok(Inspection::Free),
-            Sight::Held { token, nonce, remaining, .. } => {
+            Observation::Free => Ok(Inspection::Free),
+            Observation::Held { token, nonce, remaining, .. } => {
                 // A reader looks like another client's holder.
                 if nonce.is_none() {
                     let status = self.holders(lock.clone()).await?;
@@ -71,7 +71,7 @@ impl Shared {
                 let holder = nonce.map(|nonce| nonce.to_string());
                 Ok(Inspection::Held { token: Some(token), remaining, holder })
             }
-            _ => Err(self.error(Trouble::Garbled, [])),
+            _ => Err(self.error(DialectError::Garbled, [])),
         }
     }
 
@@ -99,7 +99,7 @@ impl Shared {
 
     pub(crate) fn error<'a>(
         &self,
-        trouble: Trouble,
+        trouble: DialectError,
         errors: impl IntoIterator<Item = &'a ServerError>,
     ) -> StoreError {
         from_trouble(self.client.address(), trouble, errors)

@@ -1,7 +1,7 @@
 //! Operations as messages of etcd's API, and its answers as the dialect takes them.
 
 use tenure_dialects::etcd::{
-    Act, Answer, Bytes, Compare, KeyValue, Operation, Property, Range, Relation, Status, Txn,
+    Answer, Bytes, Compare, KeyValue, Operation, Property, Range, Relation, Status, Txn, TxnOp,
 };
 
 use crate::{
@@ -79,7 +79,7 @@ pub(crate) fn txn(txn: &Txn<'_>) -> proto::TxnRequest {
 
 /// Reads all of these at the same revision.
 pub(crate) fn reads<'a>(ranges: impl Iterator<Item = &'a Range<'a>>) -> proto::TxnRequest {
-    let success = ranges.map(|range| act(&Act::Range(*range))).collect();
+    let success = ranges.map(|range| act(&TxnOp::Range(*range))).collect();
     proto::TxnRequest { success, ..proto::TxnRequest::default() }
 }
 
@@ -104,15 +104,17 @@ fn compare(compare: &Compare<'_>) -> proto::Compare {
     }
 }
 
-fn act(act: &Act<'_>) -> proto::RequestOp {
+fn act(act: &TxnOp<'_>) -> proto::RequestOp {
     let request = match act {
-        Act::Range(read) => Request::Range(range(read)),
-        Act::Put { key, value, lease } => Request::Put(proto::PutRequest {
+        TxnOp::Range(read) => Request::Range(range(read)),
+        TxnOp::Put { key, value, lease } => Request::Put(proto::PutRequest {
             key: bytes(key),
             value: bytes(value),
             lease: lease.map_or(0, |lease| lease.get()),
         }),
-        Act::Delete { key } => Request::DeleteRange(proto::DeleteRangeRequest { key: bytes(key) }),
+        TxnOp::Delete { key } => {
+            Request::DeleteRange(proto::DeleteRangeRequest { key: bytes(key) })
+        }
     };
     proto::RequestOp { request: Some(request) }
 }
@@ -151,8 +153,8 @@ pub(crate) fn keys(operation: &Operation<'_>) -> Vec<String> {
         Operation::Range(read) => vec![range(read)],
         Operation::Txn(txn) => {
             let acts = txn.success().chain(txn.failure()).map(|act| match act {
-                Act::Range(read) => range(read),
-                Act::Put { key: written, .. } | Act::Delete { key: written } => key(written),
+                TxnOp::Range(read) => range(read),
+                TxnOp::Put { key: written, .. } | TxnOp::Delete { key: written } => key(written),
             });
             acts.chain(txn.compare.iter().map(|compare| key(&compare.key))).collect()
         }

@@ -5,7 +5,7 @@ use std::{
 
 use tenure_core::{Leader, Nonce, Token};
 use tenure_store::{
-    FenceError, Inspection, Leaders, LockName, Looking, Proclaiming, Shown, StoreError,
+    FenceError, Inspection, LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, StoreError,
 };
 
 use crate::{
@@ -32,7 +32,7 @@ impl Leaders for FileStore {
         Box::pin(self.workers.others.run(move || inner.proclaim(&key, leader, &value)))
     }
 
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         let inner = Arc::clone(&self.inner);
         let lock = lock.clone();
         Box::pin(async move { Ok(self.workers.locks.run(move || inner.look(&lock)).await?) })
@@ -60,7 +60,7 @@ impl Inner {
         Ok(())
     }
 
-    fn look(&self, lock: &LockName) -> Result<Option<Shown>, Failure> {
+    fn look(&self, lock: &LockName) -> Result<Option<LeaderRecord>, Failure> {
         let Inspection::Held { token: Some(token), .. } = self.inspect(lock)? else {
             return Ok(None);
         };
@@ -79,7 +79,7 @@ fn heading(Leader { nonce, token, edition }: Leader) -> String {
 }
 
 /// `None` if these bytes are no leader's value.
-fn decode(bytes: &[u8]) -> Option<Shown> {
+fn decode(bytes: &[u8]) -> Option<LeaderRecord> {
     let end = bytes.iter().position(|&byte| byte == b'\n')?;
     let (heading, value) = bytes.split_at(end);
     let mut words = std::str::from_utf8(heading).ok()?.strip_prefix("tenure-leader 1 ")?.split(' ');
@@ -87,7 +87,7 @@ fn decode(bytes: &[u8]) -> Option<Shown> {
     let nonce = Nonce::from_hex(words.next()?.as_bytes())?;
     let edition = words.next()?.parse().ok()?;
     let leader = Leader { nonce, token, edition };
-    Some(Shown { leader, remaining: None, value: value.get(1..)?.to_vec() })
+    Some(LeaderRecord { leader, remaining: None, value: value.get(1..)?.to_vec() })
 }
 
 #[cfg(test)]
@@ -107,7 +107,7 @@ mod tests {
             let token = Token::new(token).unwrap();
             let leader = Leader { nonce: Nonce::from_bytes(nonce), token, edition };
             let bytes = [heading(leader).as_bytes(), &value].concat();
-            prop_assert_eq!(decode(&bytes), Some(Shown { leader, remaining: None, value }));
+            prop_assert_eq!(decode(&bytes), Some(LeaderRecord { leader, remaining: None, value }));
         }
 
         #[test]

@@ -85,7 +85,7 @@ impl Cluster {
     /// Returns a proxy that sees plain HTTP, and its `cluster` for a kubeconfig.
     async fn proxy(&self) -> (Proxy, String) {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-        let proxy = Proxy::before(listener.local_addr().unwrap().port()).await.unwrap();
+        let proxy = Proxy::start(listener.local_addr().unwrap().port()).await.unwrap();
         let config = tls::Settings::default().with_verify(tls::Verify::Nothing).client_config();
         let (tls, port) =
             (tokio_rustls::TlsConnector::from(Arc::new(config.unwrap())), self.port());
@@ -487,7 +487,7 @@ async fn a_listing_has_pages_and_hashed_names() {
 #[tokio::test]
 async fn a_server_that_ignores_the_version_is_refused() {
     let unused = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-    let proxy = Proxy::before(unused.local_addr().unwrap().port()).await.unwrap();
+    let proxy = Proxy::start(unused.local_addr().unwrap().port()).await.unwrap();
     let version = AtomicU64::new(1);
     proxy.intercept(move |request| {
         let is_write = request.starts_with(b"PUT");

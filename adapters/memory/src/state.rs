@@ -8,14 +8,14 @@ use tenure_core::{
     Assurance, Detached, Instant, Leader, Nonce, Promise, Reply, RequestKind, SharedFence, Token,
     Waiting,
 };
-use tenure_store::{Grant, HolderInfo, Inspection, LockName, LockStatus, Notices, Shown};
+use tenure_store::{Grant, HolderInfo, Inspection, LeaderRecord, LockName, LockStatus, Notices};
 
 /// What a store of this kind does.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
     pub(crate) waiting: Waiting,
     pub(crate) assurance: Assurance,
-    pub(crate) max_term: Option<Duration>,
+    pub(crate) max_ttl: Option<Duration>,
     pub(crate) has_readers: bool,
 }
 
@@ -278,10 +278,10 @@ impl State {
     }
 
     /// The leader's value, and for how long nobody else can lead.
-    pub(crate) fn shown(&mut self, now: Instant, lock: &LockName) -> Option<Shown> {
+    pub(crate) fn shown(&mut self, now: Instant, lock: &LockName) -> Option<LeaderRecord> {
         let lease = self.lease(now, lock)?;
         let (leader, value) = lease.shown.clone()?;
-        Some(Shown { leader, remaining: lease.place.remaining(now), value })
+        Some(LeaderRecord { leader, remaining: lease.place.remaining(now), value })
     }
 
     fn lease(&mut self, now: Instant, lock: &LockName) -> Option<&mut Lease> {
@@ -448,7 +448,7 @@ impl Rules {
 
     /// Returns the TTL that the store grants for a request of `ttl`.
     pub(crate) fn granted(self, ttl: Duration) -> Duration {
-        self.max_term.map_or(ttl, |most| most.min(ttl))
+        self.max_ttl.map_or(ttl, |most| most.min(ttl))
     }
 
     fn promise(self, term: Duration) -> Promise {

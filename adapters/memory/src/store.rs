@@ -14,8 +14,8 @@ use tenure_core::{
 };
 use tenure_store::{
     Admin, AdminFuture, Admitting, Answer, BreakOutcome, Call, Clock, Executing, Failover,
-    Fairness, Fences, Fencing, Guarantees, HolderInfo, Inspecting, Inspection, Leaders, LockName,
-    LockStatus, Looking, Notices, Page, Proclaiming, Profile, Sharing, Store, StoreError,
+    Fairness, Fences, Fencing, Guarantees, HolderInfo, Inspecting, Inspection, LeaderFuture,
+    Leaders, LockName, LockStatus, Notices, Page, Proclaiming, Profile, Sharing, Store, StoreError,
     SystemClock, Tenancy, TicketScope, Tickets, period_fence,
 };
 
@@ -47,7 +47,7 @@ impl MemoryStore {
             rules: Rules {
                 waiting: Waiting::Poll,
                 assurance: Assurance::Term,
-                max_term: None,
+                max_ttl: None,
                 has_readers: true,
             },
             clock: Arc::new(SystemClock::default()),
@@ -185,9 +185,14 @@ impl MemoryStoreBuilder {
     }
 
     /// Limits the TTL that the store grants, whatever a client requests.
-    pub const fn max_term(mut self, term: Duration) -> Self {
-        self.rules.max_term = Some(term);
+    pub const fn max_ttl(mut self, ttl: Duration) -> Self {
+        self.rules.max_ttl = Some(ttl);
         self
+    }
+
+    #[doc(hidden)]
+    pub const fn max_term(self, ttl: Duration) -> Self {
+        self.max_ttl(ttl)
     }
 
     /// Removes the shared mode, as in a store that has only exclusive locks.
@@ -446,7 +451,7 @@ impl Leaders for MemoryStore {
         })
     }
 
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(async move {
             self.goes_wrong()?;
             let (mut state, now) = self.shared.state();

@@ -60,7 +60,7 @@ fn a_term_ends_at_its_end_unless_it_is_renewed() {
 
 #[test]
 fn a_store_may_grant_less_than_asked() {
-    let store = MemoryStore::builder().max_term(TERM / 3).build();
+    let store = MemoryStore::builder().max_ttl(TERM / 3).build();
     let client = Client::new(&store, 1);
     let reply = client.acquire().unwrap();
     assert!(

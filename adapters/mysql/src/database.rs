@@ -12,7 +12,7 @@ use tenure_dialects::{
     },
     sql::{AdminStatements, Key, Statement},
 };
-use tenure_store::{ConnectError, Guarantees, LockName, Shown, StoreError, Tenancy};
+use tenure_store::{ConnectError, Guarantees, LeaderRecord, LockName, StoreError, Tenancy};
 use tenure_support::sql::{
     PrunedBatch, Rows, Session, SessionConnector, SessionPool, Tables, reconnect_error,
 };
@@ -115,9 +115,9 @@ impl Tables for Database {
         self.pool.run(leader::proclaim(kind, lock.as_bytes(), leader, value), None).await
     }
 
-    async fn leader(&self, lock: &LockName) -> Result<Option<Shown>, StoreError> {
+    async fn leader(&self, lock: &LockName) -> Result<Option<LeaderRecord>, StoreError> {
         let kind = self.pool.connector().kind;
-        self.pool.run(leader::look(kind, lock.as_bytes(), Shown::new), None).await
+        self.pool.run(leader::look(kind, lock.as_bytes(), LeaderRecord::new), None).await
     }
 
     async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {

@@ -30,7 +30,7 @@ use std::{borrow::Cow, fmt};
 use mysql_async::Transaction;
 use tenure_core::{ReadToken, Token};
 use tenure_dialects::{
-    mysql::fence::{self as dialect, Offer, Verdict},
+    mysql::fence::{self as dialect, FenceCheck, Verdict},
     sql::Step,
 };
 use tenure_store::{FenceError, Holder, StoreError};
@@ -120,7 +120,7 @@ pub async fn admit_read(
 
 async fn offer(
     tx: &mut Transaction<'_>,
-    operation: (Offer, Step<'_, Verdict>),
+    operation: (FenceCheck, Step<'_, Verdict>),
 ) -> Result<(), FenceError> {
     Ok(run(&mut CallersTransaction(tx), operation).await??)
 }

@@ -4,7 +4,7 @@ use tenure_core::{Nonce, Reply, RequestKind};
 use tenure_dialects::{
     mysql::{
         UserLock,
-        get_lock::{self, Sight},
+        get_lock::{self, Observation},
         leader::Kind,
     },
     sql::Key,
@@ -122,12 +122,12 @@ impl SessionLockBackend for Database {
 
     async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
         match self.pool.run(get_lock::inspect(lock.as_bytes()), None).await? {
-            Sight::Held { token, connection, .. } => Ok(Inspection::Held {
+            Observation::Held { token, connection, .. } => Ok(Inspection::Held {
                 token,
                 remaining: None,
                 holder: Some(format!("connection {connection}; see SHOW PROCESSLIST")),
             }),
-            Sight::Free => Ok(Inspection::Free),
+            Observation::Free => Ok(Inspection::Free),
             _ => Err(unknown_state()),
         }
     }

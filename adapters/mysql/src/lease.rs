@@ -3,7 +3,7 @@ use std::time::Duration;
 use tenure_core::{Reply, Token, Waiting};
 use tenure_dialects::mysql::{
     leader::Kind,
-    lease::{self, Sight},
+    lease::{self, Observation},
     shared::Operation,
 };
 use tenure_store::{
@@ -11,7 +11,7 @@ use tenure_store::{
 };
 use tenure_support::{
     connecting, delegate_sql_store,
-    sql::{LeaseBackend, LeaseStore, Session, of_trouble},
+    sql::{LeaseBackend, LeaseStore, Session, from_dialect_error},
 };
 
 use crate::{
@@ -75,7 +75,7 @@ impl LeaseBackend for Database {
 
     async fn execute_shared(&self, call: Call<'_>) -> Result<Reply, StoreError> {
         let operation = Operation::new(call.lock.as_bytes(), call.request);
-        let operation = operation.map_err(|trouble| of_trouble(self, trouble))?;
+        let operation = operation.map_err(|trouble| from_dialect_error(self, trouble))?;
         Ok(shared::execute(self, operation, call.time_left).await?.0)
     }
 
@@ -89,7 +89,7 @@ impl LeaseBackend for Database {
         Ok(remaining.map_or(BreakOutcome::NotHeld, |_| BreakOutcome::Freed { remaining }))
     }
 
-    async fn inspect(&self, lock: &LockName) -> Result<Sight, StoreError> {
+    async fn inspect(&self, lock: &LockName) -> Result<Observation, StoreError> {
         self.pool.run(lease::inspect(lock.as_bytes()), None).await
     }
 }

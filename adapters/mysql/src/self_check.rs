@@ -2,7 +2,7 @@ use mysql_async::{Conn, Error, Row, prelude::Queryable as _};
 use tenure_core::Failure;
 use tenure_dialects::mysql::{
     SESSION,
-    settings::{Concern, Query, Settings},
+    settings::{Query, Settings, SettingsIssue},
 };
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
 use tenure_support::sql::Datum;
@@ -69,7 +69,7 @@ pub(crate) fn assess(settings: &Settings, tenancy: Tenancy) -> Result<Guarantees
         settings.use_get_lock();
     }
     if let Some(concern) = settings.concerns().find(|concern| concern.is_unsafe()) {
-        return Err(if matches!(concern, Concern::Replica | Concern::ReadOnly) {
+        return Err(if matches!(concern, SettingsIssue::Replica | SettingsIssue::ReadOnly) {
             ConnectError::not_primary(concern.text())
         } else {
             ConnectError::Unsafe(concern.text().to_owned())

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tenure_core::{Reply, Token};
 use tenure_dialects::mysql::shared::{Buffer, Operation};
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::sql::{Datum, of_trouble};
+use tenure_support::sql::{Datum, from_dialect_error};
 
 use crate::database::Database;
 
@@ -23,7 +23,7 @@ pub(crate) async fn execute(
         let rows = database.pool.rows(&operation.read(), time_left).await?;
         let row: Vec<_> = rows.iter().flatten().map(Datum::cell).collect();
         let decision = operation.decide(&row, &mut buffer);
-        let decision = decision.map_err(|trouble| of_trouble(database, trouble))?;
+        let decision = decision.map_err(|trouble| from_dialect_error(database, trouble))?;
         let written = match &decision.write {
             Some(write) => database.pool.rows(write, time_left).await?.concat().pop(),
             None => None,

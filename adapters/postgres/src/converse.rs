@@ -1,4 +1,4 @@
-use tenure_dialects::sql::{Answer, Conversation, Statement, Step, Trouble};
+use tenure_dialects::sql::{Answer, Conversation, DialectError, Statement, Step};
 use tenure_store::{ErrorKind, StoreError};
 use tokio_postgres::{Client, Error, Row};
 
@@ -38,7 +38,7 @@ pub(crate) async fn converse<'a, C: Conversation<'a>>(
     loop {
         step = match step {
             Step::Done(result) => {
-                if let Err(Trouble::Garbled) = result {
+                if let Err(DialectError::Garbled) = result {
                     channel.note_garbled();
                 }
                 return result.map_err(|trouble| explain(at, trouble, last_error.as_ref()));
@@ -61,11 +61,11 @@ pub(crate) async fn converse<'a, C: Conversation<'a>>(
 
 pub(crate) fn explain(
     at: &impl Origin,
-    trouble: Trouble,
+    trouble: DialectError,
     last_error: Option<&Error>,
 ) -> StoreError {
     match (trouble, last_error.and_then(Error::as_db_error)) {
-        (Trouble::Answered(_) | Trouble::Halfway(_), Some(reply)) => {
+        (DialectError::Answered(_) | DialectError::Halfway(_), Some(reply)) => {
             rejected(at, reply, trouble.failure())
         }
         _ => StoreError::new(trouble.failure(), format!("{at}: {trouble}"))

@@ -27,7 +27,7 @@
 
 use tenure_core::{ReadToken, Token};
 use tenure_dialects::{
-    postgres::fence::{self as dialect, Offer, Verdict},
+    postgres::fence::{self as dialect, FenceCheck, Verdict},
     sql::Step,
 };
 use tenure_store::{FenceError, Holder};
@@ -112,6 +112,9 @@ pub async fn admit_read(
     Ok(converse(&"the fence", tx.client(), dialect::admit_read(resource, token)).await??)
 }
 
-async fn offer(tx: &Transaction<'_>, asked: (Offer, Step<'_, Verdict>)) -> Result<(), FenceError> {
+async fn offer(
+    tx: &Transaction<'_>,
+    asked: (FenceCheck, Step<'_, Verdict>),
+) -> Result<(), FenceError> {
     Ok(converse(&"the fence", tx.client(), asked).await??)
 }

@@ -1,5 +1,5 @@
 use tenure_core::Failure;
-use tenure_dialects::postgres::{SCHEMA, settings::Concern};
+use tenure_dialects::postgres::{SCHEMA, settings::SettingsIssue};
 use tenure_store::{ConnectError, ErrorKind};
 use tenure_support::connecting;
 use tokio_postgres::error::SqlState;
@@ -43,7 +43,7 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
         if address.advisory {
             let scope = Scope::read(&session).await.map_err(ConnectError::Unreachable)?;
             if scope.has_other_counter() {
-                let text = Concern::CounterElsewhere.text();
+                let text = SettingsIssue::CounterElsewhere.text();
                 return Err(ConnectError::Unsafe(format!("{text}; found: {}", scope.counters())));
             }
         }

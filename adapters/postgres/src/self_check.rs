@@ -1,4 +1,4 @@
-use tenure_dialects::postgres::settings::{Concern, QUERY, Settings};
+use tenure_dialects::postgres::settings::{QUERY, Settings, SettingsIssue};
 use tenure_store::{
     ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, Sharing, StoreError,
     Tenancy,
@@ -36,7 +36,7 @@ struct Server {
     backend: BackendInfo,
     settings: Settings,
     /// The SQL that removes a concern, for those that have any.
-    statements: Vec<(Concern, String)>,
+    statements: Vec<(SettingsIssue, String)>,
 }
 
 /// The sequence from which advisory and transaction locks draw their tokens.
@@ -44,7 +44,7 @@ struct Server {
 pub(crate) struct TokenCounter {
     database: String,
     /// Why this schema cannot issue tokens for advisory locks, if it cannot.
-    pub(crate) concern: Option<Concern>,
+    pub(crate) concern: Option<SettingsIssue>,
 }
 
 impl TokenCounter {
@@ -61,7 +61,7 @@ impl TokenCounter {
 
     /// Refuses if this schema has no counter.
     pub(crate) fn check_exists(&self) -> Result<(), StoreError> {
-        let elsewhere = self.concern.filter(|concern| *concern == Concern::CounterElsewhere);
+        let elsewhere = self.concern.filter(|concern| *concern == SettingsIssue::CounterElsewhere);
         elsewhere.map_or(Ok(()), |concern| Err(unsafe_settings(concern.text().into())))
     }
 }
@@ -112,8 +112,9 @@ pub(crate) async fn self_check(
 pub(crate) async fn check_advisory_session(session: &Session) -> Result<(), StoreError> {
     let Server { backend: BackendInfo { pid, .. }, settings, .. } = read_server(session).await?;
     let settings = settings.advisory(true).pinned(is_pinned(session, pid).await?);
-    let refused =
-        settings.concerns().find(|concern| concern.is_unsafe() && *concern != Concern::Standby);
+    let refused = settings
+        .concerns()
+        .find(|concern| concern.is_unsafe() && *concern != SettingsIssue::Standby);
     refused.map_or(Ok(()), |concern| {
         Err(unsafe_settings(format!("{}: {}", session.address(), concern.text())))
     })
@@ -124,9 +125,11 @@ fn unsafe_settings(text: String) -> StoreError {
 }
 
 /// Returns why this schema cannot issue tokens for advisory locks, if it cannot.
-fn counter_concern(settings: Settings) -> Option<Concern> {
+fn counter_concern(settings: Settings) -> Option<SettingsIssue> {
     let mut concerns = settings.advisory(true).concerns();
-    concerns.find(|concern| matches!(concern, Concern::SeveralCounters | Concern::CounterElsewhere))
+    concerns.find(|concern| {
+        matches!(concern, SettingsIssue::SeveralCounters | SettingsIssue::CounterElsewhere)
+    })
 }
 
 /// Reads the scope, the backend and the settings. They share one statement, because a
@@ -154,13 +157,13 @@ async fn read_server(session: &Session) -> Result<Server, StoreError> {
 /// Returns the guarantees of a server with these settings.
 fn assess(
     settings: Settings,
-    statements: &[(Concern, String)],
+    statements: &[(SettingsIssue, String)],
     pooled: bool,
     tenancy: Tenancy,
 ) -> Result<Guarantees, ConnectError> {
     let settings = settings.advisory(tenancy == Tenancy::Session).pinned(!pooled);
-    let describe = |concern: Concern| match (concern, settings.major_version()) {
-        (Concern::TooOld | Concern::Unmaintained, Some(major)) => {
+    let describe = |concern: SettingsIssue| match (concern, settings.major_version()) {
+        (SettingsIssue::TooOld | SettingsIssue::Unmaintained, Some(major)) => {
             format!("this server's version is {major}: {}", concern.text())
         }
         _ => match statements.iter().find(|(removed, _)| *removed == concern) {
@@ -169,7 +172,7 @@ fn assess(
         },
     };
     if let Some(concern) = settings.concerns().find(|concern| concern.is_unsafe()) {
-        let refuse = if concern == Concern::Standby {
+        let refuse = if concern == SettingsIssue::Standby {
             ConnectError::not_primary
         } else {
             ConnectError::Unsafe

@@ -11,7 +11,7 @@ use std::{
 use futures_util::{TryStreamExt as _, future::try_join_all};
 use tenure_dialects::{
     postgres::replication,
-    sql::{Cell, Conversation, Statement, Step, Trouble},
+    sql::{Cell, Conversation, DialectError, Statement, Step},
 };
 use tenure_store::StoreError;
 use tenure_support::{
@@ -238,7 +238,7 @@ impl Session {
 
     fn check_replies(&self) -> Result<(), StoreError> {
         if self.is_garbled.load(Ordering::Relaxed) {
-            return Err(explain(&self.address, Trouble::Garbled, None));
+            return Err(explain(&self.address, DialectError::Garbled, None));
         }
         Ok(())
     }

@@ -51,7 +51,10 @@ macro_rules! delegate_tables {
                 $tables.proclaim(lock, leader, value)
             }
 
-            fn look<'a>(&'a self, lock: &'a tenure_store::LockName) -> tenure_store::Looking<'a> {
+            fn look<'a>(
+                &'a self,
+                lock: &'a tenure_store::LockName,
+            ) -> tenure_store::LeaderFuture<'a> {
                 let $this = self;
                 $tables.look(lock)
             }

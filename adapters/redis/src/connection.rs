@@ -9,7 +9,7 @@ use std::{
 };
 
 use redis::{Pipeline, Value};
-use tenure_dialects::redis::{ErrorReply, Script, settings::Concern};
+use tenure_dialects::redis::{ErrorReply, Script, settings::SettingsIssue};
 use tenure_store::{ErrorKind, StoreError};
 use tokio::{task::JoinSet, time::Instant};
 
@@ -68,10 +68,12 @@ impl Connection {
         let report = selected.iter().find_map(error_in).map_or_else(|| Report::read(replies), Err);
         let report = report.map_err(|line| before_request(server_error(address, &line)))?;
 
-        let is_refused = |concern: &Concern| {
+        let is_refused = |concern: &SettingsIssue| {
             matches!(
                 concern,
-                Concern::EvictsCounter(_) | Concern::UnknownEviction | Concern::Garnet
+                SettingsIssue::EvictsCounter(_)
+                    | SettingsIssue::UnknownEviction
+                    | SettingsIssue::Garnet
             )
         };
         if let Some(concern) = report.settings.concerns().find(is_refused) {

@@ -3,7 +3,7 @@
 use std::{ops::ControlFlow, sync::Arc, time::Duration};
 
 use redis::{Cmd, Value};
-use tenure_dialects::redis::{Answer, Ask, Conversation, Step, Trouble};
+use tenure_dialects::redis::{Answer, Ask, Conversation, DialectError, Step};
 use tenure_store::StoreError;
 use tokio::time::timeout;
 
@@ -94,7 +94,7 @@ pub(crate) fn answer<'v>(value: &'v Value, line: &'v mut String) -> Answer<'v> {
 }
 
 /// A [`Step`] is too large to keep across an `await`.
-fn pack<R>(keys: &KeyOptions, step: Step<'_, R>) -> ControlFlow<Result<R, Trouble>, Cmd> {
+fn pack<R>(keys: &KeyOptions, step: Step<'_, R>) -> ControlFlow<Result<R, DialectError>, Cmd> {
     match step {
         Step::Send(command) => match keys.pack(&command) {
             Ok(command) => ControlFlow::Continue(command),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use redis::{Arg, Cmd, RedisError, ServerError, Value};
 use tenure_core::Failure;
-use tenure_dialects::redis::{ErrorReply, Trouble};
+use tenure_dialects::redis::{DialectError, ErrorReply};
 use tenure_store::{ConnectError, ErrorKind, StoreError};
 use tenure_support::server_text;
 
@@ -53,10 +53,10 @@ fn kind(code: &str, line: &str) -> ErrorKind {
 /// Describes why a conversation failed. `reply` is the last one that the server sent.
 pub(crate) fn trouble_error(
     address: &Address,
-    trouble: Trouble,
+    trouble: DialectError,
     reply: Option<&Value>,
 ) -> StoreError {
-    if let (Trouble::Answered(_), Some(Value::ServerError(error))) = (trouble, reply) {
+    if let (DialectError::Answered(_), Some(Value::ServerError(error))) = (trouble, reply) {
         return server_error(address, &error_line(error));
     }
     StoreError::new(trouble.failure(), format!("{address}: {trouble}")).with_kind(ErrorKind::Other)

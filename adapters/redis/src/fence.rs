@@ -1,5 +1,5 @@
 use tenure_core::{ReadToken, Token};
-use tenure_dialects::redis::fence::{self, Offer};
+use tenure_dialects::redis::fence::{self, FenceCheck};
 use tenure_store::{AdminFuture, Admitting, FenceError, Fences, LockName, period_fence};
 
 use crate::{conversation::Started, store::RedisStore};
@@ -56,7 +56,7 @@ impl RedisStore {
         self.offer(fence::install(&fence, token)).await
     }
 
-    async fn offer(&self, started: Started<'_, Offer>) -> Result<(), FenceError> {
+    async fn offer(&self, started: Started<'_, FenceCheck>) -> Result<(), FenceError> {
         self.client().run_once(started).await?.map_err(FenceError::from)
     }
 }

@@ -8,7 +8,7 @@ use std::{
 
 use tenure_core::{Nonce, Token};
 use tenure_dialects::redis::{
-    Answer, Ask, Word,
+    Answer, Arg, Ask,
     admin::{self, Status},
 };
 use tenure_store::{Grant, HolderInfo, Inspection, LockName, LockStatus, StoreError};
@@ -82,7 +82,7 @@ impl<R: Route + Send + 'static> HolderRecords<R> {
         if let (None, Some(grant)) = (nonce, status.grants.first()) {
             let namespace = self.keys.namespace().map_err(StoreError::refused)?;
             let key = namespace.key_of(lock.as_bytes());
-            status.warnings.push(warning(&key.each_ref().map(Word::as_bytes).concat(), grant));
+            status.warnings.push(warning(&key.each_ref().map(Arg::as_bytes).concat(), grant));
         }
         Ok((status, nonce))
     }

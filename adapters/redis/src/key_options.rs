@@ -1,5 +1,5 @@
 use redis::Cmd;
-use tenure_dialects::redis::{Command, Namespace, Trouble};
+use tenure_dialects::redis::{Command, DialectError, Namespace};
 use tenure_store::ConnectError;
 
 /// The options `prefix` and `tokens`: an owned [`Namespace`].
@@ -36,21 +36,21 @@ impl KeyOptions {
     }
 
     /// It cannot fail, because `new` has checked the prefix.
-    pub(crate) fn namespace(&self) -> Result<Namespace<'_>, Trouble> {
+    pub(crate) fn namespace(&self) -> Result<Namespace<'_>, DialectError> {
         let namespace =
-            Namespace::new(self.prefix.as_bytes()).map_err(|_| Trouble::ReservedName)?;
+            Namespace::new(self.prefix.as_bytes()).map_err(|_| DialectError::ReservedName)?;
         let namespace = namespace.with_clock_tokens(self.clock_tokens);
         Ok(if self.quorum { namespace.for_quorum() } else { namespace })
     }
 
     /// Applies the options to `command`, and converts it for the client library.
-    pub(crate) fn pack(&self, command: &Command<'_>) -> Result<Cmd, Trouble> {
+    pub(crate) fn pack(&self, command: &Command<'_>) -> Result<Cmd, DialectError> {
         if self.prefix.is_empty() && !self.clock_tokens {
             return Ok(packed(command.args()));
         }
         let namespace = self.namespace()?;
         let mut buffer = vec![0; namespace.buffer_len(command)];
-        let command = namespace.apply(command, &mut buffer).ok_or(Trouble::Unsupported)?;
+        let command = namespace.apply(command, &mut buffer).ok_or(DialectError::Unsupported)?;
         Ok(packed(command.args()))
     }
 }

@@ -1,9 +1,9 @@
 use tenure_core::Leader;
 use tenure_dialects::redis::{
     Answer, Ask,
-    leader::{self, Sight},
+    leader::{self, Observation},
 };
-use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
+use tenure_store::{LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, StoreError};
 
 use crate::store::RedisStore;
 
@@ -23,11 +23,11 @@ impl Leaders for RedisStore {
         })
     }
 
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(async move {
             let lock = lock.as_bytes();
             let key = key(lock);
-            self.client().run_once(leader::look(lock, &key, Look)).await
+            self.client().run_once(leader::look(lock, &key, ReadLeader)).await
         })
     }
 }
@@ -38,13 +38,14 @@ pub(crate) fn key(lock: &[u8]) -> Vec<u8> {
 }
 
 /// Copies the leader's value, which the dialect only borrows.
-pub(crate) struct Look;
+pub(crate) struct ReadLeader;
 
-impl Ask for Look {
-    type Reply = Option<Shown>;
+impl Ask for ReadLeader {
+    type Reply = Option<LeaderRecord>;
 
-    fn read(&self, answer: Answer<'_>) -> Option<Option<Shown>> {
-        let shown = |sight: Sight<'_>| Shown::new(sight.leader, sight.remaining, sight.value);
-        Some(Sight::read(answer)?.map(shown))
+    fn read(&self, answer: Answer<'_>) -> Option<Option<LeaderRecord>> {
+        let shown =
+            |sight: Observation<'_>| LeaderRecord::new(sight.leader, sight.remaining, sight.value);
+        Some(Observation::read(answer)?.map(shown))
     }
 }

@@ -3,7 +3,7 @@
 use futures_util::future::join3;
 use redis::Cmd;
 use tenure_core::{PermitLease, PermitReply, PermitRequest, RequestKind, Role};
-use tenure_dialects::redis::{Trouble, permit::Conversation};
+use tenure_dialects::redis::{DialectError, permit::Conversation};
 use tenure_store::{Call, PermitFuture, Permits, StoreError};
 
 use crate::{
@@ -57,7 +57,7 @@ impl Client {
             };
             conversation
                 .command(&mut buffer, &mut add)
-                .ok_or(Trouble::Unsupported)
+                .ok_or(DialectError::Unsupported)
                 .map_err(not_sent)?;
             let Received { reply, connection } = self.nodes.send(&command, call.time_left).await?;
             if let Some(outcome) = conversation.next(answer(&reply, &mut String::new())) {

@@ -1,7 +1,7 @@
 //! Executes the requests of locks with a FIFO queue.
 
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind};
-use tenure_dialects::redis::{self as dialect, Layout, Word, queue};
+use tenure_dialects::redis::{self as dialect, Arg, Layout, queue};
 use tenure_store::{Answer, Call, ConnectError, StoreError};
 
 use crate::client::Client;
@@ -52,7 +52,7 @@ pub(crate) async fn execute(
     let lock = call.lock.as_bytes();
     let key = key(lock);
     let (nonce, waiters) = (request.nonce(), &client.wakeups.waiters);
-    let waiter_key = Word::from(nonce);
+    let waiter_key = Arg::from(nonce);
     let waiter_key = waiter_key.as_bytes();
     let was_waiting = waiters.contains(waiter_key);
     if let RequestKind::Enqueue { .. } = request {

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use redis::cmd;
-use tenure_dialects::redis::settings::Concern;
+use tenure_dialects::redis::settings::SettingsIssue;
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
 
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
 
 pub(crate) fn guarantees_of(connection: &Connection) -> Result<Guarantees, ConnectError> {
     let concern = connection.report.settings.concerns().find(|concern| concern.is_unsafe());
-    let refuse = if concern == Some(Concern::Replica) {
+    let refuse = if concern == Some(SettingsIssue::Replica) {
         ConnectError::not_primary
     } else {
         ConnectError::Unsafe
@@ -86,11 +86,11 @@ pub(crate) fn lower(
 
 /// A primary that was just promoted may show neither replicas nor Sentinels yet.
 pub(crate) fn allow_for_sentinels(guarantees: &mut Guarantees) {
-    let warned = |concern: Concern| {
+    let warned = |concern: SettingsIssue| {
         guarantees.findings.iter().any(|finding| finding.text.starts_with(concern.text()))
     };
-    if !warned(Concern::HasReplicas) && !warned(Concern::WatchedBySentinel) {
-        guarantees.findings.push(Finding::new(Concern::WatchedBySentinel.text()));
+    if !warned(SettingsIssue::HasReplicas) && !warned(SettingsIssue::WatchedBySentinel) {
+        guarantees.findings.push(Finding::new(SettingsIssue::WatchedBySentinel.text()));
     }
     guarantees.failover = Failover::MayLose;
 }

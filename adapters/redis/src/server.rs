@@ -12,7 +12,7 @@ use std::{
 
 use futures_util::future::{Either, select};
 use redis::Cmd;
-use tenure_dialects::redis::{Script, settings::Concern};
+use tenure_dialects::redis::{Script, settings::SettingsIssue};
 use tenure_store::StoreError;
 use tenure_support::{Connector, Reconnecting};
 
@@ -82,7 +82,7 @@ impl ServerConnector {
                     };
                 primary = successor;
             };
-        if connection.report.settings.concerns().any(|concern| concern == Concern::Replica) {
+        if connection.report.settings.concerns().any(|concern| concern == SettingsIssue::Replica) {
             return Err(StoreError::not_sent(format!(
                 "{}: the Sentinels name this server as the primary, but it is a replica: retry when \
                  the failover has finished",

@@ -13,7 +13,7 @@ use redis::{
     AsyncConnectionConfig, Cmd, Pipeline, ProtocolVersion, PushInfo, PushKind, RedisConnectionInfo,
     RedisError, RedisResult, Value, aio::MultiplexedConnection, cmd,
 };
-use tenure_dialects::redis::{Trouble, fallback::Unavailable};
+use tenure_dialects::redis::{DialectError, fallback::Unavailable};
 use tenure_store::{ErrorKind, Secret, StoreError, Unanswered};
 use tenure_support::{timeouts, tls};
 
@@ -224,12 +224,12 @@ impl Session {
     pub(crate) fn close_as_garbled(&self) -> StoreError {
         self.is_garbled.store(true, Ordering::Release);
         self.close();
-        trouble_error(&self.address, Trouble::Garbled, None)
+        trouble_error(&self.address, DialectError::Garbled, None)
     }
 
     /// Hangs up if the dialect has found a reply impossible.
-    pub(crate) fn close_if_garbled(&self, trouble: Trouble) {
-        if trouble == Trouble::Garbled {
+    pub(crate) fn close_if_garbled(&self, trouble: DialectError) {
+        if trouble == DialectError::Garbled {
             self.close_as_garbled();
         }
     }

@@ -1,7 +1,7 @@
 //! Asks a server for its settings, and passes the replies to the dialect, which judges them.
 
 use redis::{Cmd, Pipeline, Value};
-use tenure_dialects::redis::settings::{Concern, QUERIES, Query, Settings};
+use tenure_dialects::redis::settings::{QUERIES, Query, Settings, SettingsIssue};
 
 use crate::failure::error_line;
 
@@ -56,19 +56,19 @@ impl Report {
     }
 
     /// Adds the server's own values to the text of a concern.
-    pub(crate) fn describe(&self, concern: Concern) -> String {
+    pub(crate) fn describe(&self, concern: SettingsIssue) -> String {
         let (text, value) = (concern.text(), |name| self.field(name).unwrap_or("?").escape_debug());
         #[expect(clippy::wildcard_enum_match_arm, reason = "most concerns need no value")]
         let name = match concern {
-            Concern::Replica if !self.info.is_empty() => {
+            SettingsIssue::Replica if !self.info.is_empty() => {
                 return format!("{text}, {}:{}", value("master_host"), value("master_port"));
             }
-            Concern::Sentinel => {
+            SettingsIssue::Sentinel => {
                 return format!("{text}, or follow it with redis+sentinel://HOST:PORT/NAME");
             }
-            Concern::HasReplicas | Concern::ReplicasHidden => "connected_slaves",
-            Concern::UnknownEviction => "maxmemory_policy",
-            Concern::OldVersion => "redis_version",
+            SettingsIssue::HasReplicas | SettingsIssue::ReplicasHidden => "connected_slaves",
+            SettingsIssue::UnknownEviction => "maxmemory_policy",
+            SettingsIssue::OldVersion => "redis_version",
             _ => return text.to_owned(),
         };
         format!("{text} ({name} is {})", value(name))

@@ -1,7 +1,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::Waiting;
-use tenure_dialects::redis::{self as dialect, Layout, Script, Sight, Trouble};
+use tenure_dialects::redis::{self as dialect, DialectError, Layout, Observation, Script};
 use tenure_store::{
     Admin, Call, ConnectError, Executing, Fairness, Fences, Guarantees, Inspecting, Inspection,
     Leaders, LockName, Permits, Profile, Sharing, Store, StoreError, TicketScope, Tickets,
@@ -150,8 +150,8 @@ impl RedisStore {
 
     async fn look_at(&self, lock: &LockName) -> Result<Inspection, StoreError> {
         match self.client().run_once(dialect::inspect(lock.as_bytes())).await? {
-            Sight::Free => Ok(Inspection::Free),
-            Sight::Held { token, remaining, .. } => {
+            Observation::Free => Ok(Inspection::Free),
+            Observation::Held { token, remaining, .. } => {
                 // Readers look like a holder without a token, and remain one to a user who may not
                 // read the server's time.
                 if token.is_none()
@@ -166,7 +166,7 @@ impl RedisStore {
                 }
                 Ok(Inspection::Held { token, remaining, holder: None })
             }
-            _ => Err(trouble_error(self.client().nodes.address(), Trouble::Garbled, None)),
+            _ => Err(trouble_error(self.client().nodes.address(), DialectError::Garbled, None)),
         }
     }
 }

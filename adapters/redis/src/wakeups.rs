@@ -2,7 +2,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tenure_core::{Instant, Nonce, Role, Token};
 use tenure_dialects::redis::{
-    CHANNEL, RESERVED, Word,
+    Arg, CHANNEL, RESERVED,
     queue::{Client, Turn},
 };
 use tenure_store::{Clock as _, SystemClock};
@@ -36,7 +36,7 @@ pub(crate) struct Waiter {
 impl Wakeups {
     /// With a `client`, the messages are hand-offs from a queue. Otherwise they announce releases.
     pub(crate) fn new(keys: KeyOptions, client: Option<Client>) -> Self {
-        let channel = client.map_or_else(|| Word::from(CHANNEL), Client::channel);
+        let channel = client.map_or_else(|| Arg::from(CHANNEL), Client::channel);
         let channel = [keys.prefix().as_bytes(), channel.as_bytes()].concat();
         let releases = [keys.prefix(), CHANNEL].concat().into_bytes();
         Self { channel, releases, keys, queued: client.is_some(), ..Self::default() }
@@ -66,7 +66,7 @@ impl Wakeups {
         if self.queued && channel == self.channel {
             let Some(Turn { nonce, token }) = Turn::read(payload) else { return };
             let hand = |waiter: &mut Waiter| waiter.handed = Some(token);
-            self.waiters.wake_with(Word::from(nonce).as_bytes(), hand);
+            self.waiters.wake_with(Arg::from(nonce).as_bytes(), hand);
         } else if channel == self.releases
             && let Some(lock) = self.keys.namespace().ok().and_then(|keys| keys.lock_name(payload))
         {
@@ -87,7 +87,7 @@ impl Wakeups {
     /// which it first enqueued.
     pub(crate) fn take_hand_off(&self, nonce: Nonce) -> Option<(Token, Instant)> {
         let handed = |waiter: &Waiter| Some((waiter.handed?, waiter.since));
-        self.waiters.take_if(Word::from(nonce).as_bytes(), handed)
+        self.waiters.take_if(Arg::from(nonce).as_bytes(), handed)
     }
 }
 

@@ -53,7 +53,7 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
     assert!(error.to_string().contains("AWS_ACCESS_KEY_ID"), "{error}");
 
     // A container's credential endpoint, played by a proxy.
-    let container = runtime.block_on(Proxy::before(port)).unwrap();
+    let container = runtime.block_on(Proxy::start(port)).unwrap();
     let json = format!(
         r#"{{"AccessKeyId":"{KEY_ID}","SecretAccessKey":"{SECRET}","Token":"","Expiration":"2999-01-01T00:00:00Z"}}"#
     );
@@ -73,7 +73,7 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
         ("400 No", "IDPCommunicationError", ErrorKind::Unreachable),
         ("403 No", "AccessDenied", ErrorKind::Authentication),
     ] {
-        let sts = runtime.block_on(Proxy::before(port)).unwrap();
+        let sts = runtime.block_on(Proxy::start(port)).unwrap();
         let body =
             format!("<R><Error><Code>{code}</Code><Message>jwt-s3cr3t</Message></Error></R>");
         sts.respond("POST /", usize::MAX, status, &body);
@@ -113,7 +113,7 @@ fn print_key(id: &str, seconds: u64) -> String {
 
 /// Connects through a proxy, and acquires the lock that is named after the profile.
 async fn holder(port: u16, profile: &str) -> (Proxy, S3Store) {
-    let proxy = Proxy::before(port).await.unwrap();
+    let proxy = Proxy::start(port).await.unwrap();
     let url = format!("s3://test?profile={profile}&endpoint=http://127.0.0.1:{}", proxy.port());
     let store = S3Store::connect(&url).await.unwrap();
     ask(&store, &name(profile), acquire(1)).await.unwrap();

@@ -46,7 +46,7 @@ impl Bucket {
     }
 
     async fn proxy(&self) -> (Proxy, String) {
-        let proxy = Proxy::before(self.server.port()).await.unwrap();
+        let proxy = Proxy::start(self.server.port()).await.unwrap();
         let url = s3::url(proxy.port(), &self.name);
         (proxy, url)
     }

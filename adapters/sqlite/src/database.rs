@@ -1,7 +1,7 @@
 use std::{fmt, fs, path::PathBuf, sync::Arc, thread, time::Duration};
 
 use rusqlite::{Connection, OpenFlags, OptionalExtension as _, Row};
-use tenure_dialects::record::{Document, Trouble, sqlite};
+use tenure_dialects::record::{DialectError, Document, sqlite};
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::{
     blocking_pool::spawn_blocking,
@@ -101,7 +101,7 @@ impl Database {
         let stored = parsed.and_then(|(record, writes)| {
             Some(Stored::new(record, Version::read(&row.version)?.with_writes(writes)))
         });
-        let malformed = || StoreError::refused(format!("{self}: {}", Trouble::NoRecord));
+        let malformed = || StoreError::refused(format!("{self}: {}", DialectError::NoRecord));
         Ok(stored.ok_or_else(malformed)?.with_age(row.age).with_value_of(row.document.as_bytes()))
     }
 }

@@ -1,6 +1,6 @@
 use rusqlite::Transaction;
 use tenure_core::Token;
-use tenure_dialects::record::{Id, Trouble, fence::verdict, sqlite};
+use tenure_dialects::record::{DialectError, Id, fence::verdict, sqlite};
 use tenure_store::{FenceError, StoreError};
 
 use crate::error::store_error;
@@ -25,6 +25,6 @@ pub fn admit(
         .query_row(sqlite::ADMIT, parameters, |row| row.get(0))
         .map_err(|error| store_error(&"the fence's database", &error))?;
     let highest = highest.parse().ok().and_then(Token::new);
-    let highest = highest.ok_or_else(|| StoreError::refused(Trouble::NoRecord))?;
+    let highest = highest.ok_or_else(|| StoreError::refused(DialectError::NoRecord))?;
     Ok(verdict(Some(highest), token)?)
 }

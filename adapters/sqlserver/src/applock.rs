@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use tenure_core::{Failure, Nonce, Reply, RequestKind};
-use tenure_dialects::sqlserver::applock::{self, Sight};
+use tenure_dialects::sqlserver::applock::{self, Observation};
 use tenure_store::{ConnectError, Inspection, LockName, StoreError, Tenancy};
 use tenure_support::{
     connecting, delegate_sql_store,
@@ -64,10 +64,10 @@ impl SessionLockBackend for Database {
 
     async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
         match self.pool.run(applock::inspect(lock.as_bytes()), None).await? {
-            Sight::Held { token, .. } => {
+            Observation::Held { token, .. } => {
                 Ok(Inspection::Held { token, remaining: None, holder: None })
             }
-            Sight::Free => Ok(Inspection::Free),
+            Observation::Free => Ok(Inspection::Free),
             _ => Err(unknown_state()),
         }
     }

@@ -11,7 +11,7 @@ use tenure_dialects::{
         leader, prune,
     },
 };
-use tenure_store::{ConnectError, Guarantees, LockName, Shown, StoreError, Tenancy};
+use tenure_store::{ConnectError, Guarantees, LeaderRecord, LockName, StoreError, Tenancy};
 use tenure_support::{
     connecting,
     sql::{PrunedBatch, Rows, Session, SessionConnector, SessionPool, Tables},
@@ -91,8 +91,8 @@ impl Tables for Database {
         self.pool.run(leader::proclaim(lock.as_bytes(), leader, value), None).await
     }
 
-    async fn leader(&self, lock: &LockName) -> Result<Option<Shown>, StoreError> {
-        self.pool.run(leader::look(lock.as_bytes(), Shown::new), None).await
+    async fn leader(&self, lock: &LockName) -> Result<Option<LeaderRecord>, StoreError> {
+        self.pool.run(leader::look(lock.as_bytes(), LeaderRecord::new), None).await
     }
 
     async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {

@@ -31,7 +31,7 @@ use mssql_tds::connection::tds_client::TdsClient;
 use tenure_core::{ReadToken, Token};
 use tenure_dialects::{
     sql::Step,
-    sqlserver::fence::{self as dialect, Offer, Verdict},
+    sqlserver::fence::{self as dialect, FenceCheck, Verdict},
 };
 use tenure_store::{FenceError, Holder};
 use tenure_support::sql::run;
@@ -118,7 +118,7 @@ pub async fn admit_read(
 
 async fn offer(
     client: &mut TdsClient,
-    operation: (Offer, Step<'_, Verdict>),
+    operation: (FenceCheck, Step<'_, Verdict>),
 ) -> Result<(), FenceError> {
     Ok(run(&mut CallersTransaction::of(client)?, operation).await??)
 }

@@ -3,7 +3,7 @@ use tenure_dialects::{
     sql::Key,
     sqlserver::{
         TICK, applock,
-        lease::{self, Sight},
+        lease::{self, Observation},
     },
 };
 use tenure_store::{Call, ConnectError, LockName, Profile, StoreError, Tenancy};
@@ -68,7 +68,7 @@ impl LeaseBackend for Database {
         self.pool.run(lease::start(call.lock.as_bytes(), call.request), call.time_left).await
     }
 
-    async fn inspect(&self, lock: &LockName) -> Result<Sight, StoreError> {
+    async fn inspect(&self, lock: &LockName) -> Result<Observation, StoreError> {
         self.pool.run(lease::inspect(lock.as_bytes()), None).await
     }
 }

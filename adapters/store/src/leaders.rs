@@ -28,19 +28,20 @@ pub trait Leaders: Send + Sync {
     ///
     /// A store that shares its layout with other programs derives the leader's nonce and edition
     /// from its own metadata. They differ for each leadership and for each value.
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a>;
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a>;
 }
 
 /// The future returned by [`Leaders::proclaim`].
 pub type Proclaiming<'a> = Pin<Box<dyn Future<Output = Result<(), StoreError>> + Send + 'a>>;
 
 /// The future returned by [`Leaders::look`].
-pub type Looking<'a> = Pin<Box<dyn Future<Output = Result<Option<Shown>, StoreError>> + Send + 'a>>;
+pub type LeaderFuture<'a> =
+    Pin<Box<dyn Future<Output = Result<Option<LeaderRecord>, StoreError>> + Send + 'a>>;
 
 /// A leader's record, as read from the store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "stores build it")]
-pub struct Shown {
+pub struct LeaderRecord {
     /// The leader's identity.
     pub leader: Leader,
     /// The remaining TTL of the leader's lease, if known.
@@ -49,7 +50,7 @@ pub struct Shown {
     pub value: Vec<u8>,
 }
 
-impl Shown {
+impl LeaderRecord {
     /// Creates a record from a dialect's result, copying `value`.
     #[must_use]
     pub fn new(leader: Leader, remaining: Option<Duration>, value: &[u8]) -> Self {

@@ -40,9 +40,9 @@ pub use guarantees::{
 };
 pub use holder_info::HolderInfo;
 pub use inspection::{Grant, Inspection, LockStatus};
-pub use leaders::{Leaders, Looking, Proclaiming, Shown};
+pub use leaders::{LeaderFuture, LeaderRecord, Leaders, Proclaiming};
 pub use name::{EmptyName, LockName};
-pub use nodes::{Asking, NodeCall, Nodes};
+pub use nodes::{NodeCall, NodeFuture, Nodes};
 pub use notices::Notices;
 #[doc(hidden)]
 pub use permits::{PermitFuture, Permits};
@@ -57,3 +57,7 @@ pub use unanswered::Unanswered;
 #[doc(hidden)]
 pub use url::TlsFile;
 pub use url::{AtAfterSlash, Host, StoreUrl, TlsFiles, UrlError, UrlOptions};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{LeaderFuture as Looking, LeaderRecord as Shown, NodeFuture as Asking};

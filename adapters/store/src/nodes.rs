@@ -12,11 +12,11 @@ pub trait Nodes: Send + Sync {
     fn count(&self) -> u8;
 
     /// Executes one request on one node. Nothing is sent before the future is first polled.
-    fn ask<'a>(&'a self, call: NodeCall<'a>) -> Asking<'a>;
+    fn ask<'a>(&'a self, call: NodeCall<'a>) -> NodeFuture<'a>;
 }
 
 /// The future returned by [`Nodes::ask`].
-pub type Asking<'a> = Pin<Box<dyn Future<Output = Result<NodeReply, StoreError>> + Send + 'a>>;
+pub type NodeFuture<'a> = Pin<Box<dyn Future<Output = Result<NodeReply, StoreError>> + Send + 'a>>;
 
 /// One request from a [`Quorum`](tenure_core::Quorum) to a node.
 #[derive(Clone, Copy, Debug)]

@@ -282,13 +282,19 @@ impl Profile {
     /// Creates the profile of a store that grants any TTL.
     #[must_use]
     pub const fn new(waiting: Waiting, quantum: Duration) -> Self {
-        let terms = (LeaseConfig::MIN_TERM, LeaseConfig::MAX_TERM);
+        let terms = (LeaseConfig::MIN_TTL, LeaseConfig::MAX_TTL);
         Self { waiting, quantum, terms, max_readers: None, max_grace: None }
     }
 
     /// Sets the range of TTLs that the store grants. A requested TTL is clamped to this range.
     #[must_use]
-    pub const fn with_terms(self, shortest: Duration, longest: Duration) -> Self {
+    pub const fn with_ttl_range(self, shortest: Duration, longest: Duration) -> Self {
         Self { terms: (shortest, longest), ..self }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_terms(self, shortest: Duration, longest: Duration) -> Self {
+        self.with_ttl_range(shortest, longest)
     }
 }

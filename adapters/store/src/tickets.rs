@@ -23,7 +23,7 @@ pub trait Tickets: Send + Sync {
 
     /// Returns whether `grant` still holds the lock. If so, an ordinary release follows.
     fn confirm_grant<'a>(&'a self, lock: &'a LockName, grant: Detached) -> AdminFuture<'a, bool> {
-        let extending = self.extend_grant(lock, grant, LeaseConfig::MIN_TERM);
+        let extending = self.extend_grant(lock, grant, LeaseConfig::MIN_TTL);
         Box::pin(async move { Ok(extending.await?.is_some()) })
     }
 }

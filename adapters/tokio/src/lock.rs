@@ -235,7 +235,7 @@ impl LockBuilder {
     #[doc(alias("expiry", "lease_duration"))]
     pub fn ttl(mut self, ttl: Duration) -> Self {
         let (shortest, longest) = self.store.profile().terms;
-        let valid = LeaseConfig::MIN_TERM..=LeaseConfig::MAX_TERM;
+        let valid = LeaseConfig::MIN_TTL..=LeaseConfig::MAX_TTL;
         let granted = if valid.contains(&ttl) { ttl.clamp(shortest, longest) } else { ttl };
         self.config = self.config.term(granted);
         self

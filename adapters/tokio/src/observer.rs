@@ -10,7 +10,7 @@ use std::{
 
 use futures_core::Stream;
 use tenure_core::{Election, ElectionInput, ElectionOutput, Input, OpId, Output, Token};
-use tenure_store::{Shown, StoreError};
+use tenure_store::{LeaderRecord, StoreError};
 use tokio::{
     runtime::Handle,
     time::{Sleep, sleep, timeout},
@@ -58,7 +58,7 @@ struct Waits {
     generation: Generation,
 }
 
-type Read = Pin<Box<dyn Future<Output = Result<Option<Shown>, StoreError>> + Send>>;
+type Read = Pin<Box<dyn Future<Output = Result<Option<LeaderRecord>, StoreError>> + Send>>;
 
 impl Observer {
     pub(crate) fn new(context: &Arc<LockContext>) -> Self {
@@ -128,7 +128,7 @@ impl Observer {
         let (op, Poll::Ready(result)) = (*op, read.as_mut().poll(cx)) else { return false };
         self.waits.read = None;
         let input = match result {
-            Ok(Some(Shown { leader, remaining, value })) => {
+            Ok(Some(LeaderRecord { leader, remaining, value })) => {
                 self.value = value;
                 ElectionInput::Seen { op, leader: Some(leader), remaining }
             }

@@ -10,7 +10,7 @@ use std::{
 
 use futures_util::FutureExt as _;
 use tenure_core::Instant;
-use tenure_dialects::zookeeper::{ErrorCode, Layout, Operation, Pulse, Session, Stat};
+use tenure_dialects::zookeeper::{ErrorCode, HeartbeatTracker, Layout, Operation, Session, Stat};
 use tenure_store::{Clock as _, StoreError, SystemClock};
 use tenure_support::locked;
 use tokio::time::timeout;
@@ -37,7 +37,7 @@ pub(crate) struct Connection {
     acls: Acls<'static>,
     /// The data of queue entries, which identifies this process to an operator.
     label: Vec<u8>,
-    pulse: Mutex<Pulse>,
+    pulse: Mutex<HeartbeatTracker>,
 }
 
 /// A client of the session, and the one that replaced it after a refused login. The old ones are
@@ -76,7 +76,7 @@ pub(crate) type PendingResponse<'a> =
 impl Connection {
     pub(crate) fn new(opened: Opened, address: &Address, tick: Option<Duration>) -> Self {
         let Opened { client, started, changes } = opened;
-        let pulse = Mutex::new(Pulse::new(started, tick));
+        let pulse = Mutex::new(HeartbeatTracker::new(started, tick));
         let (server, acls) = (address.to_string(), address.acls);
         // A latch's node holds the leader's value instead.
         let label = if address.layout == Layout::Latch { Vec::new() } else { label() };

@@ -1,7 +1,7 @@
 use std::fmt::Display;
 
 use tenure_core::Failure;
-use tenure_dialects::zookeeper::{ErrorCode, Trouble};
+use tenure_dialects::zookeeper::{DialectError, ErrorCode};
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::server_text;
 use zookeeper_client::Error;
@@ -70,8 +70,8 @@ pub(crate) fn not_resumed(server: &impl Display) -> StoreError {
 }
 
 /// Converts the dialect's error.
-pub(crate) fn from_trouble(server: &impl Display, trouble: Trouble) -> StoreError {
-    if let Trouble::Answered(code) | Trouble::Halfway(code) = trouble {
+pub(crate) fn from_trouble(server: &impl Display, trouble: DialectError) -> StoreError {
+    if let DialectError::Answered(code) | DialectError::Halfway(code) = trouble {
         return from_code(server, code, trouble.failure());
     }
     StoreError::new(trouble.failure(), format!("{server}: {trouble}")).with_kind(ErrorKind::Other)

@@ -1,6 +1,6 @@
 use tenure_core::Leader;
 use tenure_dialects::zookeeper::{LockPath, leader};
-use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
+use tenure_store::{LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, StoreError};
 use tenure_support::timeouts;
 use zookeeper_client::{CreateMode, Error, MultiWriteError::OperationFailed};
 
@@ -28,7 +28,7 @@ impl Leaders for ZooKeeperStore {
         })
     }
 
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(async move {
             let path = LockPath::of(lock.as_bytes());
             let session = self.session().await?;
@@ -76,14 +76,14 @@ async fn show(
 }
 
 /// What is left of a leader's term is not told: nobody can ask it of another's session.
-async fn look(connection: &Connection, lock: &LockPath) -> Result<Option<Shown>, Error> {
+async fn look(connection: &Connection, lock: &LockPath) -> Result<Option<LeaderRecord>, Error> {
     let Some(Holder { place, data, czxid, is_ephemeral: true }) =
         Holder::find(connection.client(), lock).await?.into_iter().next()
     else {
         return Ok(None);
     };
     if let Some(leader) = leader::latch(&place, &data, czxid) {
-        return Ok(Some(Shown::new(leader, None, &data)));
+        return Ok(Some(LeaderRecord::new(leader, None, &data)));
     }
     let (data, _) = match connection.client().get_data(&lock.leader()).await {
         Err(Error::NoNode) => return Ok(None),
@@ -91,5 +91,5 @@ async fn look(connection: &Connection, lock: &LockPath) -> Result<Option<Shown>,
     };
     let shown = leader::read(&data)
         .filter(|(leader, _)| i64::try_from(leader.token.get()).is_ok_and(|token| token == czxid));
-    Ok(shown.map(|(leader, value)| Shown::new(leader, None, value)))
+    Ok(shown.map(|(leader, value)| LeaderRecord::new(leader, None, value)))
 }

@@ -4,7 +4,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_dialects::zookeeper::Pulse;
+use tenure_dialects::zookeeper::HeartbeatTracker;
 use tenure_store::StoreError;
 use tenure_support::{ConnectGate, locked, timeouts};
 use tokio::runtime::Handle;
@@ -89,7 +89,7 @@ impl Sessions {
     /// Adds a session, and drops unused ones. Call it on the store's runtime.
     pub(crate) fn insert(&self, term: Duration, opened: Opened) -> Arc<Session> {
         let session = Arc::new(Session::new(Connection::new(opened, &self.address, self.tick)));
-        upkeep::start(&session, &self.attempts, &self.address, Pulse::beat(self.tick));
+        upkeep::start(&session, &self.attempts, &self.address, HeartbeatTracker::beat(self.tick));
         let mut open = locked(&self.open);
         open.retain(|_, other| !other.connection().is_over() && Arc::strong_count(other) > 1);
         open.insert(term, Arc::clone(&session));

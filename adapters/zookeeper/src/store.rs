@@ -1,7 +1,9 @@
 use std::{sync::Arc, time::Duration};
 
 use tenure_core::{Nonce, Reply, RequestKind, Waiting};
-use tenure_dialects::zookeeper::{Attempt, LockPath, Pulse, Session as SessionId, Step, start};
+use tenure_dialects::zookeeper::{
+    Attempt, HeartbeatTracker, LockPath, Session as SessionId, Step, start,
+};
 use tenure_store::{
     Admin, Answer, Call, ConnectError, Executing, Fences, Grant, Guarantees, Inspecting,
     Inspection, Leaders, LockName, LockStatus, Profile, Store, StoreError,
@@ -266,7 +268,7 @@ impl Shared {
 
 impl Store for ZooKeeperStore {
     fn profile(&self) -> Profile {
-        Profile::new(Waiting::Queue, Pulse::allowance(self.0.sessions.tick()))
+        Profile::new(Waiting::Queue, HeartbeatTracker::allowance(self.0.sessions.tick()))
     }
 
     fn guarantees(&self) -> &Guarantees {

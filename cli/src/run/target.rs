@@ -153,7 +153,7 @@ fn in_terms_of_options(
 /// Returns the shortest round TTL above `too_short` that `works`.
 fn shortest_ttl(too_short: Duration, works: impl Fn(Duration) -> bool) -> Option<Duration> {
     let works = |millis| works(Duration::from_millis(millis));
-    let (mut low, mut high) = (millis(too_short), millis(LeaseConfig::MAX_TERM));
+    let (mut low, mut high) = (millis(too_short), millis(LeaseConfig::MAX_TTL));
     if !works(high) {
         return None;
     }

@@ -7,7 +7,7 @@ use std::{env, pin::Pin, sync::Arc, time::Duration};
 use anyhow::Context as _;
 use reqwest::redirect::Policy;
 use tenure_dialects::etcd::{
-    self, Seat, Step, gateway,
+    self, ReusableLease, Step, gateway,
     settings::{Query, Settings},
 };
 use tenure_lite::{Backend, BackendError, Client, Failure, Host, Reply, Request, Tokio};
@@ -36,7 +36,7 @@ impl Etcd {
     async fn run(self, request: Request) -> Result<Reply, BackendError> {
         self.checked.get_or_try_init(|| self.self_check()).await?;
 
-        let seat = Seat::own(request.kind.nonce());
+        let seat = ReusableLease::own(request.kind.nonce());
         let (mut conversation, mut step) = etcd::start(request.name.as_bytes(), request.kind, seat);
         loop {
             let operation = match step {

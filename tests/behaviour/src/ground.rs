@@ -82,7 +82,7 @@ impl Ground {
     pub(crate) async fn proxied_address(&self) -> Result<(String, Proxies)> {
         let mut proxies = Vec::new();
         for port in self.rig.ports() {
-            proxies.push(Proxy::before(port).await?);
+            proxies.push(Proxy::start(port).await?);
         }
         let ports: Vec<u16> = proxies.iter().map(Proxy::port).collect();
         Ok((self.rig.address(&ports), Proxies(proxies)))

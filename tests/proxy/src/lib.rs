@@ -73,12 +73,17 @@ impl Proxy {
     /// # Errors
     ///
     /// There is no free port.
-    pub async fn before(server_port: u16) -> io::Result<Self> {
+    pub async fn start(server_port: u16) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let port = listener.local_addr()?.port();
         let wire = Arc::<Wire>::default();
         tokio::spawn(listen(listener, server_port, Arc::clone(&wire)));
         Ok(Self { port, wire })
+    }
+
+    #[doc(hidden)]
+    pub async fn before(server_port: u16) -> io::Result<Self> {
+        Self::start(server_port).await
     }
 
     /// Where it listens.

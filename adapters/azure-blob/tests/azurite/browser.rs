@@ -1,11 +1,14 @@
 //! The dialect as a browser drives it, when a CORS rule hides the metadata.
 
 use tenure_core::{Reply, RequestKind};
-use tenure_dialects::azure_blob::{Answer, Step, Trouble, start};
+use tenure_dialects::azure_blob::{Answer, DialectError, Step, start};
 
 use crate::{asking::*, container::Container};
 
-async fn without_metadata(container: &Container, request: RequestKind) -> Result<Reply, Trouble> {
+async fn without_metadata(
+    container: &Container,
+    request: RequestKind,
+) -> Result<Reply, DialectError> {
     let (mut conversation, mut step) = start(request);
     loop {
         let operation = match step {
@@ -25,7 +28,7 @@ async fn hidden_metadata_is_refused_and_the_counter_survives() {
     let (container, lock) = (Container::new().await, name("nightly"));
     let store = container.store().await;
     for number in 1..=3 {
-        assert_eq!(without_metadata(&container, acquire(9)).await, Err(Trouble::NoToken));
+        assert_eq!(without_metadata(&container, acquire(9)).await, Err(DialectError::NoToken));
         let reply = ask(&store, &lock, acquire(number)).await.unwrap();
         assert_eq!(reply, granted(number, number.into()));
         ask(&store, &lock, release(number)).await.unwrap();

@@ -8,7 +8,7 @@ use std::sync::{
 use bytes::Bytes;
 use tenure_azure::{
     Answer,
-    storage::{Account, Asked, Service},
+    storage::{Account, Service, ServiceRequest},
 };
 use tenure_azure_blob::{AzureBlobStore, init};
 use tenure_servers::{Server, azurite, url};
@@ -54,7 +54,10 @@ impl Container {
         let (blob, query) = blob_and_query.split_once('?').unwrap_or((blob_and_query, ""));
         let path = &format!("/{container}/{blob}");
         let headers = &format!("x-ms-version: 2021-12-02\n{headers}");
-        account.ask(Asked { method, path, query, headers, body: body.into() }).await.unwrap()
+        account
+            .ask(ServiceRequest { method, path, query, headers, body: body.into() })
+            .await
+            .unwrap()
     }
 }
 

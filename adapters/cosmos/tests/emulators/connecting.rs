@@ -229,7 +229,7 @@ async fn recorded(answers: Vec<(&'static str, &'static str)>) -> (u16, mpsc::Rec
 #[tokio::test]
 async fn the_key_file_is_read_for_each_request() {
     let (place, file) = (Place::in_cosmos().await, tempfile::NamedTempFile::new().unwrap());
-    let proxy = tenure_servers::Proxy::before(place.port()).await.unwrap();
+    let proxy = tenure_servers::Proxy::start(place.port()).await.unwrap();
     let url = place.url_at(proxy.port()).replace(":a2V5@", "");
     std::fs::write(&file, "b2xk").unwrap();
     let url = format!("{url}?password_file={}", file.path().display());

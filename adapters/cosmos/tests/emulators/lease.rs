@@ -61,7 +61,7 @@ async fn who_is_gone_is_followed_when_the_recorded_term_is_over() {
 #[tokio::test]
 async fn a_grant_whose_answer_got_lost_is_found_or_given_back() {
     for place in Place::in_each().await {
-        let proxy = Proxy::before(place.port()).await.unwrap();
+        let proxy = Proxy::start(place.port()).await.unwrap();
         let url = place.url_at(proxy.port());
         let store = tenure_cosmos::RecordStore::connect(&url).await.unwrap();
         for (lock, next) in [("found", acquire(1)), ("given back", release(1))] {

@@ -2,7 +2,7 @@ use core::time::Duration;
 
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind, Token};
 
-use super::{Answer, Operation, Sight, Trouble, operation::LOCK_CONTENT_TYPE};
+use super::{Answer, DialectError, Observation, Operation, operation::LOCK_CONTENT_TYPE};
 use crate::http::Version;
 
 /// The shortest TTL that the service grants. A shorter one is raised to it.
@@ -12,7 +12,7 @@ pub const SHORTEST_TERM: Duration = Duration::from_secs(15);
 pub const LONGEST_TERM: Duration = Duration::from_secs(60);
 
 const BUSY: Step = Step::Done(Ok(Reply::Busy { retry_after: None, holder: None }));
-const NO_TOKEN: Step = Step::Done(Err(Trouble::NoToken));
+const NO_TOKEN: Step = Step::Done(Err(DialectError::NoToken));
 
 /// Starts the sequence of HTTP requests that executes `request`.
 ///
@@ -46,7 +46,7 @@ pub fn start(request: RequestKind) -> (Conversation, Step) {
         | RequestKind::Disconnect { .. }
         | RequestKind::Watch { .. }
         | RequestKind::Unwatch { .. }
-        | _ => Step::Done(Err(Trouble::Unsupported)),
+        | _ => Step::Done(Err(DialectError::Unsupported)),
     };
     (conversation, step)
 }
@@ -58,7 +58,7 @@ pub enum Step<R = Reply> {
     /// Send this operation, and pass the response to `next`.
     Send(Operation),
     /// The operation has ended. Classify a failure with [`Conversation::interrupted`].
-    Done(Result<R, Trouble>),
+    Done(Result<R, DialectError>),
 }
 
 /// The state of one lock request, which may take several HTTP requests.
@@ -165,7 +165,7 @@ impl Conversation {
             (Stage::Renewing, 200, _) => Step::Done(Ok(Reply::Renewed { term })),
             (Stage::Releasing, 200, _) => Step::Done(Ok(Reply::Released)),
             (Stage::Renewing | Stage::Releasing, 404 | 409 | 412, _) => Step::Done(Ok(Reply::Gone)),
-            _ => Step::Done(Err(Trouble::of(answer))),
+            _ => Step::Done(Err(DialectError::of(answer))),
         }
     }
 
@@ -181,12 +181,12 @@ impl Conversation {
 
     /// Decides from the first read whether to acquire the lease.
     fn checked(&mut self, seen: Answer<'_>) -> Step {
-        let sight = Sight::read(seen);
-        let is_locked = matches!(sight, Ok(Sight::Held { .. }));
+        let sight = Observation::read(seen);
+        let is_locked = matches!(sight, Ok(Observation::Held { .. }));
         if !is_locked && Counter::read(seen).is_none() {
             return NO_TOKEN;
         }
-        if sight == Ok(Sight::Free) {
+        if sight == Ok(Observation::Free) {
             self.prepared = self.prepare(seen);
             return self.acquire();
         }
@@ -316,7 +316,8 @@ mod tests {
                 }
                 Step::Done(outcome) => {
                     assert_eq!(answers.next(), None);
-                    let failed = |trouble: Trouble| conversation.interrupted(trouble.failure());
+                    let failed =
+                        |trouble: DialectError| conversation.interrupted(trouble.failure());
                     return (sent, outcome.map_err(failed));
                 }
             }

@@ -6,20 +6,24 @@
 
 use tenure_core::{Fence, StaleToken, Token};
 
-use super::{Answer, Operation, Step, Trouble};
+use super::{Answer, DialectError, Operation, Step};
+
+// Released names.
+#[doc(hidden)]
+pub use self::FenceCheck as Offer;
 
 /// Starts raising the sequence number to `token`, so that lower tokens are refused. Any caller with
 /// write access can lock others out this way.
 #[must_use]
-pub const fn install(token: Token) -> (Offer, Step<Verdict>) {
-    (Offer { token, refused: false }, Step::Send(Operation::Raise { token }))
+pub const fn install(token: Token) -> (FenceCheck, Step<Verdict>) {
+    (FenceCheck { token, refused: false }, Step::Send(Operation::Raise { token }))
 }
 
 /// Starts writing pages, atomically with a check of `token`. `range` is the first and the last
 /// byte: whole pages of 512 bytes, and at most 4 MiB.
 #[must_use]
-pub const fn write(token: Token, range: (u64, u64)) -> (Offer, Step<Verdict>) {
-    (Offer { token, refused: false }, Step::Send(Operation::Write { token, range }))
+pub const fn write(token: Token, range: (u64, u64)) -> (FenceCheck, Step<Verdict>) {
+    (FenceCheck { token, refused: false }, Step::Send(Operation::Write { token, range }))
 }
 
 /// The result of a fence check.
@@ -27,12 +31,12 @@ pub type Verdict = Result<(), StaleToken>;
 
 /// A fence check in progress.
 #[derive(Clone, Copy, Debug)]
-pub struct Offer {
+pub struct FenceCheck {
     token: Token,
     refused: bool,
 }
 
-impl Offer {
+impl FenceCheck {
     /// Handles the response, and returns the next step.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step<Verdict> {
@@ -45,17 +49,17 @@ impl Offer {
                 return Step::Send(Operation::Raise { token: self.token });
             }
             // 412 is LeaseIdMissing: the blob is a lock's.
-            (404 | 412, _) | (_, "InvalidBlobType") => Err(Trouble::NoSequenceNumber),
-            _ => Err(Trouble::of(answer)),
+            (404 | 412, _) | (_, "InvalidBlobType") => Err(DialectError::NoSequenceNumber),
+            _ => Err(DialectError::of(answer)),
         })
     }
 
-    fn installed(&self, answer: Answer<'_>) -> Result<Verdict, Trouble> {
+    fn installed(&self, answer: Answer<'_>) -> Result<Verdict, DialectError> {
         let number = answer.header("x-ms-blob-sequence-number").and_then(|text| text.parse().ok());
-        let highest = number.and_then(Token::new).ok_or(Trouble::NoSequenceNumber)?;
+        let highest = number.and_then(Token::new).ok_or(DialectError::NoSequenceNumber)?;
         let verdict = Fence::restored(highest).install(self.token);
         // Somebody has set it back since the write was refused.
-        if self.refused && verdict.is_ok() { Err(Trouble::Answered(412)) } else { Ok(verdict) }
+        if self.refused && verdict.is_ok() { Err(DialectError::Answered(412)) } else { Ok(verdict) }
     }
 }
 
@@ -72,9 +76,9 @@ mod tests {
     }
 
     fn verdict(
-        (mut offer, mut step): (Offer, Step<Verdict>),
+        (mut offer, mut step): (FenceCheck, Step<Verdict>),
         answers: &[&str],
-    ) -> Result<Verdict, Trouble> {
+    ) -> Result<Verdict, DialectError> {
         for answer in answers {
             assert!(matches!(step, Step::Send(_)), "{answer}");
             step = offer.next(Answer::read(answer));
@@ -109,15 +113,15 @@ mod tests {
             (&[at_34], stale),
             (&["201"], Ok(Ok(()))),
             (&[REFUSED, at_34], stale),
-            (&[REFUSED, at_33], Err(Trouble::Answered(412))),
-            (&[REFUSED, REFUSED], Err(Trouble::NoSequenceNumber)),
-            (&["412\nx-ms-error-code: LeaseIdMissing"], Err(Trouble::NoSequenceNumber)),
-            (&["200"], Err(Trouble::NoSequenceNumber)),
-            (&["200\nx-ms-blob-sequence-number: 0"], Err(Trouble::NoSequenceNumber)),
-            (&["404\nx-ms-error-code: BlobNotFound"], Err(Trouble::NoSequenceNumber)),
-            (&["409\nx-ms-error-code: InvalidBlobType"], Err(Trouble::NoSequenceNumber)),
-            (&["403"], Err(Trouble::Denied)),
-            (&["503"], Err(Trouble::Answered(503))),
+            (&[REFUSED, at_33], Err(DialectError::Answered(412))),
+            (&[REFUSED, REFUSED], Err(DialectError::NoSequenceNumber)),
+            (&["412\nx-ms-error-code: LeaseIdMissing"], Err(DialectError::NoSequenceNumber)),
+            (&["200"], Err(DialectError::NoSequenceNumber)),
+            (&["200\nx-ms-blob-sequence-number: 0"], Err(DialectError::NoSequenceNumber)),
+            (&["404\nx-ms-error-code: BlobNotFound"], Err(DialectError::NoSequenceNumber)),
+            (&["409\nx-ms-error-code: InvalidBlobType"], Err(DialectError::NoSequenceNumber)),
+            (&["403"], Err(DialectError::Denied)),
+            (&["503"], Err(DialectError::Answered(503))),
         ] {
             for offer in [install(token(33)), write(token(33), (0, 511))] {
                 assert_eq!(verdict(offer, answers), expected, "{answers:?}");

@@ -1,11 +1,11 @@
 use tenure_core::{Nonce, Token};
 
-use super::{Answer, Operation, Trouble, conversation::last_grant};
+use super::{Answer, DialectError, Operation, conversation::last_grant};
 
 /// The state of a lock's blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Sight {
+pub enum Observation {
     /// The lock is free.
     Free,
     /// The lock is held. The service does not report the remaining time.
@@ -16,28 +16,28 @@ pub enum Sight {
     },
 }
 
-/// Returns the request that reads a lock's state. Pass the response to [`Sight::read`].
+/// Returns the request that reads a lock's state. Pass the response to [`Observation::read`].
 #[must_use]
 pub const fn inspect() -> Operation {
     Operation::Look
 }
 
-impl Sight {
+impl Observation {
     /// Reads the answer to [`inspect`].
     ///
     /// # Errors
     ///
     /// The request failed, or the lease status is hidden.
-    pub fn read(answer: Answer<'_>) -> Result<Self, Trouble> {
+    pub fn read(answer: Answer<'_>) -> Result<Self, DialectError> {
         match (answer.status, answer.header("x-ms-lease-status")) {
             (200, Some("locked")) => {
                 let last = answer.header("x-ms-meta-tenure1").and_then(last_grant);
                 Ok(Self::Held { last })
             }
             (200, Some("unlocked")) => Ok(Self::Free),
-            (200, _) => Err(Trouble::HiddenHeaders),
+            (200, _) => Err(DialectError::HiddenHeaders),
             (404, _) if answer.code() != "ContainerNotFound" => Ok(Self::Free),
-            _ => Err(Trouble::of(answer)),
+            _ => Err(DialectError::of(answer)),
         }
     }
 }
@@ -52,16 +52,16 @@ mod tests {
         let held = "200\nx-ms-lease-status: locked\nx-ms-meta-tenure1: \
                     00000000000000000000000000000000:34";
         for (answer, sight) in [
-            (held, Ok(Sight::Held { last })),
-            ("200\nx-ms-lease-status: locked", Ok(Sight::Held { last: None })),
-            ("200\nx-ms-lease-status: unlocked", Ok(Sight::Free)),
-            ("404\nx-ms-error-code: BlobNotFound", Ok(Sight::Free)),
-            ("404\nx-ms-error-code: ContainerNotFound", Err(Trouble::NoContainer)),
-            ("200\netag: 7", Err(Trouble::HiddenHeaders)),
-            ("403", Err(Trouble::Denied)),
-            ("503", Err(Trouble::Answered(503))),
+            (held, Ok(Observation::Held { last })),
+            ("200\nx-ms-lease-status: locked", Ok(Observation::Held { last: None })),
+            ("200\nx-ms-lease-status: unlocked", Ok(Observation::Free)),
+            ("404\nx-ms-error-code: BlobNotFound", Ok(Observation::Free)),
+            ("404\nx-ms-error-code: ContainerNotFound", Err(DialectError::NoContainer)),
+            ("200\netag: 7", Err(DialectError::HiddenHeaders)),
+            ("403", Err(DialectError::Denied)),
+            ("503", Err(DialectError::Answered(503))),
         ] {
-            assert_eq!(Sight::read(Answer::read(answer)), sight, "{answer}");
+            assert_eq!(Observation::read(Answer::read(answer)), sight, "{answer}");
         }
     }
 }

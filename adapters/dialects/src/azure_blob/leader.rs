@@ -6,7 +6,7 @@
 
 use tenure_core::{Leader, Nonce, Token};
 
-use super::{Answer, Operation, Trouble};
+use super::{Answer, DialectError, Operation};
 use crate::http::Version;
 
 /// Returns the request that reads the value, which is the response's body.
@@ -32,15 +32,16 @@ pub fn show(leader: Leader, shown: Option<(Leader, Version)>) -> Option<Operatio
 /// # Errors
 ///
 /// The request failed.
-pub fn read(answer: Answer<'_>) -> Result<Option<(Leader, Version)>, Trouble> {
+pub fn read(answer: Answer<'_>) -> Result<Option<(Leader, Version)>, DialectError> {
     match (answer.status, answer.header("x-ms-meta-tenure1").and_then(leader)) {
         (200, Some(leader)) => {
-            let version = answer.header("etag").and_then(Version::read).ok_or(Trouble::NoToken)?;
+            let version =
+                answer.header("etag").and_then(Version::read).ok_or(DialectError::NoToken)?;
             Ok(Some((leader, version)))
         }
         (404, _) if answer.code() != "ContainerNotFound" => Ok(None),
-        (200, None) => Err(Trouble::NoToken),
-        _ => Err(Trouble::of(answer)),
+        (200, None) => Err(DialectError::NoToken),
+        _ => Err(DialectError::of(answer)),
     }
 }
 
@@ -56,12 +57,12 @@ pub const fn look_under(leader: Leader) -> Operation {
 /// # Errors
 ///
 /// The request failed.
-pub fn leads(answer: Answer<'_>) -> Result<bool, Trouble> {
+pub fn leads(answer: Answer<'_>) -> Result<bool, DialectError> {
     match answer.status {
         200 => Ok(true),
         412 => Ok(false),
         404 if answer.code() != "ContainerNotFound" => Ok(false),
-        _ => Err(Trouble::of(answer)),
+        _ => Err(DialectError::of(answer)),
     }
 }
 
@@ -70,11 +71,11 @@ pub fn leads(answer: Answer<'_>) -> Result<bool, Trouble> {
 /// # Errors
 ///
 /// The write was refused, or its outcome is unknown.
-pub fn is_shown(answer: Answer<'_>) -> Result<bool, Trouble> {
+pub fn is_shown(answer: Answer<'_>) -> Result<bool, DialectError> {
     match answer.status {
         201 => Ok(true),
         409 | 412 => Ok(false),
-        _ => Err(Trouble::of(answer)),
+        _ => Err(DialectError::of(answer)),
     }
 }
 
@@ -129,9 +130,9 @@ mod tests {
     fn every_answer_has_its_meaning() {
         for (answer, shown) in [
             ("404\nx-ms-error-code: BlobNotFound", Ok(None)),
-            ("404\nx-ms-error-code: ContainerNotFound", Err(Trouble::NoContainer)),
-            ("200\netag: \"7\"\nx-ms-meta-tenure1: 34", Err(Trouble::NoToken)),
-            ("503", Err(Trouble::Answered(503))),
+            ("404\nx-ms-error-code: ContainerNotFound", Err(DialectError::NoContainer)),
+            ("200\netag: \"7\"\nx-ms-meta-tenure1: 34", Err(DialectError::NoToken)),
+            ("503", Err(DialectError::Answered(503))),
         ] {
             assert_eq!(read(Answer::read(answer)), shown, "{answer}");
         }
@@ -139,13 +140,13 @@ mod tests {
             ("200", Ok(true)),
             ("412\nx-ms-error-code: LeaseIdMismatchWithBlobOperation", Ok(false)),
             ("404\nx-ms-error-code: BlobNotFound", Ok(false)),
-            ("404\nx-ms-error-code: ContainerNotFound", Err(Trouble::NoContainer)),
-            ("503", Err(Trouble::Answered(503))),
+            ("404\nx-ms-error-code: ContainerNotFound", Err(DialectError::NoContainer)),
+            ("503", Err(DialectError::Answered(503))),
         ] {
             assert_eq!(leads(Answer::read(answer)), has, "{answer}");
         }
         assert_eq!(is_shown(Answer::read("201")), Ok(true));
         assert_eq!(is_shown(Answer::read("412")), Ok(false));
-        assert_eq!(is_shown(Answer::read("403")), Err(Trouble::Denied));
+        assert_eq!(is_shown(Answer::read("403")), Err(DialectError::Denied));
     }
 }

@@ -35,7 +35,7 @@ pub fn read(operation: record::Operation, answer: Answer<'_>) -> record::Answer 
                     let raised = Record { token: Some(token), holder: None };
                     record::Answer::Found(raised, version, Duration::ZERO)
                 }
-                None => record::Answer::Failed(record::Trouble::NoRecord),
+                None => record::Answer::Failed(record::DialectError::NoRecord),
             }
         }
         (
@@ -51,7 +51,7 @@ pub fn read(operation: record::Operation, answer: Answer<'_>) -> record::Answer 
         (record::Operation::Replace(..), 404, _) if answer.code() != "ContainerNotFound" => {
             record::Answer::Changed
         }
-        (_, status, _) => record::Answer::Failed(record::Trouble::of(status, answer.headers)),
+        (_, status, _) => record::Answer::Failed(record::DialectError::of(status, answer.headers)),
     }
 }
 
@@ -75,8 +75,8 @@ mod tests {
             let asked = ask(operation).to_string();
             assert!(asked.starts_with(head), "{asked}");
         }
-        let no_container = record::Answer::Failed(record::Trouble::NoCollection);
-        let throttled = record::Trouble::Throttled { retry_after: None };
+        let no_container = record::Answer::Failed(record::DialectError::NoCollection);
+        let throttled = record::DialectError::Throttled { retry_after: None };
         for (operation, answer, meaning) in [
             (
                 record::Operation::Read,
@@ -92,16 +92,16 @@ mod tests {
             (
                 record::Operation::Read,
                 "200\netag: \"7\"",
-                record::Answer::Failed(record::Trouble::NoRecord),
+                record::Answer::Failed(record::DialectError::NoRecord),
             ),
             (create, "201\netag: \"7\"", record::Answer::Written(version)),
             (create, "409\nx-ms-error-code: BlobAlreadyExists", record::Answer::Changed),
             (replace, "200\netag: \"7\"", record::Answer::Written(version)),
             (replace, "412", record::Answer::Changed),
             (replace, "404\nx-ms-error-code: BlobNotFound", record::Answer::Changed),
-            (replace, "403", record::Answer::Failed(record::Trouble::Denied)),
+            (replace, "403", record::Answer::Failed(record::DialectError::Denied)),
             (replace, "429", record::Answer::Failed(throttled)),
-            (replace, "503", record::Answer::Failed(record::Trouble::Answered(503))),
+            (replace, "503", record::Answer::Failed(record::DialectError::Answered(503))),
         ] {
             assert_eq!(read(operation, Answer::read(answer)), meaning, "{operation:?} {answer}");
         }

@@ -61,7 +61,11 @@ mod trouble;
 pub use crate::http::Version;
 pub use answer::Answer;
 pub use conversation::{Conversation, LONGEST_TERM, SHORTEST_TERM, Step, start};
-pub use inspect::{Sight, inspect};
+pub use inspect::{Observation, inspect};
 pub use name::BlobName;
 pub use operation::{Headers, LeaseId, Operation, VERSION};
-pub use trouble::Trouble;
+pub use trouble::DialectError;
+
+// Released names.
+#[doc(hidden)]
+pub use self::{DialectError as Trouble, Observation as Sight};

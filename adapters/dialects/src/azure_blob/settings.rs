@@ -12,17 +12,21 @@
 //! ```
 //! use tenure_dialects::azure_blob::{
 //!     Answer,
-//!     settings::{Concern, Settings},
+//!     settings::{SettingsIssue, Settings},
 //! };
 //!
 //! let mut settings = Settings::default();
 //! settings.read_account(Answer::read("200\nx-ms-sku-name: Standard_ZRS"));
 //! settings.read_probe(Answer::read("200\netag: \"0x8D\"\ncontent-length: 0"));
-//! assert!(settings.concerns().eq([Concern::HiddenHeaders]));
-//! assert!(Concern::HiddenHeaders.is_unsafe());
+//! assert!(settings.concerns().eq([SettingsIssue::HiddenHeaders]));
+//! assert!(SettingsIssue::HiddenHeaders.is_unsafe());
 //! ```
 
 use super::{Answer, Operation};
+
+// Released names.
+#[doc(hidden)]
+pub use self::SettingsIssue as Concern;
 
 /// The method of Get Account Information. It is `HEAD` because CORS rules for locks allow that.
 pub const ACCOUNT_METHOD: &str = "HEAD";
@@ -44,7 +48,7 @@ pub const PROBE_REQUESTS: [Operation; 2] = [Operation::Create, Operation::Look];
 pub struct Settings {
     single_region: Option<bool>,
     emulator: bool,
-    probe: Option<Concern>,
+    probe: Option<SettingsIssue>,
 }
 
 impl Settings {
@@ -66,26 +70,28 @@ impl Settings {
     pub fn read_probe(&mut self, answer: Answer<'_>) {
         self.probe = match answer.status {
             200 if answer.has_metadata() && answer.header("etag").is_some() => None,
-            200 => Some(Concern::HiddenHeaders),
-            _ => Some(Concern::UnknownHeaders),
+            200 => Some(SettingsIssue::HiddenHeaders),
+            _ => Some(SettingsIssue::UnknownHeaders),
         };
     }
 
     /// Returns what is unsafe or worth a warning, with any unsafe concern first.
-    pub fn concerns(&self) -> impl Iterator<Item = Concern> + use<> {
+    pub fn concerns(&self) -> impl Iterator<Item = SettingsIssue> + use<> {
         let redundancy = match self.single_region {
             Some(true) => None,
-            Some(false) => Some(Concern::GeoRedundant),
-            None => Some(Concern::UnknownRedundancy),
+            Some(false) => Some(SettingsIssue::GeoRedundant),
+            None => Some(SettingsIssue::UnknownRedundancy),
         };
-        [self.probe, redundancy, self.emulator.then_some(Concern::Emulator)].into_iter().flatten()
+        [self.probe, redundancy, self.emulator.then_some(SettingsIssue::Emulator)]
+            .into_iter()
+            .flatten()
     }
 }
 
 /// A setting that weakens or breaks the guarantees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Concern {
+pub enum SettingsIssue {
     /// The client cannot read a blob's `ETag` or metadata, and so cannot read the token counter.
     HiddenHeaders,
     /// The probe blob could not be read, so it is unknown which headers the client can see.
@@ -98,7 +104,7 @@ pub enum Concern {
     Emulator,
 }
 
-impl Concern {
+impl SettingsIssue {
     /// Returns whether the client must refuse the account. Other concerns are warnings.
     #[must_use]
     pub const fn is_unsafe(self) -> bool {
@@ -146,14 +152,17 @@ mod tests {
         for (answer, expected) in [
             ("200\nx-ms-sku-name: Standard_LRS", &[][..]),
             ("200\nX-Ms-Sku-Name: Premium_ZRS", &[]),
-            ("200\nx-ms-sku-name: Standard_GZRS", &[Concern::GeoRedundant]),
-            ("403", &[Concern::UnknownRedundancy]),
-            ("200\nserver: Azurite-Blob/3\nx-ms-sku-name: Standard_LRS", &[Concern::Emulator]),
+            ("200\nx-ms-sku-name: Standard_GZRS", &[SettingsIssue::GeoRedundant]),
+            ("403", &[SettingsIssue::UnknownRedundancy]),
+            (
+                "200\nserver: Azurite-Blob/3\nx-ms-sku-name: Standard_LRS",
+                &[SettingsIssue::Emulator],
+            ),
         ] {
             let mut settings = Settings::default();
             settings.read_account(Answer::read(answer));
             assert_eq!(settings.concerns().collect::<Vec<_>>(), expected, "{answer}");
-            assert!(!settings.concerns().any(Concern::is_unsafe), "{answer}");
+            assert!(!settings.concerns().any(SettingsIssue::is_unsafe), "{answer}");
         }
     }
 
@@ -161,15 +170,15 @@ mod tests {
     fn only_a_probe_with_hidden_headers_is_unsafe() {
         for (answer, expected, refused) in [
             ("200\netag: 1\nx-ms-meta-tenure0: new", None, false),
-            ("200\netag: 1\nx-ms-lease-status: unlocked", Some(Concern::HiddenHeaders), true),
-            ("200\nx-ms-meta-tenure0: new", Some(Concern::HiddenHeaders), true),
-            ("403", Some(Concern::UnknownHeaders), false),
+            ("200\netag: 1\nx-ms-lease-status: unlocked", Some(SettingsIssue::HiddenHeaders), true),
+            ("200\nx-ms-meta-tenure0: new", Some(SettingsIssue::HiddenHeaders), true),
+            ("403", Some(SettingsIssue::UnknownHeaders), false),
         ] {
             let mut settings = Settings::default();
             settings.read_account(Answer::read("200\nx-ms-sku-name: Standard_LRS"));
             settings.read_probe(Answer::read(answer));
             assert_eq!(settings.concerns().next(), expected, "{answer}");
-            assert_eq!(settings.concerns().any(Concern::is_unsafe), refused, "{answer}");
+            assert_eq!(settings.concerns().any(SettingsIssue::is_unsafe), refused, "{answer}");
         }
     }
 }

@@ -7,7 +7,7 @@ use super::Answer;
 /// The reason why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Trouble {
+pub enum DialectError {
     /// The request needs a queue or a session, which this service does not have.
     Unsupported,
     /// The service denied access.
@@ -32,7 +32,7 @@ pub enum Trouble {
     HiddenHeaders,
 }
 
-impl Trouble {
+impl DialectError {
     /// Classifies an unexpected response.
     #[must_use]
     pub fn of(answer: Answer<'_>) -> Self {
@@ -65,7 +65,7 @@ impl Trouble {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for DialectError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Unsupported => "blob leases have no queue and no sessions: waiters must poll",
@@ -92,4 +92,4 @@ impl fmt::Display for Trouble {
     }
 }
 
-impl error::Error for Trouble {}
+impl error::Error for DialectError {}

@@ -6,11 +6,15 @@
 use tenure_core::{Nonce, Token};
 
 use super::{
-    Act, Bytes, KeyValue, LeaseId, Operation, Range, Txn,
+    Bytes, KeyValue, LeaseId, Operation, Range, Txn, TxnOp,
     fence::held,
     layout::{self, Place, contenders, nonce_in},
 };
 use crate::places::blocker;
+
+// Released names.
+#[doc(hidden)]
+pub use self::foreign_keys as strangers;
 
 /// One holder of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,7 +58,7 @@ pub fn holders<'v>(lock: &'v [u8], keys: &'v [KeyValue<'v>]) -> impl Iterator<It
 ///
 /// Every lock client attaches its key to the lease that the key is named after. `keys` must have been
 /// read with their values, because etcd 3.7 otherwise omits their leases.
-pub fn strangers<'v>(
+pub fn foreign_keys<'v>(
     lock: &'v [u8],
     keys: &'v [KeyValue<'v>],
 ) -> impl Iterator<Item = &'v KeyValue<'v>> {
@@ -72,7 +76,7 @@ pub fn record<'a>(
     lease: LeaseId,
     text: &'a [u8],
 ) -> Operation<'a> {
-    let put = Act::Put { key: record_key(lock, token), value: text.into(), lease: Some(lease) };
+    let put = TxnOp::Put { key: record_key(lock, token), value: text.into(), lease: Some(lease) };
     Operation::Txn(Txn::when(held(key, token), [Some(put), None], [None; 2]))
 }
 
@@ -86,7 +90,7 @@ pub fn recorded(lock: &[u8], token: Token) -> Operation<'_> {
 /// The holder's record ends with its lease.
 #[must_use]
 pub fn break_lock(key: &[u8], token: Token) -> Operation<'_> {
-    let delete = Act::Delete { key: key.into() };
+    let delete = TxnOp::Delete { key: key.into() };
     Operation::Txn(Txn::when(held(key, token), [Some(delete), None], [None; 2]))
 }
 

@@ -3,8 +3,8 @@ use core::time::Duration;
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind, Token};
 
 use super::{
-    Act, Answer, Bytes, Compare, KeyValue, LeaseId, Operation, Property, Range, Relation, Status,
-    Trouble, Txn,
+    Answer, Bytes, Compare, DialectError, KeyValue, LeaseId, Operation, Property, Range, Relation,
+    Status, Txn, TxnOp,
     answer::token,
     layout::{Place, contenders, key, reader_value, seconds, value},
 };
@@ -16,7 +16,11 @@ const MAX_WITHDRAWALS: u8 = 3;
 
 /// Starts a conversation that executes `request` on `lock`, using the etcd lease in `seat`.
 #[must_use]
-pub fn start(lock: &[u8], request: RequestKind, seat: Seat) -> (Conversation<'_>, Step<'_, Reply>) {
+pub fn start(
+    lock: &[u8],
+    request: RequestKind,
+    seat: ReusableLease,
+) -> (Conversation<'_>, Step<'_, Reply>) {
     start_as(false, lock, request, seat)
 }
 
@@ -28,7 +32,7 @@ pub fn start(lock: &[u8], request: RequestKind, seat: Seat) -> (Conversation<'_>
 pub fn start_shared(
     lock: &[u8],
     request: RequestKind,
-    seat: Seat,
+    seat: ReusableLease,
 ) -> (Conversation<'_>, Step<'_, Reply>) {
     start_as(true, lock, request, seat)
 }
@@ -37,7 +41,7 @@ fn start_as(
     shared: bool,
     lock: &[u8],
     request: RequestKind,
-    seat: Seat,
+    seat: ReusableLease,
 ) -> (Conversation<'_>, Step<'_, Reply>) {
     let mut conversation = Conversation {
         lock,
@@ -64,7 +68,7 @@ fn start_as(
 /// arrive, and not if [`Conversation::seat`] has cleared [`keep`](Self::keep).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Seat {
+pub struct ReusableLease {
     /// The lease.
     pub lease: LeaseId,
     /// The TTL that etcd granted, or `None` if the lease has not been granted yet.
@@ -73,7 +77,7 @@ pub struct Seat {
     pub keep: bool,
 }
 
-impl Seat {
+impl ReusableLease {
     /// Returns a new lease that ends with the attempt.
     #[must_use]
     pub const fn own(nonce: Nonce) -> Self {
@@ -100,8 +104,8 @@ impl Seat {
 pub enum Step<'a, R> {
     /// Send this operation, and pass the response to the conversation.
     Send(Operation<'a>),
-    /// The conversation has ended. A [`Trouble`] says whether etcd may have executed the request.
-    Done(Result<R, Trouble>),
+    /// The conversation has ended. A [`DialectError`] says whether etcd may have executed the request.
+    Done(Result<R, DialectError>),
 }
 
 /// A request in progress, which may take several etcd operations.
@@ -110,7 +114,7 @@ pub struct Conversation<'a> {
     lock: &'a [u8],
     shared: bool,
     nonce: Nonce,
-    seat: Seat,
+    seat: ReusableLease,
     /// Whether a place that is not the first is kept.
     stays: bool,
     /// Something was changed.
@@ -192,7 +196,7 @@ impl<'a> Conversation<'a> {
         if let Answer::Error { code, message } = answer {
             return self.failed(stage, Status::read(code, message));
         }
-        self.proceed(stage, answer).unwrap_or(Step::Done(Err(Trouble::Garbled)))
+        self.proceed(stage, answer).unwrap_or(Step::Done(Err(DialectError::Garbled)))
     }
 
     /// Returns the failure to report to the state machine when the last operation got no response.
@@ -204,8 +208,14 @@ impl<'a> Conversation<'a> {
 
     /// Returns the lease that the attempt currently uses.
     #[must_use]
-    pub const fn seat(&self) -> Seat {
+    pub const fn reusable_lease(&self) -> ReusableLease {
         self.seat
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn seat(&self) -> ReusableLease {
+        self.reusable_lease()
     }
 
     /// Returns whether a read after the watch was set up found another key ahead. If so, the next
@@ -235,7 +245,7 @@ impl<'a> Conversation<'a> {
             RequestKind::Release { .. } => self.read(Stage::Leaving, self.own_key(), None),
             RequestKind::Watch { .. } => self.read(Stage::Locating, self.own_key(), None),
             RequestKind::Unwatch { .. } => self.done(Reply::Released),
-            RequestKind::Disconnect { .. } | _ => Step::Done(Err(Trouble::Unsupported)),
+            RequestKind::Disconnect { .. } | _ => Step::Done(Err(DialectError::Unsupported)),
         }
     }
 
@@ -329,14 +339,16 @@ impl<'a> Conversation<'a> {
             }
             // A lease that was left over has ended meanwhile: nothing was put.
             Stage::Entering(term) if self.seat.keep && status.is_no_lease() => {
-                self.seat = Seat::own(self.nonce);
+                self.seat = ReusableLease::own(self.nonce);
                 self.grant(term)
             }
             Stage::KeepingAlive | Stage::Revoking(_) if status.is_no_lease() => {
                 self.done(Reply::Gone)
             }
-            _ if self.is_halfway(status.failure()) => Step::Done(Err(Trouble::Halfway(status))),
-            _ => Step::Done(Err(Trouble::Answered(status))),
+            _ if self.is_halfway(status.failure()) => {
+                Step::Done(Err(DialectError::Halfway(status)))
+            }
+            _ => Step::Done(Err(DialectError::Answered(status))),
         }
     }
 
@@ -377,12 +389,12 @@ impl<'a> Conversation<'a> {
         self.seat.term = Some(term);
         let key = self.key();
         let absent = Compare::new(key, Relation::Equal, Property::CreateRevision(0));
-        let put = Act::Put { key, value: self.value(), lease: Some(self.seat.lease) };
-        let first = Act::Range(self.first(false));
+        let put = TxnOp::Put { key, value: self.value(), lease: Some(self.seat.lease) };
+        let first = TxnOp::Range(self.first(false));
         let txn = Txn::when(
             absent,
             [Some(put), Some(first)],
-            [Some(Act::Range(self.own_key())), Some(first)],
+            [Some(TxnOp::Range(self.own_key())), Some(first)],
         );
         self.send(Stage::Entering(term), Operation::Txn(txn))
     }
@@ -482,7 +494,7 @@ impl<'a> Conversation<'a> {
             return None;
         }
         if self.withdrawals == MAX_WITHDRAWALS {
-            return Some(Step::Done(Err(Trouble::Contended)));
+            return Some(Step::Done(Err(DialectError::Contended)));
         }
         self.withdrawals = self.withdrawals.saturating_add(1);
 
@@ -491,8 +503,8 @@ impl<'a> Conversation<'a> {
             Compare::new(key, Relation::Equal, Property::CreateRevision(ahead.create_revision));
         let txn = Txn::when(
             exists,
-            [Some(Act::Delete { key: self.key() }), None],
-            [Some(Act::Range(self.own_key())), Some(Act::Range(self.first(all)))],
+            [Some(TxnOp::Delete { key: self.key() }), None],
+            [Some(TxnOp::Range(self.own_key())), Some(TxnOp::Range(self.first(all)))],
         );
         Some(self.send(stage, Operation::Txn(txn)))
     }
@@ -504,7 +516,7 @@ impl<'a> Conversation<'a> {
     /// The key vanished: its lease ended, or somebody deleted it.
     fn gone(&mut self, acquiring: Option<Duration>) -> Step<'a, Reply> {
         match acquiring {
-            Some(_) => Step::Done(Err(Trouble::Disturbed)),
+            Some(_) => Step::Done(Err(DialectError::Disturbed)),
             None => self.done(Reply::Gone),
         }
     }
@@ -549,7 +561,7 @@ impl<'a> Conversation<'a> {
     fn delete(&mut self) -> Step<'a, Reply> {
         let key = self.key();
         let ours = Compare::new(key, Relation::Equal, Property::Value(self.value()));
-        let txn = Txn::when(ours, [Some(Act::Delete { key }), None], [None; 2]);
+        let txn = Txn::when(ours, [Some(TxnOp::Delete { key }), None], [None; 2]);
         self.send(Stage::Deleting, Operation::Txn(txn))
     }
 

@@ -13,9 +13,13 @@
 use tenure_core::{Fence, StaleToken, Token};
 
 use super::{
-    Act, Answer, Bytes, Compare, KeyValue, Operation, Property, Range, Relation, Status, Step,
-    Trouble, Txn,
+    Answer, Bytes, Compare, DialectError, KeyValue, Operation, Property, Range, Relation, Status,
+    Step, Txn, TxnOp,
 };
+
+// Released names.
+#[doc(hidden)]
+pub use self::FenceCheck as Offer;
 
 /// Returns a comparison that holds while `key` exists and was created with `token`. Get the
 /// holder's key from [`find`].
@@ -36,8 +40,8 @@ pub fn admit(resource: &[u8], token: Token) -> Compare<'_> {
 
 /// Returns the write that raises the fence to `token`, for a transaction guarded by [`admit`].
 #[must_use]
-pub fn raise(resource: &[u8], token: Token) -> Act<'_> {
-    Act::Put { key: key(resource), value: digits(token.get()), lease: None }
+pub fn raise(resource: &[u8], token: Token) -> TxnOp<'_> {
+    TxnOp::Put { key: key(resource), value: digits(token.get()), lease: None }
 }
 
 /// Returns the key of the fence of `resource`.
@@ -49,8 +53,8 @@ pub fn key(resource: &[u8]) -> Bytes<'_> {
 /// Starts raising the fence of `resource` to `token`, which rejects all lower tokens. Any client
 /// with this permission can lock out the others.
 #[must_use]
-pub fn install(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
-    Offer::make(resource, token, None)
+pub fn install(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
+    FenceCheck::make(resource, token, None)
 }
 
 /// Starts a transaction that checks `token` and puts `value` at `key`.
@@ -60,9 +64,9 @@ pub fn write<'a>(
     token: Token,
     key: &'a [u8],
     value: &'a [u8],
-) -> (Offer, Step<'a, Verdict>) {
-    let put = Act::Put { key: Bytes::from(key), value: Bytes::from(value), lease: None };
-    Offer::make(resource, token, Some(put))
+) -> (FenceCheck, Step<'a, Verdict>) {
+    let put = TxnOp::Put { key: Bytes::from(key), value: Bytes::from(value), lease: None };
+    FenceCheck::make(resource, token, Some(put))
 }
 
 /// The result of a fence check.
@@ -70,20 +74,20 @@ pub type Verdict = Result<(), StaleToken>;
 
 /// A fence check in progress.
 #[derive(Clone, Copy, Debug)]
-pub struct Offer {
+pub struct FenceCheck {
     token: Token,
 }
 
-impl Offer {
+impl FenceCheck {
     fn make<'a>(
         resource: &'a [u8],
         token: Token,
-        write: Option<Act<'a>>,
+        write: Option<TxnOp<'a>>,
     ) -> (Self, Step<'a, Verdict>) {
         // A fence that was never raised has no value, which is not greater.
         let overtaken =
             Compare::new(key(resource), Relation::Greater, Property::Value(digits(token.get())));
-        let highest = Act::Range(Range::of_key(key(resource)));
+        let highest = TxnOp::Range(Range::of_key(key(resource)));
         let txn =
             Txn::when(overtaken, [Some(highest), None], [Some(raise(resource, token)), write]);
         (Self { token }, Step::Send(Operation::Txn(txn)))
@@ -95,11 +99,11 @@ impl Offer {
         Step::Done(found(answer).and_then(|(overtaken, found)| match found {
             _ if !overtaken => Ok(Ok(())),
             [[fence]] => {
-                let highest = read(fence.value).ok_or(Trouble::NoToken)?;
+                let highest = read(fence.value).ok_or(DialectError::NoToken)?;
                 let admitted = Fence::restored(highest).install(self.token);
-                if admitted.is_ok() { Err(Trouble::Garbled) } else { Ok(admitted) }
+                if admitted.is_ok() { Err(DialectError::Garbled) } else { Ok(admitted) }
             }
-            _ => Err(Trouble::Garbled),
+            _ => Err(DialectError::Garbled),
         }))
     }
 }
@@ -113,7 +117,7 @@ impl Offer {
 pub fn reset(resource: &[u8], expected: Token, new: Token) -> (Reset, Step<'_, bool>) {
     let unchanged =
         Compare::new(key(resource), Relation::Equal, Property::Value(digits(expected.get())));
-    let current = Act::Range(Range::of_key(key(resource)));
+    let current = TxnOp::Range(Range::of_key(key(resource)));
     let txn = Txn::when(unchanged, [Some(raise(resource, new)), None], [Some(current), None]);
     (Reset, Step::Send(Operation::Txn(txn)))
 }
@@ -130,8 +134,8 @@ impl Reset {
         Step::Done(found(answer).and_then(|(written, found)| match found {
             _ if written => Ok(true),
             [[]] => Ok(false),
-            [[fence]] => read(fence.value).map(|_| false).ok_or(Trouble::NoToken),
-            _ => Err(Trouble::Garbled),
+            [[fence]] => read(fence.value).map(|_| false).ok_or(DialectError::NoToken),
+            _ => Err(DialectError::Garbled),
         }))
     }
 }
@@ -153,23 +157,23 @@ impl Find {
     ///
     /// # Errors
     ///
-    /// [`Trouble`] if the response is an error or does not match the request.
-    pub fn read(self, answer: Answer<'_>) -> Result<Option<&[u8]>, Trouble> {
+    /// [`DialectError`] if the response is an error or does not match the request.
+    pub fn read(self, answer: Answer<'_>) -> Result<Option<&[u8]>, DialectError> {
         match found(answer)? {
             (_, [found]) => Ok(found.first().map(|&KeyValue { key, .. }| key)),
-            _ => Err(Trouble::Garbled),
+            _ => Err(DialectError::Garbled),
         }
     }
 }
 
 /// Whether the comparison held, and what was found.
-pub(super) fn found(answer: Answer<'_>) -> Result<(bool, &[&[KeyValue<'_>]]), Trouble> {
+pub(super) fn found(answer: Answer<'_>) -> Result<(bool, &[&[KeyValue<'_>]]), DialectError> {
     if let Answer::Txn { succeeded, found, .. } = answer {
         Ok((succeeded, found))
     } else if let Answer::Error { code, message } = answer {
-        Err(Trouble::Answered(Status::read(code, message)))
+        Err(DialectError::Answered(Status::read(code, message)))
     } else {
-        Err(Trouble::Garbled)
+        Err(DialectError::Garbled)
     }
 }
 
@@ -192,7 +196,7 @@ mod tests {
         Token::new(number).unwrap()
     }
 
-    fn verdict(offered: u64, succeeded: bool, value: &[u8]) -> Result<Verdict, Trouble> {
+    fn verdict(offered: u64, succeeded: bool, value: &[u8]) -> Result<Verdict, DialectError> {
         let (offer, step) = install(b"orders", token(offered));
         assert!(matches!(step, Step::Send(Operation::Txn(_))));
         let fence = [KeyValue {
@@ -213,9 +217,9 @@ mod tests {
         assert_eq!(verdict(33, false, b""), Ok(Ok(())));
         let stale = verdict(33, true, b"0000000000000000034").unwrap().unwrap_err();
         assert_eq!((stale.offered, stale.highest), (token(33), token(34)));
-        assert_eq!(verdict(33, true, b"0000000000000000033"), Err(Trouble::Garbled));
+        assert_eq!(verdict(33, true, b"0000000000000000033"), Err(DialectError::Garbled));
         for value in [&b"34"[..], b"x", b"", b"000000000000000003x", b"9999999999999999999"] {
-            assert_eq!(verdict(33, true, value), Err(Trouble::NoToken));
+            assert_eq!(verdict(33, true, value), Err(DialectError::NoToken));
         }
     }
 
@@ -230,7 +234,7 @@ mod tests {
             }
         };
         assert_eq!(refused(b"0000000000000000034"), Ok(false));
-        assert_eq!(refused(b"34"), Err(Trouble::NoToken));
+        assert_eq!(refused(b"34"), Err(DialectError::NoToken));
     }
 
     #[test]

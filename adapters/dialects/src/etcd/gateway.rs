@@ -7,7 +7,8 @@
 use core::fmt::{self, Display};
 
 use super::{
-    Act, Answer, Bytes, Compare, KeyValue, Operation, Property, Range, Relation, Txn, layout::Place,
+    Answer, Bytes, Compare, KeyValue, Operation, Property, Range, Relation, Txn, TxnOp,
+    layout::Place,
 };
 use crate::json::{Decoder, Encoded, Json};
 
@@ -86,8 +87,9 @@ pub fn read<R>(operation: &Operation<'_>, body: &[u8], hear: impl FnOnce(Answer<
             hear(Answer::Txn { succeeded: true, revision: 0, found: &[found.as_slice()] })
         }
         Operation::Txn(txn) => {
-            let Some(Act::Range(Range { key, .. }) | Act::Put { key, .. } | Act::Delete { key }) =
-                txn.success().next()
+            let Some(
+                TxnOp::Range(Range { key, .. }) | TxnOp::Put { key, .. } | TxnOp::Delete { key },
+            ) = txn.success().next()
             else {
                 return hear(GARBLED);
             };
@@ -192,23 +194,23 @@ fn write_compare(f: &mut fmt::Formatter<'_>, compare: &Compare<'_>) -> fmt::Resu
 
 fn write_acts<'a>(
     f: &mut fmt::Formatter<'_>,
-    acts: impl Iterator<Item = &'a Act<'a>>,
+    acts: impl Iterator<Item = &'a TxnOp<'a>>,
 ) -> fmt::Result {
     for (at, act) in acts.enumerate() {
         if at > 0 {
             f.write_str(",")?;
         }
         match act {
-            Act::Range(range) => {
+            TxnOp::Range(range) => {
                 f.write_str(r#"{"request_range":"#)?;
                 write_range(f, range)?;
             }
-            Act::Put { key, value, lease } => {
+            TxnOp::Put { key, value, lease } => {
                 let (key, value) = (bytes(key), bytes(value));
                 let lease = lease.map_or(0, |lease| lease.get());
                 write!(f, r#"{{"request_put":{{"key":{key},"value":{value},"lease":"{lease}"}}"#)?;
             }
-            Act::Delete { key } => {
+            TxnOp::Delete { key } => {
                 write!(f, r#"{{"request_delete_range":{{"key":{}}}"#, bytes(key))?;
             }
         }
@@ -250,7 +252,7 @@ mod tests {
 
     fn enqueue() -> (Conversation<'static>, Operation<'static>) {
         let request = RequestKind::Enqueue { nonce: NONCE, term: Duration::from_secs(5) };
-        let (conversation, step) = start(b"nightly", request, Seat::own(NONCE));
+        let (conversation, step) = start(b"nightly", request, ReusableLease::own(NONCE));
         (conversation, sent(step))
     }
 
@@ -288,7 +290,7 @@ mod tests {
     #[test]
     fn any_number_of_other_locks_are_passed_over() {
         let request = RequestKind::Claim { nonce: NONCE, term: Duration::from_secs(5) };
-        let claim = sent(start(b"nightly", request, Seat::own(NONCE)).1);
+        let claim = sent(start(b"nightly", request, ReusableLease::own(NONCE)).1);
         let key = |key: &[u8]| format!(r#"{{"key":{}}}"#, Encoded(key.iter()));
         let others = [key(b"nightly/more/7"), ",".into()].concat().repeat(1000);
         let first = key(b"nightly/7");
@@ -340,7 +342,7 @@ mod tests {
     #[test]
     fn releasing_an_expired_lease_on_etcd_3_6_reports_gone() {
         let request = RequestKind::Release { nonce: NONCE };
-        let (mut conversation, step) = start(b"nightly", request, Seat::own(NONCE));
+        let (mut conversation, step) = start(b"nightly", request, ReusableLease::own(NONCE));
         let no_key = br#"{"header":{"revision":"9"}}"#;
         let step = read(&sent(step), no_key, |answer| conversation.next(answer));
         let expired = br#"{"code":5,"message":"etcdserver: requested lease not found"}"#;
@@ -373,7 +375,7 @@ mod tests {
     #[test]
     fn nothing_that_is_sent_panics() {
         let request = RequestKind::Claim { nonce: NONCE, term: Duration::from_secs(5) };
-        let claim = sent(start(b"nightly", request, Seat::own(NONCE)).1);
+        let claim = sent(start(b"nightly", request, ReusableLease::own(NONCE)).1);
         let text =
             br#"{"header":{},"responses":[{"response_range":{"kvs":[{"key":"AA=="},{"key":1}]}}]}"#;
         for end in 0..=text.len() {

@@ -2,19 +2,19 @@ use core::time::Duration;
 
 use tenure_core::{Nonce, Token};
 
-use super::{Answer, KeyValue, LeaseId, Operation, Range, Status, Step, Trouble, layout};
+use super::{Answer, DialectError, KeyValue, LeaseId, Operation, Range, Status, Step, layout};
 
 /// Starts reading the state of `lock` without joining its queue.
 #[must_use]
-pub fn inspect(lock: &[u8]) -> (Look<'_>, Step<'_, Sight>) {
-    let look = Look { lock, all: false, holder: None };
+pub fn inspect(lock: &[u8]) -> (Inspect<'_>, Step<'_, Observation>) {
+    let look = Inspect { lock, all: false, holder: None };
     let step = look.ask();
     (look, step)
 }
 
 /// An inspection in progress.
 #[derive(Clone, Debug)]
-pub struct Look<'a> {
+pub struct Inspect<'a> {
     pub(super) lock: &'a [u8],
     /// The first key was none of a contender, and all are looked at.
     all: bool,
@@ -30,7 +30,7 @@ struct Holder {
 /// The state of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Sight {
+pub enum Observation {
     /// The lock is free.
     Free,
     /// The lock is held.
@@ -45,24 +45,24 @@ pub enum Sight {
     },
 }
 
-impl<'a> Look<'a> {
+impl<'a> Inspect<'a> {
     /// Handles etcd's response to the last operation.
     #[must_use]
-    pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, Sight> {
+    pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, Observation> {
         match (answer, self.holder) {
             (Answer::Error { code, message }, _) => {
-                Step::Done(Err(Trouble::Answered(Status::read(code, message))))
+                Step::Done(Err(DialectError::Answered(Status::read(code, message))))
             }
             (Answer::Txn { found: [first], .. }, None) => self.found(first),
             (Answer::Left { ttl, .. }, Some(Holder { token, nonce })) => {
                 let remaining = u64::try_from(ttl).ok().map(Duration::from_secs);
-                Step::Done(Ok(Sight::Held { token, nonce, remaining }))
+                Step::Done(Ok(Observation::Held { token, nonce, remaining }))
             }
-            _ => Step::Done(Err(Trouble::Garbled)),
+            _ => Step::Done(Err(DialectError::Garbled)),
         }
     }
 
-    fn ask(&self) -> Step<'a, Sight> {
+    fn ask(&self) -> Step<'a, Observation> {
         let first = Range { one: !self.all, ..Range::of_lock(self.lock) };
         Step::Send(Operation::Range(first))
     }
@@ -72,20 +72,20 @@ impl<'a> Look<'a> {
         keys.iter().find(|key| layout::Place::read(self.lock, key.key).is_some())
     }
 
-    fn found(&mut self, keys: &[KeyValue<'_>]) -> Step<'a, Sight> {
+    fn found(&mut self, keys: &[KeyValue<'_>]) -> Step<'a, Observation> {
         let Some(first) = self.holder(keys) else {
             if self.all || keys.is_empty() {
-                return Step::Done(Ok(Sight::Free));
+                return Step::Done(Ok(Observation::Free));
             }
             self.all = true;
             return self.ask();
         };
-        let Some(token) = first.token() else { return Step::Done(Err(Trouble::Garbled)) };
+        let Some(token) = first.token() else { return Step::Done(Err(DialectError::Garbled)) };
         let nonce = layout::nonce_in(first.value);
         self.holder = Some(Holder { token, nonce });
         match LeaseId::new(first.lease) {
             Some(lease) => Step::Send(Operation::TimeToLive { lease }),
-            None => Step::Done(Ok(Sight::Held { token, nonce, remaining: None })),
+            None => Step::Done(Ok(Observation::Held { token, nonce, remaining: None })),
         }
     }
 }
@@ -118,7 +118,7 @@ mod tests {
         };
         let token = Token::new(34).unwrap();
         let remaining = Some(Duration::from_secs(7));
-        assert_eq!(sight, Sight::Held { token, nonce: None, remaining });
+        assert_eq!(sight, Observation::Held { token, nonce: None, remaining });
     }
 
     #[test]
@@ -126,8 +126,8 @@ mod tests {
         let (mut look, _) = inspect(b"a");
         let strangers = [key(b"a/b/1", b"", 3, 1)];
         assert!(matches!(look.next(txn(&[&strangers])), Step::Send(_)));
-        assert!(matches!(look.next(txn(&[&strangers])), Step::Done(Ok(Sight::Free))));
+        assert!(matches!(look.next(txn(&[&strangers])), Step::Done(Ok(Observation::Free))));
         let (mut look, _) = inspect(b"a");
-        assert!(matches!(look.next(txn(&[&[]])), Step::Done(Ok(Sight::Free))));
+        assert!(matches!(look.next(txn(&[&[]])), Step::Done(Ok(Observation::Free))));
     }
 }

@@ -9,10 +9,14 @@ use core::time::Duration;
 use tenure_core::{Leader, Nonce, Token};
 
 use super::{
-    Act, Answer, Bytes, Compare, KeyValue, LeaseId, Operation, Property, Range, Relation, Sight,
-    Status, Step, Trouble, Txn, inspect, key,
+    Answer, Bytes, Compare, DialectError, KeyValue, LeaseId, Observation, Operation, Property,
+    Range, Relation, Status, Step, Txn, TxnOp, inspect, key,
     layout::{nonce_in, reader_in},
 };
+
+// Released names.
+#[doc(hidden)]
+pub use self::ReadLeader as Look;
 
 /// Starts publishing `value` for `leader`, whose key is attached to `lease`. The result is `false`
 /// if the leader does not hold `lock` with its token.
@@ -50,7 +54,7 @@ impl<'a> Proclaim<'a> {
     pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, bool> {
         match (self.put, answer) {
             (_, Answer::Error { code, message }) => {
-                Step::Done(Err(Trouble::Answered(Status::read(code, message))))
+                Step::Done(Err(DialectError::Answered(Status::read(code, message))))
             }
             (false, Answer::Txn { found: [own], .. }) => {
                 match own.iter().find(|own| own.token() == Some(self.token)) {
@@ -59,8 +63,8 @@ impl<'a> Proclaim<'a> {
                 }
             }
             (true, Answer::Txn { succeeded: true, .. }) => Step::Done(Ok(true)),
-            (true, Answer::Txn { .. }) => Step::Done(Err(Trouble::Disturbed)),
-            _ => Step::Done(Err(Trouble::Garbled)),
+            (true, Answer::Txn { .. }) => Step::Done(Err(DialectError::Disturbed)),
+            _ => Step::Done(Err(DialectError::Garbled)),
         }
     }
 
@@ -71,7 +75,7 @@ impl<'a> Proclaim<'a> {
         // Not `own.lease`: etcd 3.7 omits it from a keys-only read, and a put without a lease
         // leaves a key that never expires.
         let lease = Some(self.lease);
-        let put = Act::Put { key: self.key, value: Bytes::from(self.value), lease };
+        let put = TxnOp::Put { key: self.key, value: Bytes::from(self.value), lease };
         Step::Send(Operation::Txn(Txn::when(unchanged, [Some(put), None], [None; 2])))
     }
 }
@@ -79,12 +83,12 @@ impl<'a> Proclaim<'a> {
 /// Starts reading the leader of `lock`. `keep` converts the leader and its borrowed value into the
 /// result, which is returned with the remaining TTL of its lease, if any.
 #[must_use]
-pub fn look<K, R>(lock: &[u8], keep: K) -> (Look<'_, K, R>, Step<'_, Option<Seen<R>>>)
+pub fn look<K, R>(lock: &[u8], keep: K) -> (ReadLeader<'_, K, R>, Step<'_, Option<Seen<R>>>)
 where
     K: FnMut(Leader, &[u8]) -> R,
 {
     let (holder, step) = inspect(lock);
-    let mut look = Look { holder, keep, kept: None };
+    let mut look = ReadLeader { holder, keep, kept: None };
     let step = look.go_on(step);
     (look, step)
 }
@@ -94,13 +98,13 @@ pub type Seen<R> = (R, Option<Duration>);
 
 /// A leader lookup in progress.
 #[derive(Clone, Debug)]
-pub struct Look<'a, K, R> {
-    holder: super::Look<'a>,
+pub struct ReadLeader<'a, K, R> {
+    holder: super::Inspect<'a>,
     keep: K,
     kept: Option<R>,
 }
 
-impl<'a, K, R> Look<'a, K, R>
+impl<'a, K, R> ReadLeader<'a, K, R>
 where
     K: FnMut(Leader, &[u8]) -> R,
 {
@@ -123,13 +127,13 @@ where
         self.go_on(step)
     }
 
-    fn go_on(&mut self, step: Step<'a, Sight>) -> Step<'a, Option<Seen<R>>> {
+    fn go_on(&mut self, step: Step<'a, Observation>) -> Step<'a, Option<Seen<R>>> {
         match step {
             Step::Send(operation) => Step::Send(operation),
-            Step::Done(Ok(Sight::Held { remaining, .. })) => {
+            Step::Done(Ok(Observation::Held { remaining, .. })) => {
                 Step::Done(Ok(self.kept.take().map(|kept| (kept, remaining))))
             }
-            Step::Done(Ok(Sight::Free)) => Step::Done(Ok(None)),
+            Step::Done(Ok(Observation::Free)) => Step::Done(Ok(None)),
             Step::Done(Err(trouble)) => Step::Done(Err(trouble)),
         }
     }

@@ -31,11 +31,11 @@
 //! ```
 //! use core::time::Duration;
 //! use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
-//! use tenure_dialects::etcd::{Answer, KeyValue, Operation, Seat, Step, key, start};
+//! use tenure_dialects::etcd::{Answer, KeyValue, Operation, ReusableLease, Step, key, start};
 //!
 //! let nonce = Nonce::from_bytes([7; 16]);
 //! let request = RequestKind::Enqueue { nonce, term: Duration::from_millis(1_500) };
-//! let (mut conversation, step) = start(b"nightly", request, Seat::own(nonce));
+//! let (mut conversation, step) = start(b"nightly", request, ReusableLease::own(nonce));
 //! let Step::Send(Operation::Grant { lease, ttl: 2 }) = step else { panic!("no lease") };
 //!
 //! // The server chose a longer time to live.
@@ -74,9 +74,16 @@ mod trouble;
 
 pub use answer::{Answer, KeyValue};
 pub use bytes::Bytes;
-pub use conversation::{Conversation, Seat, Step, start, start_shared};
-pub use inspect::{Look, Sight, inspect};
+pub use conversation::{Conversation, ReusableLease, Step, start, start_shared};
+pub use inspect::{Inspect, Observation, inspect};
 pub use layout::{LeaseId, key};
-pub use operation::{Act, Compare, Operation, Property, Range, Relation, Txn};
+pub use operation::{Compare, Operation, Property, Range, Relation, Txn, TxnOp};
 pub use status::Status;
-pub use trouble::Trouble;
+pub use trouble::DialectError;
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    DialectError as Trouble, Inspect as Look, Observation as Sight, ReusableLease as Seat,
+    TxnOp as Act,
+};

@@ -54,30 +54,30 @@ pub enum Operation<'a> {
 pub struct Txn<'a> {
     /// The comparison.
     pub compare: Option<Compare<'a>>,
-    success: [Option<Act<'a>>; 2],
-    failure: [Option<Act<'a>>; 2],
+    success: [Option<TxnOp<'a>>; 2],
+    failure: [Option<TxnOp<'a>>; 2],
 }
 
 impl<'a> Txn<'a> {
     /// Returns the actions to run if the comparison holds.
-    pub fn success(&self) -> impl Iterator<Item = &Act<'a>> {
+    pub fn success(&self) -> impl Iterator<Item = &TxnOp<'a>> {
         self.success.iter().flatten()
     }
 
     /// Returns the actions to run otherwise.
-    pub fn failure(&self) -> impl Iterator<Item = &Act<'a>> {
+    pub fn failure(&self) -> impl Iterator<Item = &TxnOp<'a>> {
         self.failure.iter().flatten()
     }
 
     pub(super) const fn read(first: Range<'a>, second: Range<'a>) -> Self {
-        let success = [Some(Act::Range(first)), Some(Act::Range(second))];
+        let success = [Some(TxnOp::Range(first)), Some(TxnOp::Range(second))];
         Self { compare: None, success, failure: [None; 2] }
     }
 
     pub(super) const fn when(
         compare: Compare<'a>,
-        success: [Option<Act<'a>>; 2],
-        failure: [Option<Act<'a>>; 2],
+        success: [Option<TxnOp<'a>>; 2],
+        failure: [Option<TxnOp<'a>>; 2],
     ) -> Self {
         Self { compare: Some(compare), success, failure }
     }
@@ -128,7 +128,7 @@ pub enum Property<'a> {
 /// One action in a transaction.
 #[derive(Clone, Copy)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every act")]
-pub enum Act<'a> {
+pub enum TxnOp<'a> {
     /// Reads a range of keys.
     Range(Range<'a>),
     /// Writes one key.
@@ -148,7 +148,7 @@ pub enum Act<'a> {
 }
 
 /// Omits values, which may be user data.
-impl fmt::Debug for Act<'_> {
+impl fmt::Debug for TxnOp<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Range(range) => range.fmt(f),

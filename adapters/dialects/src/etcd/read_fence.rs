@@ -6,41 +6,45 @@
 use tenure_core::{ReadNote, ReadToken, SharedFence};
 
 use super::{
-    Act, Answer, Bytes, Compare, KeyValue, Operation, Property, Range, Relation, Step, Trouble,
-    Txn,
+    Answer, Bytes, Compare, DialectError, KeyValue, Operation, Property, Range, Relation, Step,
+    Txn, TxnOp,
     fence::{self, Verdict, found, read},
 };
 
+// Released names.
+#[doc(hidden)]
+pub use self::FenceCheck as Offer;
+
 /// Starts installing a reader's `token`, which rejects earlier writers.
 #[must_use]
-pub fn install(resource: &[u8], token: ReadToken) -> (Offer<'_>, Step<'_, Verdict>) {
-    Offer { resource, token, installs: true, writing: false }.start()
+pub fn install(resource: &[u8], token: ReadToken) -> (FenceCheck<'_>, Step<'_, Verdict>) {
+    FenceCheck { resource, token, installs: true, writing: false }.start()
 }
 
 /// Starts checking that no writer came after this reader. It changes nothing.
 #[must_use]
-pub fn admit(resource: &[u8], token: ReadToken) -> (Offer<'_>, Step<'_, Verdict>) {
-    Offer { resource, token, installs: false, writing: false }.start()
+pub fn admit(resource: &[u8], token: ReadToken) -> (FenceCheck<'_>, Step<'_, Verdict>) {
+    FenceCheck { resource, token, installs: false, writing: false }.start()
 }
 
 /// A reader's fence check in progress. An install starts again whenever another client was faster, so
 /// the caller must limit its time.
 #[derive(Clone, Copy, Debug)]
-pub struct Offer<'a> {
+pub struct FenceCheck<'a> {
     resource: &'a [u8],
     token: ReadToken,
     installs: bool,
     writing: bool,
 }
 
-impl<'a> Offer<'a> {
+impl<'a> FenceCheck<'a> {
     /// Handles etcd's response to the last operation.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, Verdict> {
         let step = found(answer).and_then(|(succeeded, found)| match found {
             [] if self.writing && succeeded => Ok(Step::Done(Ok(Ok(())))),
             [highest, note] => self.judge(highest.first(), note.first()),
-            _ => Err(Trouble::Garbled),
+            _ => Err(DialectError::Garbled),
         });
         step.unwrap_or_else(|trouble| Step::Done(Err(trouble)))
     }
@@ -54,9 +58,10 @@ impl<'a> Offer<'a> {
         &mut self,
         highest: Option<&KeyValue<'_>>,
         note: Option<&KeyValue<'_>>,
-    ) -> Result<Step<'a, Verdict>, Trouble> {
+    ) -> Result<Step<'a, Verdict>, DialectError> {
         let revision = highest.map_or(0, |key| key.mod_revision);
-        let highest = highest.map(|key| read(key.value).ok_or(Trouble::NoToken)).transpose()?;
+        let highest =
+            highest.map(|key| read(key.value).ok_or(DialectError::NoToken)).transpose()?;
         let mut state = SharedFence::restored(highest, note.and_then(|key| decode(key.value)));
         let verdict = state.install_read(self.token);
         let raises = self.installs && state.highest() != highest;
@@ -66,9 +71,9 @@ impl<'a> Offer<'a> {
         self.writing = true;
         let key = fence::key(self.resource);
         let unchanged = Compare::new(key, Relation::Equal, Property::ModRevision(revision));
-        let put = Act::Put { key: self.note_key(), value: encode(note), lease: None };
+        let put = TxnOp::Put { key: self.note_key(), value: encode(note), lease: None };
         let writes = [Some(fence::raise(self.resource, note.at)), Some(put)];
-        let reads = self.reads().map(|range| Some(Act::Range(range)));
+        let reads = self.reads().map(|range| Some(TxnOp::Range(range)));
         Ok(Step::Send(Operation::Txn(Txn::when(unchanged, writes, reads))))
     }
 

@@ -6,7 +6,7 @@
 //! `Settings` for each member, and [`merge`](Settings::merge) them to judge several.
 //!
 //! ```
-//! use tenure_dialects::etcd::settings::{Concern, Query, Settings};
+//! use tenure_dialects::etcd::settings::{SettingsIssue, Query, Settings};
 //!
 //! # let post = |path: &str, _: &str| match path {
 //! #     "/v3/maintenance/status" => {
@@ -20,7 +20,7 @@
 //!         settings.read(query, post(query.path(), query.body()).as_bytes());
 //!     }
 //! }
-//! assert_eq!(settings.concerns().find(|concern| concern.is_unsafe()), Some(Concern::Corrupt));
+//! assert_eq!(settings.concerns().find(|concern| concern.is_unsafe()), Some(SettingsIssue::Corrupt));
 //! ```
 
 use super::{
@@ -28,6 +28,10 @@ use super::{
     status::{LEARNER, contains},
 };
 use crate::json::Json;
+
+// Released names.
+#[doc(hidden)]
+pub use self::SettingsIssue as Concern;
 
 /// The first releases in which a replaced leader with a stalled disk cannot revoke leases
 /// (<https://github.com/etcd-io/etcd/issues/15247>).
@@ -210,21 +214,21 @@ impl Settings {
     }
 
     /// Returns everything that is wrong or could not be checked, the unsafe concerns first.
-    pub fn concerns(&self) -> impl Iterator<Item = Concern> + use<> {
+    pub fn concerns(&self) -> impl Iterator<Item = SettingsIssue> + use<> {
         [
-            (Concern::DifferentClusters, self.has(OTHER_CLUSTER)),
-            (Concern::Corrupt, self.has(CORRUPT)),
-            (Concern::OnlyLearners, self.has(IS_LEARNER) && !self.has(IS_VOTER)),
-            (Concern::NoSpace, self.has(NO_SPACE)),
-            (Concern::Learner, self.has(IS_LEARNER)),
-            (Concern::NoLeader, self.has(NO_LEADER)),
-            (Concern::StatusUnknown, self.is_unchecked()),
-            (Concern::StatusDenied, self.has(STATUS_DENIED)),
-            (Concern::AlarmsUnknown, self.has(STATUS_DENIED) && !self.has(ALARMS_READ)),
-            (Concern::VersionUnknown, self.has(VERSION_UNREADABLE)),
-            (Concern::RevisionsMayGoBack, self.has(REVISION_BUG)),
-            (Concern::LeasesMayEndEarly, self.has(LEASE_BUG)),
-            (Concern::MembersUnknown, self.voters.is_none()),
+            (SettingsIssue::DifferentClusters, self.has(OTHER_CLUSTER)),
+            (SettingsIssue::Corrupt, self.has(CORRUPT)),
+            (SettingsIssue::OnlyLearners, self.has(IS_LEARNER) && !self.has(IS_VOTER)),
+            (SettingsIssue::NoSpace, self.has(NO_SPACE)),
+            (SettingsIssue::Learner, self.has(IS_LEARNER)),
+            (SettingsIssue::NoLeader, self.has(NO_LEADER)),
+            (SettingsIssue::StatusUnknown, self.is_unchecked()),
+            (SettingsIssue::StatusDenied, self.has(STATUS_DENIED)),
+            (SettingsIssue::AlarmsUnknown, self.has(STATUS_DENIED) && !self.has(ALARMS_READ)),
+            (SettingsIssue::VersionUnknown, self.has(VERSION_UNREADABLE)),
+            (SettingsIssue::RevisionsMayGoBack, self.has(REVISION_BUG)),
+            (SettingsIssue::LeasesMayEndEarly, self.has(LEASE_BUG)),
+            (SettingsIssue::MembersUnknown, self.voters.is_none()),
         ]
         .into_iter()
         .filter_map(|(concern, applies)| applies.then_some(concern))
@@ -248,7 +252,7 @@ impl Settings {
 /// Something that is wrong with a cluster, or that could not be checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Concern {
+pub enum SettingsIssue {
     /// The replies came from more than one cluster. Unsafe.
     DifferentClusters,
     /// The `CORRUPT` alarm is raised. Unsafe.
@@ -279,7 +283,7 @@ pub enum Concern {
     MembersUnknown,
 }
 
-impl Concern {
+impl SettingsIssue {
     /// Returns whether a client must refuse the cluster. Other concerns are warnings.
     #[must_use]
     pub const fn is_unsafe(self) -> bool {

@@ -7,7 +7,7 @@ use super::Status;
 /// Why a conversation ended without a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Trouble {
+pub enum DialectError {
     /// The request needs a session without a TTL, which etcd does not have.
     Unsupported,
     /// etcd returned an error, and this request has left nothing that blocks the lock.
@@ -24,7 +24,7 @@ pub enum Trouble {
     Contended,
 }
 
-impl Trouble {
+impl DialectError {
     /// Returns whether etcd may have executed the request.
     #[must_use]
     pub const fn failure(self) -> Failure {
@@ -39,7 +39,7 @@ impl Trouble {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for DialectError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unsupported => f.write_str("etcd needs a machine with a queue and a TTL"),
@@ -64,4 +64,4 @@ impl fmt::Display for Trouble {
     }
 }
 
-impl error::Error for Trouble {}
+impl error::Error for DialectError {}

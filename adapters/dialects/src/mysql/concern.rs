@@ -1,7 +1,7 @@
 /// A problem with a server's settings, or something that the server did not reveal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Concern {
+pub enum SettingsIssue {
     /// The server is older than MariaDB 10.3 or MySQL 5.7.
     UnsupportedVersion,
     /// The server replicates from another one.
@@ -52,7 +52,7 @@ macro_rules! not_innodb {
     };
 }
 
-impl Concern {
+impl SettingsIssue {
     /// Returns `true` if the server must be refused, and `false` for a warning.
     #[must_use]
     pub const fn is_unsafe(self) -> bool {

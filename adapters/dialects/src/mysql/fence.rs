@@ -20,12 +20,16 @@ use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
 use super::error_codes::read;
 pub use crate::sql::read_fence::ReadCheck;
-use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble};
+use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step};
+
+// Released names.
+#[doc(hidden)]
+pub use self::FenceCheck as Offer;
 
 /// Starts to raise the fence of `resource` to `token`, so that no lower one is admitted from now on.
 /// Any user who may do this can lock out all others.
 #[must_use]
-pub fn install(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
+pub fn install(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
     let step = match Key::checked(resource) {
         Ok(key) => {
             let values = [key.into(), resource.into(), token.into(), token.into()];
@@ -33,12 +37,12 @@ pub fn install(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
         }
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Offer(token), step)
+    (FenceCheck(token), step)
 }
 
 /// Starts to check a write under `token`.
 #[must_use]
-pub fn admit(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
+pub fn admit(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
     install(resource, token)
 }
 
@@ -67,21 +71,21 @@ pub type Verdict = Result<(), StaleToken>;
 
 /// A fence check in progress.
 #[derive(Clone, Copy, Debug)]
-pub struct Offer(Token);
+pub struct FenceCheck(Token);
 
-impl<'a> Conversation<'a> for Offer {
+impl<'a> Conversation<'a> for FenceCheck {
     type Reply = Verdict;
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Verdict> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
-            Answer::Done { last_id, .. } => self.verdict(last_id).ok_or(Trouble::Garbled),
-            Answer::Row(_) => Err(Trouble::Garbled),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
+            Answer::Done { last_id, .. } => self.verdict(last_id).ok_or(DialectError::Garbled),
+            Answer::Row(_) => Err(DialectError::Garbled),
         })
     }
 }
 
-impl Offer {
+impl FenceCheck {
     /// What is now the highest is the token, or above it.
     fn verdict(&self, last_id: u64) -> Option<Verdict> {
         match (Token::new(last_id)?, self.0) {
@@ -95,7 +99,7 @@ impl Offer {
 mod tests {
     use super::*;
 
-    fn verdict(answer: Answer<'_>) -> Result<Verdict, Trouble> {
+    fn verdict(answer: Answer<'_>) -> Result<Verdict, DialectError> {
         let (mut offer, Step::Send(_)) = admit(b"orders", Token::new(33).unwrap()) else {
             panic!("nothing to send")
         };
@@ -110,9 +114,9 @@ mod tests {
             let stale = verdict(Answer::done(changed, 34)).unwrap().unwrap_err();
             assert_eq!((stale.offered.get(), stale.highest.get()), (33, 34));
             for strange in [0, 32, u64::MAX] {
-                assert_eq!(verdict(Answer::done(changed, strange)), Err(Trouble::Garbled));
+                assert_eq!(verdict(Answer::done(changed, strange)), Err(DialectError::Garbled));
             }
         }
-        assert_eq!(verdict(Answer::Row(&[])), Err(Trouble::Garbled));
+        assert_eq!(verdict(Answer::Row(&[])), Err(DialectError::Garbled));
     }
 }

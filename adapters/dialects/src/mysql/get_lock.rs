@@ -13,8 +13,13 @@ use super::{
     error_codes::{NOT_PINNED, OTHER_COUNTER, read},
 };
 use crate::sql::{
-    Answer, Cell, Conversation, ErrorCode, ErrorReply, Key, Statement, Step, Trouble, lease::token,
+    Answer, Cell, Conversation, DialectError, ErrorCode, ErrorReply, Key, Statement, Step,
+    lease::token,
 };
+
+// Released names.
+#[doc(hidden)]
+pub use self::{Inspect as Look, Observation as Sight};
 
 /// The statements of a lock, for a driver that prepares them ahead.
 pub const STATEMENTS: [&str; 4] = [LOCK, COUNT, PROBE, UNLOCK];
@@ -94,8 +99,8 @@ impl<'a> Conversation<'a> for TryLock<'a> {
         if let (Stage::Asked, Answer::Row([result, _, _])) = (self.0.stage, answer) {
             match result.integer() {
                 Some(1) => return Step::Done(Ok(None)),
-                Some(-1) => return Step::Done(Err(Trouble::Answered(NOT_PINNED))),
-                Some(-2) => return Step::Done(Err(Trouble::Answered(OTHER_COUNTER))),
+                Some(-1) => return Step::Done(Err(DialectError::Answered(NOT_PINNED))),
+                Some(-2) => return Step::Done(Err(DialectError::Answered(OTHER_COUNTER))),
                 Some(_) | None => {}
             }
         }
@@ -127,7 +132,7 @@ pub fn release(user_lock: UserLock) -> (Release, Step<'static, Reply>) {
 
 /// Starts to inspect `lock` without acquiring it.
 #[must_use]
-pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
+pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(
             include_str!("get_lock_inspect.sql"),
@@ -135,7 +140,7 @@ pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
         )),
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Look, step)
+    (Inspect, step)
 }
 
 /// The result of an acquire.
@@ -228,14 +233,14 @@ impl<'a> Acquire<'a> {
 }
 
 /// The answer to the unlock. Whether it freed the lock or there was none to free, none is left.
-fn undone(failed: Option<ErrorReply>, answer: Answer<'_>) -> Trouble {
+fn undone(failed: Option<ErrorReply>, answer: Answer<'_>) -> DialectError {
     match (failed, answer) {
-        (_, Answer::Error(code)) => Trouble::Halfway(read(code)),
+        (_, Answer::Error(code)) => DialectError::Halfway(read(code)),
         (Some(error), Answer::Row([_])) if error.failure() != Failure::Unknown => {
-            Trouble::Answered(error)
+            DialectError::Answered(error)
         }
-        (Some(error), _) => Trouble::Halfway(error),
-        (None, _) => Trouble::Garbled,
+        (Some(error), _) => DialectError::Halfway(error),
+        (None, _) => DialectError::Garbled,
     }
 }
 
@@ -273,17 +278,17 @@ impl<'a> Conversation<'a> for Probe {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Reply> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
             Answer::Row([ours, connection]) => {
                 match (*ours, ours.integer(), connection.integer()) {
                     (_, Some(1), Some(connection)) if connection == self.connection => {
                         Ok(Reply::Renewed { term: self.term })
                     }
                     (Cell::Null, _, Some(_)) | (_, Some(0 | 1), Some(_)) => Ok(Reply::Gone),
-                    _ => Err(Trouble::Garbled),
+                    _ => Err(DialectError::Garbled),
                 }
             }
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
@@ -298,13 +303,13 @@ impl<'a> Conversation<'a> for Release {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Reply> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
             Answer::Row([cell]) => match (*cell, cell.integer()) {
                 (_, Some(1)) => Ok(Reply::Released),
                 (Cell::Null, _) | (_, Some(0)) => Ok(Reply::Gone),
-                _ => Err(Trouble::Garbled),
+                _ => Err(DialectError::Garbled),
             },
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
@@ -312,12 +317,12 @@ impl<'a> Conversation<'a> for Release {
 /// An inspection in progress.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub struct Look;
+pub struct Inspect;
 
 /// The state of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Sight {
+pub enum Observation {
     /// The lock is free.
     Free,
     /// The lock is held.
@@ -330,18 +335,18 @@ pub enum Sight {
     },
 }
 
-impl<'a> Conversation<'a> for Look {
-    type Reply = Sight;
+impl<'a> Conversation<'a> for Inspect {
+    type Reply = Observation;
 
-    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Sight> {
+    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Observation> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
-            Answer::Done { .. } => Ok(Sight::Free),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
+            Answer::Done { .. } => Ok(Observation::Free),
             Answer::Row([connection, last]) => match connection.integer() {
-                Some(connection) => Ok(Sight::Held { token: token(*last), connection }),
-                None => Err(Trouble::Garbled),
+                Some(connection) => Ok(Observation::Held { token: token(*last), connection }),
+                None => Err(DialectError::Garbled),
             },
-            Answer::Row(_) => Err(Trouble::Garbled),
+            Answer::Row(_) => Err(DialectError::Garbled),
         })
     }
 }
@@ -361,7 +366,7 @@ mod tests {
     const NULL: [Cell<'static>; 1] = [Cell::Null];
 
     /// What came of it, and how many statements it took.
-    fn acquired(answers: &[Answer<'_>]) -> (Result<Locked, Trouble>, usize) {
+    fn acquired(answers: &[Answer<'_>]) -> (Result<Locked, DialectError>, usize) {
         let (mut acquire, mut step) = acquire(b"nightly");
         for (sent, answer) in answers.iter().enumerate() {
             match &step {
@@ -433,8 +438,8 @@ mod tests {
         for gone in [[no, same], [Cell::Null, same], [yes, other], [no, other]] {
             assert_eq!(probed(gone), Ok(Reply::Gone), "{gone:?}");
         }
-        assert_eq!(probed([yes, Cell::Null]), Err(Trouble::Garbled));
-        assert_eq!(probed([other, same]), Err(Trouble::Garbled));
+        assert_eq!(probed([yes, Cell::Null]), Err(DialectError::Garbled));
+        assert_eq!(probed([other, same]), Err(DialectError::Garbled));
     }
 
     proptest! {

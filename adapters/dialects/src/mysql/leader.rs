@@ -7,8 +7,12 @@ use core::time::Duration;
 use tenure_core::Leader;
 
 use super::{UserLock, error_codes::read};
-pub use crate::sql::leader::{Look, Proclaim};
+pub use crate::sql::leader::{Proclaim, ReadLeader};
 use crate::sql::{Key, Statement, Step};
+
+// Released names.
+#[doc(hidden)]
+pub use self::ReadLeader as Look;
 
 /// The kind of lock that decides the election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +94,7 @@ pub fn proclaim<'a>(
 
 /// Starts to read the leader and its value, and passes them to `keep`.
 #[must_use]
-pub fn look<K, R>(kind: Kind, lock: &[u8], keep: K) -> (Look<K>, Step<'static, Option<R>>)
+pub fn look<K, R>(kind: Kind, lock: &[u8], keep: K) -> (ReadLeader<K>, Step<'static, Option<R>>)
 where
     K: FnMut(Leader, Option<Duration>, &[u8]) -> R,
 {
@@ -109,5 +113,5 @@ where
         }
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Look { keep, error: read }, step)
+    (ReadLeader { keep, error: read }, step)
 }

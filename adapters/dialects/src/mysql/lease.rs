@@ -5,10 +5,14 @@ use core::time::Duration;
 use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
 
 use super::error_codes::read;
-pub use crate::sql::lease::{Look, Sight};
+pub use crate::sql::lease::{Inspect, Observation};
 use crate::sql::{
-    Answer, Conversation, Key, Statement, Step, Trouble, lease::sight, micros, whole_micros,
+    Answer, Conversation, DialectError, Key, Statement, Step, lease::sight, micros, whole_micros,
 };
+
+// Released names.
+#[doc(hidden)]
+pub use self::{Inspect as Look, Observation as Sight};
 
 /// The statements of a lock, for a driver that prepares them ahead.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
@@ -34,12 +38,12 @@ pub fn start(lock: &[u8], request: RequestKind) -> (Lease, Step<'_, Reply>) {
 
 /// Starts to inspect `lock` without acquiring it.
 #[must_use]
-pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
+pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(look(key)),
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Look(read), step)
+    (Inspect(read), step)
 }
 
 /// A request to the lease table in progress.
@@ -60,8 +64,8 @@ impl<'a> Conversation<'a> for Lease {
         }
         let last_id = match answer {
             Answer::Done { last_id, .. } => last_id,
-            Answer::Error(code) => return refuse(Trouble::Answered(read(code))),
-            Answer::Row(_) => return refuse(Trouble::Garbled),
+            Answer::Error(code) => return refuse(DialectError::Answered(read(code))),
+            Answer::Row(_) => return refuse(DialectError::Garbled),
         };
         let reply = match (self.request, last_id) {
             (RequestKind::Acquire { .. }, 0) => {
@@ -71,11 +75,11 @@ impl<'a> Conversation<'a> for Lease {
             (RequestKind::Renew { .. } | RequestKind::Release { .. }, 0) => Some(Reply::Gone),
             (request, last_id) => Token::new(last_id).and_then(|token| done(request, token)),
         };
-        Step::Done(reply.ok_or(Trouble::Garbled))
+        Step::Done(reply.ok_or(DialectError::Garbled))
     }
 }
 
-fn statement(key: Key, lock: &[u8], request: RequestKind) -> Result<Statement<'_>, Trouble> {
+fn statement(key: Key, lock: &[u8], request: RequestKind) -> Result<Statement<'_>, DialectError> {
     let key = key.into();
     Ok(match request {
         RequestKind::Acquire { nonce, term, block: false } => {
@@ -92,7 +96,7 @@ fn statement(key: Key, lock: &[u8], request: RequestKind) -> Result<Statement<'_
         | RequestKind::Disconnect { .. }
         | RequestKind::Watch { .. }
         | RequestKind::Unwatch { .. }
-        | _ => return Err(Trouble::Unsupported),
+        | _ => return Err(DialectError::Unsupported),
     })
 }
 
@@ -100,7 +104,7 @@ fn look(key: Key) -> Statement<'static> {
     Statement::new(INSPECT, [key.into()])
 }
 
-fn refuse<'a>(trouble: Trouble) -> Step<'a, Reply> {
+fn refuse<'a>(trouble: DialectError) -> Step<'a, Reply> {
     Step::Done(Err(trouble))
 }
 
@@ -111,10 +115,10 @@ fn busy(answer: Answer<'_>) -> Reply {
         Answer::Done { .. } | Answer::Error(_) => None,
     };
     match seen {
-        Some(Sight::Held { token, remaining, .. }) => {
+        Some(Observation::Held { token, remaining, .. }) => {
             Reply::Busy { retry_after: Some(remaining), holder: Some(token) }
         }
-        Some(Sight::Free) | None => Reply::Busy { retry_after: None, holder: None },
+        Some(Observation::Free) | None => Reply::Busy { retry_after: None, holder: None },
     }
 }
 
@@ -147,7 +151,7 @@ mod tests {
 
     const BUSY: Reply = Reply::Busy { retry_after: None, holder: None };
 
-    fn answered(request: RequestKind, answers: &[Answer<'_>]) -> Result<Reply, Trouble> {
+    fn answered(request: RequestKind, answers: &[Answer<'_>]) -> Result<Reply, DialectError> {
         let (mut conversation, mut step) = start(b"nightly", request);
         for answer in answers {
             assert!(matches!(step, Step::Send(_)), "{answer:?}");
@@ -164,7 +168,7 @@ mod tests {
         for changed in 0..3 {
             assert_eq!(answered(TAKE, &[Answer::done(changed, 34)]), Ok(granted));
         }
-        assert_eq!(answered(TAKE, &[Answer::done(1, u64::MAX)]), Err(Trouble::Garbled));
+        assert_eq!(answered(TAKE, &[Answer::done(1, u64::MAX)]), Err(DialectError::Garbled));
     }
 
     #[test]
@@ -218,7 +222,7 @@ mod tests {
             last_id in prop_oneof![0..3_u64, any::<u64>()],
         ) {
             for request in [TAKE, KEEP, FREE] {
-                prop_assert_eq!(answered(request, &[Answer::Row(&cells)]), Err(Trouble::Garbled));
+                prop_assert_eq!(answered(request, &[Answer::Row(&cells)]), Err(DialectError::Garbled));
                 let (mut conversation, _) = start(b"nightly", request);
                 match conversation.next(Answer::done(1, last_id)) {
                     Step::Done(Ok(Reply::Granted { nonce, token, .. })) => {
@@ -226,7 +230,7 @@ mod tests {
                         prop_assert_eq!(token.get(), last_id);
                     }
                     Step::Done(Ok(_)) => {}
-                    Step::Done(Err(trouble)) => prop_assert_eq!(trouble, Trouble::Garbled),
+                    Step::Done(Err(trouble)) => prop_assert_eq!(trouble, DialectError::Garbled),
                     Step::Send(_) => prop_assert_eq!(last_id, 0),
                 }
             }

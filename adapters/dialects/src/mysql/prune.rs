@@ -11,7 +11,7 @@
 use super::{error_codes::read, leader::Kind};
 pub use crate::sql::prune::Batch;
 use crate::sql::{
-    Answer, Conversation, ErrorCode, Key, Statement, Step, Trouble, prune::optional_key,
+    Answer, Conversation, DialectError, ErrorCode, Key, Statement, Step, prune::optional_key,
 };
 
 /// Databases from before elections have no table for leaders.
@@ -117,10 +117,10 @@ impl<'a> Conversation<'a> for Prune {
             (Stage::DeleteLeaders, Answer::Error(code)) if read(code) == read(NO_TABLE) => {
                 Step::Done(Ok(Some(self.batch)))
             }
-            (_, Answer::Error(code)) => Step::Done(Err(Trouble::Answered(read(code)))),
+            (_, Answer::Error(code)) => Step::Done(Err(DialectError::Answered(read(code)))),
             (Stage::Scan, Answer::Row([last, highest])) => {
                 let Some(next) = optional_key(*last) else {
-                    return Step::Done(Err(Trouble::Garbled));
+                    return Step::Done(Err(DialectError::Garbled));
                 };
                 self.batch.next = next;
                 let Some(highest @ 1..) = highest.integer() else { return self.delete_leaders() };
@@ -138,7 +138,7 @@ impl<'a> Conversation<'a> for Prune {
                 self.delete_leaders()
             }
             (_, Answer::Row(_)) | (Stage::Scan, Answer::Done { .. }) => {
-                Step::Done(Err(Trouble::Garbled))
+                Step::Done(Err(DialectError::Garbled))
             }
         }
     }

@@ -6,18 +6,22 @@
 //! error: what it would have shown becomes a warning. Then read [`Settings::concerns`].
 //!
 //! ```
-//! use tenure_dialects::mysql::settings::{Concern, Query, Settings};
+//! use tenure_dialects::mysql::settings::{SettingsIssue, Query, Settings};
 //! use tenure_dialects::sql::Cell;
 //!
 //! let mut settings = Settings::default();
 //! settings.row(Query::Variables, &[Cell::Text(b"version"), Cell::Text(b"9.6.0")]);
 //! settings.row(Query::Variables, &[Cell::Text(b"read_only"), Cell::Text(b"ON")]);
 //! settings.finish(Query::Variables);
-//! assert_eq!(settings.concerns().find(|concern| concern.is_unsafe()), Some(Concern::ReadOnly));
+//! assert_eq!(settings.concerns().find(|concern| concern.is_unsafe()), Some(SettingsIssue::ReadOnly));
 //! ```
 
-pub use super::concern::Concern;
+pub use super::concern::SettingsIssue;
 use crate::sql::Cell;
+
+// Released names.
+#[doc(hidden)]
+pub use self::SettingsIssue as Concern;
 
 /// A query about the server's settings. It takes no parameters and changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -170,7 +174,7 @@ impl Settings {
     }
 
     /// Returns what is wrong with the server or unknown about it, the unsafe concerns first.
-    pub fn concerns(&self) -> impl Iterator<Item = Concern> + use<> {
+    pub fn concerns(&self) -> impl Iterator<Item = SettingsIssue> + use<> {
         let older_than = |mariadb, mysql| {
             self.version.is_some_and(|version| version < if self.mariadb { mariadb } else { mysql })
         };
@@ -178,24 +182,24 @@ impl Settings {
         let hidden = self.version.is_none() || self.flushes.is_none() || self.connection.is_none();
         let logs = self.binary_log == Some(true);
         [
-            (older_than((10, 3), (5, 7)), Concern::UnsupportedVersion),
-            (self.replica == Some(true), Concern::Replica),
-            (self.read_only, Concern::ReadOnly),
-            (self.other_engines & 1 != 0, Concern::LeaseTableEngine),
-            (self.other_engines & 2 != 0, Concern::CounterTableEngine),
-            (self.other_engines & 4 != 0, Concern::FenceTableEngine),
-            (self.other_engines & 8 != 0, Concern::LeaderTableEngine),
-            (self.get_lock && self.clustered, Concern::GetLockInCluster),
-            (self.get_lock && direct != Some(true), Concern::GetLockBehindProxy),
-            (hidden, Concern::SettingsHidden),
-            (self.flushes == Some(false), Concern::LogNotFlushed),
-            (self.has_unsynced_log(), Concern::BinaryLogNotSynced),
-            (self.torn_pages, Concern::DoublewriteOff),
-            (!self.get_lock && direct == Some(false), Concern::Proxy),
-            (!self.get_lock && self.clustered, Concern::Cluster),
-            (self.replica.is_none(), Concern::ReplicaStatusHidden),
-            (logs && self.log_readers.is_none(), Concern::ReplicasHidden),
-            (older_than((10, 11), (8, 4)), Concern::UnmaintainedVersion),
+            (older_than((10, 3), (5, 7)), SettingsIssue::UnsupportedVersion),
+            (self.replica == Some(true), SettingsIssue::Replica),
+            (self.read_only, SettingsIssue::ReadOnly),
+            (self.other_engines & 1 != 0, SettingsIssue::LeaseTableEngine),
+            (self.other_engines & 2 != 0, SettingsIssue::CounterTableEngine),
+            (self.other_engines & 4 != 0, SettingsIssue::FenceTableEngine),
+            (self.other_engines & 8 != 0, SettingsIssue::LeaderTableEngine),
+            (self.get_lock && self.clustered, SettingsIssue::GetLockInCluster),
+            (self.get_lock && direct != Some(true), SettingsIssue::GetLockBehindProxy),
+            (hidden, SettingsIssue::SettingsHidden),
+            (self.flushes == Some(false), SettingsIssue::LogNotFlushed),
+            (self.has_unsynced_log(), SettingsIssue::BinaryLogNotSynced),
+            (self.torn_pages, SettingsIssue::DoublewriteOff),
+            (!self.get_lock && direct == Some(false), SettingsIssue::Proxy),
+            (!self.get_lock && self.clustered, SettingsIssue::Cluster),
+            (self.replica.is_none(), SettingsIssue::ReplicaStatusHidden),
+            (logs && self.log_readers.is_none(), SettingsIssue::ReplicasHidden),
+            (older_than((10, 11), (8, 4)), SettingsIssue::UnmaintainedVersion),
         ]
         .into_iter()
         .filter_map(|(applies, concern)| applies.then_some(concern))
@@ -249,15 +253,18 @@ mod tests {
         settings
     }
 
-    fn concerns(settings: &Settings) -> Vec<Concern> {
+    fn concerns(settings: &Settings) -> Vec<SettingsIssue> {
         settings.concerns().collect()
     }
 
     #[test]
     fn a_server_that_reveals_nothing_gets_warnings_and_the_weakest_guarantees() {
         let settings = Settings::default();
-        assert_eq!(concerns(&settings), [Concern::SettingsHidden, Concern::ReplicaStatusHidden]);
-        assert!(!settings.concerns().any(Concern::is_unsafe));
+        assert_eq!(
+            concerns(&settings),
+            [SettingsIssue::SettingsHidden, SettingsIssue::ReplicaStatusHidden]
+        );
+        assert!(!settings.concerns().any(SettingsIssue::is_unsafe));
         assert!(!settings.is_durable() && settings.may_fail_over());
     }
 
@@ -267,10 +274,13 @@ mod tests {
             with(&[("version", "11.8.3-MariaDB"), ("log_bin", "ON"), ("sync_binlog", "1")]);
         settings.finish(Query::Sources);
         settings.finish(Query::Processes);
-        assert_eq!(concerns(&settings), [Concern::ReplicaStatusHidden, Concern::ReplicasHidden]);
+        assert_eq!(
+            concerns(&settings),
+            [SettingsIssue::ReplicaStatusHidden, SettingsIssue::ReplicasHidden]
+        );
         settings.row(Query::AllSources, &[]);
         settings.finish(Query::AllSources);
-        assert_eq!(settings.concerns().next(), Some(Concern::Replica));
+        assert_eq!(settings.concerns().next(), Some(SettingsIssue::Replica));
     }
 
     #[test]
@@ -279,9 +289,9 @@ mod tests {
         settings.finish(Query::Sources);
         assert_eq!(concerns(&settings), []);
         settings.use_get_lock();
-        assert_eq!(concerns(&settings), [Concern::GetLockBehindProxy]);
+        assert_eq!(concerns(&settings), [SettingsIssue::GetLockBehindProxy]);
         settings.set_handshake_id(8);
-        assert_eq!(concerns(&settings), [Concern::GetLockBehindProxy]);
+        assert_eq!(concerns(&settings), [SettingsIssue::GetLockBehindProxy]);
         settings.set_handshake_id(7);
         assert_eq!(concerns(&settings), []);
     }
@@ -299,7 +309,7 @@ mod tests {
                 settings.finish(query);
             }
             prop_assert!(!settings.is_durable());
-            prop_assert!(settings.concerns().any(|concern| concern == Concern::SettingsHidden));
+            prop_assert!(settings.concerns().any(|concern| concern == SettingsIssue::SettingsHidden));
         }
     }
 }

@@ -17,7 +17,7 @@ use tenure_core::{Reply, RequestKind, Token};
 
 use crate::{
     readers::{MARKER, MAX_LEN, Outcome, PREFIX, Reader, ReaderList, Request},
-    sql::{Cell, Key, Param, Statement, Trouble, lease::token, micros},
+    sql::{Cell, DialectError, Key, Param, Statement, lease::token, micros},
 };
 
 const READ: &str = include_str!("shared_read.sql");
@@ -58,7 +58,7 @@ impl<'a> Operation<'a> {
     /// # Errors
     ///
     /// The name or the TTL is out of range, or the lease table does not support the request.
-    pub fn new(lock: &'a [u8], request: RequestKind) -> Result<Self, Trouble> {
+    pub fn new(lock: &'a [u8], request: RequestKind) -> Result<Self, DialectError> {
         let request = match request {
             RequestKind::Acquire { nonce, term, block: false } => {
                 micros(term)?;
@@ -75,7 +75,7 @@ impl<'a> Operation<'a> {
             | RequestKind::Disconnect { .. }
             | RequestKind::Watch { .. }
             | RequestKind::Unwatch { .. }
-            | _ => return Err(Trouble::Unsupported),
+            | _ => return Err(DialectError::Unsupported),
         };
         Ok(Self { lock, key: Key::checked(lock)?, request })
     }
@@ -96,16 +96,16 @@ impl<'a> Operation<'a> {
     ///
     /// # Errors
     ///
-    /// [`Trouble::Garbled`] if the row is malformed, or the lock's tokens are used up.
+    /// [`DialectError::Garbled`] if the row is malformed, or the lock's tokens are used up.
     pub fn decide<'b>(
         &self,
         row: &[Cell<'b>],
         buffer: &'b mut Buffer,
-    ) -> Result<Decision<'b>, Trouble>
+    ) -> Result<Decision<'b>, DialectError>
     where
         'a: 'b,
     {
-        let row = Row::read(row).ok_or(Trouble::Garbled)?;
+        let row = Row::read(row).ok_or(DialectError::Garbled)?;
         let unwritten = |reply| Ok(Decision { write: None, removed: None, reply, joins: false });
         let Some(before) = row.list() else {
             let retry_after = Some(Duration::from_micros(row.expires_at.saturating_sub(row.now)));
@@ -118,7 +118,7 @@ impl<'a> Operation<'a> {
         };
         let mut request = self.request;
         if let Request::Acquire { next_token, .. } = &mut request {
-            *next_token = row.next_token().ok_or(Trouble::Garbled)?;
+            *next_token = row.next_token().ok_or(DialectError::Garbled)?;
         }
         let mut after = before.clone();
         let outcome = after.apply(request);
@@ -134,7 +134,7 @@ impl<'a> Operation<'a> {
         if !outcome.changed() {
             let (Some(own), Reply::Granted { .. }) = (old, reply) else { return unwritten(reply) };
             // Like an exclusive one, a repeated acquire changes the row, so that it waits for the disk.
-            let entry = Cursor::new(buffer).entry(own).ok_or(Trouble::Garbled)?;
+            let entry = Cursor::new(buffer).entry(own).ok_or(DialectError::Garbled)?;
             let (key, later) = (self.key.into(), time(row.expires_at.saturating_add(1)));
             let write =
                 Statement::new(RENEW, [entry, entry, later, key, entry, time(own.expires_at)]);
@@ -143,7 +143,7 @@ impl<'a> Operation<'a> {
         let removed = old.filter(|_| outcome == Outcome::Removed).map(|old| before.remaining(old));
         let write = self.write(&row, (old, new), &after, Cursor::new(buffer));
         Ok(Decision {
-            write: Some(write.ok_or(Trouble::Garbled)?),
+            write: Some(write.ok_or(DialectError::Garbled)?),
             removed,
             reply,
             joins: old.is_none(),

@@ -23,8 +23,12 @@ use super::{
     routing::on_primary,
 };
 use crate::sql::{
-    Answer, Conversation, ErrorReply, Key, Param, Statement, Step, Trouble, lease::token,
+    Answer, Conversation, DialectError, ErrorReply, Key, Param, Statement, Step, lease::token,
 };
+
+// Released names.
+#[doc(hidden)]
+pub use self::{Inspect as Look, Observation as Sight};
 
 /// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 8] =
@@ -203,14 +207,14 @@ pub fn draw() -> (Draw, Step<'static, Token>) {
 }
 
 /// Starts reading the state of `lock` without acquiring it. The statement returns one row for each
-/// holder, and [`Look`] reads any of them.
+/// holder, and [`Inspect`] reads any of them.
 #[must_use]
-pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
+pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(HOLDER, [key.number().into()])),
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Look, step)
+    (Inspect, step)
 }
 
 impl Mode {
@@ -358,16 +362,16 @@ fn busy<'a>(holder: Option<Token>) -> Step<'a, Locked> {
 
 impl Undoing {
     /// The answer to the unlock. Whether it freed the lock or there was none to free, none is left.
-    fn end(self, answer: Answer<'_>) -> Result<Locked, Trouble> {
+    fn end(self, answer: Answer<'_>) -> Result<Locked, DialectError> {
         match (self, answer) {
-            (_, Answer::Error(code)) => Err(Trouble::Halfway(read(code))),
+            (_, Answer::Error(code)) => Err(DialectError::Halfway(read(code))),
             (Self::Waited, Answer::Row([_, _])) => Ok(Locked::Busy { holder: None }),
             // It may not have been executed as a whole, and what it left is undone.
             (Self::Failed(error), Answer::Row([_, _])) if error.failure() != Failure::Unknown => {
-                Err(Trouble::Answered(error))
+                Err(DialectError::Answered(error))
             }
-            (Self::Failed(error), _) => Err(Trouble::Halfway(error)),
-            (Self::Waited | Self::Garbled, _) => Err(Trouble::Garbled),
+            (Self::Failed(error), _) => Err(DialectError::Halfway(error)),
+            (Self::Waited | Self::Garbled, _) => Err(DialectError::Garbled),
         }
     }
 }
@@ -384,13 +388,13 @@ impl<'a> Conversation<'a> for Probe {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Reply> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
             Answer::Row([cell]) => match cell.integer() {
                 Some(backend) if backend == self.backend => Ok(Reply::Renewed { term: self.term }),
                 Some(_) => Ok(Reply::Gone),
-                None => Err(Trouble::Garbled),
+                None => Err(DialectError::Garbled),
             },
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
@@ -405,13 +409,13 @@ impl<'a> Conversation<'a> for Release {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Reply> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
             Answer::Row([cell, _]) => match cell.integer() {
                 Some(1) => Ok(Reply::Released),
                 Some(0) => Ok(Reply::Gone),
-                Some(_) | None => Err(Trouble::Garbled),
+                Some(_) | None => Err(DialectError::Garbled),
             },
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
@@ -427,13 +431,13 @@ impl<'a> Conversation<'a> for InTransaction {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Option<i64>> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
             Answer::Row([got, backend]) => match (got.integer(), backend.integer()) {
                 (Some(1), Some(backend)) => Ok(Some(backend)),
                 (Some(0), Some(_)) => Ok(None),
-                (_, Some(_) | None) => Err(Trouble::Garbled),
+                (_, Some(_) | None) => Err(DialectError::Garbled),
             },
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
@@ -448,9 +452,9 @@ impl<'a> Conversation<'a> for Draw {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Token> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
-            Answer::Row([cell]) => token(*cell).ok_or(Trouble::Garbled),
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
+            Answer::Row([cell]) => token(*cell).ok_or(DialectError::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
@@ -458,12 +462,12 @@ impl<'a> Conversation<'a> for Draw {
 /// The operation started by [`inspect`].
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub struct Look;
+pub struct Inspect;
 
 /// The state of an advisory lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Sight {
+pub enum Observation {
     /// The lock is free.
     Free,
     /// The lock is held.
@@ -478,21 +482,21 @@ pub enum Sight {
     },
 }
 
-impl<'a> Conversation<'a> for Look {
-    type Reply = Sight;
+impl<'a> Conversation<'a> for Inspect {
+    type Reply = Observation;
 
-    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Sight> {
+    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Observation> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
-            Answer::Done { .. } => Ok(Sight::Free),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
+            Answer::Done { .. } => Ok(Observation::Free),
             Answer::Row([backend, last, rest @ ..]) => match backend.integer() {
                 Some(backend) => {
                     let shared = rest.first().and_then(|cell| cell.integer()) == Some(1);
-                    Ok(Sight::Held { token: token(*last), backend, shared })
+                    Ok(Observation::Held { token: token(*last), backend, shared })
                 }
-                None => Err(Trouble::Garbled),
+                None => Err(DialectError::Garbled),
             },
-            Answer::Row(_) => Err(Trouble::Garbled),
+            Answer::Row(_) => Err(DialectError::Garbled),
         })
     }
 }
@@ -526,7 +530,7 @@ mod tests {
     fn acquired(
         block: bool,
         answers: &[Answer<'_>],
-    ) -> (Result<Locked, Trouble>, Vec<&'static str>) {
+    ) -> (Result<Locked, DialectError>, Vec<&'static str>) {
         let (mut acquire, mut step) = acquire(b"nightly", block, Some(TERM));
         let mut sent = Vec::new();
         for answer in answers {
@@ -593,10 +597,13 @@ mod tests {
                 assert_eq!(failed.failure(), read_failure(b"53100"));
                 assert_eq!(acquired(error(b"XX000")).unwrap_err().failure(), Failure::Unknown);
                 assert_eq!(acquired(error(b"55P03")), Ok(Locked::Busy { holder: None }));
-                assert_eq!(acquired(Answer::Row(&one)), Err(Trouble::Garbled));
+                assert_eq!(acquired(Answer::Row(&one)), Err(DialectError::Garbled));
             }
             let still_unsure = acquired(true, &[unsure, unsure, unlocked]);
-            assert_eq!(still_unsure, (Err(Trouble::Garbled), vec![LOCK_WITHIN, NEXT_TOKEN, UNDO]));
+            assert_eq!(
+                still_unsure,
+                (Err(DialectError::Garbled), vec![LOCK_WITHIN, NEXT_TOKEN, UNDO])
+            );
         }
         let (result, _) = acquired(true, &[error(b"53100"), error(b"53100")]);
         assert_eq!(result.unwrap_err().failure(), Failure::Unknown);
@@ -627,7 +634,7 @@ mod tests {
         };
         assert_eq!(probed(Cell::Integer(4711)), Ok(Reply::Renewed { term: TERM }));
         assert_eq!(probed(Cell::Integer(4712)), Ok(Reply::Gone));
-        assert_eq!(probed(Cell::Null), Err(Trouble::Garbled));
+        assert_eq!(probed(Cell::Null), Err(DialectError::Garbled));
     }
 
     proptest! {
@@ -642,7 +649,7 @@ mod tests {
                     prop_assert!(cells[1].integer() >= cells[0].integer());
                 }
                 Ok(busy @ Locked::Busy { .. }) => panic!("{busy:?}"),
-                Err(trouble) => prop_assert_eq!(trouble, Trouble::Garbled),
+                Err(trouble) => prop_assert_eq!(trouble, DialectError::Garbled),
             }
             let _ = acquired(false, &[Answer::done(0, 0), row]);
             let _ = undo(Key::of(b"nightly")).0.next(row);

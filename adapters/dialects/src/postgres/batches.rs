@@ -14,7 +14,7 @@ use super::{
     renewals::{RENEW_MANY, digits, outcome},
 };
 use crate::compact::compact;
-use crate::sql::{Answer, Cell, Conversation, Key, Statement, Step, Trouble, micros};
+use crate::sql::{Answer, Cell, Conversation, DialectError, Key, Statement, Step, micros};
 
 /// The statements for batches, renewals included, for a driver that prepares them in advance.
 pub const STATEMENTS: &[&str] = &[ACQUIRE_MANY, RENEW_MANY, RELEASE_MANY];
@@ -41,15 +41,16 @@ type Acquired = [u8; 17];
 ///
 /// # Errors
 ///
-/// [`Trouble::NameTooLong`] and [`Trouble::TermOutOfRange`].
+/// [`DialectError::NameTooLong`] and [`DialectError::TermOutOfRange`].
 pub fn acquire(
     lock: &[u8],
     nonce: Nonce,
     term: Duration,
     offset: usize,
-) -> Result<Acquire, Trouble> {
+) -> Result<Acquire, DialectError> {
     let (key, term) = (Key::checked(lock)?, micros(term)?.to_be_bytes());
-    let int = |number| i32::try_from(number).map(i32::to_be_bytes).or(Err(Trouble::NameTooLong));
+    let int =
+        |number| i32::try_from(number).map(i32::to_be_bytes).or(Err(DialectError::NameTooLong));
     Ok(pack(&[key.as_bytes(), &nonce.to_bytes(), &term, &int(offset)?, &int(lock.len())?]))
 }
 
@@ -57,8 +58,8 @@ pub fn acquire(
 ///
 /// # Errors
 ///
-/// [`Trouble::NameTooLong`].
-pub fn release(lock: &[u8], nonce: Nonce) -> Result<Release, Trouble> {
+/// [`DialectError::NameTooLong`].
+pub fn release(lock: &[u8], nonce: Nonce) -> Result<Release, DialectError> {
     Ok(pack(&[Key::checked(lock)?.as_bytes(), &nonce.to_bytes()]))
 }
 
@@ -133,16 +134,16 @@ impl<'a, K: FnMut(Reply)> Conversation<'a> for AcquireMany<'_, K> {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, ()> {
         let (results, rest): (&[Acquired], _) = match answer {
-            Answer::Error(code) => return Step::Done(Err(Trouble::Answered(read(code)))),
+            Answer::Error(code) => return Step::Done(Err(DialectError::Answered(read(code)))),
             Answer::Row(&[Cell::Text(results)]) => results.as_chunks(),
-            Answer::Row(_) | Answer::Done { .. } => return Step::Done(Err(Trouble::Garbled)),
+            Answer::Row(_) | Answer::Done { .. } => return Step::Done(Err(DialectError::Garbled)),
         };
         let replies = || self.acquires.iter().zip(results).map(|(sent, got)| reply(sent, got));
         if results.len() != self.acquires.len()
             || !rest.is_empty()
             || replies().any(|reply| reply.is_none())
         {
-            return Step::Done(Err(Trouble::Garbled));
+            return Step::Done(Err(DialectError::Garbled));
         }
         replies().flatten().for_each(&mut self.tell);
         Step::Done(Ok(()))
@@ -201,7 +202,7 @@ mod tests {
     const NONCE: Nonce = Nonce::from_bytes([7; 16]);
     const TERM: Duration = Duration::from_secs(30);
 
-    fn replies(results: &[u8]) -> (Result<(), Trouble>, Vec<Reply>) {
+    fn replies(results: &[u8]) -> (Result<(), DialectError>, Vec<Reply>) {
         let acquires = [acquire(b"a", NONCE, TERM, 0).unwrap(); 2];
         let mut replies = Vec::new();
         let (mut conversation, _) = acquire_many(&acquires, b"a", TERM, |one| replies.push(one));
@@ -241,7 +242,7 @@ mod tests {
             &[&good[..], &[0]].concat(),
             &[good, good].concat(),
         ] {
-            assert_eq!(replies(&[&good, rest].concat()), (Err(Trouble::Garbled), Vec::new()));
+            assert_eq!(replies(&[&good, rest].concat()), (Err(DialectError::Garbled), Vec::new()));
         }
     }
 }

@@ -15,7 +15,11 @@ use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
 use super::{error_codes::read, lease::millis, routing::on_primary};
 pub use crate::sql::read_fence::ReadCheck;
-use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::token};
+use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step, lease::token};
+
+// Released names.
+#[doc(hidden)]
+pub use self::FenceCheck as Offer;
 
 /// Starts raising the fence of `resource` to `token`, so that lower tokens are refused. Any client
 /// that may do this can lock all others out.
@@ -27,7 +31,7 @@ pub fn install(
     resource: &[u8],
     token: Token,
     timeout: Option<Duration>,
-) -> (Offer, Step<'_, Verdict>) {
+) -> (FenceCheck, Step<'_, Verdict>) {
     let (key, step) = match Key::checked(resource) {
         Ok(key) => {
             let timeout = timeout.map_or(0, millis);
@@ -36,7 +40,7 @@ pub fn install(
         }
         Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
     };
-    (Offer { key, token, refused: false }, step)
+    (FenceCheck { key, token, refused: false }, step)
 }
 
 /// Starts checking that a write with `token` is allowed. It waits like [`install`].
@@ -45,7 +49,7 @@ pub fn admit(
     resource: &[u8],
     token: Token,
     timeout: Option<Duration>,
-) -> (Offer, Step<'_, Verdict>) {
+) -> (FenceCheck, Step<'_, Verdict>) {
     install(resource, token, timeout)
 }
 
@@ -80,18 +84,18 @@ pub type Verdict = Result<(), StaleToken>;
 
 /// The operation started by [`install`] or [`admit`].
 #[derive(Clone, Copy, Debug)]
-pub struct Offer {
+pub struct FenceCheck {
     key: Key,
     token: Token,
     refused: bool,
 }
 
-impl<'a> Conversation<'a> for Offer {
+impl<'a> Conversation<'a> for FenceCheck {
     type Reply = Verdict;
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Verdict> {
         match answer {
-            Answer::Error(code) => Step::Done(Err(Trouble::Answered(read(code)))),
+            Answer::Error(code) => Step::Done(Err(DialectError::Answered(read(code)))),
             Answer::Done { .. } if !self.refused => {
                 self.refused = true;
                 Step::Send(Statement::new(
@@ -101,16 +105,16 @@ impl<'a> Conversation<'a> for Offer {
                     [self.key.into()],
                 ))
             }
-            Answer::Done { .. } => Step::Done(Err(Trouble::Garbled)),
-            Answer::Row([cell]) => {
-                Step::Done(token(*cell).and_then(|seen| self.verdict(seen)).ok_or(Trouble::Garbled))
-            }
-            Answer::Row(_) => Step::Done(Err(Trouble::Garbled)),
+            Answer::Done { .. } => Step::Done(Err(DialectError::Garbled)),
+            Answer::Row([cell]) => Step::Done(
+                token(*cell).and_then(|seen| self.verdict(seen)).ok_or(DialectError::Garbled),
+            ),
+            Answer::Row(_) => Step::Done(Err(DialectError::Garbled)),
         }
     }
 }
 
-impl Offer {
+impl FenceCheck {
     fn verdict(&self, seen: Token) -> Option<Verdict> {
         match (self.refused, Fence::restored(seen).install(self.token)) {
             (false, Ok(())) if seen == self.token => Some(Ok(())),
@@ -125,7 +129,7 @@ mod tests {
     use super::*;
     use crate::sql::Cell;
 
-    fn verdict(answers: &[Answer<'_>]) -> Result<Verdict, Trouble> {
+    fn verdict(answers: &[Answer<'_>]) -> Result<Verdict, DialectError> {
         let (mut offer, mut step) = admit(b"orders", Token::new(33).unwrap(), None);
         for answer in answers {
             assert!(matches!(step, Step::Send(_)), "{answer:?}");
@@ -143,10 +147,10 @@ mod tests {
         let stale = verdict(&[none, Answer::Row(&newer)]).unwrap().unwrap_err();
         assert_eq!((stale.offered.get(), stale.highest.get()), (33, 34));
         for strange in [&newer, &older] {
-            assert_eq!(verdict(&[Answer::Row(strange)]), Err(Trouble::Garbled));
+            assert_eq!(verdict(&[Answer::Row(strange)]), Err(DialectError::Garbled));
         }
-        assert_eq!(verdict(&[none, Answer::Row(&same)]), Err(Trouble::Garbled));
-        assert_eq!(verdict(&[none, none]), Err(Trouble::Garbled));
-        assert_eq!(verdict(&[Answer::Row(&[])]), Err(Trouble::Garbled));
+        assert_eq!(verdict(&[none, Answer::Row(&same)]), Err(DialectError::Garbled));
+        assert_eq!(verdict(&[none, none]), Err(DialectError::Garbled));
+        assert_eq!(verdict(&[Answer::Row(&[])]), Err(DialectError::Garbled));
     }
 }

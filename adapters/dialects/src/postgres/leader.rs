@@ -8,8 +8,12 @@ use core::time::Duration;
 use tenure_core::Leader;
 
 use super::{lease::millis, routing::on_primary};
-pub use crate::sql::leader::{Look, Proclaim};
+pub use crate::sql::leader::{Proclaim, ReadLeader};
 use crate::sql::{Key, Param, Statement, Step};
+
+// Released names.
+#[doc(hidden)]
+pub use self::ReadLeader as Look;
 
 /// The kind of lock that an election uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,7 +85,7 @@ pub fn proclaim<'a>(
 /// Starts reading the leader of `lock`. `keep` receives the leader, the remaining TTL if there is
 /// one, and the value.
 #[must_use]
-pub fn look<K, R>(kind: Kind, lock: &[u8], keep: K) -> (Look<K>, Step<'static, Option<R>>)
+pub fn look<K, R>(kind: Kind, lock: &[u8], keep: K) -> (ReadLeader<K>, Step<'static, Option<R>>)
 where
     K: FnMut(Leader, Option<Duration>, &[u8]) -> R,
 {
@@ -95,7 +99,7 @@ where
         }
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Look { keep, error: super::error }, step)
+    (ReadLeader { keep, error: super::error }, step)
 }
 
 impl Kind {

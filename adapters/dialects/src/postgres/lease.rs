@@ -6,8 +6,12 @@ use tenure_core::{Nonce, Reply, RequestKind};
 
 use super::{error_codes::read, routing::on_primary};
 use crate::compact::compact;
-pub use crate::sql::lease::{Look, Sight};
-use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::reply, micros};
+pub use crate::sql::lease::{Inspect, Observation};
+use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step, lease::reply, micros};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{Inspect as Look, Observation as Sight};
 
 /// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
@@ -32,22 +36,22 @@ pub fn start(lock: &[u8], request: RequestKind, timeout: Duration) -> (Lease, St
 
 /// Starts reading the state of `lock` without acquiring it.
 #[must_use]
-pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
+pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(INSPECT, [key.into()])),
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Look(read), step)
+    (Inspect(read), step)
 }
 
 /// Like [`inspect`], but `lock` counts as free unless `nonce` holds it, and a standby fails.
 #[must_use]
-pub fn inspect_own(lock: &[u8], nonce: Nonce) -> (Look, Step<'static, Sight>) {
+pub fn inspect_own(lock: &[u8], nonce: Nonce) -> (Inspect, Step<'static, Observation>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(INSPECT_OWN, [key.into(), nonce.into()])),
         Err(error) => Step::Done(Err(error)),
     };
-    (Look(read), step)
+    (Inspect(read), step)
 }
 
 /// The operation started by [`start`]. It sends one statement.
@@ -75,8 +79,8 @@ impl<'a> Conversation<'a> for Lease {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Reply> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
-            Answer::Row(cells) => reply(self.0, cells).ok_or(Trouble::Garbled),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
+            Answer::Row(cells) => reply(self.0, cells).ok_or(DialectError::Garbled),
             Answer::Done { .. } => Ok(match self.0 {
                 // The lock is reserved, or another session took it after the statement had begun.
                 RequestKind::Acquire { .. } => Reply::Busy { retry_after: None, holder: None },
@@ -91,7 +95,7 @@ fn statement<'a>(
     lock: &'a [u8],
     request: RequestKind,
     timeout: Duration,
-) -> Result<Statement<'a>, Trouble> {
+) -> Result<Statement<'a>, DialectError> {
     let key = Key::checked(lock)?.into();
     let timeout = millis(timeout).into();
     Ok(match request {
@@ -108,7 +112,7 @@ fn statement<'a>(
         | RequestKind::Disconnect { .. }
         | RequestKind::Watch { .. }
         | RequestKind::Unwatch { .. }
-        | _ => return Err(Trouble::Unsupported),
+        | _ => return Err(DialectError::Unsupported),
     })
 }
 
@@ -127,7 +131,7 @@ mod tests {
 
     const TIMEOUT: Duration = Duration::from_secs(2);
 
-    fn answered(request: RequestKind, answer: Answer<'_>) -> Result<Reply, Trouble> {
+    fn answered(request: RequestKind, answer: Answer<'_>) -> Result<Reply, DialectError> {
         let (mut conversation, Step::Send(_)) = start(b"nightly", request, TIMEOUT) else {
             panic!("nothing to send")
         };
@@ -135,7 +139,7 @@ mod tests {
         result
     }
 
-    fn row(cells: &[Cell<'_>], request: RequestKind) -> Result<Reply, Trouble> {
+    fn row(cells: &[Cell<'_>], request: RequestKind) -> Result<Reply, DialectError> {
         answered(request, Answer::Row(cells))
     }
 

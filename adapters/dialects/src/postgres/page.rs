@@ -5,7 +5,7 @@ use core::time::Duration;
 use tenure_core::Leader;
 
 use super::{lease::millis, routing::on_primary};
-use crate::sql::{Key, Statement, Trouble, micros};
+use crate::sql::{DialectError, Key, Statement, micros};
 use crate::{compact::compact, page::Change};
 
 const READ: &str = compact!(on_primary!(include_str!("page_read.sql")));
@@ -32,7 +32,7 @@ pub fn change<'a>(
     lock: &'a [u8],
     change: Change<'a>,
     timeout: Duration,
-) -> Result<Statement<'a>, Trouble> {
+) -> Result<Statement<'a>, DialectError> {
     let (key, timeout) = (Key::checked(lock)?.into(), millis(timeout).into());
     Ok(match change {
         Change::Record(nonce, token, record) => {

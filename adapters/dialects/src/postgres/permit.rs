@@ -10,7 +10,7 @@ use super::{error_codes::read, lease::millis};
 use crate::{
     compact::compact,
     sql::{
-        Answer, Cell, Conversation, NAME_MAX, Statement, Step, Trouble,
+        Answer, Cell, Conversation, DialectError, NAME_MAX, Statement, Step,
         lease::{reply, time_left, token},
         micros,
     },
@@ -58,12 +58,12 @@ impl<'a> Conversation<'a> for Permit {
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Self::Reply> {
         let acquires = matches!(self.request, RequestKind::Acquire { .. });
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
-            Answer::Row(cells) if acquires => self.acquired(cells).ok_or(Trouble::Garbled),
-            Answer::Row(cells) => {
-                reply(self.request, cells).map(|reply| Some(reply.into())).ok_or(Trouble::Garbled)
-            }
-            Answer::Done { .. } if acquires => Err(Trouble::Garbled),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
+            Answer::Row(cells) if acquires => self.acquired(cells).ok_or(DialectError::Garbled),
+            Answer::Row(cells) => reply(self.request, cells)
+                .map(|reply| Some(reply.into()))
+                .ok_or(DialectError::Garbled),
+            Answer::Done { .. } if acquires => Err(DialectError::Garbled),
             Answer::Done { .. } => Ok(Some(Reply::Gone.into())),
         })
     }
@@ -89,9 +89,9 @@ fn statement(
     lock: &[u8],
     request: PermitRequest,
     timeout: Duration,
-) -> Result<Statement<'_>, Trouble> {
+) -> Result<Statement<'_>, DialectError> {
     if lock.len() > NAME_MAX - SUFFIX_LEN {
-        return Err(Trouble::NameTooLong);
+        return Err(DialectError::NameTooLong);
     }
     let PermitRequest { kind, limit, first, count, holds_queue, .. } = request;
     let (lock, nonce) = (lock.into(), kind.nonce().into());
@@ -108,6 +108,6 @@ fn statement(
         let [low, high] = if count == 1 { [first; 2] } else { [0, limit.saturating_sub(1)] };
         Ok(Statement::new(RELEASE, [lock, nonce, timeout, number(low), number(high), slot_nonce]))
     } else {
-        Err(Trouble::Unsupported)
+        Err(DialectError::Unsupported)
     }
 }

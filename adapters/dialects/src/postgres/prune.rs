@@ -11,7 +11,7 @@
 //! Clients that do not read the floor restart a pruned name at 1.
 
 use super::error_codes::read;
-use crate::sql::{Answer, Conversation, Key, Param, Statement, Step, Trouble};
+use crate::sql::{Answer, Conversation, DialectError, Key, Param, Statement, Step};
 
 const RAISE_FLOOR: &str = include_str!("prune_raise_floor.sql");
 const WAIT: &str = include_str!("prune_wait.sql");
@@ -63,7 +63,7 @@ impl<'a> Conversation<'a> for Prune {
     type Reply = Page;
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Page> {
-        self.advance(answer).unwrap_or(Step::Done(Err(Trouble::Garbled)))
+        self.advance(answer).unwrap_or(Step::Done(Err(DialectError::Garbled)))
     }
 }
 
@@ -74,7 +74,7 @@ impl Prune {
             Some(Step::Done(Ok(Page { removed: removed.try_into().ok()?, next })))
         };
         match (self.sent, answer) {
-            (_, Answer::Error(code)) => Some(Step::Done(Err(Trouble::Answered(read(code))))),
+            (_, Answer::Error(code)) => Some(Step::Done(Err(DialectError::Answered(read(code))))),
             (Sent::RaiseFloor | Sent::DeleteAdvisory, Answer::Done { .. }) => done(0, None),
             (Sent::RaiseFloor, Answer::Row([last, floor])) => {
                 let last = Key::from_hex(last.text()?)?;

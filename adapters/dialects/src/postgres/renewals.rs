@@ -8,7 +8,7 @@ use core::time::Duration;
 use tenure_core::{Nonce, Reply};
 
 use super::error_codes::read;
-use crate::sql::{Answer, Cell, Conversation, Key, Statement, Step, Trouble, micros};
+use crate::sql::{Answer, Cell, Conversation, DialectError, Key, Statement, Step, micros};
 
 pub(super) const RENEW_MANY: &str = include_str!("renew_many.sql");
 
@@ -19,8 +19,8 @@ pub type Renewal = [u8; 56];
 ///
 /// # Errors
 ///
-/// [`Trouble::NameTooLong`] and [`Trouble::TermOutOfRange`].
-pub fn renewal(lock: &[u8], nonce: Nonce, term: Duration) -> Result<Renewal, Trouble> {
+/// [`DialectError::NameTooLong`] and [`DialectError::TermOutOfRange`].
+pub fn renewal(lock: &[u8], nonce: Nonce, term: Duration) -> Result<Renewal, DialectError> {
     let (key, nonce, term) = (Key::checked(lock)?, nonce.to_bytes(), micros(term)?.to_be_bytes());
     let mut renewal = [0; 56];
     let bytes = key.as_bytes().iter().chain(&nonce).chain(&term);
@@ -59,15 +59,15 @@ impl<'a, K: FnMut(Option<Reply>)> Conversation<'a> for RenewMany<'_, K> {
 }
 
 /// Returns the digit of each of `count` requests.
-pub(super) fn digits(answer: Answer<'_>, count: usize) -> Result<&[u8], Trouble> {
+pub(super) fn digits(answer: Answer<'_>, count: usize) -> Result<&[u8], DialectError> {
     match answer {
-        Answer::Error(code) => Err(Trouble::Answered(read(code))),
+        Answer::Error(code) => Err(DialectError::Answered(read(code))),
         Answer::Row(&[Cell::Text(digits)])
             if digits.len() == count && digits.iter().all(|digit| b"012".contains(digit)) =>
         {
             Ok(digits)
         }
-        Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+        Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
     }
 }
 
@@ -94,7 +94,7 @@ mod tests {
 
     const TERM: Duration = Duration::from_nanos(30_000_000_999);
 
-    fn told(answer: Answer<'_>) -> Result<Vec<Option<Reply>>, Trouble> {
+    fn told(answer: Answer<'_>) -> Result<Vec<Option<Reply>>, DialectError> {
         let renewals =
             [&b"a"[..], b"b"].map(|lock| renewal(lock, Nonce::from_bytes([7; 16]), TERM).unwrap());
         let mut told = Vec::new();
@@ -118,18 +118,18 @@ mod tests {
         assert_eq!(told(Answer::Row(&[Cell::Text(b"10")])), Ok([Some(renewed), None].into()));
         assert_eq!(told(Answer::Row(&[Cell::Text(b"02")])), Ok([None, Some(Reply::Gone)].into()));
         for garbled in [&b""[..], b"1", b"1?", b"111"] {
-            assert_eq!(told(Answer::Row(&[Cell::Text(garbled)])), Err(Trouble::Garbled));
+            assert_eq!(told(Answer::Row(&[Cell::Text(garbled)])), Err(DialectError::Garbled));
         }
-        assert_eq!(told(Answer::Row(&[Cell::Null])), Err(Trouble::Garbled));
-        assert_eq!(told(Answer::done(0, 0)), Err(Trouble::Garbled));
+        assert_eq!(told(Answer::Row(&[Cell::Null])), Err(DialectError::Garbled));
+        assert_eq!(told(Answer::done(0, 0)), Err(DialectError::Garbled));
         let refused = told(Answer::Error(ErrorCode::state(b"25006")));
-        assert!(matches!(refused, Err(Trouble::Answered(_))), "{refused:?}");
+        assert!(matches!(refused, Err(DialectError::Answered(_))), "{refused:?}");
     }
 
     #[test]
     fn what_cannot_be_asked_is_not_asked() {
         let refused = |lock, term| renewal(lock, Nonce::from_bytes([7; 16]), term).unwrap_err();
-        assert_eq!(refused(&[b'x'; 4097], TERM), Trouble::NameTooLong);
-        assert_eq!(refused(b"a", Duration::ZERO), Trouble::TermOutOfRange);
+        assert_eq!(refused(&[b'x'; 4097], TERM), DialectError::NameTooLong);
+        assert_eq!(refused(b"a", Duration::ZERO), DialectError::TermOutOfRange);
     }
 }

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     compact::compact,
-    sql::{Answer, Cell, Conversation, Key, Statement, Step, Trouble},
+    sql::{Answer, Cell, Conversation, DialectError, Key, Statement, Step},
 };
 
 /// The statements for a driver that prepares them in advance, beside those of leases and batches.
@@ -103,10 +103,10 @@ impl<'a> Conversation<'a> for InTurn<'_> {
             Form::BatchOfOne(acquire) => acquire,
         };
         let result = match answer {
-            Answer::Error(code) => return Step::Done(Err(Trouble::Answered(read(code)))),
+            Answer::Error(code) => return Step::Done(Err(DialectError::Answered(read(code)))),
             Answer::Row(&[Cell::Text(result)]) => result.try_into().ok(),
             Answer::Row(_) | Answer::Done { .. } => None,
         };
-        Step::Done(result.and_then(|it| batches::reply(acquire, it)).ok_or(Trouble::Garbled))
+        Step::Done(result.and_then(|it| batches::reply(acquire, it)).ok_or(DialectError::Garbled))
     }
 }

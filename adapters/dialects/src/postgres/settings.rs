@@ -1,20 +1,24 @@
 //! Decides whether a server's settings are safe for locks.
 //!
 //! Send [`QUERY`], pass its row to [`Settings::read`], and refuse the server if any of
-//! [`Settings::concerns`] [is unsafe](Concern::is_unsafe). Report the other concerns as warnings.
+//! [`Settings::concerns`] [is unsafe](SettingsIssue::is_unsafe). Report the other concerns as warnings.
 //!
 //! ```
-//! use tenure_dialects::postgres::settings::{Concern, Settings};
+//! use tenure_dialects::postgres::settings::{SettingsIssue, Settings};
 //! use tenure_dialects::sql::Cell;
 //!
 //! let row = ["f", "180001", "f", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
 //! let settings = Settings::read(&row.map(|text| Cell::Text(text.as_bytes())));
-//! assert!(settings.pinned(true).concerns().eq([Concern::FsyncOff]));
-//! assert!(settings.advisory(true).concerns().any(Concern::is_unsafe));
+//! assert!(settings.pinned(true).concerns().eq([SettingsIssue::FsyncOff]));
+//! assert!(settings.advisory(true).concerns().any(SettingsIssue::is_unsafe));
 //! ```
 
 use crate::compact::compact;
 use crate::sql::Cell;
+
+// Released names.
+#[doc(hidden)]
+pub use self::SettingsIssue as Concern;
 
 /// Returns one row for [`Settings::read`]. It has no parameters and needs no privileges.
 pub const QUERY: &str = compact!(include_str!("settings.sql"));
@@ -58,7 +62,7 @@ struct Server {
 
 impl Settings {
     /// Reads the row of [`QUERY`]. Cells may be typed or text. Any other row results in
-    /// [`Concern::Unknown`].
+    /// [`SettingsIssue::Unknown`].
     #[must_use]
     pub fn read(row: &[Cell<'_>]) -> Self {
         Self { server: Server::read(row), ..Self::default() }
@@ -90,33 +94,33 @@ impl Settings {
     }
 
     /// Returns everything that is wrong with these settings, the unsafe concerns first.
-    pub fn concerns(&self) -> impl Iterator<Item = Concern> + use<> {
+    pub fn concerns(&self) -> impl Iterator<Item = SettingsIssue> + use<> {
         let Self { server, advisory, pinned, sees_notices } = *self;
         let is = |test: fn(Server) -> bool| server.is_some_and(test);
         [
-            (is(|s| s.standby), Concern::Standby),
-            (is(|s| s.major < 12), Concern::TooOld),
-            (is(|s| s.replicates_statements), Concern::ReplicatedStatements),
-            (advisory && !pinned, Concern::NotPinned),
-            (advisory && is(|s| s.counters > 1), Concern::SeveralCounters),
-            (advisory && is(|s| s.counters > 0 && !s.own_counter), Concern::CounterElsewhere),
-            (server.is_none(), Concern::Unknown),
+            (is(|s| s.standby), SettingsIssue::Standby),
+            (is(|s| s.major < 12), SettingsIssue::TooOld),
+            (is(|s| s.replicates_statements), SettingsIssue::ReplicatedStatements),
+            (advisory && !pinned, SettingsIssue::NotPinned),
+            (advisory && is(|s| s.counters > 1), SettingsIssue::SeveralCounters),
+            (advisory && is(|s| s.counters > 0 && !s.own_counter), SettingsIssue::CounterElsewhere),
+            (server.is_none(), SettingsIssue::Unknown),
             (
                 server.is_some_and(|s| s.waits_for_absent_standby && self.flushes(s)),
-                Concern::SynchronousStandbyAway,
+                SettingsIssue::SynchronousStandbyAway,
             ),
-            (is(|s| s.anon_can_write), Concern::WritableByAnon),
-            (is(|s| s.authenticated_can_write), Concern::WritableByAuthenticated),
-            (is(|s| !s.fsync), Concern::FsyncOff),
-            (is(|s| !s.full_page_writes), Concern::FullPageWritesOff),
-            (is(|s| s.unlogged), Concern::UnloggedTable),
-            (is(|s| s.intact_logged), Concern::CrashMarkerLogged),
-            (!pinned && is(|s| s.commit_off), Concern::AsynchronousCommit),
-            (!pinned && is(|s| !s.read_committed), Concern::StrictIsolation),
-            (!pinned && !advisory, Concern::Pooled),
-            (!advisory && is(|s| s.synchronous_standbys), Concern::SynchronousStandbys),
-            (!sees_notices && is(|s| s.synchronous_standbys), Concern::NoticesUnseen),
-            (is(|s| s.major >= 12 && s.major < 14), Concern::Unmaintained),
+            (is(|s| s.anon_can_write), SettingsIssue::WritableByAnon),
+            (is(|s| s.authenticated_can_write), SettingsIssue::WritableByAuthenticated),
+            (is(|s| !s.fsync), SettingsIssue::FsyncOff),
+            (is(|s| !s.full_page_writes), SettingsIssue::FullPageWritesOff),
+            (is(|s| s.unlogged), SettingsIssue::UnloggedTable),
+            (is(|s| s.intact_logged), SettingsIssue::CrashMarkerLogged),
+            (!pinned && is(|s| s.commit_off), SettingsIssue::AsynchronousCommit),
+            (!pinned && is(|s| !s.read_committed), SettingsIssue::StrictIsolation),
+            (!pinned && !advisory, SettingsIssue::Pooled),
+            (!advisory && is(|s| s.synchronous_standbys), SettingsIssue::SynchronousStandbys),
+            (!sees_notices && is(|s| s.synchronous_standbys), SettingsIssue::NoticesUnseen),
+            (is(|s| s.major >= 12 && s.major < 14), SettingsIssue::Unmaintained),
         ]
         .into_iter()
         .filter_map(|(applies, concern)| applies.then_some(concern))
@@ -198,7 +202,7 @@ impl Server {
 /// A problem with a server's settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Concern {
+pub enum SettingsIssue {
     /// The server is a standby.
     Standby,
     /// The server is older than PostgreSQL 12.
@@ -242,7 +246,7 @@ pub enum Concern {
     WritableByAuthenticated,
 }
 
-impl Concern {
+impl SettingsIssue {
     /// Returns whether the server must be refused. Other concerns are warnings.
     #[must_use]
     pub const fn is_unsafe(self) -> bool {
@@ -384,7 +388,7 @@ mod tests {
         Settings::read(&row.map(|text| Cell::Text(text.as_bytes()))).pinned(true).sees_notices(true)
     }
 
-    fn concerns(settings: Settings) -> Vec<(Concern, bool)> {
+    fn concerns(settings: Settings) -> Vec<(SettingsIssue, bool)> {
         settings.concerns().map(|concern| (concern, concern.is_unsafe())).collect()
     }
 
@@ -392,15 +396,15 @@ mod tests {
     fn each_bad_setting_has_its_concern() {
         assert_eq!(concerns(server(&[])), []);
         for (change, concern, refused) in [
-            ((0, "t"), Concern::Standby, true),
-            ((1, "110022"), Concern::TooOld, true),
-            ((1, "130014"), Concern::Unmaintained, false),
-            ((2, "f"), Concern::FsyncOff, false),
-            ((3, "f"), Concern::FullPageWritesOff, false),
-            ((5, "t"), Concern::SynchronousStandbys, false),
-            ((8, "t"), Concern::UnloggedTable, false),
-            ((9, "t"), Concern::CrashMarkerLogged, false),
-            ((2, "maybe"), Concern::Unknown, false),
+            ((0, "t"), SettingsIssue::Standby, true),
+            ((1, "110022"), SettingsIssue::TooOld, true),
+            ((1, "130014"), SettingsIssue::Unmaintained, false),
+            ((2, "f"), SettingsIssue::FsyncOff, false),
+            ((3, "f"), SettingsIssue::FullPageWritesOff, false),
+            ((5, "t"), SettingsIssue::SynchronousStandbys, false),
+            ((8, "t"), SettingsIssue::UnloggedTable, false),
+            ((9, "t"), SettingsIssue::CrashMarkerLogged, false),
+            ((2, "maybe"), SettingsIssue::Unknown, false),
         ] {
             assert_eq!(concerns(server(&[change])), [(concern, refused)]);
         }
@@ -410,12 +414,12 @@ mod tests {
     fn advisory_locks_need_a_pinned_connection_and_one_counter() {
         assert_eq!(concerns(server(&[]).advisory(true)), []);
         for (settings, concern) in [
-            (server(&[]).pinned(false), Concern::NotPinned),
-            (server(&[(10, "2")]), Concern::SeveralCounters),
-            (server(&[(11, "f")]), Concern::CounterElsewhere),
+            (server(&[]).pinned(false), SettingsIssue::NotPinned),
+            (server(&[(10, "2")]), SettingsIssue::SeveralCounters),
+            (server(&[(11, "f")]), SettingsIssue::CounterElsewhere),
         ] {
             assert_eq!(concerns(settings.advisory(true)), [(concern, true)]);
-            assert!(!settings.concerns().any(Concern::is_unsafe), "the lease table is safe");
+            assert!(!settings.concerns().any(SettingsIssue::is_unsafe), "the lease table is safe");
         }
     }
 
@@ -425,8 +429,10 @@ mod tests {
         assert!(replicated.survives_failover());
         let deaf = replicated.sees_notices(false);
         assert!(!deaf.survives_failover());
-        assert!(deaf.concerns().eq([Concern::SynchronousStandbys, Concern::NoticesUnseen]));
-        assert!(deaf.advisory(true).concerns().eq([Concern::NoticesUnseen]));
+        assert!(
+            deaf.concerns().eq([SettingsIssue::SynchronousStandbys, SettingsIssue::NoticesUnseen])
+        );
+        assert!(deaf.advisory(true).concerns().eq([SettingsIssue::NoticesUnseen]));
         assert_eq!(concerns(server(&[]).sees_notices(false)), []);
     }
 
@@ -434,14 +440,18 @@ mod tests {
     fn session_defaults_matter_only_behind_a_pooler() {
         let weak = server(&[(4, "off"), (7, "serializable")]);
         assert_eq!(concerns(weak), []);
-        let pooled = [Concern::AsynchronousCommit, Concern::StrictIsolation, Concern::Pooled];
+        let pooled = [
+            SettingsIssue::AsynchronousCommit,
+            SettingsIssue::StrictIsolation,
+            SettingsIssue::Pooled,
+        ];
         assert!(weak.pinned(false).concerns().eq(pooled));
     }
 
     /// They also apply to a connection of the application, which may be direct.
     #[test]
     fn the_warnings_about_session_defaults_blame_no_pooler() {
-        for concern in [Concern::AsynchronousCommit, Concern::StrictIsolation] {
+        for concern in [SettingsIssue::AsynchronousCommit, SettingsIssue::StrictIsolation] {
             assert!(!concern.text().contains("pooler"), "{}", concern.text());
         }
     }
@@ -450,8 +460,8 @@ mod tests {
     fn a_role_that_can_write_is_a_warning_with_its_statement_if_that_is_printable() {
         let good = ["f", "180001", "t", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
         for (column, concern) in [
-            (ANON_REMEDY, Concern::WritableByAnon),
-            (AUTHENTICATED_REMEDY, Concern::WritableByAuthenticated),
+            (ANON_REMEDY, SettingsIssue::WritableByAnon),
+            (AUTHENTICATED_REMEDY, SettingsIssue::WritableByAuthenticated),
         ] {
             for (remedy, shown) in [("REVOKE", Some("REVOKE")), ("", None), ("a\nb", None)] {
                 let mut row = Vec::from(good.map(|text| Cell::Text(text.as_bytes())));

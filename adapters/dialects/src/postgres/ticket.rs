@@ -5,7 +5,7 @@ use core::time::Duration;
 use tenure_core::{Detached, LeaseConfig, Reply, RequestKind};
 
 use super::{
-    lease::{self, Lease, Look, Sight},
+    lease::{self, Inspect, Lease, Observation},
     routing::on_primary,
 };
 use crate::compact::compact;
@@ -45,7 +45,7 @@ pub fn confirm<'a>(
     grant: &Detached,
     timeout: Duration,
 ) -> (Extend<'a>, Step<'a, Option<Duration>>) {
-    extend(lock, grant, LeaseConfig::MIN_TERM, timeout)
+    extend(lock, grant, LeaseConfig::MIN_TTL, timeout)
 }
 
 /// The operation that [`extend`] and [`confirm`] start.
@@ -60,7 +60,7 @@ pub struct Extend<'a> {
 #[derive(Clone, Copy)]
 enum Stage {
     Renewing(Lease),
-    Reading(Look),
+    Reading(Inspect),
 }
 
 impl<'a> Extend<'a> {
@@ -76,7 +76,7 @@ impl<'a> Extend<'a> {
         }
     }
 
-    fn after_read(&self, step: Step<'a, Sight>) -> Step<'a, Option<Duration>> {
+    fn after_read(&self, step: Step<'a, Observation>) -> Step<'a, Option<Duration>> {
         match step {
             Step::Send(statement) => Step::Send(statement),
             Step::Done(seen) => Step::Done(seen.map(|it| it.extended(self.grant.token, self.ttl))),

@@ -2,7 +2,7 @@ use core::time::Duration;
 
 use tenure_core::{Detached, Failure, Instant, Nonce, Promise, Reply, RequestKind, Token};
 
-use super::{Holder, Record, Seen, Trouble, Version};
+use super::{DialectError, Holder, Record, Seen, Version};
 
 /// How often others may be faster, before the machine is told to ask later.
 const RACES: u8 = 8;
@@ -49,7 +49,7 @@ pub enum Answer {
     /// Nothing was written: the record exists already, has another version, or is gone.
     Changed,
     /// The request failed.
-    Failed(Trouble),
+    Failed(DialectError),
 }
 
 /// The driver's next action.
@@ -59,7 +59,7 @@ pub enum Step<R = Reply> {
     /// Send this operation, and pass the response to `next`.
     Send(Operation),
     /// The operation has ended. Classify a failure with [`Conversation::interrupted`].
-    Done(Result<R, Trouble>),
+    Done(Result<R, DialectError>),
 }
 
 /// The state of one lock request, which may take several operations.
@@ -151,12 +151,12 @@ impl Conversation {
                 self.knows = Knows::Nothing;
                 self.races = self.races.saturating_add(1);
                 if self.races > RACES {
-                    Step::Done(Err(Trouble::Contended))
+                    Step::Done(Err(DialectError::Contended))
                 } else {
                     self.go_on(now)
                 }
             }
-            _ => Step::Done(Err(Trouble::Nonsense)),
+            _ => Step::Done(Err(DialectError::Nonsense)),
         }
     }
 
@@ -196,7 +196,7 @@ impl Conversation {
             | RequestKind::Disconnect { .. }
             | RequestKind::Watch { .. }
             | RequestKind::Unwatch { .. }
-            | _ => Step::Done(Err(Trouble::Unsupported)),
+            | _ => Step::Done(Err(DialectError::Unsupported)),
         }
     }
 
@@ -208,7 +208,7 @@ impl Conversation {
             // a read from one replica does not show that the first write is durable.
             (Some(holder), _) if holder.nonce == nonce => match record.token {
                 Some(token) => self.write(record, granted(nonce, token, holder.term)),
-                None => self.sure(|| Err(Trouble::NoRecord)),
+                None => self.sure(|| Err(DialectError::NoRecord)),
             },
             (Some(_), Some(left)) => {
                 self.sure(|| Ok(Reply::Busy { retry_after: Some(left), holder: record.token }))
@@ -216,7 +216,7 @@ impl Conversation {
             _ => {
                 let last = record.token.map_or(0, Token::get);
                 let Some(token) = Token::new(last.saturating_add(1)) else {
-                    return Step::Done(Err(Trouble::NoRecord));
+                    return Step::Done(Err(DialectError::NoRecord));
                 };
                 let holder = Some(Holder { nonce, term });
                 self.write(Record { token: Some(token), holder }, granted(nonce, token, term))
@@ -255,7 +255,7 @@ impl Conversation {
     }
 
     /// Ends with this, if it is not only remembered.
-    fn sure(&mut self, outcome: impl FnOnce() -> Result<Reply, Trouble>) -> Step {
+    fn sure(&mut self, outcome: impl FnOnce() -> Result<Reply, DialectError>) -> Step {
         if self.knows == Knows::Read { Step::Done(outcome()) } else { self.read() }
     }
 

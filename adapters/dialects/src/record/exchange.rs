@@ -1,7 +1,7 @@
 use core::fmt::{self, Display};
 
 use super::{
-    Answer, Document, Id, Operation, Record, Service, Trouble, Version, age, cosmos, document,
+    Answer, DialectError, Document, Id, Operation, Record, Service, Version, age, cosmos, document,
     leader::Value, table,
 };
 use crate::{http::header, json::Json};
@@ -98,22 +98,22 @@ impl Exchange<'_> {
                     let age = age::of(self.service, headers, body);
                     Answer::Found(record, version.with_writes(writes), age)
                 }
-                None => Answer::Failed(Trouble::NoRecord),
+                None => Answer::Failed(DialectError::NoRecord),
             },
             (Operation::Create(_) | Operation::Replace(..), 200 | 201 | 204, Some(version)) => {
                 Answer::Written(version.with_writes(self.operation.writes()))
             }
             (_, 404, _) if is_collection_missing(headers, body) => {
-                Answer::Failed(Trouble::NoCollection)
+                Answer::Failed(DialectError::NoCollection)
             }
-            (_, 404, _) if Trouble::of(status, headers) == Trouble::Lagging => {
-                Answer::Failed(Trouble::Lagging)
+            (_, 404, _) if DialectError::of(status, headers) == DialectError::Lagging => {
+                Answer::Failed(DialectError::Lagging)
             }
             (Operation::Read, 404, _) => Answer::Missing,
             // Cosmos DB says 449 when two writes met, and did neither of them.
             (Operation::Create(_), 409 | 449, _) => Answer::Changed,
             (Operation::Replace(..), 404 | 409 | 412 | 449, _) => Answer::Changed,
-            (_, status, _) => Answer::Failed(Trouble::of(status, headers)),
+            (_, status, _) => Answer::Failed(DialectError::of(status, headers)),
         }
     }
 
@@ -228,29 +228,29 @@ mod tests {
             (Operation::Read, Operation::Create(record), Operation::Replace(record, version));
         let later = |millis| {
             let retry_after = Some(Duration::from_millis(millis));
-            Answer::Failed(Trouble::Throttled { retry_after })
+            Answer::Failed(DialectError::Throttled { retry_after })
         };
         let no_table = r#"{"odata.error":{"code":"TableNotFound"}}"#;
         for (operation, status, headers, body, answer) in [
             (read, 404, "", "{}", Answer::Missing),
-            (read, 404, "", no_table, Answer::Failed(Trouble::NoCollection)),
-            (create, 404, "x-ms-substatus: 1003", "", Answer::Failed(Trouble::NoCollection)),
-            (read, 200, "etag: 7", "{}", Answer::Failed(Trouble::NoRecord)),
-            (read, 200, "etag: 7", "<html>", Answer::Failed(Trouble::NoRecord)),
-            (read, 200, "", "{}", Answer::Failed(Trouble::Answered(200))),
+            (read, 404, "", no_table, Answer::Failed(DialectError::NoCollection)),
+            (create, 404, "x-ms-substatus: 1003", "", Answer::Failed(DialectError::NoCollection)),
+            (read, 200, "etag: 7", "{}", Answer::Failed(DialectError::NoRecord)),
+            (read, 200, "etag: 7", "<html>", Answer::Failed(DialectError::NoRecord)),
+            (read, 200, "", "{}", Answer::Failed(DialectError::Answered(200))),
             (create, 201, "etag: 7", "", Answer::Written(version)),
             (create, 409, "", "", Answer::Changed),
-            (create, 412, "", "", Answer::Failed(Trouble::Answered(412))),
+            (create, 412, "", "", Answer::Failed(DialectError::Answered(412))),
             (replace, 204, "etag: 7", "", Answer::Written(version)),
             (replace, 412, "", "", Answer::Changed),
             (replace, 404, "", "", Answer::Changed),
             (replace, 449, "", "", Answer::Changed),
-            (replace, 403, "", "", Answer::Failed(Trouble::Denied)),
-            (replace, 403, "x-ms-substatus: 3", "", Answer::Failed(Trouble::Moving)),
-            (read, 403, "x-ms-substatus: 1008", "", Answer::Failed(Trouble::Moving)),
+            (replace, 403, "", "", Answer::Failed(DialectError::Denied)),
+            (replace, 403, "x-ms-substatus: 3", "", Answer::Failed(DialectError::Moving)),
+            (read, 403, "x-ms-substatus: 1008", "", Answer::Failed(DialectError::Moving)),
             (replace, 429, "x-ms-retry-after-ms: 70", "", later(70)),
             (read, 429, "retry-after: 2", "", later(2_000)),
-            (replace, 503, "", "", Answer::Failed(Trouble::Answered(503))),
+            (replace, 503, "", "", Answer::Failed(DialectError::Answered(503))),
         ] {
             for service in SERVICES {
                 let answered = exchange(service, operation).read(status, headers, body.as_bytes());

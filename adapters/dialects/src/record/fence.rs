@@ -8,19 +8,23 @@ use tenure_core::{Fence, StaleToken, Token};
 
 use super::{Answer, Operation, Record, Step};
 
+// Released names.
+#[doc(hidden)]
+pub use self::FenceCheck as Offer;
+
 /// The result of a fence check.
 pub type Verdict = Result<(), StaleToken>;
 
 /// Starts raising the fence to `token`, so that lower tokens are refused. Any caller with write
 /// access can lock others out this way.
 #[must_use]
-pub const fn install(token: Token) -> (Offer, Step<Verdict>) {
-    (Offer { token, verdict: Ok(()) }, Step::Send(Operation::Read))
+pub const fn install(token: Token) -> (FenceCheck, Step<Verdict>) {
+    (FenceCheck { token, verdict: Ok(()) }, Step::Send(Operation::Read))
 }
 
 /// Starts checking `token`, and raises the fence to it if it is accepted.
 #[must_use]
-pub const fn admit(token: Token) -> (Offer, Step<Verdict>) {
+pub const fn admit(token: Token) -> (FenceCheck, Step<Verdict>) {
     install(token)
 }
 
@@ -35,13 +39,13 @@ pub fn verdict(highest: Option<Token>, token: Token) -> Verdict {
 
 /// A fence check in progress.
 #[derive(Clone, Copy, Debug)]
-pub struct Offer {
+pub struct FenceCheck {
     token: Token,
     /// The result if the write in flight succeeds.
     verdict: Verdict,
 }
 
-impl Offer {
+impl FenceCheck {
     /// Handles the response. If another client wrote first, the record is read again.
     ///
     /// The record is replaced even if it has this token already: a read may be stale, and only a
@@ -109,7 +113,7 @@ impl Reset {
 mod tests {
     use core::time::Duration;
 
-    use super::{super::Trouble, *};
+    use super::{super::DialectError, *};
     use crate::http::Version;
 
     fn token(number: u64) -> Token {
@@ -132,7 +136,10 @@ mod tests {
         assert_eq!(offer.next(Answer::Written(version)), Step::Done(Ok(Ok(()))));
         let stale = Fence::restored(token(35)).admit(token(34));
         assert_eq!(offer.next(found(35)), Step::Done(Ok(stale)));
-        assert_eq!(offer.next(Answer::Failed(Trouble::Denied)), Step::Done(Err(Trouble::Denied)));
+        assert_eq!(
+            offer.next(Answer::Failed(DialectError::Denied)),
+            Step::Done(Err(DialectError::Denied))
+        );
     }
 
     #[test]

@@ -67,4 +67,8 @@ pub use exchange::Exchange;
 pub use id::Id;
 pub use seen::{Holder, Record, Seen};
 pub use service::Service;
-pub use trouble::Trouble;
+pub use trouble::DialectError;
+
+// Released names.
+#[doc(hidden)]
+pub use self::DialectError as Trouble;

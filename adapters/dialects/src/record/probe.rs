@@ -7,7 +7,7 @@
 
 use core::fmt;
 
-use super::{Answer, Operation, Record, Step, Trouble, Version};
+use super::{Answer, DialectError, Operation, Record, Step, Version};
 
 /// The way in which a store failed the probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +69,7 @@ impl Probe {
             (Stage::Reading, Answer::Missing) => (Stage::Creating, Operation::Create(record)),
             (Stage::Creating, Answer::Changed) => (Stage::Rereading, Operation::Read),
             (Stage::Rereading | Stage::Comparing(_), Answer::Missing) => {
-                return Step::Done(Err(Trouble::Contended));
+                return Step::Done(Err(DialectError::Contended));
             }
             (Stage::Reading | Stage::Rereading, Answer::Found(_, version, _))
             | (Stage::Creating, Answer::Written(version)) => {
@@ -99,7 +99,7 @@ impl Probe {
                 }
                 (Stage::Replacing(version), Operation::Replace(record, version))
             }
-            _ => return Step::Done(Err(Trouble::Nonsense)),
+            _ => return Step::Done(Err(DialectError::Nonsense)),
         };
         self.stage = stage;
         Step::Send(operation)

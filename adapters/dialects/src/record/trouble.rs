@@ -7,7 +7,7 @@ use crate::http::header;
 /// The reason why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Trouble {
+pub enum DialectError {
     /// The request needs a queue or a session, which these stores do not have.
     Unsupported,
     /// Other clients changed the record first, too many times in a row.
@@ -34,7 +34,7 @@ pub enum Trouble {
     Lagging,
 }
 
-impl Trouble {
+impl DialectError {
     /// Classifies an unexpected status. `headers` has one header on each line.
     #[must_use]
     pub fn of(status: u16, headers: &str) -> Self {
@@ -70,7 +70,7 @@ fn retry_after(headers: &str) -> Option<Duration> {
     exact.or_else(|| number("retry-after").map(Duration::from_secs))
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for DialectError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Unsupported => "this store has no queue and no sessions: waiters must poll",
@@ -98,4 +98,4 @@ impl fmt::Display for Trouble {
     }
 }
 
-impl error::Error for Trouble {}
+impl error::Error for DialectError {}

@@ -10,7 +10,7 @@ use core::time::Duration;
 use tenure_core::{Nonce, Token};
 
 use super::conversation::{Answer, Ask, Conversation, Step, fields, lock_key, number, time_left};
-use super::{Command, Script, Word, layout::beside, queue};
+use super::{Arg, Command, Script, layout::beside, queue};
 
 /// How often a holder must repeat [`record`].
 pub const REFRESH: Duration = Duration::from_secs(30);
@@ -22,7 +22,7 @@ pub const HEAD_LEN: usize = 64;
 /// borrows it.
 #[must_use]
 pub fn status<A: Ask>(lock: &[u8], ask: A) -> (Conversation<'_, A>, Step<'_, A::Reply>) {
-    run(lock, "status", [queue::key_prefix(lock), Word::given(lock)], ask)
+    run(lock, "status", [queue::key_prefix(lock), Arg::given(lock)], ask)
 }
 
 /// Starts storing `record`, which is a token, a space and a text. The reply is `false` if `nonce` does
@@ -33,7 +33,7 @@ pub fn record<'a>(
     nonce: Nonce,
     record: &'a [u8],
 ) -> (Conversation<'a, Record>, Step<'a, bool>) {
-    run(lock, "record", [nonce.into(), Word::given(record)], Record)
+    run(lock, "record", [nonce.into(), Arg::given(record)], Record)
 }
 
 /// Starts deleting the record of `nonce`.
@@ -46,7 +46,7 @@ pub fn forget(lock: &[u8], nonce: Nonce) -> (Conversation<'_, Record>, Step<'_, 
 /// there is no such grant.
 #[must_use]
 pub fn break_lock(lock: &[u8], token: Token) -> (Conversation<'_, Break>, Step<'_, Option<Freed>>) {
-    run(lock, "break", [Word::number(token.get()), "".into()], Break)
+    run(lock, "break", [Arg::number(token.get()), "".into()], Break)
 }
 
 /// Returns whether a value that starts with `head` has the form of a Tenure lock. A lock of a plain
@@ -64,7 +64,7 @@ pub fn is_lock(head: &[u8]) -> bool {
 fn run<'a, A: Ask>(
     lock: &'a [u8],
     verb: &'static str,
-    [named, text]: [Word<'a>; 2],
+    [named, text]: [Arg<'a>; 2],
     ask: A,
 ) -> (Conversation<'a, A>, Step<'a, A::Reply>) {
     let args = [verb.into(), beside(lock, "holder", ":"), named, text];

@@ -6,7 +6,7 @@
 use tenure_core::{RequestKind, Seniority};
 
 use super::{
-    Answer, CHANNEL, ErrorReply, Namespace, Script, Word,
+    Answer, Arg, CHANNEL, ErrorReply, Namespace, Script,
     conversation::time_to_live,
     fallback::Unavailable,
     is_reserved,
@@ -28,12 +28,12 @@ pub fn accepts(lock: &[u8], request: RequestKind) -> bool {
 pub fn write<'a>(
     namespace: &Namespace<'_>,
     requests: impl ExactSizeIterator<Item = (&'a [u8], RequestKind)> + Clone,
-    mut arg: impl FnMut(&[Word<'_>]),
+    mut arg: impl FnMut(&[Arg<'_>]),
 ) {
-    let prefix = Word::given(namespace.prefix());
+    let prefix = Arg::given(namespace.prefix());
     arg(&["EVALSHA".into()]);
     arg(&[Script::BATCH.sha1.into()]);
-    arg(&[Word::number(requests.len().saturating_add(1) as u64)]);
+    arg(&[Arg::number(requests.len().saturating_add(1) as u64)]);
     arg(&[prefix, COUNTER.into()]);
     requests.clone().for_each(|(lock, _)| arg(&namespace.key_of(lock)));
     arg(&[prefix, CHANNEL.into()]);
@@ -47,7 +47,7 @@ pub fn write<'a>(
 /// Returns the argument for one request's seniority. To make a batch respect reservations, add one for
 /// each request after those of [`write()`].
 #[must_use]
-pub fn seniority_arg(seniority: Option<Seniority>) -> Word<'static> {
+pub fn seniority_arg(seniority: Option<Seniority>) -> Arg<'static> {
     seniority.map_or_else(|| "".into(), reservation::encode)
 }
 
@@ -92,7 +92,7 @@ pub fn replies(text: &[u8]) -> impl Iterator<Item = Option<Answer<'_>>> {
     text.split(|byte| *byte == b',').map(|reply| (!reply.is_empty()).then_some(Answer::Text(reply)))
 }
 
-fn ttl(request: RequestKind) -> Option<Word<'static>> {
+fn ttl(request: RequestKind) -> Option<Arg<'static>> {
     if let RequestKind::Acquire { term, .. } = request {
         return time_to_live(term).ok();
     }

@@ -12,7 +12,7 @@ const MOST: usize = 8;
 pub struct Command<'a> {
     verb: Verb,
     /// The script's keys, and its arguments.
-    rest: [Word<'a>; MOST],
+    rest: [Arg<'a>; MOST],
     len: usize,
 }
 
@@ -50,7 +50,7 @@ impl<'a> Command<'a> {
         };
         (0..self.len.saturating_add(size)).map(move |at| {
             let word = match at.checked_sub(size) {
-                Some(at) => self.rest.get(at).map(Word::as_bytes),
+                Some(at) => self.rest.get(at).map(Arg::as_bytes),
                 None => head.get(at).map(|word| word.as_bytes()),
             };
             word.unwrap_or_default()
@@ -59,8 +59,8 @@ impl<'a> Command<'a> {
 
     pub(super) fn run<const K: usize, const A: usize>(
         script: Script,
-        keys: [Word<'a>; K],
-        args: [Word<'a>; A],
+        keys: [Arg<'a>; K],
+        args: [Arg<'a>; A],
     ) -> Self {
         const { assert!(0 < K && K <= 3 && K + A <= MOST, "no script takes more") };
         Self::of_words(script, &keys, &args)
@@ -68,16 +68,16 @@ impl<'a> Command<'a> {
 
     /// The body of [`run`](Self::run), compiled once for all its sizes.
     #[inline(never)]
-    fn of_words(script: Script, keys: &[Word<'a>], args: &[Word<'a>]) -> Self {
-        let mut rest = [Word::given(b""); MOST];
+    fn of_words(script: Script, keys: &[Arg<'a>], args: &[Arg<'a>]) -> Self {
+        let mut rest = [Arg::given(b""); MOST];
         rest.iter_mut().zip(keys.iter().chain(args)).for_each(|(place, word)| *place = *word);
         let verb = Verb::Run { script, keys: u8::try_from(keys.len()).unwrap_or(0) };
         Self { verb, rest, len: keys.len().saturating_add(args.len()) }
     }
 
     pub(super) const fn subscribe(channel: &'static str) -> Self {
-        let mut rest = [Word::given(b""); MOST];
-        rest[0] = Word::given(channel.as_bytes());
+        let mut rest = [Arg::given(b""); MOST];
+        rest[0] = Arg::given(channel.as_bytes());
         Self { verb: Verb::Subscribe, rest, len: 1 }
     }
 
@@ -89,17 +89,17 @@ impl<'a> Command<'a> {
         }
     }
 
-    pub(super) fn keys(&self) -> &[Word<'a>] {
+    pub(super) fn keys(&self) -> &[Arg<'a>] {
         self.rest.get(..self.key_count()).unwrap_or_default()
     }
 
-    pub(super) fn keys_mut(&mut self) -> &mut [Word<'a>] {
+    pub(super) fn keys_mut(&mut self) -> &mut [Arg<'a>] {
         let count = self.key_count();
         self.rest.get_mut(..count).unwrap_or_default()
     }
 
     /// Sets an argument after the keys, counted from 0. Missing ones before it are empty.
-    pub(super) fn set_arg(&mut self, index: usize, word: Word<'a>) {
+    pub(super) fn set_arg(&mut self, index: usize, word: Arg<'a>) {
         let index = index.saturating_add(self.key_count());
         if let Some(place) = self.rest.get_mut(index) {
             (*place, self.len) = (word, self.len.max(index.saturating_add(1)));
@@ -137,7 +137,7 @@ impl fmt::Debug for Command<'_> {
 
 /// One argument of a command.
 #[derive(Clone, Copy)]
-pub struct Word<'a>(Kind<'a>);
+pub struct Arg<'a>(Kind<'a>);
 
 #[derive(Clone, Copy)]
 enum Kind<'a> {
@@ -152,7 +152,7 @@ struct Made {
     len: u8,
 }
 
-impl<'a> Word<'a> {
+impl<'a> Arg<'a> {
     /// Returns the argument's bytes.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
@@ -200,25 +200,25 @@ impl<'a> Word<'a> {
     }
 }
 
-impl AsRef<[u8]> for Word<'_> {
+impl AsRef<[u8]> for Arg<'_> {
     fn as_ref(&self) -> &[u8] {
         self.as_bytes()
     }
 }
 
-impl fmt::Debug for Word<'_> {
+impl fmt::Debug for Arg<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Word(\"{}\")", self.as_bytes().escape_ascii())
+        write!(f, "Arg(\"{}\")", self.as_bytes().escape_ascii())
     }
 }
 
-impl From<&'static str> for Word<'_> {
+impl From<&'static str> for Arg<'_> {
     fn from(text: &'static str) -> Self {
         Self::given(text.as_bytes())
     }
 }
 
-impl From<Nonce> for Word<'_> {
+impl From<Nonce> for Arg<'_> {
     /// Formats the nonce as its `Display` implementation does.
     fn from(nonce: Nonce) -> Self {
         Self::hex(nonce.to_bytes())

@@ -4,7 +4,7 @@ use tenure_core::{Promise, Reply, RequestKind, Token};
 
 use super::resp::Value;
 pub(super) use super::resp::number;
-use super::{CHANNEL, Command, ErrorReply, Layout, Script, Trouble, Word, is_reserved};
+use super::{Arg, CHANNEL, Command, DialectError, ErrorReply, Layout, Script, is_reserved};
 
 /// Starts a state machine's `request` for `lock`.
 ///
@@ -22,7 +22,7 @@ pub fn start(
 
 /// Starts the conversation for the [`command`] of `request`.
 pub(super) fn converse(
-    command: Result<Option<Command<'_>>, Trouble>,
+    command: Result<Option<Command<'_>>, DialectError>,
     request: RequestKind,
 ) -> (Conversation<'_, RequestKind>, Step<'_, Reply>) {
     match command {
@@ -34,8 +34,8 @@ pub(super) fn converse(
 
 /// Starts reading the state of `lock`, without changing it.
 #[must_use]
-pub fn inspect(lock: &[u8]) -> (Conversation<'_, Look>, Step<'_, Sight>) {
-    Conversation::run(Command::run(Script::INSPECT, [Word::given(lock)], []), Look)
+pub fn inspect(lock: &[u8]) -> (Conversation<'_, Inspect>, Step<'_, Observation>) {
+    Conversation::run(Command::run(Script::INSPECT, [Arg::given(lock)], []), Inspect)
 }
 
 /// The caller's next action in a [`Conversation`].
@@ -45,8 +45,8 @@ pub fn inspect(lock: &[u8]) -> (Conversation<'_, Look>, Step<'_, Sight>) {
 pub enum Step<'a, R> {
     /// Send this command, and pass the reply to [`Conversation::next`].
     Send(Command<'a>),
-    /// The request has finished. A [`Trouble`] tells whether the server may have executed it.
-    Done(Result<R, Trouble>),
+    /// The request has finished. A [`DialectError`] tells whether the server may have executed it.
+    Done(Result<R, DialectError>),
 }
 
 /// A request in progress. It runs a script with `EVALSHA`, and falls back to `EVAL` if the server
@@ -63,12 +63,12 @@ impl<'a, A: Ask> Conversation<'a, A> {
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, A::Reply> {
         let Answer::Error(line) = answer else {
-            return Step::Done(self.ask.read(answer).ok_or(Trouble::Garbled));
+            return Step::Done(self.ask.read(answer).ok_or(DialectError::Garbled));
         };
         let error = ErrorReply::read(line);
         match self.again.take() {
             Some(command) if error.is_no_script() => Step::Send(command),
-            Some(_) | None => Step::Done(Err(Trouble::Answered(error))),
+            Some(_) | None => Step::Done(Err(DialectError::Answered(error))),
         }
     }
 
@@ -77,7 +77,7 @@ impl<'a, A: Ask> Conversation<'a, A> {
     }
 
     pub(super) const fn over(
-        outcome: Result<A::Reply, Trouble>,
+        outcome: Result<A::Reply, DialectError>,
         ask: A,
     ) -> (Self, Step<'a, A::Reply>) {
         (Self { again: None, ask }, Step::Done(outcome))
@@ -181,12 +181,12 @@ impl Ask for RequestKind {
 /// The request that [`inspect`] starts.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub struct Look;
+pub struct Inspect;
 
 /// The state of a lock, as [`inspect`] reads it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Sight {
+pub enum Observation {
     /// The lock is free.
     Free,
     /// The lock is held.
@@ -199,15 +199,15 @@ pub enum Sight {
     },
 }
 
-impl Ask for Look {
-    type Reply = Sight;
+impl Ask for Inspect {
+    type Reply = Observation;
 
-    fn read(&self, answer: Answer<'_>) -> Option<Sight> {
+    fn read(&self, answer: Answer<'_>) -> Option<Observation> {
         let Answer::Text(text) = answer else { return None };
         match fields(text) {
-            ("free", None, None) => Some(Sight::Free),
+            ("free", None, None) => Some(Observation::Free),
             ("held", Some(left), Some(holder)) => {
-                Some(Sight::Held { token: token(holder)?, remaining: time_left(left)? })
+                Some(Observation::Held { token: token(holder)?, remaining: time_left(left)? })
             }
             _ => None,
         }
@@ -219,7 +219,7 @@ pub fn command(
     layout: Layout,
     lock: &[u8],
     request: RequestKind,
-) -> Result<Option<Command<'_>>, Trouble> {
+) -> Result<Option<Command<'_>>, DialectError> {
     let key = lock_key(lock)?;
     Ok(Some(match request {
         RequestKind::Acquire { nonce, term, .. } => Command::run(
@@ -236,22 +236,22 @@ pub fn command(
         RequestKind::Enqueue { .. }
         | RequestKind::Claim { .. }
         | RequestKind::Disconnect { .. }
-        | _ => return Err(Trouble::Unsupported),
+        | _ => return Err(DialectError::Unsupported),
     }))
 }
 
-pub(super) fn lock_key(lock: &[u8]) -> Result<Word<'_>, Trouble> {
+pub(super) fn lock_key(lock: &[u8]) -> Result<Arg<'_>, DialectError> {
     if is_reserved(lock) {
-        return Err(Trouble::ReservedName);
+        return Err(DialectError::ReservedName);
     }
-    Ok(Word::given(lock))
+    Ok(Arg::given(lock))
 }
 
 /// `PEXPIRE` deletes a key whose time to live is not positive, so none is ever sent.
-pub(super) fn time_to_live(term: Duration) -> Result<Word<'static>, Trouble> {
+pub(super) fn time_to_live(term: Duration) -> Result<Arg<'static>, DialectError> {
     match u64::try_from(term.as_millis()) {
-        Ok(0) | Err(_) => Err(Trouble::TermTooShort),
-        Ok(millis) => Ok(Word::number(millis)),
+        Ok(0) | Err(_) => Err(DialectError::TermTooShort),
+        Ok(millis) => Ok(Arg::number(millis)),
     }
 }
 
@@ -319,12 +319,12 @@ mod tests {
         command.args().map(|arg| String::from_utf8(arg.to_vec()).unwrap()).collect()
     }
 
-    fn done<R>(step: Step<'_, R>) -> Result<R, Trouble> {
+    fn done<R>(step: Step<'_, R>) -> Result<R, DialectError> {
         let Step::Done(result) = step else { panic!("not done") };
         result
     }
 
-    fn answered(request: RequestKind, text: &str) -> Result<Reply, Trouble> {
+    fn answered(request: RequestKind, text: &str) -> Result<Reply, DialectError> {
         let (mut conversation, _) = start(Layout::Standalone, b"nightly", request);
         done(conversation.next(Answer::Text(text.as_bytes())))
     }
@@ -408,23 +408,23 @@ mod tests {
             (RELEASE, "renewed"),
             (RELEASE, "released 1"),
         ] {
-            assert_eq!(answered(request, text), Err(Trouble::Garbled), "{text}");
+            assert_eq!(answered(request, text), Err(DialectError::Garbled), "{text}");
         }
-        assert_eq!(Trouble::Garbled.failure(), Failure::Unknown);
+        assert_eq!(DialectError::Garbled.failure(), Failure::Unknown);
         let (mut conversation, _) = start(Layout::Standalone, b"nightly", ACQUIRE);
-        assert_eq!(done(conversation.next(Answer::Other)), Err(Trouble::Garbled));
-        assert_eq!(done(conversation.next(Answer::Subscribed)), Err(Trouble::Garbled));
+        assert_eq!(done(conversation.next(Answer::Other)), Err(DialectError::Garbled));
+        assert_eq!(done(conversation.next(Answer::Subscribed)), Err(DialectError::Garbled));
     }
 
     #[test]
     fn what_cannot_be_asked_is_not_sent() {
         let refused = |lock, request| done(start(Layout::Standalone, lock, request).1);
         let zero = RequestKind::Renew { nonce: NONCE, term: Duration::from_micros(999) };
-        assert_eq!(refused(b"nightly", zero), Err(Trouble::TermTooShort));
-        assert_eq!(refused(b"__tenure:1:token", RELEASE), Err(Trouble::ReservedName));
-        assert_eq!(refused(b"__tenure:", ACQUIRE), Err(Trouble::ReservedName));
+        assert_eq!(refused(b"nightly", zero), Err(DialectError::TermTooShort));
+        assert_eq!(refused(b"__tenure:1:token", RELEASE), Err(DialectError::ReservedName));
+        assert_eq!(refused(b"__tenure:", ACQUIRE), Err(DialectError::ReservedName));
         let claim = RequestKind::Claim { nonce: NONCE, term: TERM };
-        assert_eq!(refused(b"nightly", claim), Err(Trouble::Unsupported));
+        assert_eq!(refused(b"nightly", claim), Err(DialectError::Unsupported));
     }
 
     #[test]
@@ -447,9 +447,9 @@ mod tests {
             done(conversation.next(Answer::Text(text.as_bytes())))
         };
         let (token, remaining) = (Token::new(34), Some(Duration::from_millis(900)));
-        assert_eq!(seen("free"), Ok(Sight::Free));
-        assert_eq!(seen("held 900 34"), Ok(Sight::Held { token, remaining }));
-        assert_eq!(seen("held -1 -"), Ok(Sight::Held { token: None, remaining: None }));
-        assert_eq!(seen("held"), Err(Trouble::Garbled));
+        assert_eq!(seen("free"), Ok(Observation::Free));
+        assert_eq!(seen("held 900 34"), Ok(Observation::Held { token, remaining }));
+        assert_eq!(seen("held -1 -"), Ok(Observation::Held { token: None, remaining: None }));
+        assert_eq!(seen("held"), Err(DialectError::Garbled));
     }
 }

@@ -14,21 +14,25 @@
 use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
 use super::conversation::{Answer, Ask, Conversation, Step, fields, number};
-use super::{Command, Script, Word, layout::beside};
+use super::{Arg, Command, Script, layout::beside};
+
+// Released names.
+#[doc(hidden)]
+pub use self::FenceCheck as Offer;
 
 /// Returns the prefix of a fence's key. Append `resource` to get the key, which is unique to the
 /// resource, is in its hash slot, and cannot be a lock's name.
 #[must_use]
-pub fn key_prefix(resource: &[u8]) -> Word<'static> {
+pub fn key_prefix(resource: &[u8]) -> Arg<'static> {
     beside(resource, "fence", ":")
 }
 
 /// Starts raising `fence` to `token`, after which lower tokens are rejected. Any client that may do
 /// this can lock out all others by installing a high token.
 #[must_use]
-pub fn install(fence: &[u8], token: Token) -> (Conversation<'_, Offer>, Step<'_, Verdict>) {
-    let command = Command::run(Script::INSTALL, [Word::given(fence)], [Word::number(token.get())]);
-    Conversation::run(command, Offer { token, accepted: b"installed" })
+pub fn install(fence: &[u8], token: Token) -> (Conversation<'_, FenceCheck>, Step<'_, Verdict>) {
+    let command = Command::run(Script::INSTALL, [Arg::given(fence)], [Arg::number(token.get())]);
+    Conversation::run(command, FenceCheck { token, accepted: b"installed" })
 }
 
 /// Starts `SET key value`, atomically with the check of `token` against `fence`. Like `SET`, it
@@ -39,13 +43,13 @@ pub fn write<'a>(
     token: Token,
     key: &'a [u8],
     value: &'a [u8],
-) -> (Conversation<'a, Offer>, Step<'a, Verdict>) {
+) -> (Conversation<'a, FenceCheck>, Step<'a, Verdict>) {
     let command = Command::run(
         Script::WRITE,
-        [Word::given(fence), Word::given(key)],
-        [Word::number(token.get()), Word::given(value)],
+        [Arg::given(fence), Arg::given(key)],
+        [Arg::number(token.get()), Arg::given(value)],
     );
-    Conversation::run(command, Offer { token, accepted: b"written" })
+    Conversation::run(command, FenceCheck { token, accepted: b"written" })
 }
 
 /// Starts setting `fence` to `new` if its token is `expected`. The result is whether it was.
@@ -58,8 +62,8 @@ pub fn reset(
     expected: Token,
     new: Token,
 ) -> (Conversation<'_, Reset>, Step<'_, bool>) {
-    let args = [expected, new].map(|token| Word::number(token.get()));
-    Conversation::run(Command::run(Script::RESET, [Word::given(fence)], args), Reset)
+    let args = [expected, new].map(|token| Arg::number(token.get()));
+    Conversation::run(Command::run(Script::RESET, [Arg::given(fence)], args), Reset)
 }
 
 /// The request that [`reset`] starts.
@@ -78,7 +82,7 @@ impl Ask for Reset {
 
 /// Returns the prefix of the key of the readers' note. Append `resource` to get the key.
 #[must_use]
-pub fn note_prefix(resource: &[u8]) -> Word<'static> {
+pub fn note_prefix(resource: &[u8]) -> Arg<'static> {
     beside(resource, "read", ":")
 }
 
@@ -88,10 +92,10 @@ pub fn install_read<'a>(
     fence: &'a [u8],
     note: &'a [u8],
     token: ReadToken,
-) -> (Conversation<'a, Offer>, Step<'a, Verdict>) {
-    let args = [Word::number(token.get()), Word::from("install")];
-    let command = Command::run(Script::READ, [fence, note].map(Word::given), args);
-    Conversation::run(command, Offer::of_reader(token))
+) -> (Conversation<'a, FenceCheck>, Step<'a, Verdict>) {
+    let args = [Arg::number(token.get()), Arg::from("install")];
+    let command = Command::run(Script::READ, [fence, note].map(Arg::given), args);
+    Conversation::run(command, FenceCheck::of_reader(token))
 }
 
 /// Starts checking that `fence` has seen no writer after this reader. It changes nothing.
@@ -100,10 +104,10 @@ pub fn admit_read<'a>(
     fence: &'a [u8],
     note: &'a [u8],
     token: ReadToken,
-) -> (Conversation<'a, Offer>, Step<'a, Verdict>) {
-    let keys = [fence, note].map(Word::given);
-    let command = Command::run(Script::READ, keys, [Word::number(token.get())]);
-    Conversation::run(command, Offer::of_reader(token))
+) -> (Conversation<'a, FenceCheck>, Step<'a, Verdict>) {
+    let keys = [fence, note].map(Arg::given);
+    let command = Command::run(Script::READ, keys, [Arg::number(token.get())]);
+    Conversation::run(command, FenceCheck::of_reader(token))
 }
 
 /// The result of a fenced read: the key's value if it has one, or why the reader is rejected.
@@ -119,15 +123,15 @@ pub fn read<'a, V>(
     key: &'a [u8],
     keep: fn(&[u8]) -> V,
 ) -> (Conversation<'a, Read<V>>, Step<'a, FencedValue<V>>) {
-    let keys = [fence, note, key].map(Word::given);
-    let command = Command::run(Script::READ, keys, [Word::number(token.get())]);
-    Conversation::run(command, Read { offer: Offer::of_reader(token), keep })
+    let keys = [fence, note, key].map(Arg::given);
+    let command = Command::run(Script::READ, keys, [Arg::number(token.get())]);
+    Conversation::run(command, Read { offer: FenceCheck::of_reader(token), keep })
 }
 
 /// The request that [`read`] starts.
 #[derive(Clone, Copy, Debug)]
 pub struct Read<V> {
-    offer: Offer,
+    offer: FenceCheck,
     keep: fn(&[u8]) -> V,
 }
 
@@ -149,18 +153,18 @@ pub type Verdict = Result<(), StaleToken>;
 
 /// The request that checks a token against a fence.
 #[derive(Clone, Copy, Debug)]
-pub struct Offer {
+pub struct FenceCheck {
     token: Token,
     accepted: &'static [u8],
 }
 
-impl Offer {
+impl FenceCheck {
     const fn of_reader(token: ReadToken) -> Self {
         Self { token: token.to_grant(), accepted: b"admitted" }
     }
 }
 
-impl Ask for Offer {
+impl Ask for FenceCheck {
     type Reply = Verdict;
 
     fn read(&self, answer: Answer<'_>) -> Option<Verdict> {
@@ -180,7 +184,7 @@ impl Ask for Offer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::redis::{Trouble, slot};
+    use crate::redis::{DialectError, slot};
 
     #[test]
     fn a_fence_lives_beside_its_resource() {
@@ -206,7 +210,7 @@ mod tests {
         let stale = verdict("stale 34").unwrap().unwrap_err();
         assert_eq!((stale.offered, stale.highest), (token(33), token(34)));
         for text in ["written", "stale", "stale 33", "stale x", "stale 34 1", ""] {
-            assert_eq!(verdict(text), Err(Trouble::Garbled), "{text}");
+            assert_eq!(verdict(text), Err(DialectError::Garbled), "{text}");
         }
     }
 }

@@ -1,4 +1,4 @@
-use super::Word;
+use super::Arg;
 
 /// The prefix of Tenure's own keys. Lock names must not start with it; see [`is_reserved`].
 pub const RESERVED: &str = "__tenure:";
@@ -23,9 +23,9 @@ pub enum Layout {
 impl Layout {
     /// Returns the key of the counter that issues the tokens of `lock`.
     #[must_use]
-    pub fn counter(self, lock: &[u8]) -> Word<'static> {
+    pub fn counter(self, lock: &[u8]) -> Arg<'static> {
         match self {
-            Self::Standalone => Word::from(COUNTER),
+            Self::Standalone => Arg::from(COUNTER),
             Self::Cluster => beside(lock, "token", ""),
         }
     }
@@ -49,9 +49,9 @@ pub(super) const fn has_hash_tag(prefix: &[u8]) -> bool {
 }
 
 /// `__tenure:1:KIND:{tag}` and `end`: a key, or the beginning of one, in the slot of `key`.
-pub(super) fn beside(key: &[u8], kind: &str, end: &str) -> Word<'static> {
+pub(super) fn beside(key: &[u8], kind: &str, end: &str) -> Arg<'static> {
     let (kind, tag) = (kind.as_bytes(), tag(slot(key)));
-    Word::joined(&[RESERVED.as_bytes(), b"1:", kind, b":{", &tag, b"}", end.as_bytes()])
+    Arg::joined(&[RESERVED.as_bytes(), b"1:", kind, b":{", &tag, b"}", end.as_bytes()])
 }
 
 /// Returns the hash slot of `key`: the CRC16, modulo 16384, of the text between the first `{` and

@@ -12,11 +12,15 @@ use core::time::Duration;
 use tenure_core::{Leader, Nonce, Token};
 
 use super::conversation::{Answer, Ask, Conversation, Step, keyword, number, time_left};
-use super::{Command, Script, Word, layout::beside};
+use super::{Arg, Command, Script, layout::beside};
+
+// Released names.
+#[doc(hidden)]
+pub use self::Observation as Sight;
 
 /// Returns the prefix of the key of a leader's value. Append `lock` to get the key.
 #[must_use]
-pub fn key_prefix(lock: &[u8]) -> Word<'static> {
+pub fn key_prefix(lock: &[u8]) -> Arg<'static> {
     beside(lock, "leader", ":")
 }
 
@@ -54,12 +58,12 @@ pub fn proclaim_command<'a>(
     value: &'a [u8],
 ) -> Command<'a> {
     let Leader { nonce, edition, .. } = leader;
-    let args = [nonce.into(), Word::number(edition.into()), Word::given(value)];
-    Command::run(Script::PROCLAIM, [Word::given(lock), Word::given(key)], args)
+    let args = [nonce.into(), Arg::number(edition.into()), Arg::given(value)];
+    Command::run(Script::PROCLAIM, [Arg::given(lock), Arg::given(key)], args)
 }
 
 /// Starts reading the holder of `lock` and the value that it published in `key`. `ask` parses the
-/// reply with [`Sight::read`], which only borrows the value, and copies what it needs.
+/// reply with [`Observation::read`], which only borrows the value, and copies what it needs.
 #[must_use]
 pub fn look<'a, A: Ask>(
     lock: &'a [u8],
@@ -73,7 +77,7 @@ pub fn look<'a, A: Ask>(
 #[doc(hidden)]
 #[must_use]
 pub fn look_command<'a>(lock: &'a [u8], key: &'a [u8]) -> Command<'a> {
-    Command::run(Script::LOOK, [Word::given(lock), Word::given(key)], [])
+    Command::run(Script::LOOK, [Arg::given(lock), Arg::given(key)], [])
 }
 
 /// The request that publishes a leader's value.
@@ -97,7 +101,7 @@ impl Ask for Proclaim {
 /// The current leader and its published value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Sight<'v> {
+pub struct Observation<'v> {
     /// The leader.
     pub leader: Leader,
     /// The lock's remaining TTL, or `None` if it does not expire.
@@ -106,7 +110,7 @@ pub struct Sight<'v> {
     pub value: &'v [u8],
 }
 
-impl<'v> Sight<'v> {
+impl<'v> Observation<'v> {
     /// Parses the reply to [`look()`]. Returns `Some(None)` if there is no leader, and `None` if
     /// the reply is malformed.
     #[must_use]
@@ -144,7 +148,7 @@ mod tests {
 
     #[test]
     fn a_leader_and_its_value_are_read() {
-        let read = |text: &'static str| Sight::read(Answer::Text(text.as_bytes()));
+        let read = |text: &'static str| Observation::read(Answer::Text(text.as_bytes()));
         assert_eq!(read("nobody"), Some(None));
         let sight = read("leads 900 34 07070707070707070707070707070707 2 10.0.0.7 port 80");
         let leader = Leader {
@@ -153,7 +157,10 @@ mod tests {
             edition: 2,
         };
         let remaining = Some(Duration::from_millis(900));
-        assert_eq!(sight, Some(Some(Sight { leader, remaining, value: b"10.0.0.7 port 80" })));
+        assert_eq!(
+            sight,
+            Some(Some(Observation { leader, remaining, value: b"10.0.0.7 port 80" }))
+        );
         let node = read("leads 900 - 07070707070707070707070707070707 2 34 10.0.0.7 port 80");
         assert_eq!(node, sight, "of a quorum");
         for text in

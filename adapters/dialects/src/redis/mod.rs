@@ -76,12 +76,16 @@ pub mod ticket;
 mod trouble;
 mod wake;
 
-pub use command::{Command, Word};
-pub use conversation::{Answer, Ask, Conversation, Look, Sight, Step, inspect, start};
+pub use command::{Arg, Command};
+pub use conversation::{Answer, Ask, Conversation, Inspect, Observation, Step, inspect, start};
 pub use error_reply::ErrorReply;
 pub use layout::{Layout, RESERVED, SLOTS, is_reserved, slot, tag};
 pub use moved::Moved;
 pub use namespace::{InvalidPrefix, Namespace};
 pub use script::Script;
-pub use trouble::Trouble;
+pub use trouble::DialectError;
 pub use wake::{CHANNEL, woken};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{Arg as Word, DialectError as Trouble, Inspect as Look, Observation as Sight};

@@ -1,7 +1,7 @@
 use core::{error, fmt};
 
 use super::{
-    Command, RESERVED, Script, Word,
+    Arg, Command, RESERVED, Script,
     layout::{COUNTER, beside, has_hash_tag, position},
 };
 
@@ -108,12 +108,12 @@ impl<'p> Namespace<'p> {
 
     /// Returns the parts that make up the key of the lock `name`.
     #[must_use]
-    pub fn key_of<'a>(&self, name: &'a [u8]) -> [Word<'a>; 3]
+    pub fn key_of<'a>(&self, name: &'a [u8]) -> [Arg<'a>; 3]
     where
         'p: 'a,
     {
-        let infix = if self.prefix.is_empty() { Word::from("") } else { self.lock_infix(name) };
-        [Word::given(self.prefix), infix, Word::given(name)]
+        let infix = if self.prefix.is_empty() { Arg::from("") } else { self.lock_infix(name) };
+        [Arg::given(self.prefix), infix, Arg::given(name)]
     }
 
     /// Returns a buffer size that is enough to [`apply`](Self::apply) the namespace to `command`.
@@ -121,7 +121,7 @@ impl<'p> Namespace<'p> {
     #[must_use]
     pub fn buffer_len(&self, command: &Command<'_>) -> usize {
         let channel = super::CHANNEL.as_bytes();
-        self.buffer_len_of(command.keys().iter().map(Word::as_bytes).chain([channel]))
+        self.buffer_len_of(command.keys().iter().map(Arg::as_bytes).chain([channel]))
     }
 
     /// Returns `command` as it must be sent. Its keys are written into `buffer`. Returns `None` if
@@ -139,11 +139,11 @@ impl<'p> Namespace<'p> {
         let mut applied = command.clone();
         let runs = |sha1| command.runs(sha1);
         if self.clock_tokens && runs(Script::ACQUIRE.sha1) {
-            applied.set_arg(2, Word::from("clock"));
+            applied.set_arg(2, Arg::from("clock"));
         } else if self.clock_tokens && runs(Script::QUEUE.sha1) {
-            applied.set_arg(4, Word::from("clock"));
+            applied.set_arg(4, Arg::from("clock"));
         } else if self.clock_tokens && runs(Script::SHARED.sha1) {
-            applied.set_arg(3, Word::from("clock"));
+            applied.set_arg(3, Arg::from("clock"));
         }
         if self.prefix.is_empty() {
             return Some(applied);
@@ -151,7 +151,7 @@ impl<'p> Namespace<'p> {
         if command.keys().is_empty() || runs(Script::RELEASE.sha1) {
             let channel = write(&mut buffer, [self.prefix, super::CHANNEL.as_bytes(), b""])?;
             // The only argument of `SUBSCRIBE`, or the second of the script.
-            applied.set_arg(command.keys().len(), Word::given(channel));
+            applied.set_arg(command.keys().len(), Arg::given(channel));
         }
         let is_read = runs(Script::READ.sha1);
         let is_fence = is_read
@@ -162,7 +162,7 @@ impl<'p> Namespace<'p> {
                 .any(runs);
         for (index, word) in applied.keys_mut().iter_mut().enumerate() {
             let key = word.as_bytes();
-            *word = Word::given(match index {
+            *word = Arg::given(match index {
                 // A reader's note follows the fence, and the caller's data comes last.
                 _ if is_fence && index > usize::from(is_read) => continue,
                 _ if is_fence && !key.starts_with(RESERVED.as_bytes()) => continue,
@@ -186,7 +186,7 @@ impl<'p> Namespace<'p> {
         write(buffer, [self.prefix, self.lock_infix(name).as_bytes(), name])
     }
 
-    fn lock_infix(&self, name: &[u8]) -> Word<'static> {
+    fn lock_infix(&self, name: &[u8]) -> Arg<'static> {
         beside(name, if self.quorum { "rlock" } else { "lock" }, ":")
     }
 
@@ -236,7 +236,7 @@ mod tests {
     use tenure_core::{Nonce, RequestKind, Token};
 
     use super::*;
-    use crate::redis::{Layout, Step, Trouble, fence, inspect, queue, quorum, slot, start};
+    use crate::redis::{DialectError, Layout, Step, fence, inspect, queue, quorum, slot, start};
 
     const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
     const HEX: &str = "abababababababababababababababab";
@@ -302,7 +302,7 @@ mod tests {
         let key = |prefix, name| sent(under(prefix), inspect(name).1).remove(3);
         assert_ne!(key("a", b"bc"), key("ab", b"c"));
         let (_, refused) = start(Layout::Standalone, LOCK.as_bytes(), ACQUIRE);
-        assert!(matches!(refused, Step::Done(Err(Trouble::ReservedName))));
+        assert!(matches!(refused, Step::Done(Err(DialectError::ReservedName))));
         assert_eq!(Namespace::new(b"shop:__tenure:1:lock:"), Err(InvalidPrefix::Reserved));
         for prefix in ["{", "a{b", "{}", "{}{a}"] {
             assert_eq!(Namespace::new(prefix.as_bytes()), Err(InvalidPrefix::Brace), "{prefix}");

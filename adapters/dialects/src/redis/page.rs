@@ -5,7 +5,7 @@
 use tenure_core::{Leader, Nonce, Token};
 
 use super::conversation::{Ask, Conversation, Step, lock_key, time_to_live};
-use super::{Command, Layout, Namespace, Script, Trouble, Word, layout::beside};
+use super::{Arg, Command, DialectError, Layout, Namespace, Script, layout::beside};
 use crate::page::Change;
 
 /// Starts checking that a grant holds `lock`. The reply is `done` or `gone`, and a replica fails.
@@ -16,7 +16,7 @@ pub fn holds<A: Ask>(
     token: Token,
     ask: A,
 ) -> (Conversation<'_, A>, Step<'_, A::Reply>) {
-    let args = ["holds".into(), records(lock), nonce.into(), Word::number(token.get())];
+    let args = ["holds".into(), records(lock), nonce.into(), Arg::number(token.get())];
     start(lock_key(lock).map(|key| Command::run(Script::PAGE, [key], args)), ask)
 }
 
@@ -29,7 +29,7 @@ pub fn read<'a, A: Ask>(
     value_key: &'a [u8],
     ask: A,
 ) -> (Conversation<'a, A>, Step<'a, A::Reply>) {
-    let (value, args) = (Word::given(value_key), ["read".into(), records(lock)]);
+    let (value, args) = (Arg::given(value_key), ["read".into(), records(lock)]);
     start(lock_key(lock).map(|key| Command::run(Script::PAGE, [key, value], args)), ask)
 }
 
@@ -42,16 +42,16 @@ pub fn change<'a, A: Ask>(
     change: Change<'a>,
     ask: A,
 ) -> (Conversation<'a, A>, Step<'a, A::Reply>) {
-    let (value, none) = (Word::given(value_key), Word::from(""));
-    let number = |token: Token| Word::number(token.get());
+    let (value, none) = (Arg::given(value_key), Arg::from(""));
+    let number = |token: Token| Arg::number(token.get());
     let command = lock_key(lock).and_then(|key| {
         let (verb, other_key, nonce, [token, first, second]) = match change {
             Change::Record(nonce, token, record) => {
-                ("record", value, nonce, [number(token), Word::given(record), none])
+                ("record", value, nonce, [number(token), Arg::given(record), none])
             }
             Change::Publish(Leader { nonce, token, edition }, text) => {
-                let edition = Word::number(edition.into());
-                ("publish", value, nonce, [number(token), edition, Word::given(text)])
+                let edition = Arg::number(edition.into());
+                ("publish", value, nonce, [number(token), edition, Arg::given(text)])
             }
             Change::Erase(nonce) => ("erase", value, nonce, [none; 3]),
             Change::TakeOver { from: (old, token), nonce, ttl } => {
@@ -65,12 +65,12 @@ pub fn change<'a, A: Ask>(
     start(command, ask)
 }
 
-fn records(lock: &[u8]) -> Word<'static> {
+fn records(lock: &[u8]) -> Arg<'static> {
     beside(lock, "holder", ":")
 }
 
 fn start<A: Ask>(
-    command: Result<Command<'_>, Trouble>,
+    command: Result<Command<'_>, DialectError>,
     ask: A,
 ) -> (Conversation<'_, A>, Step<'_, A::Reply>) {
     match command {

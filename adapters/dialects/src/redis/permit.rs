@@ -10,7 +10,7 @@ use tenure_core::{
 };
 
 use super::{
-    Answer, Ask as _, ErrorReply, Layout, Namespace, Script, Trouble, Word,
+    Answer, Arg, Ask as _, DialectError, ErrorReply, Layout, Namespace, Script,
     conversation::{lock_key, number, time_to_live},
     layout::position,
     namespace::write,
@@ -28,7 +28,7 @@ pub struct Conversation<'a> {
     lock: &'a [u8],
     request: PermitRequest,
     verb: &'static str,
-    time_to_live: Word<'static>,
+    time_to_live: Arg<'static>,
     sends_source: bool,
 }
 
@@ -38,22 +38,22 @@ impl<'a> Conversation<'a> {
     ///
     /// # Errors
     ///
-    /// [`Trouble`] if the name is reserved, the TTL is too short, or the request is not an `Acquire`,
+    /// [`DialectError`] if the name is reserved, the TTL is too short, or the request is not an `Acquire`,
     /// `Renew` or `Release`.
     pub fn new(
         namespace: Namespace<'a>,
         lock: &'a [u8],
         request: PermitRequest,
-    ) -> Result<Self, Trouble> {
+    ) -> Result<Self, DialectError> {
         lock_key(lock)?;
         let (verb, time_to_live) = if let RequestKind::Acquire { term, .. } = request.kind {
             ("acquire", time_to_live(term)?)
         } else if let RequestKind::Renew { term, .. } = request.kind {
             ("renew", time_to_live(term)?)
         } else if let RequestKind::Release { .. } = request.kind {
-            ("release", Word::from(""))
+            ("release", Arg::from(""))
         } else {
-            return Err(Trouble::Unsupported);
+            return Err(DialectError::Unsupported);
         };
         Ok(Self { namespace, lock, request, verb, time_to_live, sends_source: false })
     }
@@ -75,7 +75,7 @@ impl<'a> Conversation<'a> {
         let script = if self.sends_source { ["EVAL", source] } else { ["EVALSHA", sha1] };
         script.into_iter().map(str::as_bytes).for_each(&mut *arg);
         let keys = request.count.saturating_add(if acquires { 5 } else { 1 });
-        arg(Word::number(keys.into()).as_bytes());
+        arg(Arg::number(keys.into()).as_bytes());
 
         arg(self.key(Role::Lock, buffer)?);
         if acquires {
@@ -88,8 +88,8 @@ impl<'a> Conversation<'a> {
             arg(self.key(Role::Slot(slot), buffer)?);
         }
 
-        let queue = Word::from(if request.holds_queue { "" } else { "yield" });
-        let clock = namespace.has_clock_tokens().then(|| Word::from("clock"));
+        let queue = Arg::from(if request.holds_queue { "" } else { "yield" });
+        let clock = namespace.has_clock_tokens().then(|| Arg::from("clock"));
         let nonce = request.kind.nonce();
         let slot_nonce = PermitLease::slot_nonce(nonce).into();
         let words = [self.verb.into(), nonce.into(), slot_nonce, self.time_to_live, queue];
@@ -99,15 +99,15 @@ impl<'a> Conversation<'a> {
 
     /// Processes the server's reply. Returns `None` if [`command`](Self::command) must be sent again.
     #[must_use]
-    pub fn next(&mut self, answer: Answer<'_>) -> Option<Result<PermitReply, Trouble>> {
+    pub fn next(&mut self, answer: Answer<'_>) -> Option<Result<PermitReply, DialectError>> {
         match answer {
-            Answer::Text(text) => Some(self.read(text).ok_or(Trouble::Garbled)),
+            Answer::Text(text) => Some(self.read(text).ok_or(DialectError::Garbled)),
             Answer::Error(line) => {
                 let error = ErrorReply::read(line);
                 let again = error.is_no_script() && !mem::replace(&mut self.sends_source, true);
-                (!again).then_some(Err(Trouble::Answered(error)))
+                (!again).then_some(Err(DialectError::Answered(error)))
             }
-            Answer::Subscribed | Answer::Other => Some(Err(Trouble::Garbled)),
+            Answer::Subscribed | Answer::Other => Some(Err(DialectError::Garbled)),
         }
     }
 
@@ -128,7 +128,7 @@ impl<'a> Conversation<'a> {
     }
 
     fn key<'b>(&self, role: Role, mut buffer: &'b mut [u8]) -> Option<&'b [u8]> {
-        let mut suffix = Suffix(Word::from(""));
+        let mut suffix = Suffix(Arg::from(""));
         write!(suffix, "{role}").ok()?;
         let name = write(&mut buffer, [self.lock, suffix.0.as_bytes(), b""])?;
         if self.namespace.prefix().is_empty() {
@@ -139,7 +139,7 @@ impl<'a> Conversation<'a> {
 
     fn own_key<'b>(
         &self,
-        start: Word<'_>,
+        start: Arg<'_>,
         name: &[u8],
         mut buffer: &'b mut [u8],
     ) -> Option<&'b [u8]> {
@@ -151,11 +151,11 @@ impl<'a> Conversation<'a> {
     }
 }
 
-struct Suffix(Word<'static>);
+struct Suffix(Arg<'static>);
 
 impl fmt::Write for Suffix {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        self.0 = Word::joined(&[self.0.as_bytes(), text.as_bytes()]);
+        self.0 = Arg::joined(&[self.0.as_bytes(), text.as_bytes()]);
         Ok(())
     }
 }

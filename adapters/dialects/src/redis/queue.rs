@@ -26,12 +26,12 @@ use core::time::Duration;
 use tenure_core::{Nonce, Reply, RequestKind, Token};
 
 use super::conversation::{Conversation, Step, lock_key, number, time_to_live};
-use super::{Command, Layout, RESERVED, Script, Trouble, Word, layout::beside};
+use super::{Arg, Command, DialectError, Layout, RESERVED, Script, layout::beside};
 
 /// Returns the prefix of the key of a lock's queue. Append `lock` to get the key, which is in the
 /// lock's hash slot.
 #[must_use]
-pub fn key_prefix(lock: &[u8]) -> Word<'static> {
+pub fn key_prefix(lock: &[u8]) -> Arg<'static> {
     beside(lock, "queue", ":")
 }
 
@@ -49,12 +49,12 @@ impl Client {
     /// Returns the channel for this client's notifications, which [`Turn::read`] parses. Forging
     /// one requires a waiter's nonce, and so permission to read the queue.
     #[must_use]
-    pub fn channel(self) -> Word<'static> {
-        Word::joined(&[RESERVED.as_bytes(), b"1:turn:", self.name().as_bytes()])
+    pub fn channel(self) -> Arg<'static> {
+        Arg::joined(&[RESERVED.as_bytes(), b"1:turn:", self.name().as_bytes()])
     }
 
-    fn name(self) -> Word<'static> {
-        Word::hex(self.0)
+    fn name(self) -> Arg<'static> {
+        Arg::hex(self.0)
     }
 }
 
@@ -110,23 +110,23 @@ fn command<'a>(
     queue: &'a [u8],
     client: Client,
     request: RequestKind,
-) -> Result<Command<'a>, Trouble> {
-    let keys = [lock_key(lock)?, layout.counter(lock), Word::given(queue)];
+) -> Result<Command<'a>, DialectError> {
+    let keys = [lock_key(lock)?, layout.counter(lock), Arg::given(queue)];
     let (verb, term) = match request {
         RequestKind::Enqueue { term, .. } => ("enqueue", term),
         RequestKind::Claim { term, .. } => ("claim", term),
         RequestKind::Renew { term, .. } => ("renew", term),
         RequestKind::Release { nonce } => {
-            let args = [Word::from("release"), nonce.into(), client.name()];
+            let args = [Arg::from("release"), nonce.into(), client.name()];
             return Ok(Command::run(Script::QUEUE, keys, args));
         }
         RequestKind::Acquire { .. }
         | RequestKind::Disconnect { .. }
         | RequestKind::Watch { .. }
         | RequestKind::Unwatch { .. }
-        | _ => return Err(Trouble::Unsupported),
+        | _ => return Err(DialectError::Unsupported),
     };
-    let args = [Word::from(verb), request.nonce().into(), client.name(), time_to_live(term)?];
+    let args = [Arg::from(verb), request.nonce().into(), client.name(), time_to_live(term)?];
     Ok(Command::run(Script::QUEUE, keys, args))
 }
 
@@ -166,7 +166,7 @@ mod tests {
             assert_eq!(sent, [&head, rest].concat());
         }
         let (_, refused) = begin(RequestKind::Watch { nonce: NONCE });
-        assert!(matches!(refused, Step::Done(Err(Trouble::Unsupported))));
+        assert!(matches!(refused, Step::Done(Err(DialectError::Unsupported))));
     }
 
     #[test]
@@ -194,7 +194,7 @@ mod tests {
             let Step::Done(result) = begin(request).0.next(Answer::Text(text.as_bytes())) else {
                 panic!("not done")
             };
-            assert_eq!(result, reply.ok_or(Trouble::Garbled), "{text}");
+            assert_eq!(result, reply.ok_or(DialectError::Garbled), "{text}");
         }
     }
 

@@ -9,7 +9,7 @@ use core::time::Duration;
 use tenure_core::{Failure, Nonce, Reply};
 
 use super::{
-    Answer, ErrorReply, Namespace, Script, Trouble, Word,
+    Answer, Arg, DialectError, ErrorReply, Namespace, Script,
     conversation::{lock_key, time_to_live, whole_millis},
 };
 
@@ -27,10 +27,10 @@ pub fn renew_many<'a>(renewals: &'a [Renewal<'a>]) -> (Conversation<'a>, Command
 /// One renewal in a batch.
 #[derive(Clone, Copy, Debug)]
 pub struct Renewal<'a> {
-    key: Word<'a>,
+    key: Arg<'a>,
     nonce: Nonce,
     term: Duration,
-    time_to_live: Word<'a>,
+    time_to_live: Arg<'a>,
 }
 
 impl<'a> Renewal<'a> {
@@ -38,8 +38,8 @@ impl<'a> Renewal<'a> {
     ///
     /// # Errors
     ///
-    /// [`Trouble::ReservedName`] or [`Trouble::TermTooShort`].
-    pub fn new(lock: &'a [u8], nonce: Nonce, term: Duration) -> Result<Self, Trouble> {
+    /// [`DialectError::ReservedName`] or [`DialectError::TermTooShort`].
+    pub fn new(lock: &'a [u8], nonce: Nonce, term: Duration) -> Result<Self, DialectError> {
         let (key, time_to_live) = (lock_key(lock)?, time_to_live(term)?);
         Ok(Self { key, nonce, term: whole_millis(term), time_to_live })
     }
@@ -61,7 +61,7 @@ impl<'a> Renewal<'a> {
         if namespace.prefix().is_empty() {
             return Some(self);
         }
-        Some(Self { key: Word::given(namespace.lock_key(self.key.as_bytes(), buffer)?), ..self })
+        Some(Self { key: Arg::given(namespace.lock_key(self.key.as_bytes(), buffer)?), ..self })
     }
 }
 
@@ -75,28 +75,28 @@ pub struct Command<'a> {
 
 impl<'a> Command<'a> {
     /// Returns the command's name, followed by its arguments.
-    pub fn args(self) -> impl ExactSizeIterator<Item = Word<'a>> + Clone {
+    pub fn args(self) -> impl ExactSizeIterator<Item = Arg<'a>> + Clone {
         // The keys come first, then two arguments to each.
         let count = self.renewals.len();
         (0..count.saturating_mul(3).saturating_add(3)).map(move |index| self.arg(index))
     }
 
-    fn arg(&self, index: usize) -> Word<'a> {
+    fn arg(&self, index: usize) -> Arg<'a> {
         let count = self.renewals.len();
         let of_keys = index.saturating_sub(3);
         let of_args = of_keys.saturating_sub(count);
         match index {
-            0 => Word::from(self.name),
-            1 => Word::from(self.script),
-            2 => Word::number(count as u64),
+            0 => Arg::from(self.name),
+            1 => Arg::from(self.script),
+            2 => Arg::number(count as u64),
             _ if of_keys < count => self.of(of_keys, |renewal| renewal.key),
             _ if of_args.is_multiple_of(2) => self.of(of_args / 2, |renewal| renewal.nonce.into()),
             _ => self.of(of_args / 2, |renewal| renewal.time_to_live),
         }
     }
 
-    fn of(&self, index: usize, word: impl FnOnce(&Renewal<'a>) -> Word<'a>) -> Word<'a> {
-        self.renewals.get(index).map_or_else(|| Word::from(""), word)
+    fn of(&self, index: usize, word: impl FnOnce(&Renewal<'a>) -> Arg<'a>) -> Arg<'a> {
+        self.renewals.get(index).map_or_else(|| Arg::from(""), word)
     }
 }
 
@@ -113,8 +113,8 @@ pub struct Conversation<'a> {
 pub enum Step<'a, 'v> {
     /// Send this command, and pass the reply to [`Conversation::next`].
     Send(Command<'a>),
-    /// The batch has finished. A [`Trouble`] applies to every lock in it.
-    Done(Result<Answers<'a, 'v>, Trouble>),
+    /// The batch has finished. A [`DialectError`] applies to every lock in it.
+    Done(Result<Answers<'a, 'v>, DialectError>),
 }
 
 impl<'a> Conversation<'a> {
@@ -129,7 +129,7 @@ impl<'a> Conversation<'a> {
                 None => &[],
             },
             Answer::Text(_) | Answer::Subscribed | Answer::Other => {
-                return Step::Done(Err(Trouble::Garbled));
+                return Step::Done(Err(DialectError::Garbled));
             }
         };
         Step::Done(Ok(Answers { renewals, letters }))
@@ -143,7 +143,7 @@ impl<'a> Conversation<'a> {
         }
         // It may be for the sake of one key, to which this user has no right.
         let for_good = matches!(error.failure(), Failure::Refused { permanent: true, .. });
-        (!for_good).then_some(Step::Done(Err(Trouble::Answered(error))))
+        (!for_good).then_some(Step::Done(Err(DialectError::Answered(error))))
     }
 }
 
@@ -161,14 +161,14 @@ impl Answers<'_, '_> {
     ///
     /// # Errors
     ///
-    /// [`Trouble::Garbled`] if the reply is malformed.
-    pub fn get(&self, index: usize) -> Result<Option<Reply>, Trouble> {
-        let Some(renewal) = self.renewals.get(index) else { return Err(Trouble::Garbled) };
+    /// [`DialectError::Garbled`] if the reply is malformed.
+    pub fn get(&self, index: usize) -> Result<Option<Reply>, DialectError> {
+        let Some(renewal) = self.renewals.get(index) else { return Err(DialectError::Garbled) };
         match self.letters.get(index) {
             Some(b'k') => Ok(Some(Reply::Renewed { term: renewal.term })),
             Some(b'g') => Ok(Some(Reply::Gone)),
             Some(b'f') | None => Ok(None),
-            Some(_) => Err(Trouble::Garbled),
+            Some(_) => Err(DialectError::Garbled),
         }
     }
 }
@@ -199,7 +199,7 @@ mod tests {
         words.map(|word| String::from_utf8(word.as_bytes().to_vec()).unwrap()).collect()
     }
 
-    fn read(text: &str) -> Result<Vec<Result<Option<Reply>, Trouble>>, Trouble> {
+    fn read(text: &str) -> Result<Vec<Result<Option<Reply>, DialectError>>, DialectError> {
         let three = three();
         let (mut conversation, _) = renew_many(&three);
         match conversation.next(Answer::Text(text.as_bytes())) {
@@ -237,10 +237,10 @@ mod tests {
     fn each_lock_has_its_own_answer() {
         let renewed = Reply::Renewed { term: Duration::from_secs(30) };
         assert_eq!(read("kgf"), Ok(vec![Ok(Some(renewed)), Ok(Some(Reply::Gone)), Ok(None)]));
-        assert_eq!(read("k?k").unwrap()[1], Err(Trouble::Garbled));
+        assert_eq!(read("k?k").unwrap()[1], Err(DialectError::Garbled));
         assert_eq!(read("k?k").unwrap()[2], Ok(Some(renewed)));
         for text in ["", "kk", "kkkk", "renewed"] {
-            assert_eq!(read(text), Err(Trouble::Garbled), "{text}");
+            assert_eq!(read(text), Err(DialectError::Garbled), "{text}");
         }
     }
 
@@ -269,8 +269,8 @@ mod tests {
     #[test]
     fn what_cannot_be_asked_is_not_asked() {
         let refused = |lock, term| Renewal::new(lock, NONCES[0], term).unwrap_err();
-        assert_eq!(refused(b"__tenure:1:token", TERM), Trouble::ReservedName);
-        assert_eq!(refused(b"a", Duration::from_micros(999)), Trouble::TermTooShort);
+        assert_eq!(refused(b"__tenure:1:token", TERM), DialectError::ReservedName);
+        assert_eq!(refused(b"a", Duration::from_micros(999)), DialectError::TermTooShort);
     }
 
     #[test]
@@ -281,6 +281,6 @@ mod tests {
         let kept = [b'k'; MOST];
         let Step::Done(Ok(answers)) = conversation.next(Answer::Text(&kept)) else { panic!() };
         assert!(answers.get(MOST - 1).is_ok());
-        assert_eq!(answers.get(MOST), Err(Trouble::Garbled));
+        assert_eq!(answers.get(MOST), Err(DialectError::Garbled));
     }
 }

@@ -11,7 +11,7 @@
 use tenure_core::{Nonce, Reply, RequestKind, Seniority};
 
 use super::{
-    Command, Conversation, Layout, Namespace, Script, Step, Trouble, Word,
+    Arg, Command, Conversation, DialectError, Layout, Namespace, Script, Step,
     conversation::{converse, lock_key, time_to_live},
 };
 
@@ -46,7 +46,7 @@ pub(super) fn command<'a>(
     lock: &'a [u8],
     request: RequestKind,
     seniority: Seniority,
-) -> Result<Option<Command<'a>>, Trouble> {
+) -> Result<Option<Command<'a>>, DialectError> {
     let keys = [lock_key(lock)?, layout.counter(lock)];
     let RequestKind::Acquire { nonce, term, .. } = request else {
         return Ok(Some(Command::run(Script::WAITER, keys, [id(seniority)])));
@@ -62,14 +62,14 @@ pub(super) fn command<'a>(
 }
 
 /// Returns the waiter's ID, its age and the TTL of its reservation, with spaces between them.
-pub(super) fn encode(seniority: Seniority) -> Word<'static> {
-    let age = Word::number(seniority.age_ms.into());
-    let ttl = Word::number(seniority.reservation_ms());
-    Word::joined(&[id(seniority).as_bytes(), b" ", age.as_bytes(), b" ", ttl.as_bytes()])
+pub(super) fn encode(seniority: Seniority) -> Arg<'static> {
+    let age = Arg::number(seniority.age_ms.into());
+    let ttl = Arg::number(seniority.reservation_ms());
+    Arg::joined(&[id(seniority).as_bytes(), b" ", age.as_bytes(), b" ", ttl.as_bytes()])
 }
 
-fn id(seniority: Seniority) -> Word<'static> {
-    Word::hex(seniority.id.to_be_bytes())
+fn id(seniority: Seniority) -> Arg<'static> {
+    Arg::hex(seniority.id.to_be_bytes())
 }
 
 #[cfg(test)]

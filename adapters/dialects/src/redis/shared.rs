@@ -7,7 +7,7 @@
 use tenure_core::{Reply, RequestKind};
 
 use super::conversation::{Conversation, Step, lock_key, time_to_live};
-use super::{Command, Layout, Script, Trouble, Word};
+use super::{Arg, Command, DialectError, Layout, Script};
 
 /// Starts a reader's `request` for `lock`. `queue` is
 /// [`queue::key_prefix`](super::queue::key_prefix) followed by `lock`, whether or not anyone queues.
@@ -34,12 +34,12 @@ fn command<'a>(
     lock: &'a [u8],
     queue: &'a [u8],
     request: RequestKind,
-) -> Result<Option<Command<'a>>, Trouble> {
+) -> Result<Option<Command<'a>>, DialectError> {
     let (key, nonce) = (lock_key(lock)?, request.nonce().into());
     Ok(Some(match request {
         RequestKind::Acquire { term, .. } => Command::run(
             Script::SHARED,
-            [key, layout.counter(lock), Word::given(queue)],
+            [key, layout.counter(lock), Arg::given(queue)],
             ["acquire".into(), nonce, time_to_live(term)?],
         ),
         RequestKind::Renew { term, .. } => {

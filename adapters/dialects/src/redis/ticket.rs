@@ -7,7 +7,7 @@ use tenure_core::Detached;
 use super::conversation::{
     Answer, Ask, Conversation, Step, fields, lock_key, number, time_to_live,
 };
-use super::{Command, Script, Trouble, Word, layout::beside};
+use super::{Arg, Command, DialectError, Script, layout::beside};
 
 /// Starts making `grant` last for at least `ttl` from now. The reply is its remaining TTL, or `None`
 /// if it has ended. The holder's [record](super::admin) is extended with it.
@@ -52,11 +52,11 @@ impl Ask for Remaining {
 fn run<'a>(
     lock: &'a [u8],
     grant: &Detached,
-    millis: Result<Word<'a>, Trouble>,
+    millis: Result<Arg<'a>, DialectError>,
 ) -> (Conversation<'a, Remaining>, Step<'a, Option<Duration>>) {
     match (lock_key(lock), millis) {
         (Ok(key), Ok(millis)) => {
-            let (token, records) = (Word::number(grant.token.get()), beside(lock, "holder", ":"));
+            let (token, records) = (Arg::number(grant.token.get()), beside(lock, "holder", ":"));
             let args = [grant.nonce.into(), token, millis, records];
             Conversation::run(Command::run(Script::TICKET, [key], args), Remaining)
         }

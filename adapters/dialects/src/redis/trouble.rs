@@ -7,7 +7,7 @@ use super::{ErrorReply, RESERVED};
 /// The reason why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Trouble {
+pub enum DialectError {
     /// The lock's name [is reserved](super::is_reserved).
     ReservedName,
     /// The TTL is under 1 ms, so Redis would delete the key immediately.
@@ -21,7 +21,7 @@ pub enum Trouble {
     Garbled,
 }
 
-impl Trouble {
+impl DialectError {
     /// Returns whether the server may have executed the request, and whether a retry can help.
     #[must_use]
     pub const fn failure(self) -> Failure {
@@ -35,7 +35,7 @@ impl Trouble {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for DialectError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ReservedName => write!(
@@ -56,4 +56,4 @@ impl fmt::Display for Trouble {
     }
 }
 
-impl error::Error for Trouble {}
+impl error::Error for DialectError {}

@@ -1,4 +1,4 @@
-use super::{Answer, Statement, Trouble};
+use super::{Answer, DialectError, Statement};
 
 /// An operation of one or more statements. The driver sends each statement and passes the server's
 /// answer to [`next`](Self::next).
@@ -18,6 +18,6 @@ pub trait Conversation<'a> {
 pub enum Step<'a, R> {
     /// Send this statement, and pass the answer to [`Conversation::next`].
     Send(Statement<'a>),
-    /// The operation has finished. A [`Trouble`] says whether the server may have executed it.
-    Done(Result<R, Trouble>),
+    /// The operation has finished. A [`DialectError`] says whether the server may have executed it.
+    Done(Result<R, DialectError>),
 }

@@ -2,7 +2,7 @@ use core::fmt;
 
 use sha2::{Digest as _, Sha256};
 
-use super::{NAME_MAX, Trouble};
+use super::{DialectError, NAME_MAX};
 
 /// The SHA-256 of a lock name. It is used instead of the name because 4 KB do not fit in an index,
 /// and a collation may treat different names as equal.
@@ -57,8 +57,8 @@ impl Key {
     }
 
     /// The key, if a lock may have this name.
-    pub(crate) fn checked(name: &[u8]) -> Result<Self, Trouble> {
-        if name.len() > NAME_MAX { Err(Trouble::NameTooLong) } else { Ok(Self::of(name)) }
+    pub(crate) fn checked(name: &[u8]) -> Result<Self, DialectError> {
+        if name.len() > NAME_MAX { Err(DialectError::NameTooLong) } else { Ok(Self::of(name)) }
     }
 }
 

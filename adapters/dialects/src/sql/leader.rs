@@ -2,7 +2,7 @@ use core::time::Duration;
 
 use tenure_core::{Leader, Nonce, Token};
 
-use super::{Answer, Cell, Conversation, ErrorCode, ErrorReply, Step, Trouble};
+use super::{Answer, Cell, Conversation, DialectError, ErrorCode, ErrorReply, Step};
 
 /// An operation that publishes a leader's value. It returns `false` if the caller does not hold the
 /// lock, or has published a later edition (S32).
@@ -16,9 +16,9 @@ impl<'a> Conversation<'a> for Proclaim {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, bool> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered((self.error)(code))),
+            Answer::Error(code) => Err(DialectError::Answered((self.error)(code))),
             Answer::Row([_]) => Ok(true),
-            Answer::Row(_) => Err(Trouble::Garbled),
+            Answer::Row(_) => Err(DialectError::Garbled),
             Answer::Done { last_id, .. } => Ok(last_id != 0),
         })
     }
@@ -27,12 +27,12 @@ impl<'a> Conversation<'a> for Proclaim {
 /// An operation that reads the current leader. It returns the result of the caller's closure, or
 /// `None` if there is no leader.
 #[derive(Clone, Copy, Debug)]
-pub struct Look<K> {
+pub struct ReadLeader<K> {
     pub(crate) keep: K,
     pub(crate) error: fn(ErrorCode) -> ErrorReply,
 }
 
-impl<'a, K, R> Conversation<'a> for Look<K>
+impl<'a, K, R> Conversation<'a> for ReadLeader<K>
 where
     K: FnMut(Leader, Option<Duration>, &[u8]) -> R,
 {
@@ -40,11 +40,11 @@ where
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Option<R>> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered((self.error)(code))),
+            Answer::Error(code) => Err(DialectError::Answered((self.error)(code))),
             Answer::Done { .. } => Ok(None),
             Answer::Row(cells) => match read(cells) {
                 Some((leader, remaining, value)) => Ok(Some((self.keep)(leader, remaining, value))),
-                None => Err(Trouble::Garbled),
+                None => Err(DialectError::Garbled),
             },
         })
     }
@@ -77,9 +77,9 @@ mod tests {
 
     type Looked = Option<(Leader, Option<Duration>, Vec<u8>)>;
 
-    fn looked(cells: &[Cell<'_>]) -> Result<Looked, Trouble> {
+    fn looked(cells: &[Cell<'_>]) -> Result<Looked, DialectError> {
         let keep = |leader, remaining, value: &[u8]| (leader, remaining, value.to_vec());
-        let mut look = Look { keep, error: crate::postgres::error };
+        let mut look = ReadLeader { keep, error: crate::postgres::error };
         match look.next(Answer::Row(cells)) {
             Step::Done(result) => result,
             Step::Send(_) => panic!("not done"),
@@ -101,7 +101,7 @@ mod tests {
         assert_eq!(looked(&[Cell::Null, token, nonce, edition, value]), seen(None));
         let over = Cell::Integer(-3);
         assert_eq!(looked(&[over, token, nonce, edition, value]), seen(Some(Duration::ZERO)));
-        assert_eq!(looked(&[left, token, value, edition, value]), Err(Trouble::Garbled));
+        assert_eq!(looked(&[left, token, value, edition, value]), Err(DialectError::Garbled));
     }
 
     proptest! {
@@ -109,7 +109,7 @@ mod tests {
         fn hostile_rows_name_nobody(
             cells in proptest::collection::vec(crate::sql::any_cell(), 0..7),
         ) {
-            prop_assert_eq!(looked(&cells), Err(Trouble::Garbled), "no text of 16 bytes is there");
+            prop_assert_eq!(looked(&cells), Err(DialectError::Garbled), "no text of 16 bytes is there");
         }
     }
 }

@@ -4,16 +4,16 @@ use core::time::Duration;
 
 use tenure_core::{Promise, Reply, RequestKind, Token};
 
-use super::{Answer, Cell, Conversation, ErrorCode, ErrorReply, Step, Trouble, whole_micros};
+use super::{Answer, Cell, Conversation, DialectError, ErrorCode, ErrorReply, Step, whole_micros};
 
 /// An operation that reads the state of a lease.
 #[derive(Clone, Copy, Debug)]
-pub struct Look(pub(crate) fn(ErrorCode) -> ErrorReply);
+pub struct Inspect(pub(crate) fn(ErrorCode) -> ErrorReply);
 
 /// The state of a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Sight {
+pub enum Observation {
     /// The lock is free.
     Free,
     /// The lock is held.
@@ -28,7 +28,7 @@ pub enum Sight {
     },
 }
 
-impl Sight {
+impl Observation {
     /// Returns the remaining TTL of the grant with `token`, which was renewed for `ttl` before this
     /// state was read. It counts from when the renewal was sent, and is `None` if the grant has ended.
     #[must_use]
@@ -38,14 +38,14 @@ impl Sight {
     }
 }
 
-impl<'a> Conversation<'a> for Look {
-    type Reply = Sight;
+impl<'a> Conversation<'a> for Inspect {
+    type Reply = Observation;
 
-    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Sight> {
+    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Observation> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered((self.0)(code))),
-            Answer::Done { .. } => Ok(Sight::Free),
-            Answer::Row(cells) => sight(cells).ok_or(Trouble::Garbled),
+            Answer::Error(code) => Err(DialectError::Answered((self.0)(code))),
+            Answer::Done { .. } => Ok(Observation::Free),
+            Answer::Row(cells) => sight(cells).ok_or(DialectError::Garbled),
         })
     }
 }
@@ -72,13 +72,13 @@ pub(crate) fn reply(request: RequestKind, cells: &[Cell<'_>]) -> Option<Reply> {
     }
 }
 
-pub(crate) fn sight(cells: &[Cell<'_>]) -> Option<Sight> {
+pub(crate) fn sight(cells: &[Cell<'_>]) -> Option<Observation> {
     let (holder, left, shared) = match cells {
         [holder, left] => (holder, left, false),
         [holder, left, shared] => (holder, left, shared.integer() == Some(1)),
         _ => return None,
     };
-    Some(Sight::Held { token: token(*holder)?, remaining: time_left(*left)?, shared })
+    Some(Observation::Held { token: token(*holder)?, remaining: time_left(*left)?, shared })
 }
 
 /// Below nothing is nothing: the server read its clock twice.

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use tenure_core::{LeaseConfig, Nonce, Reply, RequestKind};
 
-use super::{Cell, NAME_MAX, Step, Trouble};
+use super::{Cell, DialectError, NAME_MAX, Step};
 
 pub(crate) const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
 const TERM: Duration = Duration::from_nanos(30_000_000_999);
@@ -19,22 +19,22 @@ pub(crate) fn invalid_requests_are_refused(start: impl Fn(&[u8], RequestKind) ->
         Step::Done(Err(error)) => Some(error),
         Step::Done(Ok(_)) | Step::Send(_) => None,
     };
-    let too_long = LeaseConfig::MAX_TERM.saturating_add(Duration::from_micros(1));
+    let too_long = LeaseConfig::MAX_TTL.saturating_add(Duration::from_micros(1));
     for term in [Duration::ZERO, Duration::from_nanos(999), too_long, Duration::MAX] {
         let acquire = RequestKind::Acquire { nonce: NONCE, term, block: false };
-        assert_eq!(refused(b"a", acquire), Some(Trouble::TermOutOfRange), "{term:?}");
+        assert_eq!(refused(b"a", acquire), Some(DialectError::TermOutOfRange), "{term:?}");
     }
     let block = RequestKind::Acquire { nonce: NONCE, term: TERM, block: true };
     for request in [block, RequestKind::Claim { nonce: NONCE, term: TERM }] {
-        assert_eq!(refused(b"a", request), Some(Trouble::Unsupported));
+        assert_eq!(refused(b"a", request), Some(DialectError::Unsupported));
     }
-    assert_eq!(refused(&[b'x'; NAME_MAX + 1], FREE), Some(Trouble::NameTooLong));
+    assert_eq!(refused(&[b'x'; NAME_MAX + 1], FREE), Some(DialectError::NameTooLong));
 }
 
 /// Checks that `row` reads a grant only from cells that state one.
 pub(crate) fn only_a_grant_grants(
     cells: &[Cell<'_>],
-    row: impl Fn(&[Cell<'_>], RequestKind) -> Result<Reply, Trouble>,
+    row: impl Fn(&[Cell<'_>], RequestKind) -> Result<Reply, DialectError>,
 ) {
     for request in [TAKE, KEEP, FREE] {
         match row(cells, request) {
@@ -43,7 +43,7 @@ pub(crate) fn only_a_grant_grants(
                 assert_eq!((nonce, stated), (NONCE, [Some(1), Some(token.get().cast_signed())]));
             }
             Ok(_) => {}
-            Err(error) => assert_eq!(error, Trouble::Garbled),
+            Err(error) => assert_eq!(error, DialectError::Garbled),
         }
     }
 }

@@ -39,7 +39,11 @@ pub(crate) use short_text::ShortText;
 pub(crate) use statement::Param;
 pub use statement::{Statement, Value};
 pub(crate) use term::{micros, whole_micros};
-pub use trouble::{NAME_MAX, Trouble};
+pub use trouble::{DialectError, NAME_MAX};
+
+// Released names.
+#[doc(hidden)]
+pub use self::DialectError as Trouble;
 
 /// Whatever a server may put into a row.
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
 use super::{
-    Answer, Conversation, ErrorCode, ErrorReply, Key, Statement, Step, Trouble, lease::token,
+    Answer, Conversation, DialectError, ErrorCode, ErrorReply, Key, Statement, Step, lease::token,
 };
 
 /// A reader's fence check in progress.
@@ -36,12 +36,14 @@ impl<'a> Conversation<'a> for ReadCheck {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Self::Reply> {
         let higher = match answer {
-            Answer::Error(code) => return Step::Done(Err(Trouble::Answered((self.error)(code)))),
+            Answer::Error(code) => {
+                return Step::Done(Err(DialectError::Answered((self.error)(code))));
+            }
             Answer::Row([cell]) => token(*cell),
             Answer::Row(_) => None,
             Answer::Done { last_id, .. } => Token::new(last_id),
         };
-        let higher = higher.filter(|higher| *higher >= self.offered).ok_or(Trouble::Garbled);
+        let higher = higher.filter(|higher| *higher >= self.offered).ok_or(DialectError::Garbled);
         Step::Done(higher.map(|higher| Fence::restored(higher).admit(self.offered)))
     }
 }

@@ -2,16 +2,16 @@ use core::time::Duration;
 
 use tenure_core::LeaseConfig;
 
-use super::Trouble;
+use super::DialectError;
 
 /// A term as a statement has it.
-pub(crate) fn micros(term: Duration) -> Result<i64, Trouble> {
-    if term > LeaseConfig::MAX_TERM {
-        return Err(Trouble::TermOutOfRange);
+pub(crate) fn micros(term: Duration) -> Result<i64, DialectError> {
+    if term > LeaseConfig::MAX_TTL {
+        return Err(DialectError::TermOutOfRange);
     }
     match i64::try_from(term.as_micros()) {
         Ok(micros @ 1..) => Ok(micros),
-        Ok(_) | Err(_) => Err(Trouble::TermOutOfRange),
+        Ok(_) | Err(_) => Err(DialectError::TermOutOfRange),
     }
 }
 

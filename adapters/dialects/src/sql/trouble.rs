@@ -10,7 +10,7 @@ pub const NAME_MAX: usize = 4096;
 /// The reason why an operation failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Trouble {
+pub enum DialectError {
     /// The lock's name is longer than [`NAME_MAX`].
     NameTooLong,
     /// The TTL is shorter than 1 µs or longer than a year.
@@ -26,7 +26,7 @@ pub enum Trouble {
     Garbled,
 }
 
-impl Trouble {
+impl DialectError {
     /// Returns whether the server may have executed the request, and whether a retry may help.
     #[must_use]
     pub const fn failure(self) -> Failure {
@@ -40,7 +40,7 @@ impl Trouble {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for DialectError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NameTooLong => {
@@ -59,4 +59,4 @@ impl fmt::Display for Trouble {
     }
 }
 
-impl error::Error for Trouble {}
+impl error::Error for DialectError {}

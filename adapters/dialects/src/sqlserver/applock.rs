@@ -11,8 +11,12 @@ use super::{
     error_codes::{CANCELLED, DEADLOCK, NOT_TAKEN, read},
 };
 use crate::sql::{
-    Answer, Cell, Conversation, ErrorReply, Key, Statement, Step, Trouble, lease::token,
+    Answer, Cell, Conversation, DialectError, ErrorReply, Key, Statement, Step, lease::token,
 };
+
+// Released names.
+#[doc(hidden)]
+pub use self::{Inspect as Look, Observation as Sight};
 
 /// The statements of a lock.
 pub const STATEMENTS: [&str; 6] = [ACQUIRE, PROBE, RELEASE, INSPECT, IN_TRANSACTION, COUNT];
@@ -81,21 +85,21 @@ impl<'a> Conversation<'a> for Place {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Key> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
             Answer::Row([Cell::Text(hash)]) => Ok(Key::of(hash)),
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
 
 /// Starts to inspect `lock` without acquiring it, in a session that does not have it.
 #[must_use]
-pub fn inspect(lock: &[u8]) -> (Look, Step<'_, Sight>) {
+pub fn inspect(lock: &[u8]) -> (Inspect, Step<'_, Observation>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(INSPECT, [AppLock::of(lock).into(), key.into()])),
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Look, step)
+    (Inspect, step)
 }
 
 /// Starts to take `lock` until the end of the current transaction.
@@ -137,9 +141,9 @@ impl<'a> Conversation<'a> for Session {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Reply> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
             Answer::Row(cells) => reply(self.0, cells),
-            Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
@@ -147,12 +151,12 @@ impl<'a> Conversation<'a> for Session {
 /// An inspection in progress.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub struct Look;
+pub struct Inspect;
 
 /// The state of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Sight {
+pub enum Observation {
     /// The lock is free.
     Free,
     /// The lock is held.
@@ -163,18 +167,18 @@ pub enum Sight {
     },
 }
 
-impl<'a> Conversation<'a> for Look {
-    type Reply = Sight;
+impl<'a> Conversation<'a> for Inspect {
+    type Reply = Observation;
 
-    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Sight> {
+    fn next(&mut self, answer: Answer<'_>) -> Step<'a, Observation> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
             Answer::Row([free, last]) => match free.integer() {
-                Some(1) => Ok(Sight::Free),
-                Some(0) => Ok(Sight::Held { token: token(*last) }),
-                Some(_) | None => Err(Trouble::Garbled),
+                Some(1) => Ok(Observation::Free),
+                Some(0) => Ok(Observation::Held { token: token(*last) }),
+                Some(_) | None => Err(DialectError::Garbled),
             },
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
@@ -189,14 +193,14 @@ impl<'a> Conversation<'a> for InTransaction {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Option<i64>> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
             Answer::Row([code, transaction]) => match (outcome(*code), transaction.integer()) {
                 (Ok(true), Some(transaction)) => Ok(Some(transaction)),
                 (Ok(false), Some(_)) => Ok(None),
                 (Err(trouble), _) => Err(trouble),
-                (Ok(_), None) => Err(Trouble::Garbled),
+                (Ok(_), None) => Err(DialectError::Garbled),
             },
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
@@ -211,14 +215,14 @@ impl<'a> Conversation<'a> for OneNumber {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, i64> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
-            Answer::Row([cell]) => cell.integer().ok_or(Trouble::Garbled),
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
+            Answer::Row([cell]) => cell.integer().ok_or(DialectError::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
 
-fn statement(lock: &[u8], request: RequestKind) -> Result<Statement<'_>, Trouble> {
+fn statement(lock: &[u8], request: RequestKind) -> Result<Statement<'_>, DialectError> {
     let (name, key) = (AppLock::of(lock).into(), Key::checked(lock)?.into());
     Ok(match request {
         RequestKind::Acquire { nonce, block: false, .. } => {
@@ -233,39 +237,39 @@ fn statement(lock: &[u8], request: RequestKind) -> Result<Statement<'_>, Trouble
         | RequestKind::Claim { .. }
         | RequestKind::Watch { .. }
         | RequestKind::Unwatch { .. }
-        | _ => return Err(Trouble::Unsupported),
+        | _ => return Err(DialectError::Unsupported),
     })
 }
 
-fn reply(request: RequestKind, cells: &[Cell<'_>]) -> Result<Reply, Trouble> {
+fn reply(request: RequestKind, cells: &[Cell<'_>]) -> Result<Reply, DialectError> {
     match (request, cells) {
         (RequestKind::Acquire { nonce, .. }, [code, last]) => match (outcome(*code)?, token(*last))
         {
             (true, Some(token)) => Ok(Reply::Granted { nonce, token, promise: Promise::Session }),
             (false, holder) => Ok(Reply::Busy { retry_after: None, holder }),
-            (true, None) => Err(Trouble::Garbled),
+            (true, None) => Err(DialectError::Garbled),
         },
         (RequestKind::Renew { term, .. }, [ours]) => match ours.integer() {
             Some(1) => Ok(Reply::Renewed { term }),
             Some(0) => Ok(Reply::Gone),
-            Some(_) | None => Err(Trouble::Garbled),
+            Some(_) | None => Err(DialectError::Garbled),
         },
         // What `sp_releaseapplock` returned, or 1 if there was nothing to release.
         (RequestKind::Release { .. } | RequestKind::Disconnect { .. }, [code]) => {
             match code.integer() {
                 Some(0) => Ok(Reply::Released),
                 Some(1) => Ok(Reply::Gone),
-                Some(_) | None => Err(Trouble::Garbled),
+                Some(_) | None => Err(DialectError::Garbled),
             }
         }
-        _ => Err(Trouble::Garbled),
+        _ => Err(DialectError::Garbled),
     }
 }
 
 /// What `sp_getapplock` returned: whether the lock was granted.
-fn outcome(code: Cell<'_>) -> Result<bool, Trouble> {
-    const fn refused(reply: ErrorReply) -> Result<bool, Trouble> {
-        Err(Trouble::Answered(reply))
+fn outcome(code: Cell<'_>) -> Result<bool, DialectError> {
+    const fn refused(reply: ErrorReply) -> Result<bool, DialectError> {
+        Err(DialectError::Answered(reply))
     }
     match code.integer() {
         // At once, or after it was waited for.
@@ -274,7 +278,7 @@ fn outcome(code: Cell<'_>) -> Result<bool, Trouble> {
         Some(-2) => refused(CANCELLED),
         Some(-3) => refused(DEADLOCK),
         Some(-999) => refused(NOT_TAKEN),
-        Some(_) | None => Err(Trouble::Garbled),
+        Some(_) | None => Err(DialectError::Garbled),
     }
 }
 
@@ -294,7 +298,7 @@ mod tests {
     const KEEP: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
     const FREE: RequestKind = RequestKind::Release { nonce: NONCE };
 
-    fn answered(request: RequestKind, answer: Answer<'_>) -> Result<Reply, Trouble> {
+    fn answered(request: RequestKind, answer: Answer<'_>) -> Result<Reply, DialectError> {
         let (mut session, Step::Send(_)) = start(b"nightly", request) else {
             panic!("nothing to send")
         };
@@ -302,7 +306,7 @@ mod tests {
         result
     }
 
-    fn row<const N: usize>(cells: [i64; N], request: RequestKind) -> Result<Reply, Trouble> {
+    fn row<const N: usize>(cells: [i64; N], request: RequestKind) -> Result<Reply, DialectError> {
         answered(request, Answer::Row(&cells.map(Cell::Integer)))
     }
 
@@ -322,8 +326,8 @@ mod tests {
             let failure = Failure::Refused { permanent, retry_after: None };
             assert_eq!(row([code, 34], TAKE).unwrap_err().failure(), failure, "{code}");
         }
-        assert_eq!(row([2, 34], TAKE), Err(Trouble::Garbled));
-        assert_eq!(row([0, 0], TAKE), Err(Trouble::Garbled));
+        assert_eq!(row([2, 34], TAKE), Err(DialectError::Garbled));
+        assert_eq!(row([0, 0], TAKE), Err(DialectError::Garbled));
     }
 
     #[test]
@@ -333,7 +337,7 @@ mod tests {
         for request in [FREE, RequestKind::Disconnect { nonce: NONCE }] {
             assert_eq!(row([0], request), Ok(Reply::Released));
             assert_eq!(row([1], request), Ok(Reply::Gone));
-            assert_eq!(row([-999], request), Err(Trouble::Garbled));
+            assert_eq!(row([-999], request), Err(DialectError::Garbled));
         }
         let killed = answered(KEEP, Answer::Error(ErrorCode::number(596)));
         assert_eq!(killed.unwrap_err().failure(), Failure::Unknown);

@@ -1,7 +1,7 @@
 use tenure_core::Failure;
 
 use super::error_codes::read;
-use crate::sql::{Answer, Cell, Conversation, Statement, Step, Trouble};
+use crate::sql::{Answer, Cell, Conversation, DialectError, Statement, Step};
 
 /// The database settings that any user can read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,8 +28,8 @@ pub struct Facts {
 
 /// Starts to read the database's settings.
 #[must_use]
-pub fn facts() -> (Asked, Step<'static, Facts>) {
-    (Asked, Step::Send(Statement::new(FACTS, [])))
+pub fn facts() -> (FactsQuery, Step<'static, Facts>) {
+    (FactsQuery, Step::Send(Statement::new(FACTS, [])))
 }
 
 /// The statement of [`facts`].
@@ -58,11 +58,13 @@ impl<'a> Conversation<'a> for Mirroring {
             Answer::Error(code) => match read(code).failure() {
                 Failure::Refused { permanent: true, .. } => Ok(None),
                 Failure::Refused { .. } | Failure::NotSent | Failure::Unknown | _ => {
-                    Err(Trouble::Answered(read(code)))
+                    Err(DialectError::Answered(read(code)))
                 }
             },
-            Answer::Row([cell]) => cell.integer().map(|is| Some(is != 0)).ok_or(Trouble::Garbled),
-            Answer::Row(_) => Err(Trouble::Garbled),
+            Answer::Row([cell]) => {
+                cell.integer().map(|is| Some(is != 0)).ok_or(DialectError::Garbled)
+            }
+            Answer::Row(_) => Err(DialectError::Garbled),
             Answer::Done { .. } => Ok(None),
         })
     }
@@ -71,16 +73,16 @@ impl<'a> Conversation<'a> for Mirroring {
 /// A query for [`Facts`] in progress.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub struct Asked;
+pub struct FactsQuery;
 
-impl<'a> Conversation<'a> for Asked {
+impl<'a> Conversation<'a> for FactsQuery {
     type Reply = Facts;
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Facts> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
-            Answer::Row(cells) => Facts::read(cells).ok_or(Trouble::Garbled),
-            Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
+            Answer::Row(cells) => Facts::read(cells).ok_or(DialectError::Garbled),
+            Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }

@@ -11,12 +11,16 @@ use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
 use super::error_codes::read;
 pub use crate::sql::read_fence::ReadCheck;
-use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::token};
+use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step, lease::token};
+
+// Released names.
+#[doc(hidden)]
+pub use self::FenceCheck as Offer;
 
 /// Starts to raise the fence of `resource` to `token`, so that no lower one is admitted from now on.
 /// Any user who may do this can lock out all others.
 #[must_use]
-pub fn install(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
+pub fn install(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
     let step = match Key::checked(resource) {
         Ok(key) => {
             let values = [key.into(), resource.into(), token.into()];
@@ -24,12 +28,12 @@ pub fn install(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
         }
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Offer(token), step)
+    (FenceCheck(token), step)
 }
 
 /// Starts to check a write under `token`.
 #[must_use]
-pub fn admit(resource: &[u8], token: Token) -> (Offer, Step<'_, Verdict>) {
+pub fn admit(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
     install(resource, token)
 }
 
@@ -61,23 +65,23 @@ pub type Verdict = Result<(), StaleToken>;
 
 /// A fence check in progress.
 #[derive(Clone, Copy, Debug)]
-pub struct Offer(Token);
+pub struct FenceCheck(Token);
 
-impl<'a> Conversation<'a> for Offer {
+impl<'a> Conversation<'a> for FenceCheck {
     type Reply = Verdict;
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Verdict> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
             Answer::Row([cell]) => {
-                token(*cell).and_then(|highest| self.verdict(highest)).ok_or(Trouble::Garbled)
+                token(*cell).and_then(|highest| self.verdict(highest)).ok_or(DialectError::Garbled)
             }
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
 
-impl Offer {
+impl FenceCheck {
     /// What is now the highest is the token, or above it.
     fn verdict(&self, highest: Token) -> Option<Verdict> {
         (highest >= self.0).then(|| Fence::restored(highest).admit(self.0))
@@ -100,7 +104,7 @@ mod tests {
         let stale = verdict(Answer::Row(&newer)).unwrap().unwrap_err();
         assert_eq!((stale.offered.get(), stale.highest.get()), (33, 34));
         for strange in [Answer::Row(&older), Answer::Row(&[]), Answer::done(1, 33)] {
-            assert_eq!(verdict(strange), Err(Trouble::Garbled), "{strange:?}");
+            assert_eq!(verdict(strange), Err(DialectError::Garbled), "{strange:?}");
         }
     }
 }

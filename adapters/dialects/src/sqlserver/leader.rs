@@ -9,8 +9,12 @@ use core::time::Duration;
 use tenure_core::Leader;
 
 use super::error_codes::read;
-pub use crate::sql::leader::{Look, Proclaim};
+pub use crate::sql::leader::{Proclaim, ReadLeader};
 use crate::sql::{Key, Statement, Step};
+
+// Released names.
+#[doc(hidden)]
+pub use self::ReadLeader as Look;
 
 /// The statements of an election.
 pub const STATEMENTS: [&str; 2] = [PROCLAIM, LOOK];
@@ -36,7 +40,7 @@ pub fn proclaim<'a>(lock: &'a [u8], leader: Leader, value: &'a [u8]) -> (Proclai
 
 /// Starts to read the leader and its value, and passes them to `keep`.
 #[must_use]
-pub fn look<K, R>(lock: &[u8], keep: K) -> (Look<K>, Step<'static, Option<R>>)
+pub fn look<K, R>(lock: &[u8], keep: K) -> (ReadLeader<K>, Step<'static, Option<R>>)
 where
     K: FnMut(Leader, Option<Duration>, &[u8]) -> R,
 {
@@ -44,5 +48,5 @@ where
         Ok(key) => Step::Send(Statement::new(LOOK, [key.into()])),
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Look { keep, error: read }, step)
+    (ReadLeader { keep, error: read }, step)
 }

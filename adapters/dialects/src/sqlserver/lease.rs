@@ -3,8 +3,12 @@
 use tenure_core::{Reply, RequestKind};
 
 use super::error_codes::read;
-pub use crate::sql::lease::{Look, Sight};
-use crate::sql::{Answer, Conversation, Key, Statement, Step, Trouble, lease::reply, micros};
+pub use crate::sql::lease::{Inspect, Observation};
+use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step, lease::reply, micros};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{Inspect as Look, Observation as Sight};
 
 /// The statements of a lock.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
@@ -26,12 +30,12 @@ pub fn start(lock: &[u8], request: RequestKind) -> (Lease, Step<'_, Reply>) {
 
 /// Starts to inspect `lock` without acquiring it.
 #[must_use]
-pub fn inspect(lock: &[u8]) -> (Look, Step<'static, Sight>) {
+pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(INSPECT, [key.into()])),
         Err(trouble) => Step::Done(Err(trouble)),
     };
-    (Look(read), step)
+    (Inspect(read), step)
 }
 
 /// A request to the lease table under way: one statement, one row.
@@ -43,19 +47,19 @@ impl<'a> Conversation<'a> for Lease {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Reply> {
         Step::Done(match (self.0, answer) {
-            (_, Answer::Error(code)) => Err(Trouble::Answered(read(code))),
+            (_, Answer::Error(code)) => Err(DialectError::Answered(read(code))),
             (RequestKind::Renew { .. } | RequestKind::Release { .. }, Answer::Row([cell]))
                 if cell.integer() == Some(0) =>
             {
                 Ok(Reply::Gone)
             }
-            (request, Answer::Row(cells)) => reply(request, cells).ok_or(Trouble::Garbled),
-            (_, Answer::Done { .. }) => Err(Trouble::Garbled),
+            (request, Answer::Row(cells)) => reply(request, cells).ok_or(DialectError::Garbled),
+            (_, Answer::Done { .. }) => Err(DialectError::Garbled),
         })
     }
 }
 
-fn statement(lock: &[u8], request: RequestKind) -> Result<Statement<'_>, Trouble> {
+fn statement(lock: &[u8], request: RequestKind) -> Result<Statement<'_>, DialectError> {
     let key = Key::checked(lock)?.into();
     Ok(match request {
         RequestKind::Acquire { nonce, term, block: false } => {
@@ -71,7 +75,7 @@ fn statement(lock: &[u8], request: RequestKind) -> Result<Statement<'_>, Trouble
         | RequestKind::Disconnect { .. }
         | RequestKind::Watch { .. }
         | RequestKind::Unwatch { .. }
-        | _ => return Err(Trouble::Unsupported),
+        | _ => return Err(DialectError::Unsupported),
     })
 }
 
@@ -85,7 +89,7 @@ mod tests {
     use super::*;
     use crate::sql::{Cell, ErrorCode, lease_checks::*};
 
-    fn answered(request: RequestKind, answer: Answer<'_>) -> Result<Reply, Trouble> {
+    fn answered(request: RequestKind, answer: Answer<'_>) -> Result<Reply, DialectError> {
         let (mut conversation, Step::Send(_)) = start(b"nightly", request) else {
             panic!("nothing to send")
         };
@@ -93,7 +97,7 @@ mod tests {
         result
     }
 
-    fn row(cells: &[Cell<'_>], request: RequestKind) -> Result<Reply, Trouble> {
+    fn row(cells: &[Cell<'_>], request: RequestKind) -> Result<Reply, DialectError> {
         answered(request, Answer::Row(cells))
     }
 
@@ -133,7 +137,7 @@ mod tests {
     /// `DATEADD` takes no number above an `int`.
     #[test]
     fn the_longest_term_has_few_enough_seconds() {
-        assert!(i32::try_from(LeaseConfig::MAX_TERM.as_secs()).is_ok());
+        assert!(i32::try_from(LeaseConfig::MAX_TTL.as_secs()).is_ok());
     }
 
     proptest! {

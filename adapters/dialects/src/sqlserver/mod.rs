@@ -49,11 +49,15 @@ pub mod lease;
 mod lock_name;
 pub mod prune;
 
-pub use facts::{Asked, FACTS, Facts, MIRRORING, Mirroring, facts, mirroring};
+pub use facts::{FACTS, Facts, FactsQuery, MIRRORING, Mirroring, facts, mirroring};
 pub use layout::{SCHEMA, SCHEMA_END, SESSION, STALE, TICK};
 pub use lock_name::AppLock;
 
 use crate::sql::{ErrorCode, ErrorReply};
+
+// Released names.
+#[doc(hidden)]
+pub use self::FactsQuery as Asked;
 
 /// Classifies an error from the server, including one from the login.
 #[must_use]

@@ -7,7 +7,9 @@
 
 use super::{AppLock, applock::OneNumber, error_codes::read};
 pub use crate::sql::prune::Batch;
-use crate::sql::{Answer, Cell, Conversation, Key, Statement, Step, Trouble, prune::optional_key};
+use crate::sql::{
+    Answer, Cell, Conversation, DialectError, Key, Statement, Step, prune::optional_key,
+};
 
 /// The statements of [`leases`], [`next_counter`] and [`counter`].
 pub const STATEMENTS: [&str; 3] = [LEASES, NEXT_COUNTER, COUNTER];
@@ -55,9 +57,9 @@ impl<'a> Conversation<'a> for Leases {
             Some(Batch { removed: removed.integer()?.try_into().ok()?, next: optional_key(last)? })
         };
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
-            Answer::Row(&[removed, last]) => batch(removed, last).ok_or(Trouble::Garbled),
-            Answer::Row(_) | Answer::Done { .. } => Err(Trouble::Garbled),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
+            Answer::Row(&[removed, last]) => batch(removed, last).ok_or(DialectError::Garbled),
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
         })
     }
 }
@@ -71,13 +73,13 @@ impl<'a, K: FnMut(Key, &[u8]) -> R, R> Conversation<'a> for NextCounter<K> {
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Option<R>> {
         Step::Done(match answer {
-            Answer::Error(code) => Err(Trouble::Answered(read(code))),
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
             Answer::Done { .. } => Ok(None),
             Answer::Row(&[key, Cell::Text(name)]) => match optional_key(key).flatten() {
                 Some(key) => Ok(Some((self.0)(key, name))),
-                None => Err(Trouble::Garbled),
+                None => Err(DialectError::Garbled),
             },
-            Answer::Row(_) => Err(Trouble::Garbled),
+            Answer::Row(_) => Err(DialectError::Garbled),
         })
     }
 }

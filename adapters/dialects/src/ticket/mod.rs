@@ -101,11 +101,11 @@ impl<'a> Ticket<'a> {
     }
 
     /// Returns the TTL for an extension: `asked`, or else the lease's own. Returns `None` if it is
-    /// below [`LeaseConfig::MIN_TERM`] or above [`LeaseConfig::MAX_TERM`].
+    /// below [`LeaseConfig::MIN_TTL`] or above [`LeaseConfig::MAX_TTL`].
     #[must_use]
     pub fn ttl(&self, asked: Option<Duration>) -> Option<Duration> {
         let ttl = asked.unwrap_or(self.grant.ttl);
-        (LeaseConfig::MIN_TERM..=LeaseConfig::MAX_TERM).contains(&ttl).then_some(ttl)
+        (LeaseConfig::MIN_TTL..=LeaseConfig::MAX_TTL).contains(&ttl).then_some(ttl)
     }
 
     fn read(bytes: &'a [u8]) -> Option<Self> {

@@ -3,7 +3,7 @@ use core::time::Duration;
 use tenure_core::{Failure, Promise, Reply, RequestKind, Token};
 
 use super::{
-    Answer, ErrorCode, Layout, LockPath, NodePath, Operation, Stat, Text, Trouble,
+    Answer, DialectError, ErrorCode, Layout, LockPath, NodePath, Operation, Stat, Text,
     operation::{folder, node},
     queue::{Stand, newest, stand},
 };
@@ -98,9 +98,9 @@ pub enum Attempt {
 pub enum Step {
     /// Send this operation, and pass the response to [`Conversation::next`].
     Send(Operation),
-    /// The conversation has ended. A [`Trouble`] says whether the server may have executed the
+    /// The conversation has ended. A [`DialectError`] says whether the server may have executed the
     /// request.
-    Done(Result<Reply, Trouble>),
+    Done(Result<Reply, DialectError>),
 }
 
 /// A request in progress, which may take several ZooKeeper operations.
@@ -180,7 +180,7 @@ impl Conversation {
             (Doing::MakingFolder, Done) => self.create(),
             (Doing::Withdrawing, Done | Error(Code::NO_NODE)) => {
                 self.attempt = Attempt::Fresh;
-                done(Err(Trouble::NumbersUsedUp))
+                done(Err(DialectError::NumbersUsedUp))
             }
 
             (Doing::Searching, Children(children)) => match newest(children, &self.prefix) {
@@ -228,15 +228,15 @@ impl Conversation {
                 self.attempt = Attempt::Fresh;
                 let takes =
                     matches!(self.request, RequestKind::Enqueue { .. } | RequestKind::Watch { .. });
-                done(if takes { Err(Trouble::Answered(code)) } else { Ok(Reply::Gone) })
+                done(if takes { Err(DialectError::Answered(code)) } else { Ok(Reply::Gone) })
             }
             (Doing::Creating, Error(code)) if code.failure() != Failure::Unknown => {
                 self.attempt = Attempt::Fresh;
-                done(Err(Trouble::Answered(code)))
+                done(Err(DialectError::Answered(code)))
             }
-            (_, Error(code)) if self.is_halfway() => done(Err(Trouble::Halfway(code))),
-            (_, Error(code)) => done(Err(Trouble::Answered(code))),
-            _ => done(Err(Trouble::Garbled)),
+            (_, Error(code)) if self.is_halfway() => done(Err(DialectError::Halfway(code))),
+            (_, Error(code)) => done(Err(DialectError::Answered(code))),
+            _ => done(Err(DialectError::Garbled)),
         }
     }
 
@@ -265,14 +265,14 @@ impl Conversation {
             }
             (RequestKind::Unwatch { .. }, _) => done(Ok(Reply::Released)),
             (RequestKind::Acquire { .. } | RequestKind::Disconnect { .. } | _, _) => {
-                done(Err(Trouble::Unsupported))
+                done(Err(DialectError::Unsupported))
             }
         }
     }
 
     fn create(&mut self) -> Step {
         if self.exhausted() {
-            return done(Err(Trouble::Vanishing));
+            return done(Err(DialectError::Vanishing));
         }
         self.attempt = Attempt::Unresolved;
         let prefix = self.prefix;
@@ -286,7 +286,7 @@ impl Conversation {
             return self.ask_own(Doing::Withdrawing, Operation::Delete, number);
         }
         let Some(token) = u64::try_from(stat.czxid).ok().and_then(Token::new) else {
-            return done(Err(Trouble::Garbled));
+            return done(Err(DialectError::Garbled));
         };
         self.attempt = Attempt::Placed { number, token };
         then(self, number)
@@ -298,7 +298,7 @@ impl Conversation {
 
     fn stands(&mut self, children: &[&str]) -> Step {
         let Attempt::Placed { number, token } = self.attempt else {
-            return done(Err(Trouble::Garbled));
+            return done(Err(DialectError::Garbled));
         };
         let nonce = self.request.nonce();
         let term = self.session.term;
@@ -328,7 +328,7 @@ impl Conversation {
 
     fn sweep(&mut self) -> Step {
         if self.exhausted() {
-            return done(Err(Trouble::Garbled));
+            return done(Err(DialectError::Garbled));
         }
         self.look_for(Doing::Sweeping)
     }
@@ -360,7 +360,7 @@ impl Conversation {
     }
 
     fn ask(&mut self, doing: Doing, operation: fn(NodePath) -> Operation, name: &str) -> Step {
-        let Some(path) = node(&self.lock, name) else { return done(Err(Trouble::Garbled)) };
+        let Some(path) = node(&self.lock, name) else { return done(Err(DialectError::Garbled)) };
         self.doing = doing;
         Step::Send(operation(path))
     }
@@ -385,7 +385,7 @@ impl Conversation {
     }
 }
 
-const fn done(result: Result<Reply, Trouble>) -> Step {
+const fn done(result: Result<Reply, DialectError>) -> Step {
     Step::Done(result)
 }
 

@@ -14,7 +14,7 @@
 //!
 //! The nonce in an entry's name finds the entry again if the response to `create` is lost. The
 //! token is the entry's `czxid`, which always rises, whereas sequence numbers restart with a new
-//! parent. An entry ends with its session; [`Pulse`] explains how that bounds the lease.
+//! parent. An entry ends with its session; [`HeartbeatTracker`] explains how that bounds the lease.
 //!
 //! # Running a request
 //!
@@ -67,7 +67,11 @@ pub use error_code::ErrorCode;
 pub use layout::{Layout, is_reader};
 pub use operation::{Answer, Operation, Stat};
 pub use path::{LockPath, NodePath};
-pub use pulse::Pulse;
+pub use pulse::HeartbeatTracker;
 pub use queue::{first, holders};
 pub use text::Text;
-pub use trouble::Trouble;
+pub use trouble::DialectError;
+
+// Released names.
+#[doc(hidden)]
+pub use self::{DialectError as Trouble, HeartbeatTracker as Pulse};

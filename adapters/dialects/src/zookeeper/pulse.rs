@@ -21,7 +21,7 @@ use tenure_core::Instant;
 /// The leader and a standalone server count from the request itself, but a client can only be sure
 /// of the standalone case.
 #[derive(Clone, Debug)]
-pub struct Pulse {
+pub struct HeartbeatTracker {
     tick: Option<Duration>,
     opened: Instant,
     /// The latest requests that were answered, as far apart as matters.
@@ -38,7 +38,7 @@ struct Heard {
     answered: Instant,
 }
 
-impl Pulse {
+impl HeartbeatTracker {
     /// Creates the tracker for a session requested at `opened`. `tick` is the servers' `tickTime`,
     /// or `None` for a standalone server.
     #[must_use]
@@ -108,25 +108,25 @@ mod tests {
     }
 
     /// What the acknowledgement of a write sent at `sent` proves, less the allowance.
-    fn proven(pulse: &Pulse, sent: u64) -> u64 {
+    fn proven(pulse: &HeartbeatTracker, sent: u64) -> u64 {
         let counted = pulse.as_of(at(sent)).unwrap_or_else(|| at(sent));
         counted.as_micros() / 1_000
     }
 
     #[test]
     fn alone_a_write_counts_from_its_own_send() {
-        let mut pulse = Pulse::new(at(0), None);
+        let mut pulse = HeartbeatTracker::new(at(0), None);
         assert_eq!(pulse.as_of(at(1_000_000)), None);
         pulse.answered(at(5), at(6));
         assert_eq!(pulse.as_of(at(1_000_000)), None);
-        assert_eq!(Pulse::allowance(None), Duration::from_millis(1));
-        assert_eq!(Pulse::beat(None), None);
+        assert_eq!(HeartbeatTracker::allowance(None), Duration::from_millis(1));
+        assert_eq!(HeartbeatTracker::beat(None), None);
     }
 
     #[test]
     fn with_a_steady_beat_nothing_is_taken_off_but_the_allowance() {
-        let mut pulse = Pulse::new(at(0), Some(TICK));
-        let beat = u64::try_from(Pulse::beat(Some(TICK)).unwrap().as_millis()).unwrap();
+        let mut pulse = HeartbeatTracker::new(at(0), Some(TICK));
+        let beat = u64::try_from(HeartbeatTracker::beat(Some(TICK)).unwrap().as_millis()).unwrap();
         assert_eq!(beat, 250);
         for sent in (0..20_000).step_by(250) {
             for write in sent..sent + 250 {
@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     fn only_what_was_answered_a_tick_before_is_proven() {
-        let mut pulse = Pulse::new(at(0), Some(TICK));
+        let mut pulse = HeartbeatTracker::new(at(0), Some(TICK));
         pulse.answered(at(10_000), at(10_300));
         // Its answer is not a tick old: all that is proven is the opening.
         assert_eq!(proven(&pulse, 11_299), 1_500);
@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn a_flood_of_answers_does_not_push_out_what_is_needed() {
-        let mut pulse = Pulse::new(at(0), Some(TICK));
+        let mut pulse = HeartbeatTracker::new(at(0), Some(TICK));
         for sent in 0..10_000 {
             pulse.answered(at(sent), at(sent));
             assert_eq!(pulse.as_of(at(sent)), None, "{sent}");
@@ -160,9 +160,9 @@ mod tests {
 
     #[test]
     fn at_the_end_of_time_nothing_wraps() {
-        let mut pulse = Pulse::new(Instant::NEVER, Some(Duration::MAX));
+        let mut pulse = HeartbeatTracker::new(Instant::NEVER, Some(Duration::MAX));
         pulse.answered(Instant::NEVER, Instant::NEVER);
         assert_eq!(pulse.as_of(Instant::NEVER), None);
-        assert_eq!(Pulse::allowance(Some(Duration::MAX)), Duration::MAX);
+        assert_eq!(HeartbeatTracker::allowance(Some(Duration::MAX)), Duration::MAX);
     }
 }

@@ -7,7 +7,7 @@ use super::ErrorCode;
 /// Why a conversation ended without a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Trouble {
+pub enum DialectError {
     /// The request is not supported: this store only has a queue in a shared session.
     Unsupported,
     /// The server answered with an error.
@@ -22,7 +22,7 @@ pub enum Trouble {
     Garbled,
 }
 
-impl Trouble {
+impl DialectError {
     /// Returns whether the server may have executed the request.
     #[must_use]
     pub const fn failure(self) -> Failure {
@@ -37,7 +37,7 @@ impl Trouble {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for DialectError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unsupported => f.write_str("ZooKeeper needs a machine with a queue and a TTL"),
@@ -54,4 +54,4 @@ impl fmt::Display for Trouble {
     }
 }
 
-impl error::Error for Trouble {}
+impl error::Error for DialectError {}

@@ -10,7 +10,7 @@ use tenure_dialects::redis::{
         UsageError,
         internal::{LONGEST_NAME, PROCLAIM, check_name},
     },
-    leader::{self, Sight, look_command, proclaim_command},
+    leader::{self, Observation, look_command, proclaim_command},
 };
 
 use super::leader::{Leader, Value};
@@ -147,7 +147,7 @@ impl<const V: usize> Machine for ElectionMachine<V> {
             }
             Kind::Publish(_) => return false,
             Kind::ReadLeader => {
-                let Some(seen) = Sight::read(Answer::Text(text)) else { return false };
+                let Some(seen) = Observation::read(Answer::Text(text)) else { return false };
                 // What remains of a truncated value is still longer than any capacity.
                 let leader = seen
                     .map(|it| Ok(Leader { token: it.leader.token, value: Value::new(it.value)? }));

@@ -6,7 +6,7 @@ use std::{
 };
 
 use tenure_core::{Failure, Instant, Nonce, Reply, RequestKind};
-use tenure_dialects::etcd::{LeaseId, Seat};
+use tenure_dialects::etcd::{LeaseId, ReusableLease};
 use tenure_support::locked;
 
 /// The maximum number of idle leases. Any others are left to expire.
@@ -31,7 +31,7 @@ struct State {
 /// An attempt's lease, and what decides whether it can be reused.
 #[derive(Clone, Copy)]
 struct Attempt {
-    seat: Seat,
+    seat: ReusableLease,
     /// A lower bound on when the lease was granted or last renewed.
     as_of: Instant,
     /// The requested TTL, which etcd may have raised.
@@ -49,7 +49,7 @@ struct Attempt {
 }
 
 impl Attempt {
-    const fn new(seat: Seat, as_of: Instant, requested_ttl: Duration) -> Self {
+    const fn new(seat: ReusableLease, as_of: Instant, requested_ttl: Duration) -> Self {
         Self {
             seat,
             as_of,
@@ -65,7 +65,7 @@ impl Attempt {
 
 #[derive(Clone, Copy)]
 struct IdleLease {
-    seat: Seat,
+    seat: ReusableLease,
     as_of: Instant,
 }
 
@@ -74,7 +74,7 @@ struct IdleLease {
 pub(crate) struct Pending {
     request: RequestKind,
     began: Instant,
-    pub(crate) seat: Seat,
+    pub(crate) seat: ReusableLease,
     /// When the lease's TTL started, if that was before this request.
     pub(crate) as_of: Option<Instant>,
 }
@@ -102,13 +102,18 @@ impl LeasePool {
             }
             // The attempt is unknown, and another may be using its lease and key by now. A release
             // must only delete the key, and only if its value matches.
-            None => Seat::own(nonce).keeping(true),
+            None => ReusableLease::own(nonce).keeping(true),
         };
         Pending { request, began: now, seat, as_of: None }
     }
 
     /// Records a request's outcome. Not called if its future was dropped.
-    pub(crate) fn finish(&self, pending: Pending, seat: Seat, outcome: Result<Reply, Failure>) {
+    pub(crate) fn finish(
+        &self,
+        pending: Pending,
+        seat: ReusableLease,
+        outcome: Result<Reply, Failure>,
+    ) {
         let nonce = pending.request.nonce();
         let mut state = self.state();
         match (pending.request, outcome) {
@@ -172,7 +177,7 @@ impl State {
             Some(attempt) => *attempt,
             None => match self.take_idle(term, now) {
                 Some(IdleLease { seat, as_of }) => Attempt::new(seat, as_of, term),
-                None => Attempt::new(Seat::own(nonce), now, term),
+                None => Attempt::new(ReusableLease::own(nonce), now, term),
             },
         };
         self.in_use
@@ -181,7 +186,12 @@ impl State {
         Pending { request, began: now, seat: attempt.seat, as_of }
     }
 
-    fn finish_acquire(&mut self, nonce: Nonce, seat: Seat, outcome: Result<Reply, Failure>) {
+    fn finish_acquire(
+        &mut self,
+        nonce: Nonce,
+        seat: ReusableLease,
+        outcome: Result<Reply, Failure>,
+    ) {
         let Some(attempt) = self.in_use.get_mut(&nonce) else { return };
         attempt.seat = seat;
         attempt.key_created |=
@@ -203,7 +213,7 @@ impl State {
         if let (true, Some(term)) = (reusable, seat.term)
             && self.idle_count < MAX_IDLE
         {
-            let idle = IdleLease { seat: Seat::on(seat.lease, term), as_of };
+            let idle = IdleLease { seat: ReusableLease::on(seat.lease, term), as_of };
             self.idle.entry(requested_ttl).or_default().push(idle);
             self.idle_count += 1;
         }
@@ -272,7 +282,7 @@ mod tests {
     /// Enqueues at `now` and is granted the lock.
     fn grant(leases: &LeasePool, byte: u8, now: Instant) -> Pending {
         let pending = leases.begin(enqueue(byte), now);
-        leases.finish(pending, Seat::on(pending.seat.lease, TERM), granted(byte));
+        leases.finish(pending, ReusableLease::on(pending.seat.lease, TERM), granted(byte));
         pending
     }
 
@@ -286,7 +296,7 @@ mod tests {
     fn a_reused_lease_keeps_its_renewal_time() {
         let leases = LeasePool::default();
         let own = grant(&leases, 1, at(100));
-        assert_eq!((own.seat, own.as_of), (Seat::own(nonce(1)), None));
+        assert_eq!((own.seat, own.as_of), (ReusableLease::own(nonce(1)), None));
         let renewal = leases.begin(RequestKind::Renew { nonce: nonce(1), term: TERM }, at(107));
         leases.finish(renewal, renewal.seat, Ok(Reply::Renewed { term: TERM }));
         assert!(release(&leases, 1, Ok(Reply::Released)).seat.keep);
@@ -294,10 +304,10 @@ mod tests {
         let next = grant(&leases, 2, at(116));
         assert_eq!((next.seat.lease, next.as_of), (LeaseId::of(nonce(1)), Some(at(107))));
         // While it is in use, others get their own.
-        assert_eq!(grant(&leases, 3, at(116)).seat, Seat::own(nonce(3)));
+        assert_eq!(grant(&leases, 3, at(116)).seat, ReusableLease::own(nonce(3)));
         release(&leases, 2, Ok(Reply::Released));
         // A third of the term has passed.
-        assert_eq!(grant(&leases, 4, at(117)).seat, Seat::own(nonce(4)));
+        assert_eq!(grant(&leases, 4, at(117)).seat, ReusableLease::own(nonce(4)));
     }
 
     #[test]
@@ -306,7 +316,7 @@ mod tests {
         grant(&leases, 1, at(100));
         release(&leases, 1, Ok(Reply::Released));
         let longer = RequestKind::Enqueue { nonce: nonce(2), term: TERM * 2 };
-        assert_eq!(leases.begin(longer, at(100)).seat, Seat::own(nonce(2)));
+        assert_eq!(leases.begin(longer, at(100)).seat, ReusableLease::own(nonce(2)));
     }
 
     /// The machine timed out before the grant arrived, and retried.
@@ -320,7 +330,11 @@ mod tests {
             let lease = grant(&leases, 2, at(101)).seat.lease;
             let again = leases.begin(enqueue(2), at(101));
             leases.finish(again, again.seat, Err(failure));
-            assert_eq!(grant(&leases, 3, at(102)).seat, Seat::own(nonce(3)), "its key may exist");
+            assert_eq!(
+                grant(&leases, 3, at(102)).seat,
+                ReusableLease::own(nonce(3)),
+                "its key may exist"
+            );
             assert_eq!(release(&leases, 2, Ok(Reply::Released)).seat.lease, lease);
         }
     }
@@ -331,9 +345,9 @@ mod tests {
         // Its future was dropped, so it never finishes.
         leases.begin(enqueue(1), at(100));
         let again = leases.begin(enqueue(1), at(101));
-        leases.finish(again, Seat::on(again.seat.lease, TERM), granted(1));
+        leases.finish(again, ReusableLease::on(again.seat.lease, TERM), granted(1));
         assert!(!release(&leases, 1, Ok(Reply::Released)).seat.keep, "its lease must be revoked");
-        assert_eq!(grant(&leases, 2, at(102)).seat, Seat::own(nonce(2)));
+        assert_eq!(grant(&leases, 2, at(102)).seat, ReusableLease::own(nonce(2)));
 
         let pending = leases.begin(enqueue(3), at(100));
         leases.finish(pending, pending.seat, Err(Failure::Unknown));
@@ -350,7 +364,7 @@ mod tests {
         let revoking = leases.begin(RequestKind::Release { nonce: nonce(2) }, at(101));
         assert!(!revoking.seat.keep);
         leases.finish(enqueuing, enqueuing.seat, Err(Failure::NotSent));
-        assert_eq!(grant(&leases, 3, at(102)).seat, Seat::own(nonce(3)));
+        assert_eq!(grant(&leases, 3, at(102)).seat, ReusableLease::own(nonce(3)));
     }
 
     #[test]
@@ -369,7 +383,11 @@ mod tests {
         let pending = leases.begin(RequestKind::Release { nonce: nonce(1) }, at(100));
         assert!(pending.seat.keep);
         leases.finish(pending, pending.seat, Ok(Reply::Released));
-        assert_eq!(grant(&leases, 2, at(100)).seat, Seat::own(nonce(2)), "nothing is known of it");
+        assert_eq!(
+            grant(&leases, 2, at(100)).seat,
+            ReusableLease::own(nonce(2)),
+            "nothing is known of it"
+        );
     }
 
     #[test]

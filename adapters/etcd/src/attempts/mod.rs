@@ -89,7 +89,7 @@ impl Attempts {
             }
         };
         let summary = outcome.as_ref().map_err(StoreError::failure).copied();
-        self.leases.finish(pending, conversation.seat(), summary);
+        self.leases.finish(pending, conversation.reusable_lease(), summary);
         let (mut reply, nonce) = (outcome?, call.request.nonce());
         if conversation.waits() {
             self.watches.verify(nonce);

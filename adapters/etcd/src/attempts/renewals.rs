@@ -1,6 +1,6 @@
 use futures_util::future::join_all;
 use tenure_core::{Reply, RequestKind};
-use tenure_dialects::etcd::{self as dialect, Conversation, Operation, Step, Trouble};
+use tenure_dialects::etcd::{self as dialect, Conversation, DialectError, Operation, Step};
 use tenure_store::{Call, Notices, Renewal, StoreError};
 use tokio::time::Instant;
 
@@ -89,9 +89,9 @@ impl Attempts {
         let end = |InFlight { pending, step, .. }| {
             let outcome = match step {
                 Step::Done(outcome) => outcome,
-                Step::Send(_) => Err(Trouble::Garbled),
+                Step::Send(_) => Err(DialectError::Garbled),
             };
-            self.leases.finish(pending, pending.seat, outcome.map_err(Trouble::failure));
+            self.leases.finish(pending, pending.seat, outcome.map_err(DialectError::failure));
             outcome.map_err(|trouble| transport.error(trouble, &[]))
         };
         Ok(in_flight.into_iter().map(end).collect())

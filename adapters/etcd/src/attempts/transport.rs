@@ -1,5 +1,5 @@
 use futures_util::future::BoxFuture;
-use tenure_dialects::etcd::{Answer, Bytes, LeaseId, Operation, Range, Trouble};
+use tenure_dialects::etcd::{Answer, Bytes, DialectError, LeaseId, Operation, Range};
 use tenure_store::StoreError;
 use tokio::time::Instant;
 
@@ -43,7 +43,7 @@ pub(crate) trait Transport {
     fn decode<R>(response: &Self::Response, next: impl FnOnce(Answer<'_>) -> R) -> R;
 
     /// Converts the dialect's error, which one of `responses` may have caused.
-    fn error(&self, trouble: Trouble, responses: &[Self::Response]) -> StoreError;
+    fn error(&self, trouble: DialectError, responses: &[Self::Response]) -> StoreError;
 }
 
 /// A watch that etcd has confirmed.

@@ -134,7 +134,7 @@ async fn a_member_of_another_cluster_that_was_down_at_connect_is_not_used() {
 async fn a_connect_that_uses_most_of_its_timeout_still_checks_every_member() {
     let (servers, mut hosts) = ([server(), server()], Vec::new());
     for server in &servers {
-        let proxy = tenure_servers::Proxy::before(server.port()).await.unwrap();
+        let proxy = tenure_servers::Proxy::start(server.port()).await.unwrap();
         proxy.stall_new_connections(Duration::from_secs(7));
         hosts.push(format!("127.0.0.1:{}", proxy.port()));
     }

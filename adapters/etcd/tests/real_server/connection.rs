@@ -109,7 +109,7 @@ async fn a_server_that_is_down_was_sent_nothing_and_is_found_again() {
 #[tokio::test]
 async fn a_connection_that_ended_while_idle_costs_no_request() {
     let server = server();
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (EtcdStore::connect(&url(proxy.port())).await.unwrap(), name("nightly"));
     grant(ask(&store, &lock, enqueue(1)).await);
     for _ in 0..3 {
@@ -122,7 +122,7 @@ async fn a_connection_that_ended_while_idle_costs_no_request() {
 #[tokio::test]
 async fn silence_is_unknown_and_another_connection_is_made() {
     let server = server();
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (EtcdStore::connect(&url(proxy.port())).await.unwrap(), name("nightly"));
     grant(ask(&store, &lock, enqueue(1)).await);
     let before = proxy.connections();
@@ -139,7 +139,7 @@ async fn silence_is_unknown_and_another_connection_is_made() {
 #[tokio::test]
 async fn who_hardly_waits_leaves_the_connection_to_the_others() {
     let server = server();
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (EtcdStore::connect(&url(proxy.port())).await.unwrap(), name("nightly"));
     grant(ask(&store, &lock, enqueue(1)).await);
     let is_left = async || {
@@ -162,7 +162,7 @@ async fn who_hardly_waits_leaves_the_connection_to_the_others() {
 #[tokio::test]
 async fn what_was_cut_off_may_have_been_executed_and_was_not_sent_twice() {
     let server = server();
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (EtcdStore::connect(&url(proxy.port())).await.unwrap(), name("nightly"));
     // Sits on a lease already, so that the first request is the one that takes the place.
     grant(ask(&store, &name("other"), enqueue(1)).await);
@@ -191,7 +191,7 @@ async fn what_was_cut_off_may_have_been_executed_and_was_not_sent_twice() {
 #[tokio::test]
 async fn an_attempt_that_was_dropped_is_undone_by_its_nonce() {
     let server = server();
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (EtcdStore::connect(&url(proxy.port())).await.unwrap(), name("nightly"));
     for byte in 1..=20 {
         proxy.hold(byte % 2 == 0);

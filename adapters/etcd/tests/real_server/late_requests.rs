@@ -6,7 +6,9 @@ use std::{
 };
 
 use tenure_core::{Reply, RequestKind};
-use tenure_dialects::etcd::{Act, Answer, Operation, Seat, Step, Trouble, gateway, start};
+use tenure_dialects::etcd::{
+    Answer, DialectError, Operation, ReusableLease, Step, TxnOp, gateway, start,
+};
 use tenure_servers::Server;
 
 use crate::asking::*;
@@ -25,8 +27,9 @@ fn drive(
     server: &Server,
     request: RequestKind,
     mut intercept: impl FnMut(Operation<'static>) -> Option<Answer<'static>>,
-) -> Result<Reply, Trouble> {
-    let (mut conversation, mut step) = start(b"nightly", request, Seat::own(request.nonce()));
+) -> Result<Reply, DialectError> {
+    let (mut conversation, mut step) =
+        start(b"nightly", request, ReusableLease::own(request.nonce()));
     loop {
         let operation = match step {
             Step::Send(operation) => operation,
@@ -48,7 +51,7 @@ fn run(server: &Server, request: RequestKind) -> Reply {
 
 fn is_put(operation: &Operation<'_>) -> bool {
     let Operation::Txn(txn) = operation else { return false };
-    txn.success().any(|act| matches!(act, Act::Put { .. }))
+    txn.success().any(|act| matches!(act, TxnOp::Put { .. }))
 }
 
 /// Gets the lock with the nonce of the `late` operations, and then lets them arrive.
@@ -92,7 +95,7 @@ fn an_acquire_whose_predecessor_leaves_in_time_is_granted() {
         }
         None
     });
-    grant(outcome.map_err(Trouble::failure));
+    grant(outcome.map_err(DialectError::failure));
     assert_eq!(keys(&server, "nightly"), ["nightly/101010101010101"]);
 }
 
@@ -106,7 +109,7 @@ fn a_refused_acquire_leaves_no_key_and_cannot_free_its_retry() {
             sent.push(operation);
             is_put(&operation).then_some(overloaded)
         });
-        assert_eq!(refused.map_err(Trouble::failure), Err(REFUSED_FOR_NOW));
+        assert_eq!(refused.map_err(DialectError::failure), Err(REFUSED_FOR_NOW));
         assert_eq!(keys(&server, "nightly"), [""; 0]);
 
         assert_harmless(&server, request, &sent);

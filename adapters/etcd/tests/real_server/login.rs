@@ -127,7 +127,7 @@ async fn a_log_in_that_ran_out_is_renewed() {
 #[tokio::test]
 async fn who_has_no_time_to_log_in_leaves_a_connection_to_the_next() {
     let server = server_with_users(&[]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let address = format!("etcd://app:hunter2@127.0.0.1:{}", proxy.port());
     let (store, lock) = (EtcdStore::connect(&address).await.unwrap(), name("jobs/nightly"));
     let before = proxy.connections();

@@ -8,7 +8,9 @@ use core::{error, fmt, iter, pin::Pin};
 
 use redis::{Cmd, ErrorKind, RedisError, aio::ConnectionLike};
 use tenure_core::{Reply, RequestKind};
-use tenure_dialects::redis::{Command, Layout, Namespace, Step, Trouble, is_reserved, reservation};
+use tenure_dialects::redis::{
+    Command, DialectError, Layout, Namespace, Step, is_reserved, reservation,
+};
 use tenure_support::server_text;
 
 use self::replies::{convert, send};
@@ -110,7 +112,7 @@ impl Backend for RedisRs {
 
     fn validate(&self, name: &str) -> Result<(), Error> {
         if is_reserved(name.as_bytes()) {
-            Err(Error::invalid(Trouble::ReservedName))
+            Err(Error::invalid(DialectError::ReservedName))
         } else {
             Ok(())
         }
@@ -171,7 +173,7 @@ impl Server {
 fn pack(namespace: Namespace<'_>, command: &Command<'_>) -> Result<Cmd, BackendError> {
     let mut buffer = vec![0; namespace.buffer_len(command)];
     let command =
-        namespace.apply(command, &mut buffer).ok_or(Trouble::Unsupported).map_err(convert)?;
+        namespace.apply(command, &mut buffer).ok_or(DialectError::Unsupported).map_err(convert)?;
 
     let size = command.args().map(<[u8]>::len).sum();
     let mut packed = Cmd::with_capacity(command.args().len(), size);

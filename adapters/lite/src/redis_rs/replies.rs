@@ -6,7 +6,7 @@ use alloc::{
 };
 
 use redis::{Cmd, ErrorKind, Value, aio::ConnectionLike};
-use tenure_dialects::redis::{Answer, Trouble};
+use tenure_dialects::redis::{Answer, DialectError};
 use tenure_support::server_text;
 
 use crate::backend::BackendError;
@@ -43,6 +43,6 @@ pub(super) fn answer(received: &Received) -> Answer<'_> {
     }
 }
 
-pub(super) fn convert(error: Trouble) -> BackendError {
+pub(super) fn convert(error: DialectError) -> BackendError {
     BackendError::new(error.failure(), format_args!("Redis: {error}"))
 }

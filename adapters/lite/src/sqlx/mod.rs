@@ -12,9 +12,9 @@ use tenure_core::Reply;
 use tenure_dialects::{
     postgres::{
         reservation,
-        settings::{self, Concern, Settings},
+        settings::{self, Settings, SettingsIssue},
     },
-    sql::{Answer, Conversation as _, NAME_MAX, Step, Trouble},
+    sql::{Answer, Conversation as _, DialectError, NAME_MAX, Step},
 };
 
 use self::connection::{Connection, cells};
@@ -58,7 +58,7 @@ impl Backend for Sqlx {
     }
 
     fn validate(&self, name: &str) -> Result<(), Error> {
-        if name.len() > NAME_MAX { Err(Error::invalid(Trouble::NameTooLong)) } else { Ok(()) }
+        if name.len() > NAME_MAX { Err(Error::invalid(DialectError::NameTooLong)) } else { Ok(()) }
     }
 }
 
@@ -105,7 +105,7 @@ async fn self_check(connection: &mut Connection) -> Result<(), BackendError> {
     let row = row.as_ref().map(cells).unwrap_or_default();
 
     // That waiters poll is no news here.
-    for concern in Settings::read(&row).concerns().filter(|it| *it != Concern::Pooled) {
+    for concern in Settings::read(&row).concerns().filter(|it| *it != SettingsIssue::Pooled) {
         let mut text = String::from(concern.text());
         if let Some(remedy) = concern.statement(&row) {
             text.extend([": ", remedy]);

@@ -187,7 +187,7 @@ async fn a_proxy_keeps_leases_and_is_refused_locks_of_connections() {
 async fn a_proxy_is_refused_when_get_lock_reconnects() {
     let database = Database::new().await;
     let own_ids = Arc::new(AtomicBool::new(false));
-    let proxy = Proxy::before(greeter(database.port(), Arc::clone(&own_ids)).await).await.unwrap();
+    let proxy = Proxy::start(greeter(database.port(), Arc::clone(&own_ids)).await).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     own_ids.store(true, Ordering::Relaxed);
     proxy.cut();

@@ -100,7 +100,7 @@ async fn a_write_that_meets_an_installation_is_refused() {
 #[tokio::test]
 async fn a_store_asks_again_while_a_write_that_was_admitted_is_not_committed() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let mut old = database.client().await;
     let mut writing = old.start_transaction(TxOpts::default()).await.unwrap();

@@ -150,7 +150,7 @@ async fn an_acquire_that_is_dropped_anywhere_leaves_nothing() {
 #[tokio::test]
 async fn what_is_granted_to_nobody_is_given_back() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let (text, mut client) = (database.lock("a"), database.client().await);
     let lock = name(&text);
@@ -191,7 +191,7 @@ async fn locks_end_with_their_connection_and_everybody_in_it_is_told() {
 #[tokio::test]
 async fn a_connection_that_does_not_answer_is_closed() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let (first, second) = (database.lock("a"), name(&database.lock("b")));
     let (notices, mut arrive) = notices();
@@ -212,7 +212,7 @@ async fn a_connection_that_does_not_answer_is_closed() {
 #[tokio::test]
 async fn a_connection_that_takes_longer_than_one_has_time_is_opened_for_the_next() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let (lock, connections) = (name(&database.lock("a")), proxy.connections());
     proxy.hold(true);
@@ -272,7 +272,7 @@ async fn locks_of_a_server_that_was_demoted_are_lost() {
 #[tokio::test]
 async fn a_holder_that_is_cut_off_notices_by_itself() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let (notices, mut arrive) = notices();
     let lock = name(&database.lock("a"));
@@ -350,7 +350,7 @@ async fn a_shared_or_switched_connection_is_granted_no_lock() {
 #[tokio::test]
 async fn an_acquire_is_two_round_trips_and_a_release_one() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name(&database.lock("a"));
     // The first acquire of a name on a connection also looks for counters in other databases.
@@ -367,7 +367,7 @@ async fn an_acquire_is_two_round_trips_and_a_release_one() {
 #[tokio::test]
 async fn a_thousand_locks_are_held_by_one_connection() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let connections = proxy.connections();
     let locks: Vec<_> = (0..1000).map(|number| name(&database.lock(&number.to_string()))).collect();
@@ -405,7 +405,7 @@ async fn who_releases_what_it_still_waits_for_never_gets_it() {
 #[tokio::test]
 async fn the_servers_limit_fits_every_grace_period() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     sql::session::the_limit_fits_every_lock(&store, &proxy, database.name(), "wait_timeout = ")
         .await;
@@ -414,7 +414,7 @@ async fn the_servers_limit_fits_every_grace_period() {
 #[tokio::test]
 async fn a_lock_is_kept_for_the_grace_period_after_a_late_probe() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     sql::session::a_late_probe_frees_the_lock_after_the_grace_period(
         &store,

@@ -36,7 +36,7 @@ async fn a_lease_and_a_get_lock_of_one_name_are_two_elections() {
 #[tokio::test]
 async fn a_value_that_fits_into_no_packet_is_refused_and_ends_no_connection() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let (lock, leaders) = (name(&"x".repeat(4096)), store.leaders().unwrap());
     ask(&store, &lock, acquire(1)).await.unwrap();

@@ -168,7 +168,7 @@ async fn a_deadlock_was_not_executed() {
 #[tokio::test]
 async fn acquire_and_release_are_one_round_trip_each() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("nightly");
     let before = proxy.round_trips();
@@ -185,7 +185,7 @@ async fn acquire_and_release_are_one_round_trip_each() {
 #[tokio::test]
 async fn a_thousand_locks_share_four_connections() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let checked = proxy.connections() - 1;
     let locks: Vec<_> = (0..1000).map(|number| name(&format!("lock {number}"))).collect();
@@ -201,7 +201,7 @@ async fn a_thousand_locks_share_four_connections() {
 #[tokio::test]
 async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
     sql::lease::reconnects_after_a_cut(&store, &proxy).await;
 }
@@ -236,7 +236,7 @@ async fn a_connection_that_was_killed_is_unknown_and_then_made_anew() {
 #[tokio::test]
 async fn a_server_that_fell_silent_is_left_for_a_new_connection() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
     sql::lease::reconnects_after_silence(&store, &proxy).await;
 }
@@ -249,7 +249,7 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
     let primary = mariadb::start(&options).unwrap();
     let successor = mariadb::start(&["--server-id=2", "--read-only"]).unwrap();
     let mut successor = database::follow(&primary, &successor).await;
-    let proxy = Proxy::before(primary.port()).await.unwrap();
+    let proxy = Proxy::start(primary.port()).await.unwrap();
     let url = database::url(proxy.port(), "mysql");
     init(&url).await.unwrap();
     let (store, lock) = (MySqlStore::connect(&url).await.unwrap(), name("nightly"));
@@ -306,7 +306,7 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
 #[tokio::test]
 async fn an_answer_that_nobody_waits_for_is_read() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let (lock, connections) = (name("nightly"), proxy.connections());
     proxy.hold(true);

@@ -4,17 +4,17 @@ use tenure_core::{Failure, Leader, Promise, ReadToken, Reply, RequestKind, Stale
 use tenure_dialects::{
     postgres::{
         admin,
-        advisory::{self, Locked, Sight},
+        advisory::{self, Locked, Observation},
         fence,
         leader::{self, Kind},
         prune,
     },
     sql::{AdminStatements, Answer, Conversation, Key, Statement, Step},
 };
-use tenure_store::{Call, Grant, Inspection, LockName, Shown, StoreError};
+use tenure_store::{Call, Grant, Inspection, LeaderRecord, LockName, StoreError};
 use tenure_support::{
     admission::ROW_TIMEOUT,
-    sql::{Datum, PrunedBatch, Rows, Tables, of_trouble, unknown_state},
+    sql::{Datum, PrunedBatch, Rows, Tables, from_dialect_error, unknown_state},
     timeouts,
 };
 use tokio::time::{Instant, timeout};
@@ -179,15 +179,16 @@ impl Backend {
         let rows = match step {
             Step::Send(statement) => self.rows(&statement).await?,
             Step::Done(result) => {
-                return Err(
-                    result.map_or_else(|trouble| of_trouble(self, trouble), |_| unknown_state())
-                );
+                return Err(result.map_or_else(
+                    |trouble| from_dialect_error(self, trouble),
+                    |_| unknown_state(),
+                ));
             }
         };
         let mut readers = Vec::new();
         for row in &rows {
             let cells: Vec<_> = row.iter().map(Datum::cell).collect();
-            let Step::Done(Ok(Sight::Held { token, backend, shared, .. })) =
+            let Step::Done(Ok(Observation::Held { token, backend, shared, .. })) =
                 look.next(Answer::Row(&cells))
             else {
                 return Err(unknown_state());
@@ -294,8 +295,8 @@ impl Tables for Backend {
             .await
     }
 
-    async fn leader(&self, lock: &LockName) -> Result<Option<Shown>, StoreError> {
-        self.run(leader::look(Kind::Advisory, lock.as_bytes(), Shown::new)).await
+    async fn leader(&self, lock: &LockName) -> Result<Option<LeaderRecord>, StoreError> {
+        self.run(leader::look(Kind::Advisory, lock.as_bytes(), LeaderRecord::new)).await
     }
 
     async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {

@@ -7,14 +7,14 @@ use tenure_dialects::{
     postgres::{
         admin, fence,
         leader::{self, Kind},
-        lease::{self, Sight},
+        lease::{self, Observation},
         permit, prune, reservation, shared,
     },
     sql::{AdminStatements, Conversation, Key, Statement, Step},
 };
 use tenure_store::{
-    BreakOutcome, Call, LockName, PermitFuture, Permits, Profile, Renewals, Shown, StoreError,
-    Unanswered,
+    BreakOutcome, Call, LeaderRecord, LockName, PermitFuture, Permits, Profile, Renewals,
+    StoreError, Unanswered,
 };
 use tenure_support::{
     WaiterGuard,
@@ -150,7 +150,7 @@ impl LeaseBackend for Backend {
         Ok(break_outcome(&self.rows(&statement).await?))
     }
 
-    async fn inspect(&self, lock: &LockName) -> Result<Sight, StoreError> {
+    async fn inspect(&self, lock: &LockName) -> Result<Observation, StoreError> {
         self.run(lease::inspect(lock.as_bytes())).await
     }
 
@@ -248,8 +248,8 @@ impl Tables for Backend {
         self.run(leader::proclaim(Kind::Lease, lock.as_bytes(), leader, value, ROW_TIMEOUT)).await
     }
 
-    async fn leader(&self, lock: &LockName) -> Result<Option<Shown>, StoreError> {
-        self.run(leader::look(Kind::Lease, lock.as_bytes(), Shown::new)).await
+    async fn leader(&self, lock: &LockName) -> Result<Option<LeaderRecord>, StoreError> {
+        self.run(leader::look(Kind::Lease, lock.as_bytes(), LeaderRecord::new)).await
     }
 
     async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {

@@ -246,7 +246,7 @@ async fn who_waits_is_answered_when_the_lock_is_free() {
 #[tokio::test]
 async fn a_wait_without_a_timeout_fails_if_the_server_falls_silent() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let holder = database.advisory().await;
     let lock = name("a");
@@ -266,7 +266,7 @@ async fn a_wait_without_a_timeout_fails_if_the_server_falls_silent() {
 #[tokio::test]
 async fn a_crowd_waits_in_line_on_one_connection() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("a");
     let before = proxy.connections();
@@ -314,7 +314,7 @@ async fn a_wait_that_is_given_up_leaves_nothing() {
 #[tokio::test]
 async fn a_waiter_that_vanished_is_noticed_by_the_server() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let (holder, lock) = (database.advisory().await, name("a"));
     let client = database.client().await;
@@ -400,7 +400,7 @@ async fn a_lock_ends_with_its_session_and_everybody_in_it_is_told() {
 #[tokio::test]
 async fn a_session_that_does_not_answer_is_closed() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("a");
     let (notices, mut arrive) = notices();
@@ -420,7 +420,7 @@ async fn a_session_that_does_not_answer_is_closed() {
 #[tokio::test]
 async fn a_session_that_takes_longer_than_one_has_time_is_opened_for_the_next() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let (lock, connections) = (name("a"), proxy.connections());
     proxy.hold(true);
@@ -537,7 +537,7 @@ async fn tokens_rise_beyond_what_was_reserved() {
 #[tokio::test]
 async fn acquire_and_release_are_one_round_trip_each() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     // The very first grant of a database makes a reserve on the way.
     database.client().await.batch_execute("SELECT tenure_next_token()").await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
@@ -552,7 +552,7 @@ async fn acquire_and_release_are_one_round_trip_each() {
 #[tokio::test]
 async fn a_thousand_locks_are_held_by_a_few_connections() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let before = proxy.connections();
     let locks: Vec<_> = (0..1000).map(|number| name(&format!("lock {number}"))).collect();
@@ -567,7 +567,7 @@ async fn a_thousand_locks_are_held_by_a_few_connections() {
 #[tokio::test]
 async fn the_servers_limit_fits_every_grace_period() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     sql::session::the_limit_fits_every_lock(
         &store,
@@ -581,7 +581,7 @@ async fn the_servers_limit_fits_every_grace_period() {
 #[tokio::test]
 async fn a_lock_is_kept_for_the_grace_period_after_a_late_probe() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     sql::session::a_late_probe_frees_the_lock_after_the_grace_period(
         &store,

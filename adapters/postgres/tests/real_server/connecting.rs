@@ -108,7 +108,7 @@ async fn refused_for_now(store: &impl Store) {
 async fn a_server_that_became_a_standby_is_asked_in_one_session() {
     let mut server = postgres::start(&[]).unwrap();
     init(&through(&server)).await.unwrap();
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let store = PostgresStore::connect(&url(proxy.port(), "postgres")).await.unwrap();
     ask(&store, &name("a"), RequestKind::Watch { nonce: nonce(1) }).await.unwrap();
     fs::write(server.folder().join("data/standby.signal"), "").unwrap();
@@ -123,7 +123,7 @@ async fn a_server_that_became_a_standby_is_asked_in_one_session() {
 #[tokio::test]
 async fn a_host_that_says_nothing_keeps_nobody_from_the_next() {
     let database = Database::new().await;
-    let first = Proxy::before(database.port()).await.unwrap();
+    let first = Proxy::start(database.port()).await.unwrap();
     let url = url_of_two(first.port(), database.port(), database.name());
     let store = PostgresStore::connect(&url).await.unwrap();
     first.swallow(true);
@@ -135,7 +135,7 @@ async fn a_host_that_says_nothing_keeps_nobody_from_the_next() {
 #[tokio::test]
 async fn the_host_that_answered_last_is_tried_first() {
     let database = Database::new().await;
-    let first = Proxy::before(database.port()).await.unwrap();
+    let first = Proxy::start(database.port()).await.unwrap();
     first.swallow(true);
     let url = url_of_two(first.port(), database.port(), database.name());
     PostgresStore::connect(&url).await.unwrap();

@@ -133,7 +133,7 @@ async fn a_peer_that_is_stuck_halfway_is_a_refusal_and_not_silence() {
 #[tokio::test]
 async fn acquire_and_release_are_one_round_trip_each() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("nightly");
     let before = proxy.round_trips();
@@ -148,7 +148,7 @@ async fn acquire_and_release_are_one_round_trip_each() {
 #[tokio::test]
 async fn a_thousand_locks_share_one_connection() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let connections = proxy.connections();
     let locks: Vec<_> = (0..1000).map(|number| name(&format!("lock {number}"))).collect();
@@ -227,7 +227,7 @@ async fn a_release_wakes_who_watches_and_nobody_else() {
 #[tokio::test]
 async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("nightly");
     let (watched, mut arrive) = notices();
@@ -242,7 +242,7 @@ async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
 #[tokio::test]
 async fn a_server_that_fell_silent_is_left_for_a_new_connection() {
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();
     sql::lease::reconnects_after_silence(&store, &proxy).await;
 }
@@ -253,7 +253,7 @@ async fn an_impossible_row_ends_the_use_of_its_connection() {
     const EMPTY_ROW: &[u8] = b"D\0\0\0\x06\0\0";
 
     let database = Database::new().await;
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let mut taps = proxy.tap();
     let adds_row = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&adds_row);

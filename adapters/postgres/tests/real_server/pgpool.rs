@@ -108,7 +108,7 @@ async fn only_a_pooler_or_a_proxy_is_asked_and_only_once() {
 
     let pooler = postgres::pool(server.port(), &[("pool_mode", "session")]).unwrap();
     for (stores, port) in [(1, server.port()), (2, pooler.port())] {
-        let proxy = Proxy::before(port).await.unwrap();
+        let proxy = Proxy::start(port).await.unwrap();
         let store = PostgresStore::connect(&url(proxy.port(), "app")).await.unwrap();
         watch(&store).await;
         proxy.cut();

@@ -71,7 +71,7 @@ async fn a_session_pooler_keeps_wake_ups_and_advisory_locks() {
 async fn a_reconnection_through_a_transaction_pooler_is_checked() {
     let database = Database::new().await;
     let pool = pool(&database, "transaction");
-    let direct = tenure_servers::Proxy::before(database.port()).await.unwrap();
+    let direct = tenure_servers::Proxy::start(database.port()).await.unwrap();
     let hosts = format!("127.0.0.1:{},127.0.0.1", direct.port());
     let url = database.url_at(pool.port()).replace("127.0.0.1", &hosts);
     let advisory = PostgresAdvisoryStore::connect(&url).await.unwrap();
@@ -105,7 +105,7 @@ async fn missing_tables_and_refused_options_are_refusals_behind_a_pooler() {
 async fn statements_are_not_pipelined_through_a_transaction_pooler() {
     let database = Database::new().await;
     let pool = pool(&database, "transaction");
-    let proxy = tenure_servers::Proxy::before(pool.port()).await.unwrap();
+    let proxy = tenure_servers::Proxy::start(pool.port()).await.unwrap();
     let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();
     ask(&store, &name("first"), acquire(1)).await.unwrap();
     let before = proxy.round_trips();

@@ -2,7 +2,7 @@ use std::collections::HashSet;
 
 use futures_util::future::join_all;
 use tenure_core::Nonce;
-use tenure_dialects::redis::quorum::{self, Member, Standing, quorum_of};
+use tenure_dialects::redis::quorum::{self, Member, Membership, quorum_of};
 use tenure_store::{ConnectError, StoreError};
 use tenure_support::timeouts;
 
@@ -42,7 +42,7 @@ pub(super) async fn gather(
             Next::Use(formed) => return Ok(formed),
             Next::Mark => {
                 for (node, standing) in nodes.iter().zip(standings) {
-                    if standing == Some(Standing::Vacant) {
+                    if standing == Some(Membership::Vacant) {
                         node.change(quorum::form(fresh()?)).await?;
                     }
                 }
@@ -50,8 +50,9 @@ pub(super) async fn gather(
             Next::Seat(quorum) => {
                 let size = u8::try_from(nodes.len()).unwrap_or(u8::MAX);
                 for (node, standing) in nodes.iter().zip(standings) {
-                    if let Some(Standing::Forming(id)) = standing {
-                        node.change(quorum::seat(Member::new(id, quorum, size), None)).await?;
+                    if let Some(Membership::Forming(id)) = standing {
+                        node.change(quorum::enable_voting(Member::new(id, quorum, size), None))
+                            .await?;
                     }
                 }
             }
@@ -95,7 +96,7 @@ pub(super) enum Next {
 
 /// What is to be done with servers of these standings; `None`: no answer, the last of them `silent`.
 pub(super) fn next_step(
-    standings: &[Option<Standing>],
+    standings: &[Option<Membership>],
     silent: Option<StoreError>,
 ) -> Result<Next, ConnectError> {
     let size = standings.len();
@@ -150,17 +151,17 @@ pub(super) fn next_step(
     ))
 }
 
-const fn id(standing: &Standing) -> Option<Nonce> {
+const fn id(standing: &Membership) -> Option<Nonce> {
     match standing {
-        Standing::Vacant => None,
-        Standing::Forming(id) | Standing::Seated(Member { node: id, .. }) => Some(*id),
+        Membership::Vacant => None,
+        Membership::Forming(id) | Membership::Seated(Member { node: id, .. }) => Some(*id),
     }
 }
 
-const fn member(standing: &Standing) -> Option<Member> {
+const fn member(standing: &Membership) -> Option<Member> {
     match standing {
-        Standing::Vacant | Standing::Forming(_) => None,
-        Standing::Seated(member) => Some(*member),
+        Membership::Vacant | Membership::Forming(_) => None,
+        Membership::Seated(member) => Some(*member),
     }
 }
 
@@ -173,17 +174,17 @@ mod tests {
     const C: Nonce = Nonce::from_bytes([0xcc; 16]);
     const D: Nonce = Nonce::from_bytes([0x1d; 16]);
 
-    const VACANT: Option<Standing> = Some(Standing::Vacant);
+    const VACANT: Option<Membership> = Some(Membership::Vacant);
 
-    fn forming(node: Nonce) -> Option<Standing> {
-        Some(Standing::Forming(node))
+    fn forming(node: Nonce) -> Option<Membership> {
+        Some(Membership::Forming(node))
     }
 
-    fn seated(node: Nonce) -> Option<Standing> {
-        Some(Standing::Seated(Member::new(node, quorum_of([A, B, C]), 3)))
+    fn seated(node: Nonce) -> Option<Membership> {
+        Some(Membership::Seated(Member::new(node, quorum_of([A, B, C]), 3)))
     }
 
-    fn next(standings: &[Option<Standing>]) -> Result<Next, ConnectError> {
+    fn next(standings: &[Option<Membership>]) -> Result<Next, ConnectError> {
         let silent = standings.contains(&None).then(|| StoreError::not_sent("silent"));
         next_step(standings, silent)
     }
@@ -222,7 +223,7 @@ mod tests {
     #[test]
     fn two_lists_that_meet_at_the_first_connect_make_no_two_quorums() {
         for other in [Member::new(A, quorum_of([A, B, C, D]), 4), Member::new(A, D, 3)] {
-            let other = Some(Standing::Seated(other));
+            let other = Some(Membership::Seated(other));
             for standings in [[other, seated(B), seated(C)], [seated(B), seated(C), other]] {
                 let refused = next(&standings);
                 assert!(matches!(refused, Err(ConnectError::Unsafe(_))), "{refused:?}");

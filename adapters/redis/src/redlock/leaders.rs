@@ -1,6 +1,6 @@
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tenure_core::Leader;
-use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
+use tenure_store::{LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, StoreError};
 
 use super::{
     forming::majority,
@@ -22,7 +22,7 @@ impl Leaders for Redlock {
         })
     }
 
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(self.0.look(lock))
     }
 }
@@ -52,15 +52,15 @@ impl Shared {
         Err(failed.unwrap_or_else(StoreError::deposed))
     }
 
-    async fn look(&self, lock: &LockName) -> Result<Option<Shown>, StoreError> {
+    async fn look(&self, lock: &LockName) -> Result<Option<LeaderRecord>, StoreError> {
         let majority = majority(self.nodes.len());
         let mut seen = self.seen(lock, |seen| seen.len() == majority).await?;
         let newest =
             seen.iter().flatten().max_by_key(|shown| (shown.leader.token, shown.leader.edition));
         let Some(newest) = newest.cloned() else { return Ok(None) };
-        let same = |shown: &&Shown| shown.leader == newest.leader;
+        let same = |shown: &&LeaderRecord| shown.leader == newest.leader;
         let agrees =
-            |seen: &[Option<Shown>]| seen.iter().flatten().filter(same).count() == majority;
+            |seen: &[Option<LeaderRecord>]| seen.iter().flatten().filter(same).count() == majority;
         if !agrees(&seen) {
             // Not all have it yet, or any more. Whoever saw it leaves it on a majority, so that nobody sees
             // an earlier value later (S32).
@@ -71,15 +71,15 @@ impl Shared {
         }
         let remaining =
             seen.iter().flatten().filter(same).filter_map(|shown| shown.remaining).min();
-        Ok(Some(Shown { remaining, ..newest }))
+        Ok(Some(LeaderRecord { remaining, ..newest }))
     }
 
     /// What the servers show that answer first, until those are `enough`.
     async fn seen(
         &self,
         lock: &LockName,
-        enough: impl Fn(&[Option<Shown>]) -> bool,
-    ) -> Result<Vec<Option<Shown>>, StoreError> {
+        enough: impl Fn(&[Option<LeaderRecord>]) -> bool,
+    ) -> Result<Vec<Option<LeaderRecord>>, StoreError> {
         let (mut seen, mut failed) = (Vec::new(), None);
         let looks = self.nodes.iter().map(|node| node.look(lock.as_bytes()));
         let mut looks: FuturesUnordered<_> = looks.collect();

@@ -3,10 +3,10 @@ use std::{fmt, sync::Arc, time::Duration};
 use futures_util::future::join;
 use tenure_core::{Leader, NodeReply, NodeRequest, Nonce};
 use tenure_dialects::redis::{
-    self as dialect, Ask, Layout, Script, Sight, leader,
-    quorum::{self, Census, Change},
+    self as dialect, Ask, Layout, Observation, Script, leader,
+    quorum::{self, Change, NodeReport},
 };
-use tenure_store::{ConnectError, Guarantees, LockName, Shown, StoreError};
+use tenure_store::{ConnectError, Guarantees, LeaderRecord, LockName, StoreError};
 use tenure_support::timeouts;
 
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
     conversation::{self, Route as _, Started},
     holders::HolderRecords,
     key_options::KeyOptions,
-    leaders::{Look, key},
+    leaders::{ReadLeader, key},
     scan, self_check,
     server::{Server, ServerConnector},
 };
@@ -87,7 +87,7 @@ impl Node {
     }
 
     /// Reads the server's membership.
-    pub(super) async fn census(&self, time_left: Duration) -> Result<Census, StoreError> {
+    pub(super) async fn census(&self, time_left: Duration) -> Result<NodeReport, StoreError> {
         conversation::run_within(&*self.server, &self.keys, quorum::census(), time_left).await
     }
 
@@ -96,7 +96,7 @@ impl Node {
         self.run_once(change).await.map_err(ConnectError::Unreachable)
     }
 
-    pub(super) async fn inspect(&self, lock: &[u8]) -> Result<Sight, StoreError> {
+    pub(super) async fn inspect(&self, lock: &[u8]) -> Result<Observation, StoreError> {
         self.run_once(dialect::inspect(lock)).await
     }
 
@@ -111,8 +111,8 @@ impl Node {
     }
 
     /// Reads the leader and its value on this server.
-    pub(super) async fn look(&self, lock: &[u8]) -> Result<Option<Shown>, StoreError> {
-        self.run_once(leader::look(lock, &key(lock), Look)).await
+    pub(super) async fn look(&self, lock: &[u8]) -> Result<Option<LeaderRecord>, StoreError> {
+        self.run_once(leader::look(lock, &key(lock), ReadLeader)).await
     }
 
     async fn run_once<A: Ask>(&self, started: Started<'_, A>) -> Result<A::Reply, StoreError> {

@@ -8,12 +8,12 @@ use std::{
 use futures_util::{StreamExt as _, future::join_all, stream::FuturesUnordered};
 use tenure_core::{NodeReply, NodeRequest, Nonce, Token, Waiting};
 use tenure_dialects::redis::{
-    Sight, Trouble,
-    quorum::{self, Census, Member, Standing},
+    DialectError, Observation,
+    quorum::{self, Member, Membership, NodeReport},
 };
 use tenure_store::{
-    Admin, Asking, Call, ConnectError, Executing, Failover, Fairness, Fencing, Guarantees,
-    Inspecting, Inspection, Leaders, LockName, NodeCall, Nodes, Profile, Store, StoreError,
+    Admin, Call, ConnectError, Executing, Failover, Fairness, Fencing, Guarantees, Inspecting,
+    Inspection, Leaders, LockName, NodeCall, NodeFuture, Nodes, Profile, Store, StoreError,
     Tenancy,
 };
 use tenure_support::{locked, timeouts};
@@ -141,9 +141,9 @@ impl Redlock {
 
         self.0.forget(index);
         match node.census(timeouts::DEFAULT).await.map_err(ConnectError::Unreachable)?.standing {
-            Standing::Vacant => {}
-            Standing::Forming(id) | Standing::Seated(Member { node: id, .. }) => {
-                change(node.change(quorum::unseat(id)).await?)?;
+            Membership::Vacant => {}
+            Membership::Forming(id) | Membership::Seated(Member { node: id, .. }) => {
+                change(node.change(quorum::remove_node(id)).await?)?;
             }
         }
         let id = fresh()?;
@@ -156,7 +156,7 @@ impl Redlock {
             Token::new(highest.get() + 1).unwrap_or(Token::MAX)
         });
         let size = self.count();
-        change(node.change(quorum::seat(Member::new(id, *quorum, size), floor)).await?)
+        change(node.change(quorum::enable_voting(Member::new(id, *quorum, size), floor)).await?)
     }
 
     /// The highest counter of the other nodes that vote, which must be a majority of all.
@@ -168,9 +168,9 @@ impl Redlock {
         let (mut voters, mut highest, mut silent) = (0, None, None);
         for (other, census) in nodes.iter().zip(censuses) {
             match census {
-                Ok(Census { standing: Standing::Seated(member), highest: theirs, .. })
-                    if member.quorum == *quorum && !std::ptr::eq(other, node) =>
-                {
+                Ok(NodeReport {
+                    standing: Membership::Seated(member), highest: theirs, ..
+                }) if member.quorum == *quorum && !std::ptr::eq(other, node) => {
                     voters += 1;
                     highest = highest.max(theirs);
                 }
@@ -230,7 +230,7 @@ impl Shared {
         let standing = node.census(time_left).await?.standing;
         let address = node.address();
         let refused = |why| Err(StoreError::refused(format!("{address} {why}")));
-        let Standing::Seated(member) = standing else {
+        let Membership::Seated(member) = standing else {
             return refused(
                 "does not vote: it has lost its data, or is another server: readmit it, or connect \
                  again if all servers have lost theirs",
@@ -266,12 +266,12 @@ impl Shared {
         let mut sights: FuturesUnordered<_> = sights.collect();
         while let Some(sight) = sights.next().await {
             match sight {
-                Ok(Sight::Held { remaining, .. }) => {
+                Ok(Observation::Held { remaining, .. }) => {
                     held += 1;
                     least = least.min(remaining.unwrap_or(Duration::MAX));
                 }
-                Ok(Sight::Free) => free += 1,
-                Ok(_) => failed = Some(StoreError::unknown(Trouble::Garbled)),
+                Ok(Observation::Free) => free += 1,
+                Ok(_) => failed = Some(StoreError::unknown(DialectError::Garbled)),
                 Err(error) => failed = Some(error),
             }
             if held == majority {
@@ -352,7 +352,7 @@ impl Nodes for Redlock {
         u8::try_from(self.0.nodes.len()).unwrap_or(u8::MAX)
     }
 
-    fn ask<'a>(&'a self, call: NodeCall<'a>) -> Asking<'a> {
+    fn ask<'a>(&'a self, call: NodeCall<'a>) -> NodeFuture<'a> {
         Box::pin(self.0.ask(call))
     }
 }

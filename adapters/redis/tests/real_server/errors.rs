@@ -121,7 +121,7 @@ async fn first_error(store: &RedisStore, lock: &LockName) -> StoreError {
 #[tokio::test]
 async fn a_refusal_of_undeclared_keys_names_the_flag_of_dragonfly() {
     let server = Server::start(&[]);
-    let proxy = tenure_servers::Proxy::before(server.port()).await.unwrap();
+    let proxy = tenure_servers::Proxy::start(server.port()).await.unwrap();
     let url = format!("redis://127.0.0.1:{}?queue=fair", proxy.port());
     let store = RedisStore::connect(&url).await.unwrap();
     let reply = "-ERR script tried accessing undeclared key, key: __tenure:1:place:0\r\n";

@@ -7,7 +7,7 @@ use std::{
 
 use tenure_core::Token;
 use tenure_dialects::redis::{
-    Answer, Ask, Command, Conversation, Layout, Step, Trouble,
+    Answer, Ask, Command, Conversation, DialectError, Layout, Step,
     fence::{Verdict, install, write},
     resp, start,
 };
@@ -27,7 +27,7 @@ impl Wire {
     fn converse<'a, A: Ask>(
         &mut self,
         (mut conversation, mut step): (Conversation<'a, A>, Step<'a, A::Reply>),
-    ) -> Result<A::Reply, Trouble> {
+    ) -> Result<A::Reply, DialectError> {
         loop {
             let command = match step {
                 Step::Send(command) => command,
@@ -49,11 +49,11 @@ impl Wire {
         value
     }
 
-    fn install(&mut self, token: u64) -> Result<Verdict, Trouble> {
+    fn install(&mut self, token: u64) -> Result<Verdict, DialectError> {
         self.converse(install(b"{data}:fence", Token::new(token).unwrap()))
     }
 
-    fn write(&mut self, token: u64, value: &str) -> Result<Verdict, Trouble> {
+    fn write(&mut self, token: u64, value: &str) -> Result<Verdict, DialectError> {
         let token = Token::new(token).unwrap();
         self.converse(write(b"{data}:fence", token, b"{data}", value.as_bytes()))
     }
@@ -63,7 +63,7 @@ impl Wire {
 async fn no_older_write_comes_after_a_newer_holder() {
     let server = Server::start(&[]);
     let mut wire = Wire::to(&server);
-    let stale = |verdict: Result<Verdict, Trouble>| {
+    let stale = |verdict: Result<Verdict, DialectError>| {
         let stale = verdict.unwrap().unwrap_err();
         (stale.offered.get(), stale.highest.get())
     };

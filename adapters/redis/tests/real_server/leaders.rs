@@ -1,7 +1,7 @@
 //! The value that a leader shows beside its lock.
 
 use tenure_core::{Leader, Reply, Token};
-use tenure_store::{Leaders as _, Shown, Store as _};
+use tenure_store::{LeaderRecord, Leaders as _, Store as _};
 
 use crate::{asking::*, support::Server};
 
@@ -15,7 +15,7 @@ async fn only_who_has_the_lock_shows_a_value_and_never_an_older_one() {
     let (store, lock) = (server.store().await, name("scheduler"));
     let shown = async || {
         let shown = store.look(&lock).await.unwrap();
-        shown.map(|Shown { leader, remaining, value }| {
+        shown.map(|LeaderRecord { leader, remaining, value }| {
             assert!(remaining.is_some_and(|left| left <= TERM && left > TERM / 2));
             (leader, value)
         })

@@ -32,7 +32,7 @@ impl Server {
     }
 
     pub(crate) async fn proxy(&self) -> Proxy {
-        Proxy(tenure_servers::Proxy::before(self.port()).await.unwrap())
+        Proxy(tenure_servers::Proxy::start(self.port()).await.unwrap())
     }
 
     /// What a client without Tenure gets for this command.

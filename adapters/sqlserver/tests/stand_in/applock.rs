@@ -42,7 +42,7 @@ async fn becomes(server: &MockServer, lock: &str, locked: bool) {
 
 /// A store, and the proxy before its server.
 async fn proxied(server: &MockServer) -> (SqlServerAppLockStore, Proxy) {
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let url = url("sqlserver+applock", proxy.port());
     (SqlServerAppLockStore::connect(&url).await.unwrap(), proxy)
 }

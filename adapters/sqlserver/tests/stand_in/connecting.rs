@@ -142,7 +142,7 @@ async fn the_schema_text_is_all_that_a_database_needs() {
 #[tokio::test]
 async fn the_password_file_is_read_for_each_connection() {
     let (server, file) = (server().await, tempfile::NamedTempFile::new().unwrap());
-    let proxy = tenure_servers::Proxy::before(server.port()).await.unwrap();
+    let proxy = tenure_servers::Proxy::start(server.port()).await.unwrap();
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port()).replace(":pass%40word", "");
     std::fs::write(&file, "pass@word").unwrap();
     let url = format!("{url}&password_file={}", file.path().display());

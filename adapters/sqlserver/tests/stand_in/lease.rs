@@ -48,7 +48,7 @@ async fn an_error_says_whether_it_was_executed() {
 #[tokio::test]
 async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
     let server = server().await;
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port());
     sql::lease::reconnects_after_a_cut(&SqlServerStore::connect(&url).await.unwrap(), &proxy).await;
 }
@@ -56,7 +56,7 @@ async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
 #[tokio::test]
 async fn a_server_that_fell_silent_is_left_for_a_new_connection() {
     let server = server().await;
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port());
     let (store, lock) = (SqlServerStore::connect(&url).await.unwrap(), name("nightly"));
     sql::lease::reconnects_after_silence(&store, &proxy).await;
@@ -74,7 +74,7 @@ async fn a_server_that_fell_silent_is_left_for_a_new_connection() {
 #[tokio::test]
 async fn a_secondary_replica_is_left_for_a_new_connection() {
     let server = server().await;
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port());
     let store = SqlServerStore::connect(&url).await.unwrap();
     let connections = proxy.connections();
@@ -90,7 +90,7 @@ async fn a_secondary_replica_is_left_for_a_new_connection() {
 #[tokio::test]
 async fn each_request_is_one_round_trip_and_a_thousand_locks_share_four_connections() {
     let server = server().await;
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port());
     let store = SqlServerStore::connect(&url).await.unwrap();
     let mut before = proxy.round_trips();

@@ -1,6 +1,6 @@
 use tenure_core::Leader;
 use tenure_dialects::record::{Record, leader::Value};
-use tenure_store::{Leaders, LockName, Looking, Proclaiming, Shown, StoreError};
+use tenure_store::{LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, StoreError};
 
 use super::{
     backend::{Backend, Key, Write},
@@ -43,7 +43,7 @@ impl<B: Backend> Leaders for RecordStore<B> {
         })
     }
 
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(self.backend().background(async move {
             // The value comes first: if its token still holds the lock afterwards, it was current.
             let stored = self.backend().read(Key::Leader(lock.as_bytes())).await?;
@@ -55,7 +55,7 @@ impl<B: Backend> Leaders for RecordStore<B> {
                 stored.and_then(|it| it.value).filter(|(leader, _)| leader.token == lease.token)
             };
             let remaining = Some(lease.remaining);
-            Ok(published.map(|(leader, value)| Shown { leader, remaining, value }))
+            Ok(published.map(|(leader, value)| LeaderRecord { leader, remaining, value }))
         }))
     }
 }

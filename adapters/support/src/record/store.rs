@@ -4,7 +4,7 @@ use std::{
 };
 
 use tenure_core::{Detached, Instant, Nonce, Reply, Token};
-use tenure_dialects::record::{self, Answer, Operation, Seen, Step, Trouble, Version, fence};
+use tenure_dialects::record::{self, Answer, DialectError, Operation, Seen, Step, Version, fence};
 use tenure_store::{
     Admin, AdminFuture, Admitting, Call, Clock as _, ErrorKind, Executing, Fences, Guarantees,
     Inspecting, Inspection, Leaders, LockName, Profile, Store, StoreError, SystemClock,
@@ -93,7 +93,7 @@ impl<B: Backend> RecordStore<B> {
                 holder,
                 is_foreign,
             })),
-            (Some(_), None) => Err(self.error(Trouble::NoRecord)),
+            (Some(_), None) => Err(self.error(DialectError::NoRecord)),
         }
     }
 
@@ -194,8 +194,8 @@ impl<B: Backend> RecordStore<B> {
     }
 
     /// Converts an error that the protocol found. The backend reports the service's errors.
-    fn error(&self, trouble: Trouble) -> StoreError {
-        let contended = trouble == Trouble::Contended;
+    fn error(&self, trouble: DialectError) -> StoreError {
+        let contended = trouble == DialectError::Contended;
         let kind = if contended { ErrorKind::Overloaded } else { ErrorKind::Other };
         StoreError::new(trouble.failure(), format!("{}: {trouble}", self.backend)).with_kind(kind)
     }

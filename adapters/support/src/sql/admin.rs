@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 use tenure_core::Token;
 use tenure_dialects::{
     readers::ReaderList,
-    sql::{AdminStatements, Key, Statement, Trouble},
+    sql::{AdminStatements, DialectError, Key, Statement},
 };
 use tenure_store::{
     BreakOutcome, ErrorKind, Grant, HolderInfo, Inspection, LockName, LockStatus, Page, Store,
@@ -17,7 +17,7 @@ use tenure_store::{
 
 use super::{
     channel::{Datum, Rows},
-    error::of_trouble,
+    error::from_dialect_error,
     tables::{Tables, optional, retry},
 };
 
@@ -222,5 +222,5 @@ fn duration_of(micros: &Datum) -> Option<Duration> {
 }
 
 fn malformed(backend: &impl Tables) -> StoreError {
-    of_trouble(backend, Trouble::Garbled)
+    from_dialect_error(backend, DialectError::Garbled)
 }

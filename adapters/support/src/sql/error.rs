@@ -1,7 +1,7 @@
 use std::fmt;
 
 use tenure_core::Failure;
-use tenure_dialects::sql::{ErrorReply, Trouble};
+use tenure_dialects::sql::{DialectError, ErrorReply};
 use tenure_store::{ErrorKind, StoreError};
 
 /// An error that a server with numbered errors returned.
@@ -47,15 +47,17 @@ impl ServerError {
 /// Converts the failure of an operation, in which `last` was the server's last error.
 pub(super) fn of_operation(
     server: &(impl fmt::Display + ?Sized),
-    trouble: Trouble,
+    trouble: DialectError,
     last: Option<ServerError>,
 ) -> StoreError {
     let kind = match (trouble, last) {
-        (Trouble::Answered(_) | Trouble::Halfway(_), Some(error)) => {
+        (DialectError::Answered(_) | DialectError::Halfway(_), Some(error)) => {
             return error.with_failure(server, trouble.failure());
         }
         // The statement itself refused, because of a proxy or a second token counter.
-        (Trouble::Answered(reply), None) if reply.code().is_empty() => ErrorKind::UnsafeSettings,
+        (DialectError::Answered(reply), None) if reply.code().is_empty() => {
+            ErrorKind::UnsafeSettings
+        }
         _ => ErrorKind::Other,
     };
     StoreError::new(trouble.failure(), format!("{server}: {trouble}")).with_kind(kind)
@@ -63,7 +65,10 @@ pub(super) fn of_operation(
 
 /// Converts a failure about which the server said nothing, such as a malformed row.
 #[must_use]
-pub fn of_trouble(server: &(impl fmt::Display + ?Sized), trouble: Trouble) -> StoreError {
+pub fn from_dialect_error(
+    server: &(impl fmt::Display + ?Sized),
+    trouble: DialectError,
+) -> StoreError {
     of_operation(server, trouble, None)
 }
 

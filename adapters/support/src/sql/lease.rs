@@ -2,7 +2,7 @@ use std::{fmt, future::ready, sync::Arc, time::Duration};
 
 use tenure_core::{Detached, Nonce, Reply, RequestKind, Token};
 // The three SQL dialects export the same type.
-use tenure_dialects::mysql::lease::Sight;
+use tenure_dialects::mysql::lease::Observation;
 use tenure_dialects::{readers::MAX_READERS, sql::Key};
 use tenure_store::{
     Admin, AdminFuture, BreakOutcome, Call, Executing, Fences, Guarantees, HolderInfo, Inspecting,
@@ -50,7 +50,10 @@ pub trait LeaseBackend: Tables {
     }
 
     /// Reads the state of a lease. The store limits the call to [`timeouts::DEFAULT`].
-    fn inspect(&self, lock: &LockName) -> impl Future<Output = Result<Sight, StoreError>> + Send;
+    fn inspect(
+        &self,
+        lock: &LockName,
+    ) -> impl Future<Output = Result<Observation, StoreError>> + Send;
 
     /// Returns the batch renewer, if there is one. It must be the same for every call.
     fn renewals(self: &Arc<Self>) -> Option<Arc<dyn Renewals>> {
@@ -132,17 +135,17 @@ impl<B: LeaseBackend> Store for LeaseStore<B> {
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
         Box::pin(async move {
             match timeouts::reply(self.backend(), self.backend().inspect(lock)).await? {
-                Sight::Held { shared: true, .. } => {
+                Observation::Held { shared: true, .. } => {
                     let key = Key::of(lock.as_bytes());
                     let readers = admin::readers(&**self.backend(), key, key).await?.pop();
                     Ok(readers.map_or(Inspection::Free, |(_, readers)| readers))
                 }
-                Sight::Held { token, remaining, .. } => Ok(Inspection::Held {
+                Observation::Held { token, remaining, .. } => Ok(Inspection::Held {
                     token: Some(token),
                     remaining: Some(remaining),
                     holder: None,
                 }),
-                Sight::Free => Ok(Inspection::Free),
+                Observation::Free => Ok(Inspection::Free),
                 _ => Err(unknown_state()),
             }
         })

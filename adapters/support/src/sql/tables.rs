@@ -3,8 +3,8 @@ use std::{fmt, sync::Arc, time::Duration};
 use tenure_core::{Failure, Leader, ReadToken, StaleToken, Token};
 use tenure_dialects::sql::{AdminStatements, Key, Statement};
 use tenure_store::{
-    AdminFuture, Admitting, ErrorKind, Fences, Leaders, LockName, Looking, Proclaiming, Pruner,
-    Pruning, Shown, StoreError, period_fence, until_committed,
+    AdminFuture, Admitting, ErrorKind, Fences, LeaderFuture, LeaderRecord, Leaders, LockName,
+    Proclaiming, Pruner, Pruning, StoreError, period_fence, until_committed,
 };
 use tokio::time::sleep;
 
@@ -62,7 +62,7 @@ pub trait Tables: fmt::Display + Send + Sync + 'static {
     fn leader(
         &self,
         lock: &LockName,
-    ) -> impl Future<Output = Result<Option<Shown>, StoreError>> + Send;
+    ) -> impl Future<Output = Result<Option<LeaderRecord>, StoreError>> + Send;
 
     /// Removes the free locks among a bounded number of rows, in key order. `after` is `None` at
     /// first, and then the [`next`](PrunedBatch::next) of the previous batch.
@@ -146,7 +146,7 @@ impl<B: Tables> Leaders for TableService<B> {
         })
     }
 
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(timeouts::reply(&*self.0, self.0.leader(lock)))
     }
 }

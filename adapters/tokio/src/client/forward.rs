@@ -9,8 +9,8 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Leader, Nonce, PermitRequest, ReadToken, Token};
 use tenure_store::{
-    Admin, AdminFuture, Admitting, Asking, BreakOutcome, Call, Executing, Fences, Guarantees,
-    HolderInfo, Inspecting, Leaders, LockName, LockStatus, Looking, NodeCall, Nodes, Page,
+    Admin, AdminFuture, Admitting, BreakOutcome, Call, Executing, Fences, Guarantees, HolderInfo,
+    Inspecting, LeaderFuture, Leaders, LockName, LockStatus, NodeCall, NodeFuture, Nodes, Page,
     PermitFuture, Permits, Proclaiming, Profile, Pruner, Pruning, Renewal, Renewals, Renewing,
     Store, StoreError,
 };
@@ -111,7 +111,7 @@ impl Nodes for Connection {
         self.description.nodes.unwrap_or(1)
     }
 
-    fn ask<'a>(&'a self, call: NodeCall<'a>) -> Asking<'a> {
+    fn ask<'a>(&'a self, call: NodeCall<'a>) -> NodeFuture<'a> {
         if let Some(store) = self.local_store() {
             return Box::pin(async move {
                 let nodes = supported(store.nodes())?;
@@ -221,7 +221,7 @@ impl Leaders for Connection {
         }))
     }
 
-    fn look<'a>(&'a self, lock: &'a LockName) -> Looking<'a> {
+    fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         let lock = lock.clone();
         Box::pin(
             self.run(None, |store| async move { supported(store.leaders())?.look(&lock).await }),

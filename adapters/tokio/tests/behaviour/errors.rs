@@ -51,7 +51,7 @@ async fn a_store_on_another_clock_grants_nothing() {
 #[tokio::test(start_paused = true)]
 async fn a_term_is_the_nearest_that_the_store_grants() {
     let clock = VirtualClock::new();
-    let store = TestStore::new().with_terms(Duration::from_secs(15), Duration::from_secs(60));
+    let store = TestStore::new().with_ttl_range(Duration::from_secs(15), Duration::from_secs(60));
     for (asked, term) in [(5, 15), (20, 20), (3_600, 60)] {
         let lock = store.builder(&clock).ttl(Duration::from_secs(asked)).build().unwrap();
         assert_eq!(lock.config().term(), Duration::from_secs(term));
@@ -61,7 +61,7 @@ async fn a_term_is_the_nearest_that_the_store_grants() {
 
 #[test]
 fn term_is_an_alias_of_ttl() {
-    let store = TestStore::new().with_terms(Duration::from_secs(15), Duration::from_secs(60));
+    let store = TestStore::new().with_ttl_range(Duration::from_secs(15), Duration::from_secs(60));
     let builder = || store.builder(&VirtualClock::new());
     let asked = Duration::from_secs(5);
     let lock = builder().term(asked).build().unwrap();

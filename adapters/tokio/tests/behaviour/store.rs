@@ -100,8 +100,8 @@ impl TestStore {
         }
     }
 
-    pub(crate) fn with_terms(self, shortest: Duration, longest: Duration) -> Self {
-        Self { profile: self.profile.with_terms(shortest, longest), ..self }
+    pub(crate) fn with_ttl_range(self, shortest: Duration, longest: Duration) -> Self {
+        Self { profile: self.profile.with_ttl_range(shortest, longest), ..self }
     }
 
     /// A lock with a term of 10 s and a grace of 1 s.

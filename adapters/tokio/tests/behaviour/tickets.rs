@@ -158,7 +158,7 @@ async fn detached(store: &MemoryStore, ttl: Duration) -> Ticket {
 
 #[tokio::test]
 async fn an_extension_reports_what_the_store_keeps_and_not_what_was_requested() {
-    let store = MemoryStore::builder().max_term(100 * TERM).build();
+    let store = MemoryStore::builder().max_ttl(100 * TERM).build();
     let ticket = detached(&store, 100 * TERM).await;
     for requested in [MS, 1_000 * TERM] {
         let left = ticket::extend(&store, &ticket, Some(requested)).await.unwrap();

@@ -67,7 +67,7 @@ async fn a_check_alone_raises_the_fence() {
 #[tokio::test]
 async fn the_rejection_of_the_lowest_token_names_the_current_one() {
     let server = server(&[]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (slow, fast) = (store(proxy.port()).await, store(server.port()).await);
     let raise = async |token| fast.fences().unwrap().install(b"orders", at(token)).await.unwrap();
     raise(33).await;
@@ -104,7 +104,7 @@ async fn all_of_a_write_is_done_or_nothing() {
 #[tokio::test]
 async fn a_fence_that_was_raised_in_between_is_looked_at_again() {
     let server = server(&[]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (old, new) = (store(proxy.port()).await, store(server.port()).await);
     let client = client(server.port()).await;
     create(&client, "/total", CreateMode::Persistent).await;

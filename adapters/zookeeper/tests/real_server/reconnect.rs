@@ -79,7 +79,7 @@ async fn a_new_lease_has_the_timeout_that_the_server_grants_now() {
 #[tokio::test]
 async fn the_old_session_lasts_until_its_holders_and_waiters_have_finished() {
     let server = server(&[]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (store(proxy.port()).await, name("nightly"));
     let client = client(server.port()).await;
     token(ask(&store, &lock, enqueue(1)).await.unwrap());
@@ -117,7 +117,7 @@ async fn the_old_session_lasts_until_its_holders_and_waiters_have_finished() {
 #[tokio::test]
 async fn an_attempt_that_a_reconnect_interrupts_moves_to_a_new_session() {
     let server = server(&[]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (store(proxy.port()).await, name("nightly"));
     let client = client(server.port()).await;
     token(ask(&store, &lock, enqueue(1)).await.unwrap());

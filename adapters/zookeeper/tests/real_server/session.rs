@@ -33,7 +33,7 @@ async fn within(
 #[tokio::test]
 async fn round_trips_are_the_fewest_possible() {
     let server = server(&[]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (store(proxy.port()).await, name("nightly"));
     // The session of this term, and the lock's node.
     ask(&store, &lock, enqueue(9)).await.unwrap();
@@ -67,7 +67,7 @@ async fn round_trips_are_the_fewest_possible() {
 async fn a_thousand_locks_share_a_session_and_its_renewals() {
     const VANISHED: usize = 200;
     let server = server(&["maxSessionTimeout=600000"]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let store = store(proxy.port()).await;
     let locks: Vec<_> = (0..1_000).map(|number| name(format!("lock/{number}"))).collect();
     for lock in &locks {
@@ -124,7 +124,7 @@ fn enqueue_of(lock: &LockName) -> RequestKind {
 #[tokio::test]
 async fn another_connection_within_the_session_keeps_the_lease() {
     let server = server(&[]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (store(proxy.port()).await, name("nightly"));
     let token = token(ask(&store, &lock, enqueue(1)).await.unwrap());
     for _ in 0..3 {
@@ -175,7 +175,7 @@ async fn without_a_connection_nothing_is_sent() {
 #[tokio::test]
 async fn a_place_whose_answer_was_lost_is_found_or_removed() {
     let server = server(&[]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (store(proxy.port()).await, name("nightly"));
     let client = client(server.port()).await;
     // The session, and the lock's node.
@@ -241,7 +241,7 @@ async fn polled_once<F: Future + Unpin>(future: &mut F) -> bool {
 #[tokio::test]
 async fn the_end_of_a_session_is_told_and_frees_what_lived_in_it() {
     let server = server(&[]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (store(proxy.port()).await, name("nightly"));
     let other = self::store(server.port()).await;
     let (notices, mut heard) = notices();
@@ -309,7 +309,7 @@ async fn what_a_dropped_store_held_expires() {
 #[tokio::test]
 async fn what_a_machine_gave_up_is_removed_though_it_asks_no_more() {
     let server = server(&[]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (store(proxy.port()).await, name("nightly"));
     let client = client(server.port()).await;
     ask(&store, &lock, enqueue_shortly(1)).await.unwrap();
@@ -343,7 +343,7 @@ fn a_session_outlives_a_runtime_that_it_was_only_asked_for_in() {
 #[tokio::test]
 async fn a_session_that_nobody_waited_for_serves_the_next() {
     let server = server(&[]);
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (store, lock) = (store(proxy.port()).await, name("nightly"));
     let term = Duration::from_secs(77);
     let enqueue = |byte| RequestKind::Enqueue { nonce: nonce(byte), term };

@@ -1,7 +1,7 @@
 use anyhow::{Context as _, Result, ensure};
 use tenure::{Election, Leader, Leadership, LockName, Observer, Store as _, Tenancy, Token};
 use tenure_core::Failure;
-use tenure_store::{Shown, StoreError};
+use tenure_store::{LeaderRecord, StoreError};
 
 use crate::{
     case::cases,
@@ -85,7 +85,7 @@ async fn an_older_value_and_a_deposed_leader_are_refused(ground: &Ground) -> Res
     };
     let shown = async || -> Result<_> {
         let shown = leaders.look(&lock).await?;
-        Ok(shown.map(|Shown { leader, value, .. }| (leader.token, value)))
+        Ok(shown.map(|LeaderRecord { leader, value, .. }| (leader.token, value)))
     };
 
     let (first, second) = (fresh_nonce(), fresh_nonce());

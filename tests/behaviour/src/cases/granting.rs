@@ -97,7 +97,7 @@ async fn a_free_lock_costs_the_fewest_round_trips(ground: &Ground) -> Result<()>
 
 async fn the_longest_term_is_granted_and_given_back(ground: &Ground) -> Result<()> {
     let client = ground.client().await?;
-    let lock = ground.builder(client, ground.name()).ttl(LeaseConfig::MAX_TERM).build()?;
+    let lock = ground.builder(client, ground.name()).ttl(LeaseConfig::MAX_TTL).build()?;
     let guard = take(&lock).await?;
     // A store may grant less than it was asked for, and then that counts.
     ensure!(guard.remaining().is_some_and(|left| left > ground.traits().term), "{guard:?}");

@@ -70,7 +70,7 @@ impl Crew {
         for place in 0..size {
             let mut proxies = Vec::new();
             for server in &crew.servers {
-                proxies.push(Proxy::before(server.port()).await?);
+                proxies.push(Proxy::start(server.port()).await?);
             }
             crew.proxies.push(proxies);
             let worker = crew.hire(place)?;

@@ -1,7 +1,8 @@
 use tenure_core::{Leader, Token};
 use tenure_dialects::{
     azure_blob::{
-        Answer, Operation, Sight, Step, Trouble, fence, leader, mark, settings::Settings, start,
+        Answer, DialectError, Observation, Operation, Step, fence, leader, mark,
+        settings::Settings, start,
     },
     record,
 };
@@ -45,7 +46,7 @@ fn run<R>(
     script: &mut Script<'_>,
     mut step: Step<R>,
     mut next: impl FnMut(Answer<'_>) -> Step<R>,
-) -> Result<R, Trouble> {
+) -> Result<R, DialectError> {
     loop {
         match step {
             Step::Send(operation) => check_headers(&operation),
@@ -67,10 +68,10 @@ fn check_headers(operation: &Operation) {
 
 /// Checks the parsers that read a single response, outside a conversation.
 fn check_parsers(status: u16, answer: Answer<'_>) {
-    if Sight::read(answer) == Ok(Sight::Free) {
+    if Observation::read(answer) == Ok(Observation::Free) {
         assert!(matches!(status, 200 | 404), "status {status} means a free lock");
     }
-    let _ = (leader::leads(answer), leader::is_shown(answer), Trouble::of(answer).to_string());
+    let _ = (leader::leads(answer), leader::is_shown(answer), DialectError::of(answer).to_string());
     if let Ok(published) = leader::read(answer) {
         let newest = Leader { nonce: NONCE, token: Token::MAX, edition: u32::MAX };
         check_headers(&leader::show(newest, published).expect("no value is newer"));

@@ -56,7 +56,7 @@ pub(crate) fn target(bytes: &[u8]) {
 /// Checks the properties of every accepted configuration, whether built or deserialised.
 pub(crate) fn check_config(config: &LeaseConfig) {
     let ttl = config.term();
-    assert!((LeaseConfig::MIN_TERM..=LeaseConfig::MAX_TERM).contains(&ttl), "{config:?}");
+    assert!((LeaseConfig::MIN_TTL..=LeaseConfig::MAX_TTL).contains(&ttl), "{config:?}");
     assert!(!config.attempt_timeout().is_zero(), "the attempt timeout is zero: {config:?}");
     let (floor, ceiling) = config.poll_pause();
     assert!(floor >= Duration::from_millis(1) && floor <= ceiling, "{config:?}");

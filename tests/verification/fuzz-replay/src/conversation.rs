@@ -1,7 +1,7 @@
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind};
 use tenure_dialects::redis::{
-    Answer, CHANNEL, Command, Conversation, Layout, Script, Sight, Step, Trouble, fence, inspect,
-    is_reserved, resp, slot, start,
+    Answer, CHANNEL, Command, Conversation, DialectError, Layout, Observation, Script, Step, fence,
+    inspect, is_reserved, resp, slot, start,
 };
 
 use crate::{script::may_free, source::Source};
@@ -47,7 +47,7 @@ fn fuzz_request(mut source: Source<'_>) {
 }
 
 /// Only an `Unwatch` or a permanent refusal may finish without a command.
-fn check_unsent(kind: RequestKind, lock: &[u8], result: Result<Reply, Trouble>) {
+fn check_unsent(kind: RequestKind, lock: &[u8], result: Result<Reply, DialectError>) {
     let permanent = Failure::Refused { permanent: true, retry_after: None };
     let reserved = is_reserved(lock);
     match result {
@@ -56,7 +56,7 @@ fn check_unsent(kind: RequestKind, lock: &[u8], result: Result<Reply, Trouble>) 
         }
         Err(error) => {
             assert_eq!(error.failure(), permanent, "an unsent request must be refused permanently");
-            assert_eq!(error == Trouble::ReservedName, reserved);
+            assert_eq!(error == DialectError::ReservedName, reserved);
         }
     }
 }
@@ -91,7 +91,7 @@ fn run<'v, A: tenure_dialects::redis::Ask>(
     conversation: &mut Conversation<'_, A>,
     command: &Command<'_>,
     mut stream: &'v [u8],
-) -> (Answer<'v>, Result<A::Reply, Trouble>) {
+) -> (Answer<'v>, Result<A::Reply, DialectError>) {
     let mut sent_source = false;
     let mut last = command.args().map(<[u8]>::to_vec).collect::<Vec<_>>();
     loop {
@@ -170,10 +170,10 @@ fn check_reply(kind: RequestKind, answer: Answer<'_>, reply: Reply) {
 
 /// Checks S10: only the codes in [`REFUSALS`] may count as refusals. Any other failure is
 /// `Unknown`, because the command may have taken effect.
-fn check_failure(answer: Answer<'_>, error: Trouble) {
+fn check_failure(answer: Answer<'_>, error: DialectError) {
     let failure = error.failure();
     let Answer::Error(line) = answer else {
-        assert_eq!((error, failure), (Trouble::Garbled, Failure::Unknown));
+        assert_eq!((error, failure), (DialectError::Garbled, Failure::Unknown));
         return;
     };
     let code = line.split(|&byte| byte == b' ').next().unwrap_or_default();
@@ -218,7 +218,7 @@ fn fuzz_inspect(mut source: Source<'_>) {
     let lock = source.text();
     let (mut conversation, Step::Send(command)) = inspect(lock) else { panic!("nothing to send") };
     match run(&mut conversation, &command, source.rest()) {
-        (Answer::Text(text), Ok(Sight::Free)) => assert_eq!(text, b"free"),
+        (Answer::Text(text), Ok(Observation::Free)) => assert_eq!(text, b"free"),
         (Answer::Text(text), Ok(_)) => assert!(text.starts_with(b"held ")),
         (answer, Ok(observation)) => panic!("{answer:?} became {observation:?}"),
         (answer, Err(error)) => check_failure(answer, error),

@@ -1,8 +1,8 @@
 use serde_json::Value;
 use tenure_core::{Leader, Token};
 use tenure_dialects::etcd::{
-    Act, Answer, LeaseId, Operation, Property, Relation, Seat, Step, Trouble, Txn, fence, gateway,
-    inspect, leader,
+    Answer, DialectError, LeaseId, Operation, Property, Relation, ReusableLease, Step, Txn, TxnOp,
+    fence, gateway, inspect, leader,
     settings::{Query, Settings},
     start,
 };
@@ -16,7 +16,8 @@ pub(crate) fn target(bytes: &[u8]) {
     match script.choose(6) {
         0 => {
             let request = script.request();
-            let seat = [Seat::own(NONCE), Seat::on(lease, TTL)][usize::from(script.choose(2))];
+            let seat = [ReusableLease::own(NONCE), ReusableLease::on(lease, TTL)]
+                [usize::from(script.choose(2))];
             let (mut conversation, step) =
                 start(LOCK, request, seat.keeping(script.choose(2) == 1));
             let checked = |step| {
@@ -59,7 +60,7 @@ fn run<'a, R>(
     script: &mut Script<'_>,
     mut step: Step<'a, R>,
     mut next: impl FnMut(Answer<'_>) -> Step<'a, R>,
-) -> Result<R, Trouble> {
+) -> Result<R, DialectError> {
     loop {
         let operation = match step {
             Step::Send(operation) => operation,
@@ -82,11 +83,11 @@ fn can_free(operation: &Operation<'_>) -> bool {
     let Operation::Txn(txn) = operation else {
         return matches!(operation, Operation::Revoke { .. });
     };
-    let unguarded = |act: &Act<'_>| match act {
-        Act::Delete { key } => !requires_another_key(txn, &key.parts().concat()),
-        Act::Put { .. } | Act::Range(_) => false,
+    let unguarded = |act: &TxnOp<'_>| match act {
+        TxnOp::Delete { key } => !requires_another_key(txn, &key.parts().concat()),
+        TxnOp::Put { .. } | TxnOp::Range(_) => false,
     };
-    txn.success().any(unguarded) || txn.failure().any(|act| matches!(act, Act::Delete { .. }))
+    txn.success().any(unguarded) || txn.failure().any(|act| matches!(act, TxnOp::Delete { .. }))
 }
 
 /// Returns whether `txn` succeeds only while one particular entry other than `own` exists.

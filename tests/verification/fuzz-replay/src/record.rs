@@ -1,6 +1,6 @@
 use tenure_core::{Instant, Reply, Token};
 use tenure_dialects::record::{
-    Answer, Exchange, Id, Operation, Service, Step, Trouble, fence, leader::Value, start,
+    Answer, DialectError, Exchange, Id, Operation, Service, Step, fence, leader::Value, start,
 };
 
 use crate::script::{LOCK, NONCE, Script, check_reply, may_free};
@@ -42,7 +42,7 @@ fn run<R>(
     service: Service,
     mut step: Step<R>,
     mut next: impl FnMut(Answer) -> Step<R>,
-) -> Result<R, Trouble> {
+) -> Result<R, DialectError> {
     loop {
         let operation = match step {
             Step::Send(operation) => operation,

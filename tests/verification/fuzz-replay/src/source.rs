@@ -177,7 +177,7 @@ impl Deductions {
     /// Returns the usable part of `ttl` (D1) in nanoseconds. The core rounds to microseconds, so
     /// this is an upper bound on its result.
     pub(crate) fn usable(&self, ttl: Duration) -> u128 {
-        let ttl = ttl.min(LeaseConfig::MAX_TERM).as_nanos();
+        let ttl = ttl.min(LeaseConfig::MAX_TTL).as_nanos();
         let drift = (ttl * u128::from(self.ppm)).div_ceil(1_000_000);
         let deducted = drift + self.quantum.as_nanos() + self.margin.as_nanos();
         ttl.saturating_sub(deducted)
@@ -186,7 +186,7 @@ impl Deductions {
 
 /// Whether a deadline counted from `now` may overflow, and so expire immediately (S24).
 pub(crate) fn is_near_overflow(now: Instant) -> bool {
-    now.checked_add(2 * LeaseConfig::MAX_TERM).is_none()
+    now.checked_add(2 * LeaseConfig::MAX_TTL).is_none()
 }
 
 /// Adds `micros` to `now`, saturating just below `Instant::NEVER`, which is not a valid clock

@@ -6,7 +6,7 @@ mod attempts;
 
 use futures_util::future::BoxFuture;
 use tenure::StoreError;
-use tenure_dialects::etcd::{Answer, Bytes, LeaseId, Operation, Range, Trouble};
+use tenure_dialects::etcd::{Answer, Bytes, DialectError, LeaseId, Operation, Range};
 use tokio::time::{Instant, timeout_at};
 
 use self::attempts::transport::{BatchError, Subscription, Transport};
@@ -63,7 +63,7 @@ impl<W: Wire> Transport for W {
         response.decode(next)
     }
 
-    fn error(&self, trouble: Trouble, _: &[Response]) -> StoreError {
+    fn error(&self, trouble: DialectError, _: &[Response]) -> StoreError {
         StoreError::new(trouble.failure(), trouble)
     }
 }

@@ -33,7 +33,7 @@ pub(crate) fn build(
     require(matches!(beyond, Err(ConfigError::NoRoomToRenew { .. })), "D7", || {
         format!("an attempt longer than half of {room} must be rejected: {beyond:?}")
     })?;
-    let (short, long) = (LeaseConfig::MIN_TERM, LeaseConfig::MAX_TERM);
+    let (short, long) = (LeaseConfig::MIN_TTL, LeaseConfig::MAX_TTL);
     let tick = Duration::from_micros(1);
     let refused = [
         ("S24", builder.ttl(short.saturating_sub(tick))),

@@ -65,7 +65,7 @@ impl Etcd {
                 hear(Answer::Watching)
             }
             Operation::Range(range) => {
-                let found = self.act(&Act::Range(*range)).unwrap();
+                let found = self.act(&TxnOp::Range(*range)).unwrap();
                 let found: Vec<KeyValue<'_>> =
                     found.iter().map(|(key, entry)| entry.shown(key)).collect();
                 let revision = self.revision;
@@ -73,16 +73,16 @@ impl Etcd {
             }
             Operation::Txn(txn) => {
                 let succeeded = txn.compare.as_ref().is_none_or(|compare| self.compare(compare));
-                let acts: Vec<&Act<'_>> =
+                let acts: Vec<&TxnOp<'_>> =
                     if succeeded { txn.success().collect() } else { txn.failure().collect() };
-                let puts_on = |act: &&Act<'_>| match act {
-                    Act::Put { lease: Some(lease), .. } => self.leases.contains(&lease.get()),
-                    Act::Put { lease: None, .. } | Act::Delete { .. } | Act::Range(_) => true,
+                let puts_on = |act: &&TxnOp<'_>| match act {
+                    TxnOp::Put { lease: Some(lease), .. } => self.leases.contains(&lease.get()),
+                    TxnOp::Put { lease: None, .. } | TxnOp::Delete { .. } | TxnOp::Range(_) => true,
                 };
                 if !acts.iter().all(puts_on) {
                     return hear(no_lease);
                 }
-                self.revision += i64::from(acts.iter().any(|act| !matches!(act, Act::Range(_))));
+                self.revision += i64::from(acts.iter().any(|act| !matches!(act, TxnOp::Range(_))));
                 let found: Vec<Vec<(Vec<u8>, Entry)>> =
                     acts.into_iter().filter_map(|act| self.act(act)).collect();
                 let found: Vec<Vec<KeyValue<'_>>> = found
@@ -114,9 +114,9 @@ impl Etcd {
         }
     }
 
-    fn act(&mut self, act: &Act<'_>) -> Option<Vec<(Vec<u8>, Entry)>> {
+    fn act(&mut self, act: &TxnOp<'_>) -> Option<Vec<(Vec<u8>, Entry)>> {
         match act {
-            Act::Put { key, value, lease } => {
+            TxnOp::Put { key, value, lease } => {
                 let (key, value) = (key.parts().concat(), value.parts().concat());
                 let mod_revision = self.revision;
                 let create_revision =
@@ -125,11 +125,11 @@ impl Etcd {
                 self.keys.insert(key, Entry { value, create_revision, mod_revision, lease });
                 None
             }
-            Act::Delete { key } => {
+            TxnOp::Delete { key } => {
                 self.keys.remove(&key.parts().concat());
                 None
             }
-            Act::Range(range) => {
+            TxnOp::Range(range) => {
                 let start = range.key.parts().concat();
                 let end = range.end.map(|end| end.parts().concat());
                 let within = |key: &Vec<u8>| match &end {
@@ -162,15 +162,19 @@ impl Etcd {
         &mut self,
         lock: &[u8],
         request: RequestKind,
-        seat: Seat,
+        seat: ReusableLease,
         answers: usize,
-    ) -> (Option<Result<Reply, Trouble>>, Seat, usize) {
+    ) -> (Option<Result<Reply, DialectError>>, ReusableLease, usize) {
         let (mut conversation, mut step) = start(lock, request, seat);
         let mut count = 0;
         loop {
             match step {
-                Step::Done(outcome) => return (Some(outcome), conversation.seat(), count),
-                Step::Send(_) if count == answers => return (None, conversation.seat(), count),
+                Step::Done(outcome) => {
+                    return (Some(outcome), conversation.reusable_lease(), count);
+                }
+                Step::Send(_) if count == answers => {
+                    return (None, conversation.reusable_lease(), count);
+                }
                 Step::Send(operation) => {
                     count += 1;
                     step = self.answer(&operation, |answer| conversation.next(answer));
@@ -179,11 +183,15 @@ impl Etcd {
         }
     }
 
-    fn ask(&mut self, request: RequestKind) -> Result<Reply, Trouble> {
-        self.ask_on(request, Seat::own(request.nonce())).0
+    fn ask(&mut self, request: RequestKind) -> Result<Reply, DialectError> {
+        self.ask_on(request, ReusableLease::own(request.nonce())).0
     }
 
-    fn ask_on(&mut self, request: RequestKind, seat: Seat) -> (Result<Reply, Trouble>, Seat) {
+    fn ask_on(
+        &mut self,
+        request: RequestKind,
+        seat: ReusableLease,
+    ) -> (Result<Reply, DialectError>, ReusableLease) {
         let (outcome, seat, _) = self.converse(LOCK, request, seat, usize::MAX);
         (outcome.unwrap(), seat)
     }
@@ -237,11 +245,11 @@ const fn watch(byte: u8) -> RequestKind {
     RequestKind::Watch { nonce: nonce(byte) }
 }
 
-fn granted(byte: u8, token: u64, promise: Promise) -> Result<Reply, Trouble> {
+fn granted(byte: u8, token: u64, promise: Promise) -> Result<Reply, DialectError> {
     Ok(Reply::Granted { nonce: nonce(byte), token: Token::new(token).unwrap(), promise })
 }
 
-fn enqueued(byte: u8) -> Result<Reply, Trouble> {
+fn enqueued(byte: u8) -> Result<Reply, DialectError> {
     Ok(Reply::Enqueued { nonce: nonce(byte), term: TERM, retry_after: None })
 }
 
@@ -282,7 +290,7 @@ fn a_predecessor_that_left_before_the_watch_stood_is_replaced() {
     for byte in 1..=3 {
         etcd.ask(enqueue(byte)).unwrap();
     }
-    let (mut conversation, mut step) = start(LOCK, watch(3), Seat::own(nonce(3)));
+    let (mut conversation, mut step) = start(LOCK, watch(3), ReusableLease::own(nonce(3)));
     let mut watched = Vec::new();
     let reply = loop {
         match step {
@@ -342,12 +350,12 @@ fn a_try_leaves_nothing_behind() {
 #[test]
 fn a_lease_carries_one_attempt_after_another() {
     let mut etcd = Etcd::default();
-    let (_, seat) = etcd.ask_on(enqueue(1), Seat::own(nonce(1)));
-    assert_eq!(seat, Seat { term: Some(TERM), ..Seat::own(nonce(1)) });
+    let (_, seat) = etcd.ask_on(enqueue(1), ReusableLease::own(nonce(1)));
+    assert_eq!(seat, ReusableLease { term: Some(TERM), ..ReusableLease::own(nonce(1)) });
     assert_eq!(etcd.ask_on(release(1), seat.keeping(true)).0, Ok(Reply::Released));
     assert_eq!((etcd.keys.len(), etcd.leases.len()), (0, 1));
 
-    let kept = Seat::on(seat.lease, TERM);
+    let kept = ReusableLease::on(seat.lease, TERM);
     let (reply, _, operations) = etcd.converse(LOCK, enqueue(2), kept, usize::MAX);
     assert_eq!((reply.unwrap(), operations), (granted(2, 3, Promise::Term(TERM)), 1));
     assert!(etcd.keys.contains_key(&place(1).parts().concat()), "the same key again");
@@ -359,7 +367,11 @@ fn a_lease_carries_one_attempt_after_another() {
     etcd.leases.clear();
     let (reply, seat) = etcd.ask_on(enqueue(3), kept);
     assert_eq!(reply, granted(3, 5, Promise::Term(TERM)));
-    assert_eq!(seat, Seat { term: Some(TERM), ..Seat::own(nonce(3)) }, "it was given its own");
+    assert_eq!(
+        seat,
+        ReusableLease { term: Some(TERM), ..ReusableLease::own(nonce(3)) },
+        "it was given its own"
+    );
 }
 
 /// However far an attempt came, its nonce undoes it.
@@ -377,7 +389,7 @@ fn a_release_undoes_any_part_of_an_attempt() {
                 }
                 for answers in 0..8 {
                     let mut etcd = before.clone();
-                    let _ = etcd.converse(LOCK, request, Seat::own(nonce(2)), answers);
+                    let _ = etcd.converse(LOCK, request, ReusableLease::own(nonce(2)), answers);
                     let released = etcd.ask(release(2));
                     assert!(matches!(released, Ok(Reply::Released | Reply::Gone)), "{released:?}");
                     assert_eq!(etcd.leases, before.leases);
@@ -392,11 +404,11 @@ fn a_release_undoes_any_part_of_an_attempt() {
 fn a_key_that_is_not_ours_is_nothing_of_ours() {
     let mut etcd = Etcd::default();
     etcd.put(&place(1).parts().concat());
-    assert_eq!(etcd.ask(enqueue(1)), Err(Trouble::Disturbed));
+    assert_eq!(etcd.ask(enqueue(1)), Err(DialectError::Disturbed));
     for request in [claim(1), renew(1)] {
         assert_eq!(etcd.ask(request), Ok(Reply::Gone));
     }
-    let kept = Seat::own(nonce(1)).keeping(true);
+    let kept = ReusableLease::own(nonce(1)).keeping(true);
     assert_eq!(etcd.ask_on(release(1), kept).0, Ok(Reply::Gone));
     assert_eq!(etcd.keys.len(), 1);
 }
@@ -426,7 +438,7 @@ impl Etcd {
         &mut self,
         mut step: Step<'a, R>,
         mut next: impl FnMut(Answer<'_>) -> Step<'a, R>,
-    ) -> Result<R, Trouble> {
+    ) -> Result<R, DialectError> {
         loop {
             match step {
                 Step::Done(outcome) => return outcome,
@@ -435,7 +447,7 @@ impl Etcd {
         }
     }
 
-    fn proclaim(&mut self, byte: u8, token: u64, value: &[u8]) -> Result<bool, Trouble> {
+    fn proclaim(&mut self, byte: u8, token: u64, value: &[u8]) -> Result<bool, DialectError> {
         let token = Token::new(token).unwrap();
         let by = Leader { nonce: nonce(byte), token, edition: 1 };
         let (mut proclaim, step) = leader::proclaim(LOCK, by, LeaseId::of(by.nonce), value);
@@ -485,7 +497,7 @@ fn an_earlier_proclamation_that_comes_late_changes_nothing() {
     let Step::Send(late) = etcd.answer(&look, |answer| early.next(answer)) else { panic!() };
     assert_eq!(etcd.proclaim(1, 1, b"newer"), Ok(true));
     let Step::Done(outcome) = etcd.answer(&late, |answer| early.next(answer)) else { panic!() };
-    assert_eq!(outcome, Err(Trouble::Disturbed));
+    assert_eq!(outcome, Err(DialectError::Disturbed));
     assert_eq!(etcd.leader(), Some((1, b"newer".to_vec())));
 }
 
@@ -527,7 +539,7 @@ fn a_fence_compares_as_it_says() {
     assert!(!etcd.compare(&fence::held(&own, token(2))));
 }
 
-fn done(step: Step<'_, Reply>) -> Result<Reply, Trouble> {
+fn done(step: Step<'_, Reply>) -> Result<Reply, DialectError> {
     match step {
         Step::Done(outcome) => outcome,
         Step::Send(operation) => panic!("not done: {operation:?}"),
@@ -539,7 +551,7 @@ const TIMED_OUT: Answer<'_> = Answer::Error { code: 14, message: "etcdserver: re
 
 #[test]
 fn a_refused_put_is_reported_at_once() {
-    let (mut conversation, _) = start(LOCK, enqueue(1), Seat::own(nonce(1)));
+    let (mut conversation, _) = start(LOCK, enqueue(1), ReusableLease::own(nonce(1)));
     let step = conversation.next(Answer::Granted { id: LeaseId::of(nonce(1)).get(), ttl: 30 });
     assert!(matches!(step, Step::Send(Operation::Txn(_))));
     assert_eq!(conversation.interrupted(Failure::NotSent), Failure::Unknown);
@@ -551,7 +563,7 @@ fn a_refused_put_is_reported_at_once() {
 fn a_refusal_after_the_put_is_permanent_only_for_the_retry() {
     let mut etcd = Etcd::default();
     etcd.put(b"jobs/config");
-    let (_, seat) = etcd.ask_on(enqueue(1), Seat::own(nonce(1)));
+    let (_, seat) = etcd.ask_on(enqueue(1), ReusableLease::own(nonce(1)));
     etcd.ask_on(release(1), seat.keeping(true)).0.unwrap();
     for expected in [Failure::Unknown, NEVER] {
         let (mut conversation, Step::Send(put)) = start(LOCK, enqueue(2), seat) else { panic!() };
@@ -564,7 +576,7 @@ fn a_refusal_after_the_put_is_permanent_only_for_the_retry() {
 #[test]
 fn a_lease_is_not_kept_after_its_key_was_withdrawn() {
     let mut etcd = Etcd::default();
-    let (_, seat) = etcd.ask_on(enqueue(1), Seat::own(nonce(1)));
+    let (_, seat) = etcd.ask_on(enqueue(1), ReusableLease::own(nonce(1)));
     etcd.ask_on(release(1), seat.keeping(true)).0.unwrap();
     etcd.ask(enqueue(2)).unwrap();
     let (reply, seat) = etcd.ask_on(acquire(3), seat.keeping(true));
@@ -580,15 +592,15 @@ fn a_try_stops_chasing_a_queue_that_keeps_moving() {
     }
     let lease = LeaseId::of(nonce(10));
     etcd.leases.insert(lease.get());
-    let (mut conversation, mut step) = start(LOCK, acquire(10), Seat::on(lease, TERM));
+    let (mut conversation, mut step) = start(LOCK, acquire(10), ReusableLease::on(lease, TERM));
     let mut holder = 0;
     while let Step::Send(operation) = step {
         holder += 1;
         etcd.ask(release(holder)).unwrap();
         step = etcd.answer(&operation, |answer| conversation.next(answer));
     }
-    assert_eq!((done(step), holder), (Err(Trouble::Contended), 1 + MAX_WITHDRAWALS));
-    assert_eq!(Trouble::Contended.failure(), Failure::Unknown);
+    assert_eq!((done(step), holder), (Err(DialectError::Contended), 1 + MAX_WITHDRAWALS));
+    assert_eq!(DialectError::Contended.failure(), Failure::Unknown);
 }
 
 const NEVER: Failure = Failure::Refused { permanent: true, retry_after: None };
@@ -596,26 +608,29 @@ const NEVER: Failure = Failure::Refused { permanent: true, retry_after: None };
 #[test]
 fn what_changed_nothing_may_not_have_been_sent() {
     for request in [enqueue(1), claim(1), renew(1), release(1), watch(1)] {
-        let (mut conversation, step) = start(LOCK, request, Seat::own(nonce(1)));
+        let (mut conversation, step) = start(LOCK, request, ReusableLease::own(nonce(1)));
         assert!(matches!(step, Step::Send(_)));
         assert_eq!(conversation.interrupted(Failure::NotSent), Failure::NotSent);
         assert_eq!(conversation.interrupted(Failure::Unknown), Failure::Unknown);
         assert_eq!(done(conversation.next(DENIED)).unwrap_err().failure(), NEVER);
         // It is over, and says nothing more.
-        assert_eq!(done(conversation.next(Answer::Revoked)), Err(Trouble::Garbled));
+        assert_eq!(done(conversation.next(Answer::Revoked)), Err(DialectError::Garbled));
     }
     let disconnect = RequestKind::Disconnect { nonce: nonce(1) };
-    let (_, step) = start(LOCK, disconnect, Seat::own(nonce(1)));
-    assert_eq!(done(step), Err(Trouble::Unsupported));
+    let (_, step) = start(LOCK, disconnect, ReusableLease::own(nonce(1)));
+    assert_eq!(done(step), Err(DialectError::Unsupported));
 }
 
 #[test]
 fn an_answer_about_another_lease_is_garbled() {
-    let (mut conversation, _) = start(LOCK, enqueue(1), Seat::own(nonce(1)));
-    assert_eq!(done(conversation.next(Answer::Granted { id: 9, ttl: 30 })), Err(Trouble::Garbled));
-    let (mut conversation, _) = start(LOCK, renew(1), Seat::own(nonce(1)));
+    let (mut conversation, _) = start(LOCK, enqueue(1), ReusableLease::own(nonce(1)));
+    assert_eq!(
+        done(conversation.next(Answer::Granted { id: 9, ttl: 30 })),
+        Err(DialectError::Garbled)
+    );
+    let (mut conversation, _) = start(LOCK, renew(1), ReusableLease::own(nonce(1)));
     let kept = Answer::KeptAlive { id: 9, ttl: 30 };
-    assert_eq!(done(conversation.next(kept)), Err(Trouble::Garbled));
+    assert_eq!(done(conversation.next(kept)), Err(DialectError::Garbled));
 }
 
 /// A server that says anything: no panic, no end that is not one, and no grant without its key.
@@ -635,9 +650,9 @@ fn any_answers_come_to_an_end() {
         let request =
             [enqueue, acquire, claim, renew, release, watch][usize::try_from(draw(6)).unwrap()](1);
         let seat = match draw(3) {
-            0 => Seat::own(nonce(1)),
-            1 => Seat::own(nonce(1)).keeping(true),
-            _ => Seat::on(LeaseId::new(7).unwrap(), TERM),
+            0 => ReusableLease::own(nonce(1)),
+            1 => ReusableLease::own(nonce(1)).keeping(true),
+            _ => ReusableLease::on(LeaseId::new(7).unwrap(), TERM),
         };
         let (mut conversation, mut step) = start(LOCK, request, seat);
         let mut answers = 0;

@@ -1,6 +1,6 @@
 use alloc::{format, string::String, vec::Vec};
 
-use super::{Concern::*, *};
+use super::{SettingsIssue::*, *};
 
 /// Above `i64::MAX`, as half of all IDs are.
 const CLUSTER: u64 = 14_841_639_068_965_178_418;
@@ -33,7 +33,7 @@ fn with_status(status: &str) -> Settings {
     member([status, &reply(CLUSTER, THREE_VOTERS), ""])
 }
 
-fn concerns(settings: Settings) -> Vec<Concern> {
+fn concerns(settings: Settings) -> Vec<SettingsIssue> {
     settings.concerns().collect()
 }
 
@@ -89,7 +89,7 @@ fn a_learner_is_unsafe_only_without_a_voter() {
         assert_eq!(learner.concerns().find(|concern| concern.is_unsafe()), Some(OnlyLearners));
         let both = learner.merge(with_status(&self::status("3.6.5", "")));
         assert!(both.concerns().any(|concern| concern == Learner));
-        assert!(!both.concerns().any(Concern::is_unsafe));
+        assert!(!both.concerns().any(SettingsIssue::is_unsafe));
     }
 }
 

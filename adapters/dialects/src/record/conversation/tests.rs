@@ -172,7 +172,7 @@ fn only_a_write_leaves_a_doubt() {
     assert_eq!(conversation.interrupted(Failure::Unknown), later);
     assert_eq!(conversation.interrupted(Failure::NotSent), Failure::NotSent);
     let _ = conversation.next(Answer::Missing, at(0));
-    let trouble = Trouble::Answered(503);
+    let trouble = DialectError::Answered(503);
     assert_eq!(conversation.next(Answer::Failed(trouble), at(0)), Step::Done(Err(trouble)));
     assert_eq!(conversation.interrupted(trouble.failure()), Failure::Unknown);
 }
@@ -185,7 +185,7 @@ fn who_always_loses_is_told_to_come_later() {
         step = match step {
             Step::Send(Operation::Read) => conversation.next(free, at(0)),
             Step::Send(_) => conversation.next(Answer::Changed, at(0)),
-            Step::Done(outcome) => return assert_eq!(outcome, Err(Trouble::Contended)),
+            Step::Done(outcome) => return assert_eq!(outcome, Err(DialectError::Contended)),
         };
     }
     panic!("it never ends");

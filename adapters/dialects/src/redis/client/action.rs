@@ -3,7 +3,7 @@ use core::fmt;
 use tenure_core::{Input, Instant, OpId};
 
 use super::error::Error;
-use crate::redis::settings::Concern;
+use crate::redis::settings::SettingsIssue;
 
 /// What the host does next. `E` is an [`Event`](tenure_core::Event) for a [`Lock`](super::Lock), and
 /// an [`Outcome`] for a [`Connection`](super::Connection).
@@ -26,7 +26,7 @@ pub enum Action<'a, E> {
     /// between any two connects, also after `closed`.
     Close,
     /// Log a setting of the server that weakens the guarantees.
-    Warning(Concern),
+    Warning(SettingsIssue),
     /// Log a failure. Its consequences follow as other actions.
     Error(Error<'a>),
     /// Deliver this.

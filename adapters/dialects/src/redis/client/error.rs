@@ -2,7 +2,7 @@ use core::{error, fmt};
 
 use tenure_core::ConfigError;
 
-use crate::redis::{ErrorReply, Trouble, layout::position, settings::Concern};
+use crate::redis::{DialectError, ErrorReply, layout::position, settings::SettingsIssue};
 
 /// Why a request or a connection failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub enum Error<'a> {
         text: &'a str,
     },
     /// The server cannot keep locks safely.
-    Unsafe(Concern),
+    Unsafe(SettingsIssue),
     /// The server is a node of a cluster.
     Cluster,
     /// The host could not connect, or not in time.
@@ -96,7 +96,7 @@ impl fmt::Display for UsageError {
             Self::NameLength => {
                 "a lock's name must not be empty, or longer than 192 bytes together with the prefix"
             }
-            Self::ReservedName => return Trouble::ReservedName.fmt(f),
+            Self::ReservedName => return DialectError::ReservedName.fmt(f),
             Self::Config(error) => return error.fmt(f),
             Self::ZeroEntropy => "the entropy is all zeros: fill it with random bytes",
             Self::Busy => "the previous request or acquire has not ended: poll until it has",

@@ -11,8 +11,8 @@ use super::{
     setup::Setup,
 };
 use crate::redis::{
-    ErrorReply, Layout, Namespace, Word,
-    settings::{Concern, Query, Settings},
+    Arg, ErrorReply, Layout, Namespace,
+    settings::{Query, Settings, SettingsIssue},
 };
 
 /// A set of commands, which are sent from the lowest bit up. Long replies come last, because a serial
@@ -96,7 +96,7 @@ impl<T: AsRef<[u8]>> Handshake<T> {
         }
     }
 
-    pub(super) fn warning(&self) -> Option<Concern> {
+    pub(super) fn warning(&self) -> Option<SettingsIssue> {
         self.accepted.and_then(|(settings, reported)| settings.concerns().nth(reported))
     }
 
@@ -109,7 +109,7 @@ impl<T: AsRef<[u8]>> Handshake<T> {
     /// Redis 6 takes only one argument for `CONFIG GET` and for `INFO`.
     fn encode_one(&self, command: Commands, from: usize, buffer: &mut [u8]) -> (usize, usize) {
         let (user, password) = self.options.credentials().unwrap_or_default();
-        let database = Word::number(self.options.database.into());
+        let database = Arg::number(self.options.database.into());
         let args: &[&[u8]] = match command {
             LOGIN if self.login == Login::PasswordOnly => &[b"AUTH", password],
             LOGIN => &[b"AUTH", user, password],
@@ -306,7 +306,7 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         self.accepted.is_some()
     }
 
-    fn take_warning(&mut self) -> Option<Concern> {
+    fn take_warning(&mut self) -> Option<SettingsIssue> {
         let (concern, (_, reported)) = (self.warning()?, self.accepted.as_mut()?);
         *reported = reported.saturating_add(1);
         Some(concern)

@@ -8,7 +8,7 @@ use super::{
     request::encode,
     setup::Setup,
 };
-use crate::redis::{ErrorReply, Namespace, Word, layout::position, settings::Concern};
+use crate::redis::{Arg, ErrorReply, Namespace, layout::position, settings::SettingsIssue};
 
 /// Sends a unique marker and discards everything up to its echo, and then continues with `S`.
 pub struct Marked<S> {
@@ -43,8 +43,8 @@ impl<S: Setup> Marked<S> {
     }
 
     /// It is hexadecimal, because a serial line may interpret other bytes, such as XOFF.
-    fn marker(&self) -> Word<'static> {
-        Word::hex(self.seed.to_le_bytes())
+    fn marker(&self) -> Arg<'static> {
+        Arg::hex(self.seed.to_le_bytes())
     }
 
     /// Returns whether `line` refuses the login or the marker. Any other error is an old reply.
@@ -129,7 +129,7 @@ impl<S: Setup> Setup for Marked<S> {
         true
     }
 
-    fn take_warning(&mut self) -> Option<Concern> {
+    fn take_warning(&mut self) -> Option<SettingsIssue> {
         self.inner.take_warning()
     }
 }

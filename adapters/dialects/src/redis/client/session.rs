@@ -10,7 +10,7 @@ use super::{
     request::{Request, encode_in, encode_script},
     setup::Setup,
 };
-use crate::redis::{Command, ErrorReply, settings::Concern};
+use crate::redis::{Command, ErrorReply, settings::SettingsIssue};
 
 /// The limit of a timeout that grows, in microseconds.
 const LONGEST_STEP: u64 = 30_000_000;
@@ -423,7 +423,9 @@ impl<S: Setup> Session<S> {
                     || (S::MAY_LOSE_LOGIN && reply.is_permission_denied() && self.take_relogin());
                 (refusal, self.setup.is_done() && !is_curable)
             }
-            Error::Unsafe(Concern::Replica) => (refused(!self.setup.expects_failover()), false),
+            Error::Unsafe(SettingsIssue::Replica) => {
+                (refused(!self.setup.expects_failover()), false)
+            }
             Error::Unsafe(_) | Error::Cluster => (refused(true), false),
             Error::Unreachable
             | Error::Closed

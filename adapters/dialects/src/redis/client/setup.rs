@@ -2,7 +2,7 @@ use super::{
     error::Error,
     reader::{Piece, Reader},
 };
-use crate::redis::{Namespace, settings::Concern};
+use crate::redis::{Namespace, settings::SettingsIssue};
 
 /// The commands that a [`Session`](super::session::Session) sends on a new socket, and the options
 /// that apply afterwards. The default methods send nothing.
@@ -79,7 +79,7 @@ pub trait Setup {
     }
 
     /// Returns the next warning that has not been reported.
-    fn take_warning(&mut self) -> Option<Concern> {
+    fn take_warning(&mut self) -> Option<SettingsIssue> {
         None
     }
 }

@@ -12,7 +12,7 @@ use super::{
     setup::Setup,
 };
 use crate::redis::{
-    CHANNEL, ErrorReply, Namespace, namespace::write, resp::Malformed, settings::Concern,
+    CHANNEL, ErrorReply, Namespace, namespace::write, resp::Malformed, settings::SettingsIssue,
 };
 
 /// A [`Handshake`] that is resumed for each `SUBSCRIBE` and `UNSUBSCRIBE`, so that the session times
@@ -188,7 +188,7 @@ impl<T: AsRef<[u8]>> Setup for WakeUps<T> {
         self.handshake.expects_failover()
     }
 
-    fn take_warning(&mut self) -> Option<Concern> {
+    fn take_warning(&mut self) -> Option<SettingsIssue> {
         self.handshake.take_warning()
     }
 }

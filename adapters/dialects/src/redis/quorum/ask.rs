@@ -5,7 +5,7 @@ use crate::redis::conversation::{
     Answer, Ask, Conversation, Step, fields, lock_key, number, time_left, time_to_live, token,
     whole_millis,
 };
-use crate::redis::{Command, Script, Trouble, Word, slot};
+use crate::redis::{Arg, Command, DialectError, Script, slot};
 
 /// Starts a quorum's `request` for `lock` on `node`.
 ///
@@ -22,25 +22,25 @@ pub fn start(
     }
 }
 
-fn command(node: Nonce, lock: &[u8], request: NodeRequest) -> Result<Command<'_>, Trouble> {
+fn command(node: Nonce, lock: &[u8], request: NodeRequest) -> Result<Command<'_>, DialectError> {
     let key = lock_key(lock)?;
-    let counter = || Word::number(slot(lock).into());
+    let counter = || Arg::number(slot(lock).into());
     Ok(match request {
         NodeRequest::Lock { nonce, term, guess } => Command::run(
             Script::LOCK,
-            [key, Word::from(NODE)],
-            [node.into(), nonce.into(), time_to_live(term)?, counter(), Word::number(guess.get())],
+            [key, Arg::from(NODE)],
+            [node.into(), nonce.into(), time_to_live(term)?, counter(), Arg::number(guess.get())],
         ),
         NodeRequest::Raise { nonce, token } => Command::run(
             Script::RAISE,
-            [key, Word::from(NODE)],
-            [node.into(), nonce.into(), counter(), Word::number(token.get())],
+            [key, Arg::from(NODE)],
+            [node.into(), nonce.into(), counter(), Arg::number(token.get())],
         ),
         NodeRequest::Renew { nonce, term } => {
             Command::run(Script::RENEW, [key], [nonce.into(), time_to_live(term)?])
         }
         NodeRequest::Release { nonce } => Command::run(Script::RELEASE, [key], [nonce.into()]),
-        _ => return Err(Trouble::Unsupported),
+        _ => return Err(DialectError::Unsupported),
     })
 }
 
@@ -103,7 +103,7 @@ mod tests {
         command.args().map(|arg| String::from_utf8(arg.to_vec()).unwrap()).collect()
     }
 
-    fn answered(request: NodeRequest, text: &str) -> Result<NodeReply, Trouble> {
+    fn answered(request: NodeRequest, text: &str) -> Result<NodeReply, DialectError> {
         let (mut conversation, _) = start(NODE_ID, b"nightly", request);
         let Step::Done(result) = conversation.next(Answer::Text(text.as_bytes())) else {
             panic!("not done")
@@ -180,7 +180,7 @@ mod tests {
             (RENEW, "released"),
             (RELEASE, "renewed"),
         ] {
-            assert_eq!(answered(request, text), Err(Trouble::Garbled), "{text}");
+            assert_eq!(answered(request, text), Err(DialectError::Garbled), "{text}");
         }
     }
 
@@ -192,7 +192,7 @@ mod tests {
         };
         let short =
             NodeRequest::Lock { nonce: NONCE, term: Duration::from_micros(1), guess: Token::MIN };
-        assert_eq!(refused(b"nightly", short), Trouble::TermTooShort);
-        assert_eq!(refused(NODE.as_bytes(), RELEASE), Trouble::ReservedName);
+        assert_eq!(refused(b"nightly", short), DialectError::TermTooShort);
+        assert_eq!(refused(NODE.as_bytes(), RELEASE), DialectError::ReservedName);
     }
 }

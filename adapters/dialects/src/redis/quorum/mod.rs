@@ -28,5 +28,12 @@ mod seating;
 
 pub use ask::start;
 pub use seating::{
-    Census, Change, Counting, Member, NODE, Standing, census, form, quorum_of, seat, unseat,
+    Change, Counting, Member, Membership, NODE, NodeReport, census, enable_voting, form, quorum_of,
+    remove_node,
+};
+
+// Released names.
+#[doc(hidden)]
+pub use self::{
+    Membership as Standing, NodeReport as Census, enable_voting as seat, remove_node as unseat,
 };

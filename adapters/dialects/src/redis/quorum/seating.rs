@@ -1,7 +1,7 @@
 use tenure_core::{Nonce, Token};
 
 use crate::redis::conversation::{Answer, Ask, Conversation, Step, keyword, number, token};
-use crate::redis::{Command, Script, Word};
+use crate::redis::{Arg, Command, Script};
 
 /// The key of the hash that stores a node's membership and counters.
 pub const NODE: &str = "__tenure:1:quorum";
@@ -30,7 +30,7 @@ impl Member {
 /// A server's membership state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(clippy::exhaustive_enums, reason = "whoever forms a quorum must know every standing")]
-pub enum Standing {
+pub enum Membership {
     /// The server is not a node: it never was one, or it has lost its data.
     Vacant,
     /// The server is marked with this node ID, but does not vote yet.
@@ -42,9 +42,9 @@ pub enum Standing {
 /// A server's report of its membership and counters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Census {
+pub struct NodeReport {
     /// The membership state.
-    pub standing: Standing,
+    pub standing: Membership,
     /// The highest of the server's counters.
     pub highest: Option<Token>,
 }
@@ -58,34 +58,34 @@ pub fn quorum_of(nodes: impl IntoIterator<Item = Nonce>) -> Nonce {
 
 /// Starts reading a server's membership and highest counter.
 #[must_use]
-pub fn census() -> (Conversation<'static, Counting>, Step<'static, Census>) {
-    Conversation::run(Command::run(Script::CENSUS, [Word::from(NODE)], []), Counting)
+pub fn census() -> (Conversation<'static, Counting>, Step<'static, NodeReport>) {
+    Conversation::run(Command::run(Script::CENSUS, [Arg::from(NODE)], []), Counting)
 }
 
 /// Starts marking a server as `node` of a quorum that is being formed. The reply is `false` if the
 /// server is already marked or voting.
 #[must_use]
 pub fn form(node: Nonce) -> (Conversation<'static, Change>, Step<'static, bool>) {
-    Conversation::run(Command::run(Script::FORM, [Word::from(NODE)], [node.into()]), Change)
+    Conversation::run(Command::run(Script::FORM, [Arg::from(NODE)], [node.into()]), Change)
 }
 
 /// Starts giving a marked server its vote, with all its counters at `floor` or above. The reply is
 /// `false` if the server is not marked as this node.
 #[must_use]
-pub fn seat(
+pub fn enable_voting(
     member: Member,
     floor: Option<Token>,
 ) -> (Conversation<'static, Change>, Step<'static, bool>) {
     let Member { node, quorum, nodes } = member;
-    let floor = floor.map_or_else(|| Word::from("-"), |floor| Word::number(floor.get()));
-    let args = [node.into(), quorum.into(), Word::number(nodes.into()), floor];
-    Conversation::run(Command::run(Script::SEAT, [Word::from(NODE)], args), Change)
+    let floor = floor.map_or_else(|| Arg::from("-"), |floor| Arg::number(floor.get()));
+    let args = [node.into(), quorum.into(), Arg::number(nodes.into()), floor];
+    Conversation::run(Command::run(Script::SEAT, [Arg::from(NODE)], args), Change)
 }
 
 /// Starts removing a server's vote and counters. The reply is `false` if the server is not `node`.
 #[must_use]
-pub fn unseat(node: Nonce) -> (Conversation<'static, Change>, Step<'static, bool>) {
-    Conversation::run(Command::run(Script::UNSEAT, [Word::from(NODE)], [node.into()]), Change)
+pub fn remove_node(node: Nonce) -> (Conversation<'static, Change>, Step<'static, bool>) {
+    Conversation::run(Command::run(Script::UNSEAT, [Arg::from(NODE)], [node.into()]), Change)
 }
 
 /// The request that [`census`] starts.
@@ -94,21 +94,24 @@ pub fn unseat(node: Nonce) -> (Conversation<'static, Change>, Step<'static, bool
 pub struct Counting;
 
 impl Ask for Counting {
-    type Reply = Census;
+    type Reply = NodeReport;
 
-    fn read(&self, answer: Answer<'_>) -> Option<Census> {
+    fn read(&self, answer: Answer<'_>) -> Option<NodeReport> {
         let Answer::Text(text) = answer else { return None };
         let mut words = text.split(|&byte| byte == b' ');
         match (keyword(words.next()), [(); 5].map(|()| words.next())) {
-            ("vacant", [None, ..]) => Some(Census { standing: Standing::Vacant, highest: None }),
-            ("forming", [Some(node), None, ..]) => {
-                Some(Census { standing: Standing::Forming(Nonce::from_hex(node)?), highest: None })
+            ("vacant", [None, ..]) => {
+                Some(NodeReport { standing: Membership::Vacant, highest: None })
             }
+            ("forming", [Some(node), None, ..]) => Some(NodeReport {
+                standing: Membership::Forming(Nonce::from_hex(node)?),
+                highest: None,
+            }),
             ("seated", [Some(node), Some(quorum), Some(nodes), Some(highest), None]) => {
                 let nodes =
                     u8::try_from(number(nodes)?).ok().filter(|nodes| (1..=9).contains(nodes));
                 let member = Member::new(Nonce::from_hex(node)?, Nonce::from_hex(quorum)?, nodes?);
-                Some(Census { standing: Standing::Seated(member), highest: token(highest)? })
+                Some(NodeReport { standing: Membership::Seated(member), highest: token(highest)? })
             }
             _ => None,
         }
@@ -136,9 +139,9 @@ impl Ask for Change {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::redis::Trouble;
+    use crate::redis::DialectError;
 
-    fn read(text: &[u8]) -> Result<Census, Trouble> {
+    fn read(text: &[u8]) -> Result<NodeReport, DialectError> {
         let (mut conversation, _) = census();
         let Step::Done(result) = conversation.next(Answer::Text(text)) else { panic!("not done") };
         result
@@ -147,12 +150,12 @@ mod tests {
     #[test]
     fn a_census_is_read() {
         let (a, b) = (Nonce::from_bytes([0xaa; 16]), Nonce::from_bytes([0xbb; 16]));
-        let of = |standing, highest| Ok(Census { standing, highest });
-        assert_eq!(read(b"vacant"), of(Standing::Vacant, None));
+        let of = |standing, highest| Ok(NodeReport { standing, highest });
+        assert_eq!(read(b"vacant"), of(Membership::Vacant, None));
         let forming = b"forming aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
-        assert_eq!(read(forming), of(Standing::Forming(a), None));
+        assert_eq!(read(forming), of(Membership::Forming(a), None));
         let seated = b"seated aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb 5 ";
-        let member = Standing::Seated(Member::new(a, b, 5));
+        let member = Membership::Seated(Member::new(a, b, 5));
         assert_eq!(read(&[seated, &b"-"[..]].concat()), of(member, None));
         assert_eq!(read(&[seated, &b"34"[..]].concat()), of(member, Token::new(34)));
         for garbled in [
@@ -167,7 +170,7 @@ mod tests {
             b"seated aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb 10 1",
             b"seated aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa - 5 1",
         ] {
-            assert_eq!(read(garbled), Err(Trouble::Garbled), "{}", garbled.escape_ascii());
+            assert_eq!(read(garbled), Err(DialectError::Garbled), "{}", garbled.escape_ascii());
         }
     }
 

@@ -1,7 +1,7 @@
 /// A setting that makes a server unsafe for locks, or that weakens its guarantees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Concern {
+pub enum SettingsIssue {
     /// Unsafe: the server is a Sentinel, which stores no data.
     Sentinel,
     /// Unsafe: the server is a replica outside a cluster.
@@ -54,7 +54,7 @@ macro_rules! failover {
     };
 }
 
-impl Concern {
+impl SettingsIssue {
     /// Returns whether the server must be refused. Any other concern is a warning.
     #[must_use]
     pub const fn is_unsafe(self) -> bool {

@@ -2,13 +2,13 @@
 //!
 //! Send each of [`QUERIES`] before the first lock request (they can be pipelined), pass each reply
 //! to a [`Settings`], and then go through [`Settings::concerns`]. Refuse the server if a concern
-//! [`is_unsafe`](Concern::is_unsafe), and report the others as warnings. In a cluster, check every
+//! [`is_unsafe`](SettingsIssue::is_unsafe), and report the others as warnings. In a cluster, check every
 //! node.
 //!
 //! ```
 //! use tenure_dialects::redis::{
 //!     resp,
-//!     settings::{Concern, Query, Settings},
+//!     settings::{SettingsIssue, Query, Settings},
 //! };
 //!
 //! let mut buffer = [0; 64];
@@ -20,7 +20,7 @@
 //! let mut settings = Settings::default();
 //! settings.read(Query::Info, reply)?;
 //!
-//! let refusal = settings.concerns().find(|concern| concern.is_unsafe()).map(Concern::text);
+//! let refusal = settings.concerns().find(|concern| concern.is_unsafe()).map(SettingsIssue::text);
 //! assert!(refusal.is_some_and(|text| text.contains("allkeys-lru")));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -33,11 +33,15 @@ mod tests;
 use tenure_core::Failure;
 
 pub use self::{
-    concern::{Concern, EvictionPolicy},
+    concern::{EvictionPolicy, SettingsIssue},
     query::{QUERIES, Query},
 };
-use super::{ErrorReply, Layout, Trouble, resp::Value};
+use super::{DialectError, ErrorReply, Layout, resp::Value};
 use crate::json::Json;
+
+// Released names.
+#[doc(hidden)]
+pub use self::SettingsIssue as Concern;
 
 /// What a server has revealed about its configuration. The default value knows nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,7 +55,7 @@ pub struct Settings {
     replica: bool,
     old_version: bool,
     /// `Some(None)` is `noeviction`.
-    eviction: Option<Option<Concern>>,
+    eviction: Option<Option<SettingsIssue>>,
     has_replicas: Option<bool>,
     watched: Option<bool>,
     pub(super) append_only: Option<bool>,
@@ -74,7 +78,7 @@ impl Settings {
     /// # Errors
     ///
     /// See [`read_error`](Self::read_error).
-    pub fn read(&mut self, query: Query, reply: Value<'_>) -> Result<(), Trouble> {
+    pub fn read(&mut self, query: Query, reply: Value<'_>) -> Result<(), DialectError> {
         let value = match (query, reply) {
             (_, Value::Error(line)) => return self.read_error(line),
             (Query::Info, _) => Some(reply),
@@ -93,14 +97,14 @@ impl Settings {
     ///
     /// # Errors
     ///
-    /// As for [`read_error`](Self::read_error), and [`Trouble::Garbled`] if the body has neither
+    /// As for [`read_error`](Self::read_error), and [`DialectError::Garbled`] if the body has neither
     /// a `result` nor an `error`, like a gateway's error page.
-    pub fn read_rest(&mut self, query: Query, body: &[u8]) -> Result<(), Trouble> {
-        let body = Json::read(body).ok_or(Trouble::Garbled)?;
+    pub fn read_rest(&mut self, query: Query, body: &[u8]) -> Result<(), DialectError> {
+        let body = Json::read(body).ok_or(DialectError::Garbled)?;
         if let Some(line) = body.get("error").and_then(Json::text) {
             return self.read_error(line);
         }
-        let result = body.get("result").ok_or(Trouble::Garbled)?;
+        let result = body.get("result").ok_or(DialectError::Garbled)?;
         if query == Query::Info {
             // The line breaks are still escaped.
             for part in result.text().unwrap_or_default().split(|&byte| byte == b'\\') {
@@ -150,13 +154,13 @@ impl Settings {
     ///
     /// # Errors
     ///
-    /// [`Trouble::Answered`] if the error is temporary (such as `BUSY`) or the login failed. The
+    /// [`DialectError::Answered`] if the error is temporary (such as `BUSY`) or the login failed. The
     /// check is then incomplete: repeat it before taking a lock.
-    pub fn read_error(&self, line: &[u8]) -> Result<(), Trouble> {
+    pub fn read_error(&self, line: &[u8]) -> Result<(), DialectError> {
         let error = ErrorReply::read(line);
         let temporary = matches!(error.failure(), Failure::Refused { permanent: false, .. });
         if temporary || matches!(error.code(), "NOAUTH" | "WRONGPASS" | "DENIED") {
-            return Err(Trouble::Answered(error));
+            return Err(DialectError::Answered(error));
         }
         Ok(())
     }
@@ -179,7 +183,7 @@ impl Settings {
     #[must_use]
     pub fn is_durable(&self) -> bool {
         self.persistence().is_none()
-            && matches!(self.eviction, Some(None | Some(Concern::EvictsLocks(_))))
+            && matches!(self.eviction, Some(None | Some(SettingsIssue::EvictsLocks(_))))
     }
 
     /// Returns whether another server may take this one's place, as far as its settings show.
@@ -189,22 +193,22 @@ impl Settings {
     }
 
     /// Returns every reason to refuse the server, followed by every warning.
-    pub fn concerns(&self) -> impl Iterator<Item = Concern> + use<> {
-        let eviction = self.eviction.unwrap_or(Some(Concern::EvictionHidden));
+    pub fn concerns(&self) -> impl Iterator<Item = SettingsIssue> + use<> {
+        let eviction = self.eviction.unwrap_or(Some(SettingsIssue::EvictionHidden));
         // In a cluster, a replica redirects requests to its primary.
-        let replica = (self.replica && !self.cluster).then_some(Concern::Replica);
-        let product = (self.product == Product::Dragonfly).then_some(Concern::Dragonfly);
+        let replica = (self.replica && !self.cluster).then_some(SettingsIssue::Replica);
+        let product = (self.product == Product::Dragonfly).then_some(SettingsIssue::Dragonfly);
         let concerns = if self.sentinel {
-            [Some(Concern::Sentinel), None, None, None, None, None]
+            [Some(SettingsIssue::Sentinel), None, None, None, None, None]
         } else if self.product == Product::Garnet {
-            [Some(Concern::Garnet), None, None, None, None, None]
+            [Some(SettingsIssue::Garnet), None, None, None, None, None]
         } else if self.has_info {
             // Kvrocks always reports Redis 4.0.
             let is_old = self.old_version && self.product != Product::Kvrocks;
-            let version = is_old.then_some(Concern::OldVersion);
+            let version = is_old.then_some(SettingsIssue::OldVersion);
             [replica, eviction, product, self.persistence(), version, self.failover()]
         } else {
-            [replica, self.eviction.flatten(), product, Some(Concern::InfoHidden), None, None]
+            [replica, self.eviction.flatten(), product, Some(SettingsIssue::InfoHidden), None, None]
         };
         concerns.into_iter().flatten()
     }
@@ -229,23 +233,23 @@ impl Settings {
         self.old_version = is_older_than_6_2(version);
     }
 
-    const fn persistence(&self) -> Option<Concern> {
+    const fn persistence(&self) -> Option<SettingsIssue> {
         match (self.append_only, self.syncs_always) {
             (Some(true), Some(true)) => None,
-            (Some(true), Some(false)) => Some(Concern::DelayedSync),
-            (Some(true), None) => Some(Concern::SyncHidden),
-            (Some(false), _) => Some(Concern::NoAppendOnlyFile),
-            (None, _) => Some(Concern::PersistenceHidden),
+            (Some(true), Some(false)) => Some(SettingsIssue::DelayedSync),
+            (Some(true), None) => Some(SettingsIssue::SyncHidden),
+            (Some(false), _) => Some(SettingsIssue::NoAppendOnlyFile),
+            (None, _) => Some(SettingsIssue::PersistenceHidden),
         }
     }
 
-    const fn failover(&self) -> Option<Concern> {
+    const fn failover(&self) -> Option<SettingsIssue> {
         match (self.cluster, self.has_replicas, self.watched) {
-            (true, _, _) => Some(Concern::Cluster),
-            (false, Some(true), _) => Some(Concern::HasReplicas),
-            (false, _, Some(true)) => Some(Concern::WatchedBySentinel),
-            (false, None, _) => Some(Concern::ReplicasHidden),
-            (false, Some(false), None) => Some(Concern::SentinelsHidden),
+            (true, _, _) => Some(SettingsIssue::Cluster),
+            (false, Some(true), _) => Some(SettingsIssue::HasReplicas),
+            (false, _, Some(true)) => Some(SettingsIssue::WatchedBySentinel),
+            (false, None, _) => Some(SettingsIssue::ReplicasHidden),
+            (false, Some(false), None) => Some(SettingsIssue::SentinelsHidden),
             (false, Some(false), Some(false)) => None,
         }
     }
@@ -278,7 +282,7 @@ impl Settings {
 
     /// Keeps the worse policy if `INFO` and `CONFIG GET` disagree, as they may behind a proxy.
     fn read_policy(&mut self, name: &[u8]) {
-        let (known, read) = (self.eviction.flatten(), Concern::of_policy(name));
+        let (known, read) = (self.eviction.flatten(), SettingsIssue::of_policy(name));
         self.eviction = Some(known.filter(|known| known.is_unsafe()).or(read).or(known));
     }
 }

@@ -11,7 +11,7 @@ fn decode(reply: &str) -> Value<'_> {
     resp::decode(reply.as_bytes()).unwrap().unwrap().0
 }
 
-fn read(settings: &mut Settings, query: Query, reply: &str) -> Result<(), Trouble> {
+fn read(settings: &mut Settings, query: Query, reply: &str) -> Result<(), DialectError> {
     settings.read(query, decode(reply))
 }
 
@@ -35,7 +35,7 @@ fn judge(info: &str) -> Settings {
     text
 }
 
-fn concerns(settings: Settings) -> Vec<Concern> {
+fn concerns(settings: Settings) -> Vec<SettingsIssue> {
     settings.concerns().collect()
 }
 
@@ -44,17 +44,17 @@ fn each_setting_has_its_concern() {
     let good = judge(GOOD);
     assert_eq!((concerns(good), good.is_durable(), good.may_fail_over()), ([].into(), true, false));
     for (from, to, concern, refused) in [
-        ("role:master", "role:slave", Concern::Replica, true),
-        ("role:master", "redis_mode:sentinel", Concern::Sentinel, true),
-        ("noeviction", "eviction", Concern::UnknownEviction, true),
-        ("maxmemory_policy:noeviction", "", Concern::EvictionHidden, false),
-        ("noeviction", "", Concern::EvictionHidden, false),
-        ("aof_enabled:1", "aof_enabled:0", Concern::NoAppendOnlyFile, false),
-        ("aof_enabled:1", "", Concern::PersistenceHidden, false),
-        ("7.0.15", "6.0.16", Concern::OldVersion, false),
-        ("cluster_enabled:0", "cluster_enabled:1\r\nrole:slave", Concern::Cluster, false),
-        ("connected_slaves:0", "connected_slaves:10", Concern::HasReplicas, false),
-        ("connected_slaves:0", "", Concern::ReplicasHidden, false),
+        ("role:master", "role:slave", SettingsIssue::Replica, true),
+        ("role:master", "redis_mode:sentinel", SettingsIssue::Sentinel, true),
+        ("noeviction", "eviction", SettingsIssue::UnknownEviction, true),
+        ("maxmemory_policy:noeviction", "", SettingsIssue::EvictionHidden, false),
+        ("noeviction", "", SettingsIssue::EvictionHidden, false),
+        ("aof_enabled:1", "aof_enabled:0", SettingsIssue::NoAppendOnlyFile, false),
+        ("aof_enabled:1", "", SettingsIssue::PersistenceHidden, false),
+        ("7.0.15", "6.0.16", SettingsIssue::OldVersion, false),
+        ("cluster_enabled:0", "cluster_enabled:1\r\nrole:slave", SettingsIssue::Cluster, false),
+        ("connected_slaves:0", "connected_slaves:10", SettingsIssue::HasReplicas, false),
+        ("connected_slaves:0", "", SettingsIssue::ReplicasHidden, false),
     ] {
         assert_eq!(concerns(judge(&GOOD.replace(from, to))), [concern], "{from} -> {to}");
         assert_eq!(concern.is_unsafe(), refused, "{concern:?}");
@@ -87,7 +87,7 @@ fn config_get_reveals_the_policy_where_info_does_not() {
         for mut settings in [Settings::default(), judge(GOOD)] {
             settings.read_rest(Query::EvictionPolicy, body.as_bytes()).unwrap();
             settings.read_text(Query::EvictionPolicy, b"noeviction");
-            assert!(matches!(settings.concerns().next(), Some(Concern::EvictsCounter(_))));
+            assert!(matches!(settings.concerns().next(), Some(SettingsIssue::EvictsCounter(_))));
         }
     }
 }
@@ -98,7 +98,7 @@ fn a_valkey_sentinel_is_refused() {
     let info = "# Server\r\nredis_version:7.2.4\r\nserver_name:valkey\r\n\
                 valkey_release_stage:ga\r\nserver_mode:sentinel\r\n\r\n\
                 # Sentinel\r\nsentinel_masters:0\r\n";
-    assert_eq!(concerns(judge(info)), [Concern::Sentinel]);
+    assert_eq!(concerns(judge(info)), [SettingsIssue::Sentinel]);
 }
 
 #[test]
@@ -112,26 +112,30 @@ fn hidden_settings_are_a_warning() {
             settings.read_rest(query, body.as_bytes()).unwrap();
         }
     }
-    assert_eq!(concerns(settings), [Concern::InfoHidden]);
-    assert!(!Concern::InfoHidden.is_unsafe() && !settings.is_durable() && settings.may_fail_over());
+    assert_eq!(concerns(settings), [SettingsIssue::InfoHidden]);
+    assert!(
+        !SettingsIssue::InfoHidden.is_unsafe()
+            && !settings.is_durable()
+            && settings.may_fail_over()
+    );
     settings.read_text(Query::Info, GOOD.as_bytes());
-    assert_eq!(concerns(settings), [Concern::SyncHidden, Concern::SentinelsHidden]);
+    assert_eq!(concerns(settings), [SettingsIssue::SyncHidden, SettingsIssue::SentinelsHidden]);
     settings.read_text(Query::AppendFsync, b"everysec");
     read(&mut settings, Query::Sentinels, "*2\r\n+__sentinel__:hello\r\n:3\r\n").unwrap();
-    assert_eq!(concerns(settings), [Concern::DelayedSync, Concern::WatchedBySentinel]);
+    assert_eq!(concerns(settings), [SettingsIssue::DelayedSync, SettingsIssue::WatchedBySentinel]);
 }
 
 #[test]
 fn a_temporary_error_is_not_a_hidden_setting() {
     let mut settings = Settings::default();
     for line in ["BUSY Redis is busy", "LOADING data", "NOAUTH required", "WRONGPASS invalid"] {
-        let error = Err(Trouble::Answered(ErrorReply::read(line.as_bytes())));
+        let error = Err(DialectError::Answered(ErrorReply::read(line.as_bytes())));
         assert_eq!(read(&mut settings, Query::Info, &format!("-{line}\r\n")), error);
         let body = format!(r#"{{"error":"{line}"}}"#);
         assert_eq!(settings.read_rest(Query::Info, body.as_bytes()), error);
     }
     for body in [&b"<html>502</html>"[..], b"", b"{}"] {
-        assert_eq!(settings.read_rest(Query::Info, body), Err(Trouble::Garbled));
+        assert_eq!(settings.read_rest(Query::Info, body), Err(DialectError::Garbled));
     }
 }
 
@@ -158,8 +162,8 @@ proptest! {
 #[test]
 fn a_product_is_known_by_the_field_for_its_own_version() {
     for (field, expected) in [
-        ("garnet_version", &[Concern::Garnet][..]),
-        ("dragonfly_version", &[Concern::Dragonfly]),
+        ("garnet_version", &[SettingsIssue::Garnet][..]),
+        ("dragonfly_version", &[SettingsIssue::Dragonfly]),
         ("valkey_version", &[]),
         ("upstash_version", &[]),
         ("executable:/opt/garnet_version", &[]),
@@ -169,10 +173,10 @@ fn a_product_is_known_by_the_field_for_its_own_version() {
         let mut without_info = Settings::default();
         without_info.read_hello(field.as_bytes(), b"2.1.4");
         let mut shown = concerns(without_info);
-        shown.retain(|concern| *concern != Concern::InfoHidden);
+        shown.retain(|concern| *concern != SettingsIssue::InfoHidden);
         assert_eq!(shown, expected, "{field}");
     }
-    assert!(Concern::Garnet.is_unsafe() && !Concern::Dragonfly.is_unsafe());
+    assert!(SettingsIssue::Garnet.is_unsafe() && !SettingsIssue::Dragonfly.is_unsafe());
 }
 
 #[test]

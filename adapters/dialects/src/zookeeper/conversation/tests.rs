@@ -83,7 +83,7 @@ fn the_lock_s_node_is_made_when_it_is_missed() {
 
     let forever: Vec<_> = [NO_NODE, Answer::Done].repeat(usize::from(ROUNDS));
     let (_, step, conversation) = talk(Attempt::Fresh, ENQUEUE, &forever);
-    assert_eq!(step, done(Err(Trouble::Vanishing)));
+    assert_eq!(step, done(Err(DialectError::Vanishing)));
     assert_eq!(conversation.attempt(), Attempt::Fresh);
 }
 
@@ -129,7 +129,7 @@ fn a_node_of_an_older_session_is_not_mistaken_for_ones_own() {
     assert_eq!(asked.last(), Some(&format!("Create {PREFIX}")));
 
     let (_, step, conversation) = talk(Attempt::Fresh, ENQUEUE, &[Answer::created(5, STRANGER)]);
-    assert_eq!(step, done(Err(Trouble::Garbled)));
+    assert_eq!(step, done(Err(DialectError::Garbled)));
     assert_eq!(conversation.attempt(), Attempt::Unresolved);
 }
 
@@ -154,7 +154,7 @@ fn a_renewal_checks_the_node() {
         (Answer::Done, Ok(Reply::Renewed { term: TERM })),
         (NO_NODE, Ok(Reply::Gone)),
         (EXPIRED, Ok(Reply::Gone)),
-        (LOST, Err(Trouble::Answered(ErrorCode(-4)))),
+        (LOST, Err(DialectError::Answered(ErrorCode(-4)))),
     ] {
         let (asked, step, _) = talk(placed(), RENEW, &[answer]);
         assert_eq!(asked, [format!("Check /a/{OWN}")]);
@@ -247,7 +247,7 @@ fn a_number_that_says_nothing_of_the_order_is_given_back() {
         let delete = format!("Delete {PREFIX}{number:010}");
         let (asked, step, conversation) = talk(Attempt::Fresh, ENQUEUE, &[created, Answer::Done]);
         assert_eq!(asked.last(), Some(&delete));
-        assert_eq!(step, done(Err(Trouble::NumbersUsedUp)));
+        assert_eq!(step, done(Err(DialectError::NumbersUsedUp)));
         assert_eq!(conversation.attempt(), Attempt::Fresh);
         let (_, _, conversation) = talk(Attempt::Fresh, ENQUEUE, &[created, LOST]);
         assert_eq!(conversation.attempt(), Attempt::Unresolved);
@@ -258,7 +258,7 @@ fn a_number_that_says_nothing_of_the_order_is_given_back() {
         let answers = [Answer::Children(&places), Answer::Exists(Some(own)), Answer::Done];
         let (asked, step, _) = talk(Attempt::Unresolved, ENQUEUE, &answers);
         assert_eq!(asked.last(), Some(&delete));
-        assert_eq!(step, done(Err(Trouble::NumbersUsedUp)));
+        assert_eq!(step, done(Err(DialectError::NumbersUsedUp)));
     }
 }
 

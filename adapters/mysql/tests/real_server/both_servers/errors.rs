@@ -93,7 +93,7 @@ async fn a_failed_request_or_reconnect_says_why() {
             SIGNAL SQLSTATE '45000' SET MYSQL_ERRNO = 31000, MESSAGE_TEXT = 'no hunter2 today'"
     );
     admin.query_drop(setup).await.unwrap();
-    let proxy = Proxy::before(database.port()).await.unwrap();
+    let proxy = Proxy::start(database.port()).await.unwrap();
     let url = database.url_at(proxy.port()).replace("root@", &format!("{user}:hunter2@"));
     let (store, lock) = (MySqlStore::connect(&url).await.unwrap(), name("a"));
 

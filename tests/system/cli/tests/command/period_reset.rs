@@ -24,7 +24,7 @@ async fn reset(meanwhile: &'static str, reply: Option<&'static [u8]>) -> (Output
     assert!(
         home.output(["fence", "install", "--store", &server.url(), "n~done", OLD]).status.success()
     );
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let once = Mutex::new(Some(Arc::clone(&server)));
     proxy.intercept(move |request| {
         let is_write = String::from_utf8_lossy(request).contains(&format!("\n{NEW}\r"));

@@ -22,7 +22,7 @@ fn initialised(home: &Home, scheme: &str, server: &Server) -> String {
 /// gives the job its ten minutes if the server hears nothing either.
 #[expect(clippy::disallowed_methods, reason = "this test does not fork")]
 async fn keeps_the_lock_while_it_stops(scheme: &'static str, server: Server, limit: &'static str) {
-    let proxy = Proxy::before(server.port()).await.unwrap();
+    let proxy = Proxy::start(server.port()).await.unwrap();
     let (sent, requests) = channel();
     proxy.intercept(move |request| {
         let _ = sent.send(String::from_utf8_lossy(request).into_owned());

@@ -15,7 +15,7 @@ const TERM: Duration = Duration::from_secs(6);
 /// Returns the bytes of stack that the device used.
 pub(super) async fn lock(firmware: &str) -> Result<u64> {
     let server = redis::start(&[])?;
-    let line = Proxy::before(server.port()).await?;
+    let line = Proxy::start(server.port()).await?;
     let store = RedisStore::connect(&url("redis", &[server.port()])).await?;
     let valve = Lock::builder(store.clone(), "valve").ttl(TERM).build()?;
     let shift = Lock::builder(store, "shift").ttl(TERM).build()?;

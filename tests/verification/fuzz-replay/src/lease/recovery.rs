@@ -7,7 +7,7 @@ use super::oracle::Oracle;
 /// Checks liveness after the fuzzed inputs: with a healthy store, the machine must close, acquire
 /// the lock and close again. Skipped if the clock is close to overflow.
 pub(super) fn check_recovery(lease: Lease, oracle: Oracle, now: Instant) {
-    let headroom = 3 * u64::try_from(tenure_core::LeaseConfig::MAX_TERM.as_micros()).unwrap_or(0);
+    let headroom = 3 * u64::try_from(tenure_core::LeaseConfig::MAX_TTL.as_micros()).unwrap_or(0);
     if now.as_micros() > u64::MAX - headroom {
         return;
     }

@@ -136,7 +136,7 @@ fn reply(kind: NodeRequest, source: &mut Source<'_>) -> NodeReply {
 /// Checks liveness after the fuzzed inputs: with healthy nodes, the machine must close, acquire the
 /// lock and close again.
 fn check_recovery<const N: usize>(mut quorum: Quorum<N>, mut oracle: Oracle<N>, mut now: Instant) {
-    let headroom = 3 * u64::try_from(LeaseConfig::MAX_TERM.as_micros()).unwrap_or(0);
+    let headroom = 3 * u64::try_from(LeaseConfig::MAX_TTL.as_micros()).unwrap_or(0);
     // Skip the check if the clock or the tokens are close to overflow.
     let exhausted = oracle.highest_counter() >= Token::MAX.get() - 8;
     if now.as_micros() > u64::MAX - headroom || exhausted {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tenure_core::Token;
 use tenure_dialects::etcd::{
-    Act, Answer, Compare, KeyValue, LeaseId, Operation, Property, Range, Relation,
+    Answer, Compare, KeyValue, LeaseId, Operation, Property, Range, Relation, TxnOp,
 };
 
 use super::entry::Entry;
@@ -100,7 +100,7 @@ impl Etcd {
                 revoked.map_or(NO_LEASE, |_| Answer::Revoked)
             }
             Operation::Watch { .. } => Answer::Watching,
-            Operation::Range(range) => return self.transact(true, &[Act::Range(range)]),
+            Operation::Range(range) => return self.transact(true, &[TxnOp::Range(range)]),
             Operation::Txn(ref txn) => {
                 let succeeded = txn.compare.is_none_or(|compare| self.compare(&compare));
                 let acts: Vec<_> = match succeeded {
@@ -144,12 +144,12 @@ impl Etcd {
         }
     }
 
-    fn transact(&mut self, succeeded: bool, acts: &[Act<'_>]) -> Response {
-        self.revision += i64::from(acts.iter().any(|act| !matches!(act, Act::Range(_))));
+    fn transact(&mut self, succeeded: bool, acts: &[TxnOp<'_>]) -> Response {
+        self.revision += i64::from(acts.iter().any(|act| !matches!(act, TxnOp::Range(_))));
         let mut found = Vec::new();
         for act in acts {
             match act {
-                Act::Put { key, value, lease } => {
+                TxnOp::Put { key, value, lease } => {
                     let lease = lease.map_or(0, LeaseId::get);
                     if !self.leases.contains_key(&lease) {
                         return Response::Plain(NO_LEASE);
@@ -158,8 +158,8 @@ impl Etcd {
                     let created = self.keys.get(&key).map_or(self.revision, |key| key.created);
                     self.keys.insert(key, Key { value, created, modified: self.revision, lease });
                 }
-                Act::Delete { key } => drop(self.keys.remove(&key.parts().concat())),
-                Act::Range(range) => found.push(self.read(range)),
+                TxnOp::Delete { key } => drop(self.keys.remove(&key.parts().concat())),
+                TxnOp::Range(range) => found.push(self.read(range)),
             }
         }
         Response::Txn { succeeded, revision: self.revision, found }

@@ -11,8 +11,8 @@ use tenure_core::{
     NodeReply, NodeRequest, Nonce, PermitRequest, Reply, RequestKind, Seniority, Waiting,
 };
 use tenure_store::{
-    Admin, AdminFuture, Answer, Asking, BreakOutcome, Call, Executing, Inspecting, NodeCall, Nodes,
-    Page, PermitFuture, Permits, Profile, Renewal, Renewals, Renewing,
+    Admin, AdminFuture, Answer, BreakOutcome, Call, Executing, Inspecting, NodeCall, NodeFuture,
+    Nodes, Page, PermitFuture, Permits, Profile, Renewal, Renewals, Renewing,
 };
 use tenure_support::{
     reservations::{self, Reservable},
@@ -276,7 +276,7 @@ impl Nodes for Link {
         NODES
     }
 
-    fn ask<'a>(&'a self, call: NodeCall<'a>) -> Asking<'a> {
+    fn ask<'a>(&'a self, call: NodeCall<'a>) -> NodeFuture<'a> {
         let (NodeCall { node, request, .. }, name, process) =
             (call, call.lock.to_string(), self.process);
         if self.world.scenario.fault == Fault::NodeDown(node) {

@@ -49,12 +49,12 @@ impl Server for Client {
         request: RequestKind,
         network: &mut dyn FnMut(&mut Self, Self::Operation) -> Fate,
     ) -> Result<Reply, Failure> {
-        let seat = Seat::own(request.nonce());
+        let seat = ReusableLease::own(request.nonce());
         let (mut conversation, mut step) = start_as(self.shared, LOCK, request, seat);
         loop {
             let operation = match step {
                 Step::Send(operation) => operation,
-                Step::Done(outcome) => return outcome.map_err(Trouble::failure),
+                Step::Done(outcome) => return outcome.map_err(DialectError::failure),
             };
             step = match network(self, operation) {
                 Fate::Answered => self.etcd.answer(&operation, |answer| conversation.next(answer)),
