@@ -49,6 +49,7 @@
 
 mod answer;
 mod conversation;
+mod error;
 pub mod fence;
 mod inspect;
 pub mod leader;
@@ -56,15 +57,14 @@ pub mod mark;
 mod name;
 mod operation;
 pub mod settings;
-mod trouble;
 
 pub use crate::http::Version;
 pub use answer::Answer;
 pub use conversation::{Conversation, LONGEST_TERM, SHORTEST_TERM, Step, start};
+pub use error::DialectError;
 pub use inspect::{Observation, inspect};
 pub use name::BlobName;
 pub use operation::{Headers, LeaseId, Operation, VERSION};
-pub use trouble::DialectError;
 
 // Released names.
 #[doc(hidden)]

@@ -61,6 +61,7 @@ pub mod admin;
 mod answer;
 mod bytes;
 mod conversation;
+mod error;
 pub mod fence;
 pub mod gateway;
 mod inspect;
@@ -70,16 +71,15 @@ mod operation;
 pub mod read_fence;
 pub mod settings;
 mod status;
-mod trouble;
 
 pub use answer::{Answer, KeyValue};
 pub use bytes::Bytes;
 pub use conversation::{Conversation, ReusableLease, Step, start, start_shared};
+pub use error::DialectError;
 pub use inspect::{Inspect, Observation, inspect};
 pub use layout::{LeaseId, key};
 pub use operation::{Compare, Operation, Property, Range, Relation, Txn, TxnOp};
 pub use status::Status;
-pub use trouble::DialectError;
 
 // Released names.
 #[doc(hidden)]

@@ -42,7 +42,6 @@
 //! ```
 
 pub mod admin;
-mod concern;
 mod error_codes;
 pub mod fence;
 pub mod get_lock;
@@ -52,6 +51,7 @@ pub mod lease;
 mod lock_name;
 pub mod prune;
 pub mod settings;
+mod settings_issue;
 pub mod shared;
 
 pub use layout::{SCHEMA, SESSION, SILENCE};

@@ -16,7 +16,7 @@
 //! assert_eq!(settings.concerns().find(|concern| concern.is_unsafe()), Some(SettingsIssue::ReadOnly));
 //! ```
 
-pub use super::concern::SettingsIssue;
+pub use super::settings_issue::SettingsIssue;
 use crate::sql::Cell;
 
 // Released names.

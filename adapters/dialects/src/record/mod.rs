@@ -47,6 +47,7 @@ mod age;
 mod conversation;
 mod cosmos;
 mod document;
+mod error;
 mod exchange;
 pub mod fence;
 mod id;
@@ -57,17 +58,16 @@ mod seen;
 mod service;
 pub mod sqlite;
 mod table;
-mod trouble;
 
 pub use crate::http::Version;
 pub use age::{AGE_SLACK, age_between};
 pub use conversation::{Answer, Conversation, Operation, Step, extend, extend_with, start};
 pub use document::Document;
+pub use error::DialectError;
 pub use exchange::Exchange;
 pub use id::Id;
 pub use seen::{Holder, Record, Seen};
 pub use service::Service;
-pub use trouble::DialectError;
 
 // Released names.
 #[doc(hidden)]

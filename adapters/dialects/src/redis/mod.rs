@@ -52,6 +52,7 @@ pub mod batch;
 pub mod client;
 mod command;
 mod conversation;
+mod error;
 mod error_reply;
 pub mod fallback;
 pub mod fence;
@@ -73,17 +74,16 @@ mod script;
 pub mod settings;
 pub mod shared;
 pub mod ticket;
-mod trouble;
 mod wake;
 
 pub use command::{Arg, Command};
 pub use conversation::{Answer, Ask, Conversation, Inspect, Observation, Step, inspect, start};
+pub use error::DialectError;
 pub use error_reply::ErrorReply;
 pub use layout::{Layout, RESERVED, SLOTS, is_reserved, slot, tag};
 pub use moved::Moved;
 pub use namespace::{InvalidPrefix, Namespace};
 pub use script::Script;
-pub use trouble::DialectError;
 pub use wake::{CHANNEL, woken};
 
 // Released names.

@@ -15,6 +15,7 @@
 mod admin;
 mod answer;
 mod conversation;
+mod error;
 mod error_reply;
 mod key;
 pub(crate) mod leader;
@@ -26,12 +27,12 @@ pub(crate) mod read_fence;
 mod short_text;
 mod statement;
 mod term;
-mod trouble;
 
 pub use admin::AdminStatements;
 pub(crate) use admin::HolderTexts;
 pub use answer::{Answer, Cell, ErrorCode};
 pub use conversation::{Conversation, Step};
+pub use error::{DialectError, NAME_MAX};
 pub use error_reply::ErrorReply;
 pub(crate) use error_reply::{Meaning, Rule, rule};
 pub use key::Key;
@@ -39,7 +40,6 @@ pub(crate) use short_text::ShortText;
 pub(crate) use statement::Param;
 pub use statement::{Statement, Value};
 pub(crate) use term::{micros, whole_micros};
-pub use trouble::{DialectError, NAME_MAX};
 
 // Released names.
 #[doc(hidden)]

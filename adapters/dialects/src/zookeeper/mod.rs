@@ -50,27 +50,27 @@
 //! ```
 
 mod conversation;
+mod error;
 mod error_code;
 pub mod fence;
+mod heartbeat;
 mod layout;
 pub mod leader;
 mod operation;
 mod path;
-mod pulse;
 mod queue;
 pub mod survey;
 mod text;
-mod trouble;
 
 pub use conversation::{Attempt, Conversation, Session, Step, start, start_shared};
+pub use error::DialectError;
 pub use error_code::ErrorCode;
+pub use heartbeat::HeartbeatTracker;
 pub use layout::{Layout, is_reader};
 pub use operation::{Answer, Operation, Stat};
 pub use path::{LockPath, NodePath};
-pub use pulse::HeartbeatTracker;
 pub use queue::{first, holders};
 pub use text::Text;
-pub use trouble::DialectError;
 
 // Released names.
 #[doc(hidden)]

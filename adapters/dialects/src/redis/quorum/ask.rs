@@ -1,6 +1,6 @@
 use tenure_core::{NodeReply, NodeRequest, Nonce};
 
-use super::seating::NODE;
+use super::membership::NODE;
 use crate::redis::conversation::{
     Answer, Ask, Conversation, Step, fields, lock_key, number, time_left, time_to_live, token,
     whole_millis,

@@ -24,10 +24,10 @@
 //! that it voted in has expired, and seat it with counters above those of the others.
 
 mod ask;
-mod seating;
+mod membership;
 
 pub use ask::start;
-pub use seating::{
+pub use membership::{
     Change, Counting, Member, Membership, NODE, NodeReport, census, enable_voting, form, quorum_of,
     remove_node,
 };

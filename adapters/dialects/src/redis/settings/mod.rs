@@ -25,7 +25,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-mod concern;
+mod issue;
 mod query;
 #[cfg(test)]
 mod tests;
@@ -33,7 +33,7 @@ mod tests;
 use tenure_core::Failure;
 
 pub use self::{
-    concern::{EvictionPolicy, SettingsIssue},
+    issue::{EvictionPolicy, SettingsIssue},
     query::{QUERIES, Query},
 };
 use super::{DialectError, ErrorReply, Layout, resp::Value};
