@@ -1,6 +1,6 @@
 //! The machines, broken on purpose in one place at a time. A check that cannot fail is a defect.
 //!
-//! `tests/verification/mutants/mutants.toml` lists the mutants. They are woven into a copy of the code for each
+//! `tests/verification/mutants` lists the mutants. They are woven into a copy of the code for each
 //! simulator, each behind a choice at run time, so that the shipped code knows nothing of them and
 //! two builds serve all. Then each is chosen once, and must be killed by an invariant that its entry
 //! names. With none chosen everything must pass.
@@ -68,7 +68,7 @@ fn choose<'a>(mutants: &'a [Mutant], names: &[&str]) -> Result<Vec<&'a Mutant>> 
     }
     let named = |name: &&str| {
         let found = mutants.iter().find(|mutant| mutant.name == *name);
-        found.with_context(|| format!("{} has no mutant {name}", mutant::LIST))
+        found.with_context(|| format!("{} has no mutant {name}", mutant::FOLDER))
     };
     names.iter().map(named).collect()
 }

@@ -5,8 +5,11 @@ use serde::Deserialize;
 
 use crate::{invariants, shell::root};
 
-/// The list, from the root of the workspace.
-pub(super) const LIST: &str = "tests/verification/mutants/mutants.toml";
+/// The folder of the lists, from the root of the workspace.
+pub(super) const FOLDER: &str = "tests/verification/mutants";
+
+/// The files in [`FOLDER`] that list mutants.
+const LISTS: [&str; 2] = ["mutants.toml", "client.toml"];
 
 /// One mistake in the protocol.
 #[derive(Debug, Deserialize)]
@@ -61,21 +64,27 @@ impl Simulator {
     pub(super) const ALL: [Self; 2] = [Self::Machines, Self::Sharing];
 }
 
-/// All of them, checked as far as that can be done without building anything.
+/// Returns every mutant, after the checks that need no build.
 pub(crate) fn list() -> Result<Vec<Mutant>> {
     #[derive(Deserialize)]
     struct List {
         mutant: Vec<Mutant>,
     }
-    let text = fs::read_to_string(root().join(LIST)).context(LIST)?;
-    let List { mut mutant } = toml::from_str(&text).context(LIST)?;
-    for (number, mutant) in mutant.iter_mut().enumerate() {
+
+    let mut mutants = Vec::new();
+    for file in LISTS {
+        let text = fs::read_to_string(root().join(FOLDER).join(file)).context(file)?;
+        let list: List = toml::from_str(&text).context(file)?;
+        mutants.extend(list.mutant);
+    }
+
+    for (number, mutant) in mutants.iter_mut().enumerate() {
         mutant.number = number;
     }
-    for one in &mutant {
-        check(one, &mutant).with_context(|| format!("{LIST}: {}", one.name))?;
+    for mutant in &mutants {
+        check(mutant, &mutants).with_context(|| format!("{FOLDER}: {}", mutant.name))?;
     }
-    Ok(mutant)
+    Ok(mutants)
 }
 
 fn check(one: &Mutant, all: &[Mutant]) -> Result<()> {
