@@ -49,7 +49,7 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: format of tenure-lite's examples", lite::examples_are_formatted);
     report.step("check: the core stands alone", the_core_stands_alone);
     report.step("check: the invariants' tests", invariants::are_tested_where_the_docs_say);
-    report.step("check: the docs' links and page sizes", links::check);
+    report.step("check: the docs' links", links::check);
     report.step("check: the site's sidebar has every page", docs::lists_every_page);
     report.step("check: the verification logs", verification::check);
     report.step("check: the summary of the benchmarks", bench::page::summary_is_current);

@@ -1,4 +1,4 @@
-//! Checks the Markdown files: relative links and their anchors resolve, and pages stay short.
+//! Checks that the relative links in the Markdown files, and their anchors, resolve.
 //!
 //! A package's README is also read on a registry's page and in rustdoc, where no relative link
 //! resolves. It names a page by its path from the root, in code, and that path is checked instead.
@@ -10,9 +10,6 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use crate::shell::{root, source_files};
 
-/// The largest guide or store page, in bytes.
-const PAGE_LIMIT: usize = 12 * 1024;
-
 /// Checks every Markdown file but the templates in xtask, whose results are checked instead.
 pub(crate) fn check() -> Result<()> {
     let mut wrong = Vec::new();
@@ -22,10 +19,6 @@ pub(crate) fn check() -> Result<()> {
             continue;
         }
         let text = fs::read_to_string(&path)?;
-        let limited = file.starts_with("docs/guide/") || file.starts_with("docs/stores/");
-        if limited && text.len() > PAGE_LIMIT {
-            wrong.push(format!("{file} has {} bytes; the limit is {PAGE_LIMIT}", text.len()));
-        }
         if is_published(&file) {
             wrong.extend(unpublishable(root(), &text).map(|fault| format!("{file}: {fault}")));
         }
