@@ -40,11 +40,16 @@ pub async fn connect(address: impl AsRef<str>) -> Result<Client, ConnectError> {
 /// The store does not answer, or refuses the request.
 pub async fn status(store: &dyn Store, name: &LockName) -> Result<LockStatus, StoreError> {
     let mut status = holders(store, name).await?;
-    // In a store with a queue, a writer takes the turnstile only to say who it is.
-    let may_have_turnstile = status.waiting_writer.is_some()
-        || (store.guarantees().sharing == Sharing::Turnstile
+    let may_have_turnstile = if status.waiting_writer.is_some() {
+        // In a store with a queue, a writer takes the turnstile only to identify itself.
+        true
+    } else {
+        let (_, role) = Role::split(name.as_bytes());
+        store.guarantees().sharing == Sharing::Turnstile
             && (status.shared || !status.is_held())
-            && !matches!(Role::split(name.as_bytes()).1, Role::Slot(_) | Role::Queue(_)));
+            && !matches!(role, Role::Slot(_) | Role::Queue(_))
+    };
+
     if may_have_turnstile {
         match holders(store, &derived_name(name, Role::Turnstile)).await {
             Ok(turnstile) => {
@@ -142,7 +147,10 @@ pub async fn reset_period(
     until: u64,
 ) -> Result<bool, StoreError> {
     let token = |seconds: u64| Token::try_from(seconds.max(1)).map_err(StoreError::refused);
-    let (fences, old, new) = (fences(store)?, token(expected.unwrap_or_default())?, token(until)?);
+    let fences = fences(store)?;
+    let old = token(expected.unwrap_or_default())?;
+    let new = token(until)?;
+
     // If an earlier call has written the record, writing it again confirms that it is durable.
     Ok(fences.reset_period(name, old, new).await? || fences.reset_period(name, new, new).await?)
 }

@@ -110,6 +110,7 @@ async fn detach(lease: LeaseView) -> Result<Ticket, StoreError> {
     if lease.has_period() {
         return Err(refused("a lease with a period"));
     }
+
     let scope = supported(&*context.store)?.ticket_scope();
     let grant = lease.detach().await.map_err(|error| match (error, lease.loss()) {
         (DetachError::AtRisk, None) => StoreError::unknown(
@@ -119,6 +120,8 @@ async fn detach(lease: LeaseView) -> Result<Ticket, StoreError> {
         (DetachError::NotHeld, None) => StoreError::refused(error).with_kind(ErrorKind::LeaseLost),
         (DetachError::Session | _, None) => StoreError::unsupported(error),
     })?;
+
+    // If the future is dropped while the holder is recorded, `unclaimed` releases the lease.
     let ticket = Ticket::new(&context.name, scope, grant)?;
     let unclaimed = Unclaimed { ticket, store: Some(Arc::clone(&context.store)) };
     identify_ticket(&lease).await;

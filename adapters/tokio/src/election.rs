@@ -23,7 +23,7 @@ use crate::{
 /// let mut leaders = election.observe();
 ///
 /// let leadership = election.campaign("10.0.0.7:8080").await?;
-/// let leader = leaders.changed().await.ok_or("nobody leads")?;
+/// let leader = leaders.changed().await.ok_or("there is no leader")?;
 /// assert_eq!((leader.token, &*leader.value), (leadership.token(), &b"10.0.0.7:8080"[..]));
 /// leadership.run(async { /* what only the leader does */ }).await?;
 /// leadership.resign().await;
@@ -78,8 +78,10 @@ impl Election {
         value: impl AsRef<[u8]>,
         timeout: Duration,
     ) -> Result<Leadership, AcquireError> {
-        let (wait, value) = (self.lock.wait(Some(timeout)), Arc::from(value.as_ref()));
-        Ok(Leadership { guard: self.lock.acquire_while(wait, Some(value)).await? })
+        let wait = self.lock.wait(Some(timeout));
+        let value = Arc::from(value.as_ref());
+        let guard = self.lock.acquire_while(wait, Some(value)).await?;
+        Ok(Leadership { guard })
     }
 
     /// Returns a stream of leader changes, without campaigning.
@@ -96,8 +98,8 @@ impl Election {
     /// [`StoreError`] if the store does not answer, or refuses the request.
     pub async fn leader(&self) -> Result<Option<Leader>, StoreError> {
         let Some(leaders) = self.lock.store().leaders() else { return Ok(None) };
-        let shown = leaders.look(self.lock.name()).await?;
-        Ok(shown.map(|shown| Leader { token: shown.leader.token, value: shown.value }))
+        let record = leaders.look(self.lock.name()).await?;
+        Ok(record.map(|record| Leader { token: record.leader.token, value: record.value }))
     }
 
     /// Returns the lock that decides the election.

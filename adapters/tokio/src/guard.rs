@@ -254,7 +254,8 @@ pub(crate) async fn run_while_held<F: Future>(
     lost: impl Future<Output = LossReason>,
     work: F,
 ) -> Result<F::Output, Lost> {
-    let (mut lost, mut work) = (pin!(lost), pin!(work));
+    let mut lost = pin!(lost);
+    let mut work = pin!(work);
     poll_fn(move |cx| {
         check()?;
         if let Poll::Ready(reason) = lost.as_mut().poll(cx) {

@@ -3,11 +3,13 @@
 use std::{process, sync::Arc, time::SystemTime};
 
 use futures_util::future::try_join_all;
-use tenure_core::PermitLease;
-use tenure_store::HolderInfo;
+use tenure_core::{Nonce, PermitLease, Token};
+use tenure_store::{HolderInfo, StoreError};
 use tokio::time::timeout;
 
-use crate::{contention::Demand, driver::LeaseView, process::thread, store_call};
+use crate::{
+    contention::Demand, context::LockContext, driver::LeaseView, process::thread, store_call,
+};
 
 /// Records the holder of `lease`, if its lock asks for that. A failure is only logged.
 pub(crate) async fn identify(lease: &LeaseView) {
@@ -25,27 +27,44 @@ async fn record(lease: &LeaseView, detached: bool) {
     #[expect(clippy::disallowed_methods, reason = "the time is shown to people, and times nothing")]
     let now = SystemTime::now();
     let Some((nonce, token, since)) = lease.grant(now) else { return };
+
     let pid = if detached { 0 } else { process::id() };
     let mut info = HolderInfo::new(host_name(), pid, identity.label.clone(), since);
     info.detached = detached;
-    let owned = Arc::clone(context);
-    let record = async move {
-        let Some(admin) = owned.store.admin() else { return Ok(()) };
-        let limit = owned.config.attempt_timeout();
-        let slot = owned.slot().map(|(name, token)| (name, PermitLease::slot_nonce(nonce), *token));
-        let grants = slot.into_iter().chain([(&owned.name, nonce, token)]);
-        let records =
-            grants.map(|(name, nonce, token)| admin.record_holder(name, nonce, token, &info));
-        let recorded = timeout(limit, try_join_all(records)).await.map(|result| result.map(drop));
-        recorded.unwrap_or_else(|_| Err(store_call::timed_out()))
-    };
+    let write = write_holder(Arc::clone(context), nonce, token, info);
+
+    // Under overload, waiting for another round trip would waste the grant.
     if !detached && lease.demand() == Demand::Overload {
-        return drop(thread::run_to_end(record));
+        drop(thread::run_to_end(write));
+        return;
     }
-    let recorded =
-        if context.background { thread::run(record).await.and_then(|it| it) } else { record.await };
+
+    let recorded = if context.background {
+        thread::run(write).await.and_then(|result| result)
+    } else {
+        write.await
+    };
     if let Err(error) = recorded {
         tracing::debug!(lock = %context.name, %error, "the holder was not recorded");
+    }
+}
+
+/// Writes `info` for the grant, and for its slot if the lease is a permit.
+async fn write_holder(
+    lock: Arc<LockContext>,
+    nonce: Nonce,
+    token: Token,
+    info: HolderInfo,
+) -> Result<(), StoreError> {
+    let Some(admin) = lock.store.admin() else { return Ok(()) };
+
+    let slot = lock.slot().map(|(name, token)| (name, PermitLease::slot_nonce(nonce), *token));
+    let grants = slot.into_iter().chain([(&lock.name, nonce, token)]);
+    let writes = grants.map(|(name, nonce, token)| admin.record_holder(name, nonce, token, &info));
+
+    match timeout(lock.config.attempt_timeout(), try_join_all(writes)).await {
+        Ok(result) => result.map(drop),
+        Err(_) => Err(store_call::timed_out()),
     }
 }
 

@@ -91,11 +91,13 @@ pub use tenure_s3 as s3;
 pub use tenure_sqlite as sqlite;
 #[cfg(feature = "sqlserver")]
 pub use tenure_sqlserver as sqlserver;
+#[doc(hidden)]
+pub use tenure_store::{AtAfterSlash, Host, TlsFiles, UrlOptions};
 pub use tenure_store::{
-    AtAfterSlash, Clock, ConnectError, EmptyName, ErrorKind, Failover, Fairness, FenceError,
-    Fences, Fencing, Finding, Grant, Guarantees, Holder, HolderInfo, Host, Inspection, LockName,
-    LockStatus, Requirements, Secret, Sharing, Store, StoreAddress, StoreError, StoreUrl,
-    SystemClock, Tenancy, TlsFiles, Unmet, UrlError, UrlOptions,
+    Clock, ConnectError, EmptyName, ErrorKind, Failover, Fairness, FenceError, Fences, Fencing,
+    Finding, Grant, Guarantees, Holder, HolderInfo, Inspection, LockName, LockStatus, Requirements,
+    Secret, Sharing, Store, StoreAddress, StoreError, StoreUrl, SystemClock, Tenancy, Unmet,
+    UrlError,
 };
 #[cfg(feature = "zookeeper")]
 pub use tenure_zookeeper as zookeeper;

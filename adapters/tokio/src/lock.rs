@@ -133,7 +133,7 @@ impl Lock {
     }
 
     /// Returns the effective settings. [`LeaseConfig::worst_case`] gives the resulting warning and
-    /// takeover times.
+    /// reclaim times.
     #[must_use]
     pub fn config(&self) -> &LeaseConfig {
         &self.context.config
@@ -175,6 +175,7 @@ impl Lock {
                     .await?
             }
         };
+
         if self.context.identity().is_some() {
             Box::pin(identify(driver.view())).await;
         }
@@ -196,9 +197,15 @@ impl Lock {
 /// Puts `store` behind an `Arc`, unless it is behind one already.
 fn shared(store: impl Store) -> Arc<dyn Store> {
     let any: &dyn Any = &store;
-    let client = any.downcast_ref().or_else(|| any.downcast_ref().map(Arc::<Client>::as_ref));
-    let known = client.map(Client::as_store).or_else(|| any.downcast_ref().cloned());
-    known.unwrap_or_else(|| Arc::new(store))
+    let client = any.downcast_ref::<Client>();
+    let client = client.or_else(|| any.downcast_ref::<Arc<Client>>().map(Arc::as_ref));
+    if let Some(client) = client {
+        return client.as_store();
+    }
+    if let Some(shared) = any.downcast_ref::<Arc<dyn Store>>() {
+        return Arc::clone(shared);
+    }
+    Arc::new(store)
 }
 
 impl fmt::Debug for Lock {
@@ -401,32 +408,36 @@ impl LockBuilder {
         if !self.store.uses_background_thread() {
             warnings::log(&*self.store);
         }
+
         let profile = self.store.profile();
         let mut config = self
             .config
             .waiting(profile.waiting)
             .assurance(guarantees.tenancy.into())
             .quantum(profile.quantum);
+
         if let Some(longest) = profile.max_grace
             && config.build().is_ok_and(|config| config.grace() > longest)
         {
             config = config.grace(longest);
-            self.grace = self.grace.map(|grace| {
+            if let Some(grace) = self.grace {
                 tracing::warn!(
                     "the grace period of \"{name}\" is shortened from {grace:?} to {longest:?}, because \
                      the server keeps the session lock of an unreachable holder no longer: use the \
                      lease table for a longer one"
                 );
-                longest
-            });
+                self.grace = Some(longest);
+            }
         }
+
         if let Some(limit) = self.at_most {
-            let limit =
-                TimeLimit::new(limit, self.grace, &config.build().map_err(LockError::Config)?)
-                    .map_err(|error| LockError::LimitTooShort { limit, grace: error.grace })?;
+            let without_limit = config.build().map_err(LockError::Config)?;
+            let limit = TimeLimit::new(limit, self.grace, &without_limit)
+                .map_err(|error| LockError::LimitTooShort { limit, grace: error.grace })?;
             config = config.grace(limit.grace());
             self.options.get_or_insert_default().time_limit = Some(limit);
         }
+
         let config = config.build().map_err(LockError::Config)?;
         let context = LockContext::new(self.store, name, config, self.background, self.options);
         Ok(Lock { context: Arc::new(context) })

@@ -5,7 +5,6 @@ use std::time::Duration;
 use tenure_core::Access;
 
 use crate::{
-    driver::LeaseView,
     engine::Usage,
     error::{AcquireError, LockError},
     lock::Lock,
@@ -117,6 +116,8 @@ impl Request {
         async move {
             let (guard, due) = acquire.await?;
             let Some(due) = due else { return Ok(Outcome::Granted(guard, None)) };
+
+            // No work relies on the leases during the check, so closing the store releases them.
             let checked = async {
                 guard.view().set_usage(Usage::Acquiring)?;
                 let skip = due.check().await?;
@@ -125,6 +126,7 @@ impl Request {
                 }
                 Ok(skip)
             };
+
             let outcome = match (checked.await, guard.check()) {
                 (Ok(None), Ok(())) => return Ok(Outcome::Granted(guard, Some(due))),
                 (Ok(None), Err(lost)) => Err(TurnError::Lost(lost)),
@@ -151,7 +153,9 @@ impl Request {
         async move {
             let guard = acquire.await?;
             if due.is_some() {
-                guard.view().0.iter().for_each(LeaseView::set_has_period);
+                for lease in &guard.view().0 {
+                    lease.set_has_period();
+                }
             }
             Ok((guard, due))
         }

@@ -79,9 +79,11 @@ impl Observer {
         if self.waits.generation.is_inherited() {
             self.waits = Waits::new();
         }
+
         // The caller's executor may have no timers.
-        let runtime = self.context.background.then(thread::runtime).and_then(Result::ok);
+        let runtime = if self.context.background { thread::runtime().ok() } else { None };
         let _timers = runtime.map(Handle::enter);
+
         loop {
             let now = self.context.now();
             self.machine.handle(now, Input::Tick.into());
@@ -100,15 +102,15 @@ impl Observer {
                     ElectionOutput::Lease(_) | ElectionOutput::Proclaim { .. } => {}
                 }
             };
+
             let received = self.receive(cx);
             if received && self.context.store.is_closed() {
                 return Poll::Ready(None);
             }
             if !received {
                 let wait = due.map_or(Duration::MAX, |due| due.saturating_since(now));
-                ready!(
-                    self.waits.sleep.insert(Box::pin(sleep(capped(wait, None)))).as_mut().poll(cx)
-                );
+                let timer = self.waits.sleep.insert(Box::pin(sleep(capped(wait, None))));
+                ready!(timer.as_mut().poll(cx));
             }
         }
     }
@@ -125,8 +127,10 @@ impl Observer {
     /// Passes the store's response to the machine, and returns whether there was one.
     fn receive(&mut self, cx: &mut Context<'_>) -> bool {
         let Some((op, read)) = &mut self.waits.read else { return false };
-        let (op, Poll::Ready(result)) = (*op, read.as_mut().poll(cx)) else { return false };
+        let op = *op;
+        let Poll::Ready(result) = read.as_mut().poll(cx) else { return false };
         self.waits.read = None;
+
         let input = match result {
             Ok(Some(LeaderRecord { leader, remaining, value })) => {
                 self.value = value;
@@ -147,7 +151,8 @@ impl Stream for Observer {
     type Item = Option<Leader>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.poll_changed(cx).map(|leader| (!self.context.store.is_closed()).then_some(leader))
+        let leader = ready!(self.poll_changed(cx));
+        if self.context.store.is_closed() { Poll::Ready(None) } else { Poll::Ready(Some(leader)) }
     }
 }
 
@@ -166,7 +171,8 @@ impl Waits {
 impl Drop for Waits {
     fn drop(&mut self) {
         if self.generation.is_inherited() {
-            mem::forget((self.read.take(), self.sleep.take()));
+            mem::forget(self.read.take());
+            mem::forget(self.sleep.take());
         }
     }
 }

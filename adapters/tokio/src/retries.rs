@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure_core::{Detached, Failure};
+use tenure_core::Detached;
 use tenure_store::StoreError;
 use tenure_support::timeouts;
 use tokio::{
@@ -35,12 +35,14 @@ impl Retries {
         attempt: impl Fn() -> F,
         is_temporary: fn(&E) -> bool,
     ) -> Result<T, E> {
-        let (started, mut attempts) = (Instant::now(), 0);
+        let started = Instant::now();
+        let mut attempts = 0;
         loop {
             let error = match attempt().await {
                 Err(error) if is_temporary(&error) => error,
                 result => return result,
             };
+
             attempts += 1;
             let Some(pause) = Detached::retry_pause(attempts, started.elapsed(), self.limit) else {
                 return Err(error);
@@ -59,8 +61,7 @@ impl Retries {
         let attempt = || async {
             timeout(self.timeout(), send()).await.unwrap_or_else(|_| Err(store_call::timed_out()))
         };
-        self.repeat(attempt, |it| !matches!(it.failure(), Failure::Refused { permanent: true, .. }))
-            .await
+        self.repeat(attempt, |error| !store_call::is_permanent(error)).await
     }
 
     pub(crate) fn timeout(&self) -> Duration {

@@ -102,6 +102,7 @@ impl Scope for Guard {
     }
 }
 
+/// Runs `work` while `guard` is held, and then releases it. A panic is resumed after the release.
 pub(crate) async fn run_and_release<G: Scope, T>(
     guard: G,
     work: impl AsyncFnOnce(&G) -> T,
@@ -115,6 +116,7 @@ pub(crate) async fn run_and_release<G: Scope, T>(
         })
         .await
     };
+
     let held = guard.still_held();
     let released = guard.end().await;
     match (outcome, held.and_then(|()| released.check())) {

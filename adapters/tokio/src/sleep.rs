@@ -14,7 +14,8 @@ pub(crate) const MAX_SLEEP: Duration = Duration::from_secs(1);
 /// Half of the remaining time still reaches to the next renewal.
 pub(crate) fn near_deadline(remaining: Option<Duration>) -> Option<Duration> {
     const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
-    Some((remaining? / 2).max(TIMER_RESOLUTION)).filter(|half| *half < MAX_SLEEP)
+    let half = (remaining? / 2).max(TIMER_RESOLUTION);
+    (half < MAX_SLEEP).then_some(half)
 }
 
 /// Returns how long to sleep for something that is due after `wait`.

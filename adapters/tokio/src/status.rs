@@ -100,7 +100,10 @@ impl StatusReceiver {
         if self.0.iter().any(seen_the_end) {
             return None;
         }
-        select_all(self.0.iter_mut().map(|receiver| Box::pin(receiver.changed()))).await.0.ok()?;
+
+        let changes = self.0.iter_mut().map(|receiver| Box::pin(receiver.changed()));
+        let (first_change, ..) = select_all(changes).await;
+        first_change.ok()?;
         Some(Status::of_all(self.0.iter_mut().map(|receiver| *receiver.borrow_and_update())))
     }
 }
@@ -168,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_lower_token_is_said_to_be_rejected() {
+    fn message_mentions_rejection_only_for_a_lower_token() {
         let text = |seen, got| {
             let [seen, got] = [seen, got].map(|number| Token::new(number).unwrap());
             TokenWentBack { seen, got }.to_string()

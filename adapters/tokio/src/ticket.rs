@@ -73,8 +73,9 @@ pub async fn extend_with(
     retries: Retries,
 ) -> Result<Duration, StoreError> {
     let clock = SystemClock::default();
-    let ttl = ticket.read(|it| it.ttl(ttl));
+    let ttl = ticket.read(|contents| contents.ttl(ttl));
     let ttl = ttl.ok_or_else(|| invalid("the TTL must be between 1 ms and 365 days"))?;
+
     let found = redeem(store, ticket, move |store, name, grant| async move {
         retries
             .request(|| async {
@@ -84,6 +85,7 @@ pub async fn extend_with(
             })
             .await
     });
+
     let (grant, sent, remaining) = found.await?.ok_or_else(|| {
         let text = "the ticket's lease has ended: it expired, or was released or broken";
         StoreError::refused(text).with_kind(ErrorKind::LeaseLost)
@@ -113,7 +115,9 @@ pub async fn release_with(
         if !retries.request(confirm).await? {
             return Ok(None);
         }
-        let (request, notices) = (RequestKind::Release { nonce: grant.nonce }, Notices::new(drop));
+
+        let request = RequestKind::Release { nonce: grant.nonce };
+        let notices = Notices::new(drop);
         let call =
             Call { lock: &lock, request, time_left: Some(retries.timeout()), notices: &notices };
         retries.request(|| store.execute(call)).await.map(Some)
@@ -223,21 +227,29 @@ where
     if store.is_closed() {
         return Err(store_call::closed());
     }
+
     let ours = borrowed(supported(store)?.ticket_scope());
     let other_store = |theirs: Scope<'_>, detail: &str| {
         invalid(format!(
             "the ticket is from another store ({theirs}) than this one ({ours}){detail}"
         ))
     };
-    let grant = ticket.read(|it| {
-        if ours.accepts(&it.scope) { Ok(it.grant) } else { Err(other_store(it.scope, "")) }
+    let grant = ticket.read(|contents| {
+        if ours.accepts(&contents.scope) {
+            Ok(contents.grant)
+        } else {
+            Err(other_store(contents.scope, ""))
+        }
     })?;
+
     let work = Box::pin(work(Arc::new(store.clone()), ticket.name.clone(), grant));
     let found = if store.uses_background_thread() { thread::run(work).await? } else { work.await }?;
-    ticket.read(|it| match found {
-        None if ours.is_elsewhere(&it.scope) => {
-            Err(other_store(it.scope, ", or else both are one server and the lease has ended"))
-        }
+
+    ticket.read(|contents| match found {
+        None if ours.is_elsewhere(&contents.scope) => Err(other_store(
+            contents.scope,
+            ", or else both are one server and the lease has ended",
+        )),
         found => Ok(found),
     })
 }

@@ -81,12 +81,13 @@ impl Lock {
         period: Period,
         timeout: Option<Duration>,
     ) -> Result<Option<Turn>, TurnError> {
-        Ok(match Request::plain(self.clone()).period(period)?.acquire(timeout).await? {
+        let request = Request::plain(self.clone()).period(period)?;
+        match request.acquire(timeout).await? {
             Outcome::Granted(guard, due) => {
-                due.map(|due| Turn { guard: guard.into_exclusive(), due })
+                Ok(due.map(|due| Turn { guard: guard.into_exclusive(), due }))
             }
-            Outcome::Skipped(_) => None,
-        })
+            Outcome::Skipped(_) => Ok(None),
+        }
     }
 }
 

@@ -52,9 +52,11 @@ impl Election {
         timeout: Option<Duration>,
     ) -> Pending<'static, Result<Leadership, AcquireError>> {
         let lock = self.lock.as_async().clone();
-        let (wait, value) = (lock.wait(timeout), Arc::from(value.as_ref()));
+        let wait = lock.wait(timeout);
+        let value = Arc::from(value.as_ref());
         Pending::new(async move {
-            Ok(Leadership { guard: Guard::new(lock.acquire_while(wait, Some(value)).await?) })
+            let guard = lock.acquire_while(wait, Some(value)).await?;
+            Ok(Leadership { guard: Guard::new(guard) })
         })
     }
 

@@ -5,7 +5,7 @@ use tenure_support::blocking_pool::spawn_blocking;
 use super::pending;
 use crate::process::thread;
 
-/// Implements them for a type with `as_async` and `into_async`.
+/// Implements the common methods for a guard type that has `as_async` and `into_async`.
 macro_rules! guard_methods {
     ($guard:ident) => {
         impl $guard {
@@ -126,11 +126,18 @@ pub(super) fn call_after<T: Send + 'static>(
     callback: impl FnOnce(T) + Send + 'static,
 ) {
     match thread::runtime() {
-        Ok(runtime) => drop(runtime.spawn(async move {
-            let event = event.await;
-            spawn_blocking(move || event.map(callback));
-        })),
-        // The thread of a guard runs, so this is a forked child, where the lease is lost already.
-        Err(_) => drop(pending::wait(event).ok().flatten().map(callback)),
+        Ok(runtime) => {
+            runtime.spawn(async move {
+                let event = event.await;
+                spawn_blocking(move || event.map(callback));
+            });
+        }
+        // Tenure's thread runs wherever a guard was acquired, so this is a forked child. The lease is
+        // already lost there, and the wait ends at once.
+        Err(_) => {
+            if let Ok(Some(event)) = pending::wait(event) {
+                callback(event);
+            }
+        }
     }
 }

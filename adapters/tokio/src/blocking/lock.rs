@@ -111,7 +111,8 @@ impl Lock {
         &self,
         timeout: Option<Duration>,
     ) -> Pending<'static, Result<Guard, AcquireError>> {
-        let (lock, wait) = (self.inner.clone(), self.inner.wait(timeout));
+        let lock = self.inner.clone();
+        let wait = self.inner.wait(timeout);
         Pending::new(async move { lock.acquire_while(wait, None).await.map(Guard::new) })
     }
 
@@ -171,6 +172,7 @@ impl Lock {
     }
 }
 
+/// Runs `work` and releases `guard`. Fails if the lease was lost before or during the work.
 pub(super) fn run_and_release<G: Scope, T>(
     guard: G,
     work: impl FnOnce(&G) -> T,
@@ -178,6 +180,7 @@ pub(super) fn run_and_release<G: Scope, T>(
     if let Err(error) = guard.still_held() {
         return Err(WithError::Lost { error, output: None });
     }
+
     let output = work(&guard);
     let held = guard.still_held();
     let released = guard.end();

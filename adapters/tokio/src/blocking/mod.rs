@@ -24,7 +24,7 @@
 //!
 //! These calls also work inside an async runtime, where they block the calling thread like any
 //! synchronous I/O. They cannot wait in a callback that runs on Tenure's thread, such as
-//! [`LockBuilder::on_contended`], and say so.
+//! [`LockBuilder::on_contended`], and fail or panic there.
 
 pub mod admin;
 mod election;

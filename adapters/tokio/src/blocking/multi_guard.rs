@@ -190,7 +190,9 @@ pub struct Permit {
 
 impl Permit {
     pub(super) fn new(inner: sharing::Permit) -> Self {
-        let (slot, slot_name, token) = (inner.slot(), inner.lock_name().clone(), inner.token());
+        let slot = inner.slot();
+        let slot_name = inner.lock_name().clone();
+        let token = inner.token();
         Self { guard: MultiGuard::new(inner.into()), slot, slot_name, token }
     }
 

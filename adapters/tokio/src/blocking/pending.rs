@@ -99,12 +99,14 @@ pub(super) fn wait_timeout<F: Future + ?Sized>(
                     call out of the callback";
         return Err(StoreError::refused(text).with_kind(ErrorKind::Other));
     }
+
     let clock = SystemClock::default();
     let started = clock.now();
-    Ok(blocking::wait(future, || {
+    let next_sleep = || {
         let left = timeout.saturating_sub(clock.now().saturating_since(started));
-        (!left.is_zero()).then(|| left.min(MAX_SLEEP))
-    }))
+        if left.is_zero() { None } else { Some(left.min(MAX_SLEEP)) }
+    };
+    Ok(blocking::wait(future, next_sleep))
 }
 
 pub(super) fn or_panic<T>(waited: Result<T, StoreError>) -> T {
@@ -117,7 +119,7 @@ mod tests {
 
     use super::*;
 
-    /// In a forked child on macOS, using it aborts the process.
+    /// Using the parker in a forked child on macOS aborts the process.
     #[test]
     fn a_wait_leaves_the_threads_parker_alone() {
         let (sender, receiver) = mpsc::channel();

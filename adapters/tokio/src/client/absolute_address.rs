@@ -12,7 +12,7 @@ use super::Client;
 
 /// The options of a clean address that name a certificate, a key or a configuration file, in lower
 /// case and without separators.
-const FILES: &str = "ca cacert cafile sslca sslcacerts sslcafile sslrootcert tlscacertfile \
+const FILE_OPTIONS: &str = "ca cacert cafile sslca sslcacerts sslcafile sslrootcert tlscacertfile \
                      cert certfile sslcert sslcertfile tlscertfile servercertificate \
                      key keyfile sslkey sslkeyfile tlskeyfile kubeconfig passfile";
 
@@ -35,31 +35,42 @@ impl Client {
 
 /// Puts `directory` before each relative path in the options. Returns `None` to keep `url`.
 fn with_files_in(directory: &Path, url: &str) -> Option<String> {
-    let (place, query) = url.split_once('?')?;
+    let (base, query) = url.split_once('?')?;
     if matches!(StoreUrl::parse_apart(url, AtAfterSlash::InPath), Err(UrlError::AtInOptions)) {
         return None;
     }
+
+    // The prefix is the directory with a trailing separator, percent-encoded.
     let mut prefix = String::new();
     for byte in directory.join("").to_str()?.bytes() {
         write!(prefix, "%{byte:02X}").ok()?;
     }
+
     let resolve = |option: &str| {
         let (name, value) = option.split_once('=')?;
-        let path =
-            StoreUrl::parse(&format!("any://host?path={value}")).ok()?.options().take("path")?;
+        let path = decode_value(value)?;
         is_relative_file(directory, name, &path).then(|| format!("{name}={prefix}{value}"))
     };
     let options = query.split('&').map(|option| resolve(option).unwrap_or_else(|| option.into()));
-    Some(format!("{place}?{}", options.collect::<Vec<_>>().join("&")))
+    Some(format!("{base}?{}", options.collect::<Vec<_>>().join("&")))
 }
 
+/// Decodes an option's value, as the URL parser does.
+fn decode_value(value: &str) -> Option<String> {
+    let mut url = StoreUrl::parse(&format!("any://host?path={value}")).ok()?;
+    url.options().take("path")
+}
+
+/// Returns whether `option` names a file, and `value` is a relative path to it.
 fn is_relative_file(directory: &Path, option: &str, value: &str) -> bool {
     let first = Path::new(value).components().next().filter(|first| first.as_os_str() != "~");
     let Some(first @ (Component::CurDir | Component::ParentDir | Component::Normal(_))) = first
     else {
         return false;
     };
-    match &*option.replace(['_', '-', '.'], "").to_ascii_lowercase() {
+
+    let normalized = option.replace(['_', '-', '.'], "").to_ascii_lowercase();
+    match normalized.as_str() {
         // A value that leads nowhere may be the password itself, and errors show an absolute path.
         "passwordfile" | "sentinelpasswordfile" => directory.join(first).exists(),
         "sslrootcert" if value == "system" => false,
@@ -69,7 +80,7 @@ fn is_relative_file(directory: &Path, option: &str, value: &str) -> bool {
                 && !value.starts_with('\0')
                 && directory.join(value).as_os_str().len() <= MAX_SOCKET_PATH
         }
-        name => FILES.split(' ').any(|file| file == name),
+        name => FILE_OPTIONS.split(' ').any(|file_option| file_option == name),
     }
 }
 

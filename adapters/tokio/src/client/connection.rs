@@ -16,7 +16,7 @@ pub(super) struct Connection {
     this: Weak<Self>,
 }
 
-/// What the store said about itself when it was first opened.
+/// The properties that the store reported when it was first opened.
 #[derive(Clone)]
 pub(super) struct Description {
     pub(super) profile: Profile,
@@ -65,7 +65,7 @@ impl Connection {
 
     /// Returns the store, if the caller can use it directly.
     pub(super) fn local_store(&self) -> Option<Arc<dyn Store>> {
-        thread::is_current().then(|| self.store())?
+        if thread::is_current() { self.store() } else { None }
     }
 
     /// Runs a request that has `time_left` on Tenure's thread, and opens the store if necessary.
@@ -83,7 +83,9 @@ impl Connection {
         if self.link.is_closed() && !thread::is_current() {
             return Err(store_call::closed().into());
         }
-        let (link, view) = (Arc::clone(&self.link), self.view);
+
+        let link = Arc::clone(&self.link);
+        let view = self.view;
         thread::run(async move {
             let store = link.get_or_open(view, time_left).await?;
             link.until_closed(|| request(store)).await?

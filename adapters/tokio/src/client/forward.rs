@@ -34,8 +34,10 @@ impl Store for Connection {
         if let Some(store) = self.local_store() {
             return Box::pin(async move { self.link.until_closed(|| store.execute(call)).await? });
         }
+
         let Call { request, time_left, .. } = call;
-        let (lock, notices) = (call.lock.clone(), call.notices.clone());
+        let lock = call.lock.clone();
+        let notices = call.notices.clone();
         Box::pin(self.run(time_left, move |store| async move {
             store.execute(Call { lock: &lock, request, time_left, notices: &notices }).await
         }))
@@ -59,7 +61,8 @@ impl Store for Connection {
     }
 
     fn renewals(&self) -> Option<Arc<dyn Renewals>> {
-        self.to_arc().filter(|_| self.description.has_renewals).map(|this| this as _)
+        let this = self.to_arc()?;
+        self.description.has_renewals.then_some(this as _)
     }
 
     fn pruner(&self) -> Option<&dyn Pruner> {
@@ -118,6 +121,7 @@ impl Nodes for Connection {
                 self.link.until_closed(|| nodes.ask(call)).await?
             });
         }
+
         let NodeCall { node, request, time_left, .. } = call;
         let lock = call.lock.clone();
         Box::pin(self.run(Some(time_left), move |store| async move {
@@ -134,8 +138,10 @@ impl Permits for Connection {
                 self.link.until_closed(|| permits.execute_permit(call, permit)).await?
             });
         }
+
         let Call { request, time_left, .. } = call;
-        let (lock, notices) = (call.lock.clone(), call.notices.clone());
+        let lock = call.lock.clone();
+        let notices = call.notices.clone();
         Box::pin(self.run(time_left, move |store| async move {
             let call = Call { lock: &lock, request, time_left, notices: &notices };
             supported(store.permits())?.execute_permit(call, permit).await
@@ -149,11 +155,14 @@ impl Renewals for Connection {
             if let Some(local) = self.local_store().and_then(|store| store.renewals()) {
                 let results = self.link.until_closing(local.renew(renewals, time_left)).await;
                 // Not the kind `Closed`, because a release may still succeed.
-                let closing = || for_each(renewals, &StoreError::unknown("the store is closing"));
+                let closing = || fail_all(renewals, &StoreError::unknown("the store is closing"));
                 return results.unwrap_or_else(closing);
             }
-            let owned: Vec<_> =
-                renewals.iter().map(|it| (it.lock.clone(), it.nonce, it.term)).collect();
+
+            let owned: Vec<_> = renewals
+                .iter()
+                .map(|renewal| (renewal.lock.clone(), renewal.nonce, renewal.term))
+                .collect();
             let results = self.run(Some(time_left), move |store| async move {
                 let renewals: Vec<_> = owned
                     .iter()
@@ -161,7 +170,7 @@ impl Renewals for Connection {
                     .collect();
                 Ok(supported(store.renewals())?.renew(&renewals, time_left).await)
             });
-            results.await.unwrap_or_else(|error| for_each(renewals, &error))
+            results.await.unwrap_or_else(|error| fail_all(renewals, &error))
         })
     }
 }
@@ -215,7 +224,8 @@ impl Leaders for Connection {
         leader: Leader,
         value: &'a [u8],
     ) -> Proclaiming<'a> {
-        let (lock, value) = (lock.clone(), value.to_vec());
+        let lock = lock.clone();
+        let value = value.to_vec();
         Box::pin(self.run(None, move |store| async move {
             supported(store.leaders())?.proclaim(&lock, leader, &value).await
         }))
@@ -243,7 +253,8 @@ impl Admin for Connection {
         token: Token,
         info: &'a HolderInfo,
     ) -> AdminFuture<'a, ()> {
-        let (lock, info) = (lock.clone(), info.clone());
+        let lock = lock.clone();
+        let info = info.clone();
         Box::pin(self.run(None, move |store| async move {
             supported(store.admin())?.record_holder(&lock, nonce, token, &info).await
         }))
@@ -257,7 +268,8 @@ impl Admin for Connection {
     }
 
     fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
-        let (prefix, cursor) = (prefix.to_vec(), cursor.map(<[u8]>::to_vec));
+        let prefix = prefix.to_vec();
+        let cursor = cursor.map(<[u8]>::to_vec);
         Box::pin(self.run(None, |store| async move {
             supported(store.admin())?.list(&prefix, cursor.as_deref()).await
         }))
@@ -276,6 +288,6 @@ fn supported<T>(feature: Option<T>) -> Result<T, StoreError> {
 }
 
 /// Returns `error` as the result of each renewal.
-fn for_each<T>(renewals: &[Renewal<'_>], error: &StoreError) -> Vec<Result<T, StoreError>> {
+fn fail_all<T>(renewals: &[Renewal<'_>], error: &StoreError) -> Vec<Result<T, StoreError>> {
     renewals.iter().map(|_| Err(error.clone())).collect()
 }

@@ -85,6 +85,7 @@ impl Link {
         if self.is_closed() {
             return Err(store_call::closed());
         }
+
         let limit = timeouts::before_sending(time_left);
         let existing = || self.store(View::Exclusive).map(drop);
         let open = || Arc::clone(self).open_again();
@@ -131,15 +132,18 @@ impl Link {
     pub(super) fn close(self: &Arc<Self>) -> impl Future<Output = ()> + Send + use<> {
         self.closed.store(true, Ordering::Relaxed);
         self.slot.get().closing.cancel();
+
         let this = Arc::clone(self);
         let closing = thread::run_to_end(async move {
             local_queue::wake_all();
-            // First, because a session lock ends with its connection.
+            // This comes before the disconnect, because a session lock ends with its connection.
             end_leases_of_closed_stores().await;
+
             let slot = this.slot.get();
             let views = locked(&slot.views).take();
             slot.disconnected.cancel();
             drop(views);
+
             // The tasks that own the sockets must run to drop them.
             sleep(Duration::from_millis(1)).await;
         });
@@ -147,15 +151,10 @@ impl Link {
         async { drop(closing.await) }
     }
 
+    /// Opens the store in a forked child.
     async fn open_again(self: Arc<Self>) -> Result<(), StoreError> {
-        let store = (self.opener)().await.map_err(|error| {
-            let (kind, code) = (error.kind(), error.code().map(str::to_owned));
-            let text = format!("cannot connect again after a fork: {error}");
-            let temporary = error.is_temporary();
-            let error =
-                if temporary { StoreError::not_sent(text) } else { StoreError::refused(text) };
-            code.into_iter().fold(error.with_kind(kind), StoreError::with_code)
-        })?;
+        let store = (self.opener)().await.map_err(|error| reconnect_error(&error))?;
+
         // A symbolic link, for example, may now lead to a folder whose locks exclude nobody.
         if store.scope() != self.scope.as_deref() {
             let text = "after a fork, the address leads to another store than in the parent";
@@ -171,6 +170,18 @@ impl Link {
         warnings::log(&*store);
         let views = Views { shared: store.shared(), exclusive: store };
         *locked(&self.slot.get().views) = Some(views);
+    }
+}
+
+/// Converts a forked child's failure to connect into a request's error, with the same kind and code.
+fn reconnect_error(cause: &ConnectError) -> StoreError {
+    let text = format!("cannot connect again after a fork: {cause}");
+    let error =
+        if cause.is_temporary() { StoreError::not_sent(text) } else { StoreError::refused(text) };
+    let error = error.with_kind(cause.kind());
+    match cause.code() {
+        Some(code) => error.with_code(code.to_owned()),
+        None => error,
     }
 }
 

@@ -46,7 +46,7 @@ impl Releases {
         Self(LISTENERS.open(Key::new(lock, Access::Exclusive), Mutex::default))
     }
 
-    /// Returns those that have happened. `cx` is woken at the next.
+    /// Returns the releases since the last call. `cx` is woken at the next one.
     pub(crate) fn take(&self, cx: &Context<'_>) -> Vec<Release> {
         let mut listener = locked(&self.0);
         listener.waker = Some(cx.waker().clone());

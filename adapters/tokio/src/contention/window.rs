@@ -18,14 +18,14 @@ pub(crate) struct Window {
     /// How many more may ask, because slots were found without a wait.
     extra: usize,
     /// How many callers may always ask.
-    least: usize,
+    min_size: usize,
     /// The value of `extra` until the store has answered.
-    first_extra: usize,
+    initial_extra: usize,
 }
 
 struct Caller {
     id: u64,
-    /// Set while it waits for its turn.
+    /// Set while it waits to be admitted.
     waker: Option<Waker>,
 }
 
@@ -35,13 +35,20 @@ impl Window {
         Self::with(1, usize::MAX)
     }
 
-    /// Creates a window that starts with `least` callers, and never has fewer.
-    pub(crate) const fn of(least: usize) -> Self {
-        Self::with(least, 0)
+    /// Creates a window that starts with `min_size` callers, and never has fewer.
+    pub(crate) const fn of(min_size: usize) -> Self {
+        Self::with(min_size, 0)
     }
 
-    const fn with(least: usize, extra: usize) -> Self {
-        Self { callers: VecDeque::new(), next_id: 0, freed: 0, extra, least, first_extra: extra }
+    const fn with(min_size: usize, extra: usize) -> Self {
+        Self {
+            callers: VecDeque::new(),
+            next_id: 0,
+            freed: 0,
+            extra,
+            min_size,
+            initial_extra: extra,
+        }
     }
 
     /// Adds a caller, and returns its ID.
@@ -51,8 +58,8 @@ impl Window {
         self.next_id
     }
 
-    /// Is ready while the caller may ask.
-    pub(crate) fn poll_turn(&mut self, id: u64, cx: &Context<'_>) -> Poll<()> {
+    /// Returns `Ready` while the caller may ask.
+    pub(crate) fn poll_admitted(&mut self, id: u64, cx: &Context<'_>) -> Poll<()> {
         match self.position(id) {
             Some(position) if position >= self.size() => {
                 self.callers[position].waker = Some(cx.waker().clone());
@@ -66,7 +73,7 @@ impl Window {
         self.position(id).is_some_and(|position| position < self.size())
     }
 
-    /// Returns the wakers of all who wait for their turn.
+    /// Takes the wakers of all callers that wait to be admitted.
     pub(crate) fn waiting(&mut self) -> Vec<Waker> {
         self.callers.iter_mut().filter_map(|caller| caller.waker.take()).collect()
     }
@@ -90,19 +97,19 @@ impl Window {
         }
     }
 
-    /// Records the end of a permit, and returns the wakers of those who may ask now.
+    /// Records the end of a permit, and returns the wakers of the callers that may now ask.
     pub(crate) fn free(&mut self) -> Vec<Waker> {
         self.freed = self.freed.saturating_add(1);
         self.admitted()
     }
 
-    /// Removes a caller, and returns the wakers of those who may ask now.
+    /// Removes a caller, and returns the wakers of the callers that may now ask.
     pub(crate) fn leave(&mut self, id: u64) -> Vec<Waker> {
         if let Some(position) = self.position(id) {
             self.callers.remove(position);
         }
         if self.callers.is_empty() {
-            self.extra = self.first_extra;
+            self.extra = self.initial_extra;
         }
         self.admitted()
     }
@@ -117,6 +124,6 @@ impl Window {
     }
 
     fn size(&self) -> usize {
-        self.freed.max(self.least).saturating_add(self.extra)
+        self.freed.max(self.min_size).saturating_add(self.extra)
     }
 }

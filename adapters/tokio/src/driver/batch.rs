@@ -14,7 +14,7 @@ pub(super) trait Renewable: Send + Sync + 'static {
     fn renewed(&self, op: OpId, result: Result<Reply, StoreError>);
 }
 
-/// The renewals that fell due in one turn of the scheduler, which bounds their number.
+/// The renewals that fell due in one pass of the scheduler, which bounds their number.
 pub(super) struct Batches<L>(Vec<Batch<L>>);
 
 /// Renewals for one store with one timeout. A longer timeout would delay the retries of the others.

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::schedulers;
 use crate::{engine::Milestone, process::fork::PerProcess};
 
-/// It upgrades for as long as its [`DelayClose`] exists.
+/// A registered [`DelayClose`]. It can be upgraded for as long as that exists.
 type Delay = Weak<Arc<dyn Store>>;
 
 static DELAYS: PerProcess<Mutex<Vec<Delay>>> = PerProcess::new();
@@ -44,14 +44,18 @@ pub(crate) async fn end_leases_of_closed_stores() {
         lease.lock().engine.close();
         lease.wake();
     }
+
     let started = Instant::now();
     loop {
         leases.retain(|lease| !lease.lock().engine.has_reached(Milestone::CleanedUp));
-        if leases.is_empty() && !is_delayed() || started.elapsed() >= timeouts::DEFAULT {
+        let is_done = leases.is_empty() && !is_delayed();
+        if is_done || started.elapsed() >= timeouts::DEFAULT {
             break;
         }
         sleep(Duration::from_millis(1)).await;
     }
+
+    // The leases that remain are left to expire.
     for lease in leases {
         lease.lock().engine.disconnect();
         lease.wake();

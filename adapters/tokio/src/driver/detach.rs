@@ -14,7 +14,7 @@ impl LeaseView {
         loop {
             let notified = changed.notified();
             let polled = self.with_engine(Engine::detach).ok_or(DetachError::NotHeld)?;
-            self.0.wake();
+            self.task.wake();
             if let Poll::Ready(outcome) = polled {
                 return outcome;
             }

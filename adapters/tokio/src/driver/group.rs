@@ -24,7 +24,8 @@ impl GroupView {
     }
 
     pub(crate) fn remaining(&self) -> Option<Duration> {
-        self.0.iter().filter_map(LeaseView::remaining).min().filter(|_| self.loss().is_none())
+        let shortest = self.0.iter().filter_map(LeaseView::remaining).min()?;
+        if self.loss().is_some() { None } else { Some(shortest) }
     }
 
     pub(crate) fn loss(&self) -> Option<LossReason> {
@@ -32,7 +33,8 @@ impl GroupView {
     }
 
     pub(crate) fn stopping(&self) -> Option<Stopping> {
-        let warned = self.0.iter().filter_map(LeaseView::stopping).map(|it| it.remaining).min()?;
+        let warnings = self.0.iter().filter_map(LeaseView::stopping);
+        let warned = warnings.map(|warning| warning.remaining).min()?;
         Some(Stopping { remaining: self.remaining().map_or(warned, |left| left.min(warned)) })
     }
 
@@ -64,6 +66,7 @@ impl GroupView {
     }
 }
 
+/// Returns the output of the first future that completes. Never returns if there are none.
 async fn first<F: Future + Unpin>(futures: Vec<F>) -> F::Output {
     if futures.is_empty() { pending().await } else { select_all(futures).await.0 }
 }

@@ -28,11 +28,11 @@ pub(crate) struct Driver {
 
 /// What a lease is acquired for.
 pub(crate) enum Purpose {
-    /// A caller's lock. In a store's queue, it takes turns with the others of the process.
+    /// A caller's lock. In a store's queue, it is coordinated with the process's other waiters.
     Lock(Mode),
     /// The attempt of a local queue, which has no caller yet.
     Attempt(Outcomes),
-    /// A part of a composed lock, whose caller has had its turn.
+    /// A part of a composed lock, whose caller has already passed the local queue.
     Part,
     /// A campaign, with the value to publish.
     Campaign(Arc<[u8]>),
@@ -62,6 +62,7 @@ impl Driver {
         } else {
             schedulers::of(&Handle::current())
         };
+
         let value =
             if let Purpose::Campaign(value) = &purpose { Some(Arc::clone(value)) } else { None };
         let mut engine = Engine::new(Arc::clone(context), entropy, wait, value);
@@ -70,12 +71,9 @@ impl Driver {
             Purpose::Attempt(outcomes) => engine.serve_queue(outcomes),
             Purpose::Part | Purpose::Campaign(_) => {}
         }
-        let driver = Self {
-            view: LeaseView(
-                LeaseTask::new(Arc::clone(context), engine, scheduler),
-                Arc::clone(context),
-            ),
-        };
+
+        let task = LeaseTask::new(Arc::clone(context), engine, scheduler);
+        let driver = Self { view: LeaseView { task, context: Arc::clone(context) } };
         if context.background {
             driver.task().wake();
         }
@@ -106,7 +104,7 @@ impl Driver {
         seen: Option<Token>,
         demand: Demand,
     ) {
-        self.view.1 = Arc::clone(lock);
+        self.view.context = Arc::clone(lock);
         self.view.with_engine(|engine| {
             engine.demand = demand;
             engine.hand_over(lock, seen);
@@ -134,9 +132,13 @@ impl Driver {
     /// Ends the lease at once, and returns a future that waits for `goal`.
     pub(crate) fn release(self, goal: Milestone) -> impl Future<Output = Released> + Send {
         let task = self.task();
-        if !task.is_inherited() && task.give_up() && task.context.background {
-            task.wake();
+        if !task.is_inherited() {
+            let needs_steps = task.give_up();
+            if needs_steps && task.context.background {
+                task.wake();
+            }
         }
+
         async move {
             poll_fn(|cx| self.poll(cx, goal)).await;
             self.view
@@ -146,13 +148,14 @@ impl Driver {
     }
 
     pub(crate) fn proclaim(&self, value: Arc<[u8]>) {
-        if self.view.with_engine(|engine| engine.proclaim(value)).is_some() {
+        let was_set = self.view.with_engine(|engine| engine.proclaim(value)).is_some();
+        if was_set {
             self.task().wake();
         }
     }
 
     const fn task(&self) -> &Arc<LeaseTask> {
-        &self.view.0
+        &self.view.task
     }
 
     fn poll(&self, cx: &Context<'_>, goal: Milestone) -> Poll<()> {
@@ -163,6 +166,7 @@ impl Driver {
         if task.context.background {
             return task.poll_scheduled(cx, goal);
         }
+
         let in_runtime = self.move_to_current_runtime();
         let polled = task.poll_inline(cx, goal);
         assert!(
@@ -185,13 +189,23 @@ impl Driver {
 impl Drop for Driver {
     fn drop(&mut self) {
         let task = self.task();
-        if task.is_inherited() || !task.give_up() {
+        if task.is_inherited() {
             return;
         }
+        let needs_steps = task.give_up();
+        if !needs_steps {
+            return;
+        }
+
         task.hand_to_scheduler();
         task.wake();
-        if task.scheduler().is_stopped() && self.move_to_current_runtime() {
-            task.wake();
+
+        // If the lease's runtime has shut down, the caller's runtime can still release it.
+        if task.scheduler().is_stopped() {
+            let has_runtime = self.move_to_current_runtime();
+            if has_runtime {
+                task.wake();
+            }
         }
     }
 }

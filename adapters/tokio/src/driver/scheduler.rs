@@ -23,7 +23,7 @@ use crate::sleep::MAX_SLEEP;
 
 /// How many jobs run before the scheduler yields. It also bounds a batch of renewals, in which each
 /// lease waits for all the others.
-const JOBS_PER_TURN: usize = 1_024;
+const JOBS_PER_PASS: usize = 1_024;
 
 /// What a scheduler runs: a lease.
 pub(super) trait Job: Renewable + Sized {
@@ -101,6 +101,7 @@ impl<J: Job> Scheduler<J> {
     ) {
         let mut queue = locked(&self.queue);
         let new = delay.map(|delay| queue.timers.after(delay));
+
         // An earlier timer stays. It costs one needless run, and most leases are released before it.
         if matches!((*timer, new), (Some(old), Some(new)) if old <= new) {
             return;
@@ -108,12 +109,14 @@ impl<J: Job> Scheduler<J> {
         if let Some(old) = timer.take() {
             queue.timers.remove(old, job);
         }
+
         let (Some(new), Some(delay)) = (new, delay) else { return };
         if queue.task == TaskState::Stopped {
             return;
         }
         queue.timers.insert(new, job);
         *timer = Some(new);
+
         // A running task sets the alarm when it ends.
         if queue.task == TaskState::Idle {
             drop(queue);
@@ -136,6 +139,8 @@ impl<J: Job> Scheduler<J> {
                 alarm.insert(Box::pin(sleep_until(at)))
             }
         };
+
+        // Polling registers the scheduler as the alarm's waker.
         let waker = Waker::from(Arc::clone(self));
         let polled = Pin::new(&mut unconstrained(sleep)).poll(&mut Context::from_waker(&waker));
         drop(alarm);
@@ -151,7 +156,9 @@ impl<J: Job> Scheduler<J> {
         }
         queue.task = TaskState::Running;
         drop(queue);
-        self.runtime.spawn(unconstrained(SchedulerTask(Some(Arc::clone(self))).run()));
+
+        let task = SchedulerTask(Some(Arc::clone(self)));
+        self.runtime.spawn(unconstrained(task.run()));
         if self.runtime.runtime_flavor() != RuntimeFlavor::CurrentThread {
             // A worker keeps the task that it spawned last for itself, and the caller may go on to
             // block that worker. A second task makes the first available to the others.
@@ -161,30 +168,32 @@ impl<J: Job> Scheduler<J> {
 
     /// Runs the jobs whose timers are due, and returns whether that started any renewals.
     fn run_due(&self) -> bool {
-        let due = locked(&self.queue).timers.take_due(JOBS_PER_TURN);
+        let due = locked(&self.queue).timers.take_due(JOBS_PER_PASS);
         self.run_jobs(due.into_iter().map(|(tick, job)| (Some(tick), job)))
     }
 
     fn run_ready(&self) {
         let mut queue = locked(&self.queue);
-        let count = queue.ready.len().min(JOBS_PER_TURN);
+        let count = queue.ready.len().min(JOBS_PER_PASS);
         let ready: Vec<_> = queue.ready.drain(..count).collect();
         drop(queue);
         self.run_jobs(ready.into_iter().map(|job| (None, job)));
     }
 
+    /// Runs the jobs and sends their renewals in batches. Returns whether there were any renewals.
     fn run_jobs(&self, jobs: impl Iterator<Item = (Option<Tick>, Arc<J>)>) -> bool {
         let mut batches = Batches::new();
         for (fired, job) in jobs {
             // One job's panic must not end the others. The panic hook has reported it.
             drop(catch_unwind(AssertUnwindSafe(|| job.run(fired, &mut batches))));
         }
+
         let batches = batches.take();
-        let any = !batches.is_empty();
+        let has_renewals = !batches.is_empty();
         for batch in batches {
             self.runtime.spawn(batch.send());
         }
-        any
+        has_renewals
     }
 
     /// Ends the task and sets the alarm, unless there is more to do.
@@ -194,8 +203,9 @@ impl<J: Job> Scheduler<J> {
         if !queue.ready.is_empty() || delay == Some(Duration::ZERO) {
             return false;
         }
+
         queue.task = TaskState::Idle;
-        queue.ready.shrink_to(JOBS_PER_TURN);
+        queue.ready.shrink_to(JOBS_PER_PASS);
         drop(queue);
         if let Some(delay) = delay {
             self.set_alarm(delay);
@@ -217,11 +227,13 @@ struct SchedulerTask<J>(Option<Arc<Scheduler<J>>>);
 impl<J: Job> SchedulerTask<J> {
     async fn run(mut self) {
         while let Some(scheduler) = &self.0 {
-            if scheduler.run_due() {
+            let has_started_renewals = scheduler.run_due();
+            if has_started_renewals {
                 // Renewals reach the store before the requests of waiters.
                 yield_now().await;
             }
             scheduler.run_ready();
+
             if scheduler.try_to_idle() {
                 self.0 = None;
             } else {
@@ -236,9 +248,12 @@ impl<J> Drop for SchedulerTask<J> {
         let Some(scheduler) = &self.0 else { return };
         let mut queue = locked(&scheduler.queue);
         queue.task = TaskState::Stopped;
-        let jobs = (mem::take(&mut queue.ready), queue.timers.take_all());
+        let ready = mem::take(&mut queue.ready);
+        let timed = queue.timers.take_all();
+
         // Dropping a job can wake another, which locks the queue.
         drop(queue);
-        drop(jobs);
+        drop(ready);
+        drop(timed);
     }
 }

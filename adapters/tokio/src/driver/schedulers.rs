@@ -30,23 +30,32 @@ pub(super) fn of(runtime: &Handle) -> Arc<LeaseScheduler> {
         /// Keeps the scheduler and its alarm between leases. A new alarm costs a system call.
         static LAST: RefCell<Option<Arc<LeaseScheduler>>> = const { RefCell::new(None) };
     }
+
     let last = LAST.try_with(|last| last.borrow().clone()).ok().flatten();
-    last.filter(|last| last.runtime_id() == runtime.id()).unwrap_or_else(|| {
-        let scheduler = find_or_create(runtime);
-        drop(LAST.try_with(|last| last.replace(Some(Arc::clone(&scheduler)))));
-        scheduler
-    })
+    if let Some(last) = last.filter(|last| last.runtime_id() == runtime.id()) {
+        return last;
+    }
+
+    let scheduler = find_or_create(runtime);
+    drop(LAST.try_with(|last| last.replace(Some(Arc::clone(&scheduler)))));
+    scheduler
 }
 
 fn find_or_create(runtime: &Handle) -> Arc<LeaseScheduler> {
     type ByRuntime = Vec<(Id, Weak<LeaseScheduler>)>;
     static ALL: PerProcess<Mutex<ByRuntime>> = PerProcess::new();
+
     let mut all = locked(ALL.get());
     all.retain(|(_, scheduler)| scheduler.strong_count() > 0);
-    let known = all.iter().filter(|(id, _)| *id == runtime.id()).find_map(|(_, it)| it.upgrade());
-    known.unwrap_or_else(|| {
-        let scheduler = Scheduler::new(runtime.clone());
-        all.push((runtime.id(), Arc::downgrade(&scheduler)));
-        scheduler
-    })
+    for (id, scheduler) in all.iter() {
+        if *id == runtime.id()
+            && let Some(scheduler) = scheduler.upgrade()
+        {
+            return scheduler;
+        }
+    }
+
+    let scheduler = Scheduler::new(runtime.clone());
+    all.push((runtime.id(), Arc::downgrade(&scheduler)));
+    scheduler
 }

@@ -24,8 +24,8 @@ impl LeaseView {
         self.with_engine(|engine| engine.publisher().also_cancel(token));
     }
 
-    /// The work can block or drop the runtime that renews its lease, so Tenure's thread also waits
-    /// for the warning. A custom clock may be virtual, and is left to its own runtime.
+    /// Makes Tenure's thread wait for the warning too, because the work can block or drop the runtime
+    /// that renews its lease. A custom clock may be virtual, and is left to its own runtime.
     fn prepare_cancellation(&self) {
         let context = self.context();
         if self.should_stop()
@@ -35,6 +35,7 @@ impl LeaseView {
         {
             return;
         }
+
         let lease = self.clone();
         match thread::runtime() {
             Ok(runtime) => drop(runtime.spawn(async move { lease.wait_stopping().await })),
@@ -105,6 +106,13 @@ fn should_stop(leases: &[LeaseView]) -> bool {
     is_due
 }
 
+/// Reports `input` to every lease, and returns whether any has told the job to stop.
 fn report(leases: &[LeaseView], input: JobInput) -> bool {
-    leases.iter().fold(false, |told, lease| told | lease.report_job(input))
+    let mut was_told_to_stop = false;
+    for lease in leases {
+        if lease.report_job(input) {
+            was_told_to_stop = true;
+        }
+    }
+    was_told_to_stop
 }

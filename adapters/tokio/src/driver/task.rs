@@ -34,8 +34,13 @@ pub(super) struct State {
     pub(super) engine: Engine,
     timer: Option<Tick>,
     /// The caller that waits while the scheduler steps the engine.
-    waiter: Option<Box<(Milestone, Waker)>>,
+    waiter: Option<Box<Waiter>>,
     pending_release: Option<PendingRelease>,
+}
+
+struct Waiter {
+    goal: Milestone,
+    waker: Waker,
 }
 
 impl LeaseTask {
@@ -82,7 +87,7 @@ impl LeaseTask {
         self.waker.set_scheduler(new);
     }
 
-    /// Has the engine stepped soon.
+    /// Schedules a step of the engine.
     pub(super) fn wake(&self) {
         self.waker.wake_by_ref();
     }
@@ -123,7 +128,7 @@ impl LeaseTask {
         if state.engine.has_reached(goal) {
             return Poll::Ready(());
         }
-        state.waiter = Some(Box::new((goal, cx.waker().clone())));
+        state.waiter = Some(Box::new(Waiter { goal, waker: cx.waker().clone() }));
         Poll::Pending
     }
 
@@ -137,23 +142,35 @@ impl Job for LeaseTask {
     fn run(self: Arc<Self>, fired: Option<Tick>, batches: &mut Batches<Self>) {
         /// The pause before the next step after a panic.
         const RETRY: Duration = Duration::from_millis(1);
+        /// The timer of a background lease that needs none. Closing a store finds its leases by their
+        /// timers, including those that block in the store.
         const IDLE: Duration = Duration::from_secs(3_600);
+
         let mut guard = self.lock();
         let state = &mut *guard;
-        state.timer.take_if(|timer| Some(*timer) == fired);
+        let has_fired = fired.is_some() && state.timer == fired;
+        if has_fired {
+            state.timer = None;
+        }
         if !self.waker.begin_scheduled_step() {
             return;
         }
+
         let step = catch_unwind(AssertUnwindSafe(|| self.step(state, true)));
         let step = step.unwrap_or(Step { sleep: Some(RETRY), renewal: None });
-        // Closing a store finds its leases by their timers, also those that block in the store.
-        let idle = (self.context.background && !state.engine.has_ended()).then_some(IDLE);
-        self.scheduler().set_timer(&self, &mut state.timer, step.sleep.or(idle));
-        state.pending_release.take_if(|_| state.engine.has_reached(Milestone::CleanedUp));
-        let waiter = state.waiter.take_if(|waiter| state.engine.has_reached(waiter.0));
+
+        let needs_timer = self.context.background && !state.engine.has_ended();
+        let sleep = if needs_timer { step.sleep.or(Some(IDLE)) } else { step.sleep };
+        self.scheduler().set_timer(&self, &mut state.timer, sleep);
+
+        if state.pending_release.is_some() && state.engine.has_reached(Milestone::CleanedUp) {
+            state.pending_release = None;
+        }
+        let satisfied = state.waiter.take_if(|waiter| state.engine.has_reached(waiter.goal));
         drop(guard);
-        if let Some(waiter) = waiter {
-            waiter.1.wake();
+
+        if let Some(waiter) = satisfied {
+            waiter.waker.wake();
         }
         if let Some(renewal) = step.renewal {
             batches.add(self, renewal);

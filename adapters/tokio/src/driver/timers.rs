@@ -15,13 +15,19 @@ pub(super) struct Timers<J> {
     count: u64,
     origin: Instant,
     suspended: Duration,
-    compared: ClockReadings,
+    /// The clocks at the last check for a suspend.
+    last_readings: ClockReadings,
 }
 
 impl<J> Timers<J> {
     pub(super) fn new() -> Self {
-        let (origin, compared) = (Instant::now(), ClockReadings::now());
-        Self { entries: BTreeSet::new(), count: 0, origin, suspended: Duration::ZERO, compared }
+        Self {
+            entries: BTreeSet::new(),
+            count: 0,
+            origin: Instant::now(),
+            suspended: Duration::ZERO,
+            last_readings: ClockReadings::now(),
+        }
     }
 
     /// Returns the tick that is `delay` from now.
@@ -50,11 +56,12 @@ impl<J> Timers<J> {
     pub(super) fn take_due(&mut self, limit: usize) -> Vec<(Tick, Arc<J>)> {
         self.detect_suspend();
         let now = self.after(Duration::ZERO);
-        let mut next = || {
-            self.entries.first().filter(|first| first.tick <= now)?;
-            self.entries.pop_first()
-        };
-        let mut due: Vec<_> = (0..limit).map_while(|_| next()).collect();
+
+        let mut due = Vec::new();
+        while due.len() < limit && self.entries.first().is_some_and(|first| first.tick <= now) {
+            due.extend(self.entries.pop_first());
+        }
+
         due.sort_unstable_by_key(|timer| (timer.tick, timer.number));
         due.into_iter().map(|timer| (timer.tick, timer.job)).collect()
     }
@@ -67,12 +74,15 @@ impl<J> Timers<J> {
         mem::take(&mut self.entries).into_iter().map(|timer| timer.job).collect()
     }
 
+    /// Adds the time that the system clock has counted since the last call, and tokio's has missed.
     fn detect_suspend(&mut self) {
         /// A smaller difference between the clocks is noise.
         const THRESHOLD: Duration = Duration::from_millis(100);
-        let earlier = mem::replace(&mut self.compared, ClockReadings::now());
-        let awake = self.compared.after.saturating_duration_since(earlier.before);
-        let missed = self.compared.system.saturating_since(earlier.system).saturating_sub(awake);
+
+        let earlier = mem::replace(&mut self.last_readings, ClockReadings::now());
+        let awake = self.last_readings.after.saturating_duration_since(earlier.before);
+        let elapsed = self.last_readings.system.saturating_since(earlier.system);
+        let missed = elapsed.saturating_sub(awake);
         if missed > THRESHOLD {
             self.suspended += missed;
         }
@@ -92,8 +102,10 @@ struct ClockReadings {
 impl ClockReadings {
     #[expect(clippy::disallowed_methods, reason = "a suspend shows as the time that it misses")]
     fn now() -> Self {
-        let (before, system) = (std::time::Instant::now(), SystemClock::default().now());
-        Self { before, system, after: std::time::Instant::now() }
+        let before = std::time::Instant::now();
+        let system = SystemClock::default().now();
+        let after = std::time::Instant::now();
+        Self { before, system, after }
     }
 }
 
@@ -150,7 +162,7 @@ mod tests {
         timers.insert(timers.after(Duration::from_millis(120)), &Arc::new(()));
         std::thread::sleep(Duration::from_millis(150));
         // As if the other clock had stood still during the sleep.
-        timers.compared.before += Duration::from_secs(3_600);
+        timers.last_readings.before += Duration::from_secs(3_600);
         assert_eq!(timers.take_due(1).len(), 1);
     }
 

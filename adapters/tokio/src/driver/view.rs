@@ -23,18 +23,19 @@ use crate::{
 ///
 /// In a forked child, the lease of the parent counts as lost, and its state is never touched.
 #[derive(Clone)]
-pub(crate) struct LeaseView(
-    pub(super) Arc<LeaseTask>,
-    /// The caller's lock. After a hand-over the task has another, with equal settings.
-    pub(super) Arc<LockContext>,
-);
+pub(crate) struct LeaseView {
+    pub(super) task: Arc<LeaseTask>,
+    /// The caller's lock. If a local queue acquired the lease, the task may have another lock, with
+    /// equal settings.
+    pub(super) context: Arc<LockContext>,
+}
 
 const FORKED: Status = Status::Lost { reason: LossReason::Forked };
 const NO_TIME_LEFT: Stopping = Stopping { remaining: Duration::ZERO };
 
 impl LeaseView {
     pub(crate) const fn context(&self) -> &Arc<LockContext> {
-        &self.1
+        &self.context
     }
 
     pub(crate) fn held(&self) -> Option<Held> {
@@ -65,18 +66,22 @@ impl LeaseView {
 
     /// Starts or pauses the time limit, if there is one.
     pub(crate) fn adjust_time_limit(&self, adjust: fn(&mut TimeLimit, Instant)) {
-        if self.context().time_limit().is_some()
-            && self.with_engine(|engine| engine.adjust_time_limit(adjust)).is_some()
-        {
+        if self.context().time_limit().is_none() {
+            return;
+        }
+
+        let was_adjusted = self.with_engine(|engine| engine.adjust_time_limit(adjust)).is_some();
+        if was_adjusted {
             // The next step sets the timer for the warning.
-            self.0.wake();
+            self.task.wake();
         }
     }
 
     /// Sets what closing the store does to the lease. Every acquire ends by making it `InUse`, and
     /// fails if the store was closed first.
     pub(crate) fn set_usage(&self, usage: Usage) -> Result<(), AcquireError> {
-        if self.with_engine(|engine| engine.set_usage(usage)) == Some(false) {
+        let was_set = self.with_engine(|engine| engine.set_usage(usage));
+        if was_set == Some(false) {
             return Err(AcquireError::Failed(store_call::closed()));
         }
         Ok(())
@@ -92,7 +97,7 @@ impl LeaseView {
     }
 
     pub(crate) fn is_inherited(&self) -> bool {
-        self.0.is_inherited()
+        self.task.is_inherited()
     }
 
     pub(crate) fn status(&self) -> Status {
@@ -147,14 +152,18 @@ impl LeaseView {
 
     /// Calls `access`, unless the lease is inherited.
     pub(super) fn with_engine<T>(&self, access: impl FnOnce(&mut Engine) -> T) -> Option<T> {
-        (!self.0.is_inherited()).then(|| access(&mut self.0.lock_with_notices().engine))
+        if self.task.is_inherited() {
+            return None;
+        }
+        Some(access(&mut self.task.lock_with_notices().engine))
     }
 }
 
 impl Drop for LeaseView {
     fn drop(&mut self) {
-        if self.0.is_inherited() {
-            mem::forget(Arc::clone(&self.0));
+        // The task belongs to the parent process, so a forked child must never drop it.
+        if self.task.is_inherited() {
+            mem::forget(Arc::clone(&self.task));
         }
     }
 }

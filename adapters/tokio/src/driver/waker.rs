@@ -34,8 +34,8 @@ struct State<J> {
 
 impl<J: Job> LeaseWaker<J> {
     pub(super) fn new(job: Weak<J>, scheduler: Arc<Scheduler<J>>) -> Arc<Self> {
-        let ended_sessions = None;
-        let state = State { scheduler, caller: None, woken: false, hint: false, ended_sessions };
+        let state =
+            State { scheduler, caller: None, woken: false, hint: false, ended_sessions: None };
         Arc::new(Self { job, state: Mutex::new(state) })
     }
 
@@ -73,13 +73,19 @@ impl<J: Job> LeaseWaker<J> {
     /// Sends wake-ups to the scheduler from now on, including one that the caller did not act on.
     pub(super) fn hand_to_scheduler(self: &Arc<Self>) {
         let mut state = locked(&self.state);
-        let missed = state.caller.take().is_some() && mem::take(&mut state.woken);
+        let had_caller = state.caller.take().is_some();
+        let missed = had_caller && state.woken;
+        if missed {
+            state.woken = false;
+        }
         drop(state);
+
         if missed {
             self.wake_by_ref();
         }
     }
 
+    /// Puts a store's notice into the inbox, and wakes the lease.
     pub(super) fn deliver(self: &Arc<Self>, notice: Input) {
         let mut state = locked(&self.state);
         if let Input::SessionLost { nonce } = notice {

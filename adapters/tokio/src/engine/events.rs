@@ -12,6 +12,7 @@ impl Engine {
         if matches!(event, Event::Lost { .. } | Event::Denied { .. }) {
             self.phase = self.phase.max(Phase::Ended);
         }
+
         match event {
             Event::Acquired { token, basis } => {
                 if self.attempt().is_none() {
@@ -37,11 +38,14 @@ impl Engine {
             Event::Released { confirmed } => {
                 self.released = Some(confirmed);
                 self.publisher.publish(Status::Released);
+
                 // At the time limit, the loss has been recorded already.
-                if self.machine.release_found_gone() && self.publisher.status() == Status::Released
-                {
+                let is_unrecorded_loss = self.machine.release_found_gone()
+                    && self.publisher.status() == Status::Released;
+                if is_unrecorded_loss {
                     let loss = Event::Lost { reason: LossReason::Gone };
-                    return telemetry::record(loss, &self.context.name, token, None);
+                    telemetry::record(loss, &self.context.name, token, None);
+                    return;
                 }
             }
             Event::Denied { reason } => self.history.get_or_insert_default().denial = Some(reason),
@@ -52,6 +56,7 @@ impl Engine {
             Event::Closed => self.phase = Phase::Closed,
             _ => {}
         }
+
         telemetry::record(event, &self.context.name, token, self.last_error());
     }
 }

@@ -24,7 +24,7 @@ pub(super) struct History {
     pub(super) outcomes: Option<Outcomes>,
     /// The start of a wait that has a timeout.
     pub(super) began: Epoch,
-    /// Set until the hand-over, if the acquire belongs to a local queue.
+    /// Set until a caller receives the lease, if the acquire belongs to a local queue.
     pub(super) attempt: Option<Attempt>,
     /// When the caller's wait ends.
     pub(super) until: Option<Instant>,
@@ -64,7 +64,7 @@ pub(crate) enum Report {
 }
 
 impl History {
-    /// Returns the denial, if there was one, with what the store said last.
+    /// Returns the denial, if there was one, with the store's last answer or error.
     pub(super) fn take_denial(&mut self) -> Option<AcquireError> {
         let error = match (self.denial?, self.last_error.take()) {
             (DenyReason::Busy, _) => AcquireError::Busy(self.contended.unwrap_or_default()),
@@ -77,7 +77,12 @@ impl History {
             }
             (other, _) => AcquireError::Failed(StoreError::not_sent(format!("denied: {other:?}"))),
         };
-        let outcomes = self.outcomes.as_ref().filter(|_| self.until.is_some());
-        Some(correct(error, outcomes.and_then(|outcomes| outcomes.obstacle(self.began))))
+
+        // Only a wait with a timeout has a start, since which other requests can have met a holder.
+        let obstacle = match &self.outcomes {
+            Some(outcomes) if self.until.is_some() => outcomes.obstacle(self.began),
+            Some(_) | None => None,
+        };
+        Some(correct(error, obstacle))
     }
 }

@@ -99,7 +99,9 @@ impl InFlight {
     /// and the machine has `closed`.
     pub(super) fn drop_useless(&mut self, ended: bool, closed: bool) {
         self.retain(|Entry { request, respond_by, .. }| {
-            !(ended && request.grants_nothing() || closed && *respond_by == Instant::NEVER)
+            let is_pointless = ended && request.grants_nothing();
+            let blocks_forever = closed && *respond_by == Instant::NEVER;
+            !is_pointless && !blocks_forever
         });
     }
 

@@ -181,7 +181,9 @@ impl Engine {
 
     /// Gives the stop signal if it is due by the clock, even if a step is overdue, and returns it.
     pub(crate) fn signal_stop_if_due(&mut self) -> Option<Stopping> {
-        self.stopping().inspect(|_| self.publisher.signal_stop())
+        let stopping = self.stopping()?;
+        self.publisher.signal_stop();
+        Some(stopping)
     }
 
     /// Replaces a leader's value. The next step sends it.

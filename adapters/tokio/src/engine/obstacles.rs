@@ -37,6 +37,7 @@ impl Engine {
         }
     }
 
+    /// Records and logs a failed request, and calls the lock's callback.
     pub(super) fn note_failure(&mut self, now: Instant, entry: &Entry, error: StoreError) {
         let active = self.phase == Phase::Active;
         let request = &entry.request;
@@ -45,18 +46,20 @@ impl Engine {
         let is_cut_short = self.context.config.is_cut_short(error.failure(), times, until, now);
         let is_waiting = active && self.token.is_none();
 
+        // If the caller's timeout cut the request short, a known holder explains the wait better.
         if is_cut_short
             && is_waiting
             && matches!(self.outcomes().obstacle(Epoch::default()), Some(Ok(_)))
         {
-            return telemetry::request_failed(&self.context.name, request.name(), &error, false);
+            telemetry::request_failed(&self.context.name, request.name(), &error, false);
+            return;
         }
         if !is_cut_short || entry.listen_until.is_some_and(|until| until <= now) {
             self.share_failure(now, entry, &error);
         }
 
         let releasing = !active && self.token.is_some() && request.releases();
-        let warn = self.is_news(request, &error);
+        let warn = self.should_warn(request, &error);
         let has_caller = self.attempt().is_none();
         let error = &*self.history.get_or_insert_default().last_error.insert(error);
         telemetry::request_failed(&self.context.name, request.name(), error, warn);
@@ -91,7 +94,8 @@ impl Engine {
     /// Tells the other waiters of the process of a reply.
     pub(super) fn share_reply(&mut self, now: Instant, entry: &Entry, response: &Response) {
         let refusal = response.contended();
-        if !(self.is_sharing() || refusal.is_some()) || !self.asks_store(entry) {
+        let is_wanted = self.is_sharing() || refusal.is_some();
+        if !is_wanted || !self.asks_store(entry) {
             return;
         }
 
@@ -104,8 +108,8 @@ impl Engine {
         }
     }
 
-    /// Tells them of a failure. One that comes after its wait has ended counts too, or a silent store
-    /// would go unnoticed among callers with short timeouts.
+    /// Tells the other waiters of a failure. One that comes after its wait has ended counts too, or a
+    /// silent store would go unnoticed among callers with short timeouts.
     fn share_failure(&mut self, now: Instant, entry: &Entry, error: &StoreError) {
         if !self.asks_store(entry) {
             return;
@@ -115,8 +119,11 @@ impl Engine {
         let is_outdated = self.has_ended() && outcomes.has_reply_after(entry.epoch);
         // A single server's permanent refusal ends its own wait, and may not apply to the others.
         let is_final = store_call::is_permanent(error) && self.context.store.nodes().is_none();
-        let is_down =
-            !is_outdated && !is_final && outcomes.failed(&self.context, &entry.request, error);
+        let is_down = if is_outdated || is_final {
+            false
+        } else {
+            outcomes.failed(&self.context, &entry.request, error)
+        };
 
         if let Some(waiter) = self.waiter() {
             waiter.failed();
@@ -136,11 +143,11 @@ impl Engine {
         let raises = matches!(entry.request, Request::Node { kind: NodeRequest::Raise { .. }, .. });
         self.token.is_none()
             && (raises || entry.request.acquires_or_renews())
-            && self.waiter().is_none_or(|it| it.is_active())
+            && self.waiter().is_none_or(|waiter| waiter.is_active())
     }
 
     fn is_sharing(&self) -> bool {
-        self.history.as_ref().is_some_and(|it| it.outcomes.is_some())
+        self.history.as_ref().is_some_and(|history| history.outcomes.is_some())
     }
 
     /// Returns the process's outcomes for the lock.
@@ -150,7 +157,7 @@ impl Engine {
     }
 
     /// Returns whether a failure should be logged as a warning.
-    fn is_news(&self, request: &Request, error: &StoreError) -> bool {
+    fn should_warn(&self, request: &Request, error: &StoreError) -> bool {
         let last = self.last_error().map(StoreError::kind);
         if self.phase != Phase::Active {
             // A loss has been logged with its cause.
@@ -166,6 +173,7 @@ impl Engine {
         last.is_none() && !is_overload(error)
     }
 
+    /// Records a reply that names another holder, and reports it to the caller or the local queue.
     pub(super) fn note_contention(&mut self, request: &Request, contended: Option<Contended>) {
         // After the grant, one node of a quorum may still name another holder, who has no majority.
         let waiting = self.token.is_none() && self.phase == Phase::Active;
@@ -175,7 +183,11 @@ impl Engine {
         let Some(contended) = contended else { return };
 
         let history = self.history.get_or_insert_default();
-        if history.waiter.as_ref().is_none_or(|it| it.is_active() || it.needs_turnstile()) {
+        if history
+            .waiter
+            .as_ref()
+            .is_none_or(|waiter| waiter.is_active() || waiter.needs_turnstile())
+        {
             history.was_refused = true;
         }
         if history.contended.is_none() && history.attempt.is_none() {
@@ -184,17 +196,22 @@ impl Engine {
         history.contended = Some(contended);
 
         // Several nodes may answer the same attempt.
-        let attempt = request.quorum_attempt();
-        if attempt.is_none() || history.contended_attempt != attempt {
-            history.contended_attempt = attempt;
-            let Some(attempt) = &mut history.attempt else {
-                return self.context.notify_contended(contended);
-            };
-            attempt.highest_holder = attempt.highest_holder.max(contended.holder);
-            attempt.reports.push(Report::Refused(contended));
+        let quorum_attempt = request.quorum_attempt();
+        if quorum_attempt.is_some() && history.contended_attempt == quorum_attempt {
+            return;
+        }
+        history.contended_attempt = quorum_attempt;
+
+        match &mut history.attempt {
+            Some(attempt) => {
+                attempt.highest_holder = attempt.highest_holder.max(contended.holder);
+                attempt.reports.push(Report::Refused(contended));
+            }
+            None => self.context.notify_contended(contended),
         }
     }
 
+    /// Clears the history, except for what a held lease still needs.
     pub(super) fn forget_failures(&mut self) {
         let Some(history) = &mut self.history else { return };
         let History { token_went_back, nonce, since, attempt, .. } = mem::take(&mut **history);

@@ -55,7 +55,8 @@ impl StatusPublisher {
     }
 
     pub(crate) fn has_token(&self) -> bool {
-        self.subscribers.as_ref().is_some_and(|it| it.stop.is_some() || it.group_stop.is_some())
+        let Some(subscribers) = &self.subscribers else { return false };
+        subscribers.stop.is_some() || subscribers.group_stop.is_some()
     }
 
     /// Has `token` cancelled once no new work should start. It replaces an earlier one.
@@ -83,16 +84,18 @@ impl StatusPublisher {
         if matches!(self.status, Status::Lost { .. }) {
             return;
         }
+
         self.status = status;
         if let Some(Subscribers { status: Some(sender), .. }) = self.subscribers.as_deref() {
             sender.send_replace(status);
         }
-        if matches!(status, Status::Stopping { .. } | Status::Lost { .. } | Status::Released) {
+
+        let has_ended = matches!(status, Status::Lost { .. } | Status::Released);
+        if has_ended || matches!(status, Status::Stopping { .. }) {
             self.end_work();
         }
-        if let (Status::Lost { .. } | Status::Released, Some(it)) = (status, &mut self.subscribers)
-        {
-            it.kept = None;
+        if has_ended && let Some(subscribers) = &mut self.subscribers {
+            subscribers.kept = None;
         }
     }
 
@@ -114,9 +117,14 @@ impl StatusPublisher {
     pub(super) fn end_work(&mut self) {
         self.work_ended = true;
         self.job.handle(JobInput::Stop);
+
         let Some(subscribers) = &self.subscribers else { return };
-        subscribers.stop.iter().chain(&subscribers.group_stop).for_each(CancellationToken::cancel);
-        subscribers.changed.iter().for_each(|changed| changed.notify_waiters());
+        for token in [&subscribers.stop, &subscribers.group_stop].into_iter().flatten() {
+            token.cancel();
+        }
+        if let Some(changed) = &subscribers.changed {
+            changed.notify_waiters();
+        }
     }
 }
 

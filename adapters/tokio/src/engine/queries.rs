@@ -58,13 +58,13 @@ impl Engine {
         let released = self.released.is_some() || self.phase == Phase::Closed;
         match milestone {
             Milestone::Answered => {
-                let refused = self.history.as_ref().is_some_and(|it| it.was_refused);
+                let refused = self.history.as_ref().is_some_and(|history| history.was_refused);
                 refused || self.has_reached(Milestone::Decided)
             }
             Milestone::Reported => {
-                let attempt = self.history.as_ref().and_then(|it| it.attempt.as_ref());
-                attempt.is_some_and(|it| !it.reports.is_empty())
-                    || self.has_reached(Milestone::Decided)
+                let attempt = self.history.as_ref().and_then(|history| history.attempt.as_ref());
+                let has_reports = attempt.is_some_and(|attempt| !attempt.reports.is_empty());
+                has_reports || self.has_reached(Milestone::Decided)
             }
             Milestone::Decided => {
                 self.token.is_some() || self.denial().is_some() || self.usage == Usage::Cancelled
@@ -77,7 +77,7 @@ impl Engine {
                     self.publisher.status(),
                     Status::Lost { reason } if reason != LossReason::TimeLimit
                 );
-                released || lost && self.last_error().is_some()
+                released || (lost && self.last_error().is_some())
             }
         }
     }
@@ -92,7 +92,10 @@ impl Engine {
         if self.usage == Usage::Cancelled {
             return Some(Err(AcquireError::Failed(store_call::closed())));
         }
-        self.token.map(Ok).or_else(|| self.history.as_mut()?.take_denial().map(Err))
+        if let Some(token) = self.token {
+            return Some(Ok(token));
+        }
+        self.history.as_mut()?.take_denial().map(Err)
     }
 
     pub(crate) fn release_outcome(&self) -> Released {
@@ -104,9 +107,13 @@ impl Engine {
         self.history.as_ref()?.token_went_back
     }
 
+    /// Returns the grant's nonce and token, and the `now` of the first call.
     pub(crate) fn grant(&mut self, now: SystemTime) -> Option<(Nonce, Token, SystemTime)> {
         let history = self.history.as_mut()?;
-        Some((history.nonce?, self.token?, *history.since.get_or_insert(now)))
+        let nonce = history.nonce?;
+        let token = self.token?;
+        let since = *history.since.get_or_insert(now);
+        Some((nonce, token, since))
     }
 
     pub(crate) const fn publisher(&mut self) -> &mut StatusPublisher {

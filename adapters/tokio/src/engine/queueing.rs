@@ -25,7 +25,7 @@ pub(super) enum Announced {
 }
 
 impl Engine {
-    /// Makes the acquire take turns with the others of its process, if the store is of a kind for that.
+    /// Coordinates the acquire with the others of its process, if the store's kind of waiting allows it.
     /// A caller that cannot wait always asks the store. Call it before the first step.
     pub(crate) fn queue_locally(&mut self, mode: Mode, wait: Wait) {
         if mode.uses_local_queue(&self.context) {
@@ -38,9 +38,9 @@ impl Engine {
         }
     }
 
-    /// Returns the whole step if it is not this waiter's turn. The machine is then not polled, so it
-    /// sends nothing.
-    pub(super) fn wait_for_turn(&mut self, cx: &Context<'_>) -> Option<Step> {
+    /// Returns the whole step if this waiter may not ask the store yet. The machine is then not polled,
+    /// so it sends nothing.
+    pub(super) fn wait_in_queue(&mut self, cx: &Context<'_>) -> Option<Step> {
         // Only now, so that one thread creates, uses and frees the queue.
         if let Some(mode) = self.joins_as.take() {
             let outcomes = self.outcomes();

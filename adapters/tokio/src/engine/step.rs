@@ -17,48 +17,77 @@ use crate::{
 /// when a store answers without ever waiting.
 const MAX_ROUNDS: usize = 16;
 
+/// The result of [`Engine::drain_machine`].
+struct Drained {
+    /// Whether there is a new request to poll.
+    has_sent: bool,
+    /// When the machine needs its next tick.
+    due: Option<Instant>,
+}
+
 impl Engine {
     /// Does what can be done now. `cx` is woken when the store has a response. With `batch`,
     /// renewals are returned instead of sent, if the store can renew many leases at once.
     pub(crate) fn step(&mut self, cx: &mut Context<'_>, inbox: &impl Inbox, batch: bool) -> Step {
-        let mut step = Step::default();
         if self.context.store.is_closed() {
             self.close();
         }
-        if let Some(waiting) = self.wait_for_turn(cx) {
+        if let Some(waiting) = self.wait_in_queue(cx) {
             return waiting;
         }
+
+        let mut step = Step::default();
         self.receive(cx, inbox);
         for round in 1..=MAX_ROUNDS {
             let now = self.context.now();
             self.count_late_tick(now);
             self.machine.handle(now, Input::Tick);
             self.time_out(now);
-            let mut sent = false;
-            let due = loop {
-                match self.machine.poll() {
-                    Output::Event(event) => self.apply(event),
-                    Output::Request { op, request, respond_by } => {
-                        let entry = self.entry(now, op, request, respond_by);
-                        sent |= self.send(now, entry, inbox, batch.then_some(&mut step.renewal));
-                    }
-                    Output::Wait(due) => break due,
-                }
-            };
+
+            let renewal = if batch { Some(&mut step.renewal) } else { None };
+            let Drained { has_sent, due } = self.drain_machine(now, inbox, renewal);
             self.in_flight.drop_useless(self.phase >= Phase::Ended, self.phase == Phase::Closed);
-            if !sent || !self.receive(cx, inbox) {
+
+            // A request starts when it is first polled, and the store may answer at once.
+            let has_received = if has_sent { self.receive(cx, inbox) } else { false };
+            if !has_received {
                 step.sleep = self.plan_sleep(now, due);
                 break;
             }
             if round == MAX_ROUNDS {
+                // There is more to do, but other tasks run first.
                 self.alarm = now;
                 cx.waker().wake_by_ref();
             }
         }
+
         self.share_admission();
         self.wake_detach();
         self.announce_end();
         step
+    }
+
+    /// Applies the machine's events and starts its requests, until it waits.
+    fn drain_machine(
+        &mut self,
+        now: Instant,
+        inbox: &impl Inbox,
+        mut batch: Option<&mut Option<DueRenewal>>,
+    ) -> Drained {
+        let mut has_sent = false;
+        loop {
+            match self.machine.poll() {
+                Output::Event(event) => self.apply(event),
+                Output::Request { op, request, respond_by } => {
+                    let entry = self.entry(now, op, request, respond_by);
+                    let has_future = self.send(now, entry, inbox, batch.as_deref_mut());
+                    if has_future {
+                        has_sent = true;
+                    }
+                }
+                Output::Wait(due) => return Drained { has_sent, due },
+            }
+        }
     }
 
     /// Passes notices to the machine, and returns whether there were any.
@@ -118,17 +147,23 @@ impl Engine {
         inbox: &impl Inbox,
         batch: Option<&mut Option<DueRenewal>>,
     ) -> bool {
-        if let Some(answer) = self.waiter().and_then(|it| it.answer(&entry.request)) {
+        if let Some(waiter) = self.waiter()
+            && let Some(answer) = waiter.answer(&entry.request)
+        {
             self.in_flight.add(Entry { future: Some(Box::pin(ready(answer))), ..entry });
             return true;
         }
+
         let Entry { op, respond_by, .. } = entry;
         telemetry::request_sent(&self.context.name, entry.request.name());
         let time_left = (respond_by != Instant::NEVER).then(|| respond_by.saturating_since(now));
-        if let (Request::Store(RequestKind::Renew { nonce, term }), Some(batch), Some(time_left)) =
-            (&entry.request, batch, time_left)
-            // A waiter renews its queue entry, which a batch cannot do.
-            && self.token.is_some()
+
+        // A waiter renews its queue entry, which a batch cannot do.
+        let is_granted = self.token.is_some();
+        if let Request::Store(RequestKind::Renew { nonce, term }) = &entry.request
+            && let Some(batch) = batch
+            && let Some(time_left) = time_left
+            && is_granted
             && self.context.store.renewals().is_some()
         {
             *batch = Some(DueRenewal { op, nonce: *nonce, term: *term, time_left });
@@ -142,6 +177,7 @@ impl Engine {
                 None => send,
             });
         }
+
         let has_future = entry.future.is_some();
         self.in_flight.add(entry);
         has_future
@@ -149,19 +185,25 @@ impl Engine {
 
     /// Tells the machine first and calls the lock's callbacks last, because they may panic.
     fn respond(&mut self, entry: &Entry, response: Result<Response, StoreError>) {
-        let (now, op) = (self.context.now(), entry.op);
+        let now = self.context.now();
+        let op = entry.op;
         match response.and_then(|response| response.check_clock(now)) {
             Ok(response) => {
                 let contended = response.contended();
-                let before = self.machine.deadline(now);
+                let old_deadline = self.machine.deadline(now);
                 self.note_nonce(now, &entry.request, &response);
                 self.machine.respond(now, op, response);
-                if let Some(before) = before.filter(|it| Some(*it) < self.machine.deadline(now)) {
-                    metrics::renewed(before.saturating_since(now));
+
+                if let Some(old_deadline) = old_deadline
+                    && let Some(new_deadline) = self.machine.deadline(now)
+                    && new_deadline > old_deadline
+                {
+                    metrics::renewed(old_deadline.saturating_since(now));
                 }
                 if let Some(held) = self.machine.held(now) {
                     self.publisher.publish_basis(held.basis);
                 }
+
                 self.share_reply(now, entry, &response);
                 self.note_contention(&entry.request, contended);
                 telemetry::replied(&self.context.name, entry.request.name(), &response);
@@ -188,17 +230,21 @@ impl Engine {
     /// Sets the alarm for the machine's next `due` time, and returns the time until then.
     pub(super) fn plan_sleep(&mut self, now: Instant, due: Option<Instant>) -> Option<Duration> {
         self.alarm = Instant::NEVER;
+
         // A closed machine no longer times the requests that are still awaited.
-        let late = self.in_flight.first_timeout().filter(|_| self.phase == Phase::Closed);
-        let wait = due.into_iter().chain(late).min()?.saturating_since(now);
+        let first_timeout =
+            if self.phase == Phase::Closed { self.in_flight.first_timeout() } else { None };
+        let wait = [due, first_timeout].into_iter().flatten().min()?.saturating_since(now);
         let deadline = self.machine.deadline(now);
         let remaining = deadline.map(|deadline| deadline.saturating_since(now));
+
         // The scheduler notices when the system clock jumps ahead of its timers, but it does not
         // read other clocks.
         let wait = match self.context.custom_clock() {
             Some(_) => sleep::capped(wait, remaining),
             None => wait.min(sleep::near_deadline(remaining).unwrap_or(wait)),
         };
+
         let alarm = now.checked_add(wait)?;
         let slack = deadline.map_or(Duration::ZERO, |deadline| {
             deadline.saturating_since(alarm).saturating_sub(self.context.config.grace())

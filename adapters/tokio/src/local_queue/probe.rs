@@ -12,7 +12,7 @@ use super::attempt::Attempt;
 #[derive(Default)]
 pub(super) struct Probe {
     pub(super) running: Option<Attempt>,
-    /// When the latest began.
+    /// When the latest probe began.
     started_at: Option<Instant>,
 }
 
@@ -26,7 +26,7 @@ impl Probe {
         self.started_at.is_some() && self.running.is_none()
     }
 
-    /// Returns when the next is due, if they are repeated at this `interval`.
+    /// Returns when the next probe is due, if they are repeated at this `interval`.
     pub(super) fn next_at(&self, interval: Duration, now: Instant) -> Instant {
         self.started_at.map_or(now, |started_at| started_at + interval)
     }

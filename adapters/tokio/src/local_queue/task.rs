@@ -36,7 +36,7 @@ use crate::{
 const RETRY: Duration = Duration::from_millis(1);
 
 /// How many messages are handled before the task yields.
-const MESSAGES_PER_TURN: usize = 1_024;
+const MESSAGES_PER_PASS: usize = 1_024;
 
 struct Running {
     queue: LocalQueue,
@@ -79,14 +79,14 @@ async fn serve(mailbox: Mailbox, mut messages: UnboundedReceiver<Message>) {
     let mut queues = HashMap::default();
     let mut batch = Vec::new();
     loop {
-        messages.recv_many(&mut batch, MESSAGES_PER_TURN).await;
+        messages.recv_many(&mut batch, MESSAGES_PER_PASS).await;
         for message in batch.drain(..) {
             // One queue's panic must not end the others. The panic hook has reported it.
             drop(catch_unwind(AssertUnwindSafe(|| handle(&mut queues, &mailbox, message))));
         }
 
         if queues.is_empty() {
-            queues.shrink_to(MESSAGES_PER_TURN);
+            queues.shrink_to(MESSAGES_PER_PASS);
         }
         if !messages.is_empty() {
             yield_now().await;

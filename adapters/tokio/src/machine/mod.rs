@@ -23,8 +23,10 @@ use crate::context::LockContext;
 
 /// Creates the machine for one acquire. With a `value` to publish, it is a candidate in an election.
 pub(crate) fn new(context: &LockContext, value: Option<Arc<[u8]>>) -> Box<dyn Machine> {
-    let (config, instance) = (context.config, next_instance());
-    let mut machine: Box<dyn Machine> = match (context.store.nodes().map(|it| it.count()), value) {
+    let config = context.config;
+    let instance = next_instance();
+    let node_count = context.store.nodes().map(|nodes| nodes.count());
+    let mut machine: Box<dyn Machine> = match (node_count, value) {
         (None, None) => Box::new(Lease::new(config, instance)),
         (None, Some(value)) => {
             Box::new(Candidate { election: Election::new(config, instance), value })
@@ -40,6 +42,7 @@ pub(crate) fn new(context: &LockContext, value: Option<Arc<[u8]>>) -> Box<dyn Ma
         // `Nodes::count` is at most 9.
         (Some(9..), value) => quorum::<9>(context, instance, value),
     };
+
     if let Some(token) = context.highest_token() {
         machine.remember(token);
     }

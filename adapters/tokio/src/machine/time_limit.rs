@@ -25,7 +25,8 @@ impl TimeLimited {
             && let Some(loss) = self.limit.poll(now)
         {
             // If the lease has expired as well, the inner machine reports that.
-            self.unreported_loss = self.inner.held(now).map(|_| loss);
+            let is_still_held = self.inner.held(now).is_some();
+            self.unreported_loss = is_still_held.then_some(loss);
             self.inner.handle(now, Input::Release);
         }
     }
@@ -57,10 +58,10 @@ impl Machine for TimeLimited {
                     }
                 }
                 Output::Wait(due) => {
-                    return self.limit.poll(self.now).map_or_else(
-                        || Output::Wait(due.into_iter().chain(self.limit.due()).min()),
-                        Output::Event,
-                    );
+                    if let Some(event) = self.limit.poll(self.now) {
+                        return Output::Event(event);
+                    }
+                    return Output::Wait([due, self.limit.due()].into_iter().flatten().min());
                 }
                 request @ Output::Request { .. } => return request,
             }
@@ -68,7 +69,11 @@ impl Machine for TimeLimited {
     }
 
     fn held(&self, now: Instant) -> Option<Held> {
-        let mut held = self.inner.held(now).filter(|_| now < self.limit.end())?;
+        let mut held = self.inner.held(now)?;
+        if now >= self.limit.end() {
+            return None;
+        }
+
         held.basis = self.limit.cap(held.basis);
         Some(held)
     }

@@ -14,6 +14,8 @@ use crate::{
     driver::DelayClose, engine::Usage, process::thread, sharing::MultiGuard, status::Released,
 };
 
+const SECONDS_PER_YEAR: u64 = 365 * 86_400;
+
 /// One period of one job, from [`Period::current`](crate::Period::current) or a
 /// [`Request`](crate::Request).
 #[derive(Clone, Debug)]
@@ -42,7 +44,7 @@ impl Due {
     pub(super) fn new(check: PeriodCheck, record: Record, wait: Wait) -> Self {
         let now = time_of_day();
         if check.is_distant(now) {
-            let years = check.start().abs_diff(now.as_secs()) / (365 * 86_400);
+            let years = check.start().abs_diff(now.as_secs()) / SECONDS_PER_YEAR;
             let side = if check.start() < now.as_secs() { "past" } else { "future" };
             tracing::warn!(
                 lock = %record.name,
@@ -95,7 +97,12 @@ impl Due {
     /// The same as [`check`](Self::check).
     pub fn begin(&self) -> impl Future<Output = Result<Begin, TurnError>> + Send + use<> {
         let check = self.check();
-        async move { Ok(check.await?.map_or(Begin::Run, |skip| Begin::Done { until: skip.until })) }
+        async move {
+            match check.await? {
+                Some(skip) => Ok(Begin::Done { until: skip.until }),
+                None => Ok(Begin::Run),
+            }
+        }
     }
 
     /// Records that the job has succeeded in this period. Call it before releasing the lock, and not
@@ -110,7 +117,8 @@ impl Due {
     /// [`TurnError::Store`] if the store refuses, or does not answer in that time. A refused login or
     /// a missing permission is retried too. The job may then run again in this period.
     pub fn finish(&self) -> impl Future<Output = Result<(), TurnError>> + Send + use<> {
-        let (record, background) = (self.record_success(), self.record.background);
+        let record = self.record_success();
+        let background = self.record.background;
         async move { Ok(detached(background, record).await??) }
     }
 
@@ -142,9 +150,11 @@ impl Due {
         guard: MultiGuard,
         limit: Duration,
     ) -> impl Future<Output = Result<Released, TurnError>> + Send + use<> {
-        let is_stopped = guard.watch().end_job() && self.records_success();
+        let was_told_to_stop = guard.watch().end_job();
+        let is_stopped = was_told_to_stop && self.records_success();
         let record = self.record_success();
         drop(guard.view().set_usage(Usage::Recording));
+
         let both = detached(self.record.background, async move {
             let recorded =
                 if is_stopped { Err(TurnError::Stopped) } else { record.await.map_err(Into::into) };
@@ -158,8 +168,9 @@ impl Due {
     pub(crate) async fn decline(&self, guard: MultiGuard) {
         let limit = self.record.time_for_release(self.wait);
         let release = guard.clean_up();
-        let _goes_on =
-            detached(self.record.background, async move { timeout(limit, release).await }).await;
+        // After the timeout, the release goes on in the background.
+        let release = async move { timeout(limit, release).await };
+        let _ = detached(self.record.background, release).await;
     }
 
     /// Returns whether the record is written after the job, and not before.

@@ -136,11 +136,20 @@ impl Error for TurnError {
     }
 }
 
+/// Formats `time` in the largest unit of which it has at least two.
 pub(super) fn rounded(time: Duration) -> String {
-    match time.as_secs() {
-        seconds @ ..120 => format!("{seconds} seconds"),
-        seconds @ ..7_200 => format!("{} minutes", seconds / 60),
-        seconds @ ..172_800 => format!("{} hours", seconds / 3_600),
-        seconds => format!("{} days", seconds / 86_400),
+    const MINUTE: u64 = 60;
+    const HOUR: u64 = 60 * MINUTE;
+    const DAY: u64 = 24 * HOUR;
+
+    let seconds = time.as_secs();
+    if seconds < 2 * MINUTE {
+        format!("{seconds} seconds")
+    } else if seconds < 2 * HOUR {
+        format!("{} minutes", seconds / MINUTE)
+    } else if seconds < 2 * DAY {
+        format!("{} hours", seconds / HOUR)
+    } else {
+        format!("{} days", seconds / DAY)
     }
 }

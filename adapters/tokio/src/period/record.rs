@@ -18,7 +18,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time that the check gets even if the wait for the lock has used up the caller's timeout.
 const SHORTEST_CHECK: Duration = Duration::from_secs(1);
 
-/// The same for the wait for the release, if the job does not run.
+/// The time that the release gets in that case, if the job does not run.
 const SHORTEST_RELEASE: Duration = Duration::from_millis(250);
 
 /// The record of one job.
@@ -52,10 +52,11 @@ impl Record {
         mut check: PeriodCheck,
         wait: Wait,
     ) -> Result<PeriodStep, StoreError> {
-        let (started, limit) = (Instant::now(), self.time_limit(wait));
+        let started = Instant::now();
+        let limit = self.time_limit(wait);
         while let PeriodStep::Raise { seconds } = check.poll() {
-            let higher =
-                self.raise(&check, seconds, limit.saturating_sub(started.elapsed())).await?;
+            let time_left = limit.saturating_sub(started.elapsed());
+            let higher = self.raise(&check, seconds, time_left).await?;
             check.handle(time_of_day(), higher);
         }
         Ok(check.poll())
@@ -91,24 +92,33 @@ impl Record {
         let fences = self.store.fences().ok_or_else(no_fences)?;
         let resource = period_fence(&self.name);
         let token = Token::new(seconds).unwrap_or(Token::MAX);
+
         let config = self.lock.as_ref().map(|lock| lock.config);
         let ttl = config.map(|config| config.term()).unwrap_or_default();
-        let each = config.map(|it| it.attempt_timeout()).unwrap_or_default().max(REQUEST_TIMEOUT);
+        let attempt_timeout = config.map(|config| config.attempt_timeout()).unwrap_or_default();
+        let request_timeout = attempt_timeout.max(REQUEST_TIMEOUT);
+
         let started = Instant::now();
         let time_left = || limit.saturating_sub(started.elapsed());
-        let mut logged = None;
+        let mut logged_kind = None;
         loop {
-            let error = match timeout(each.min(time_left()), fences.admit(&resource, token)).await {
+            let request = timeout(request_timeout.min(time_left()), fences.admit(&resource, token));
+            let error = match request.await {
                 Ok(Ok(())) => return Ok(None),
                 Ok(Err(FenceError::Stale(stale))) => return Ok(Some(stale.highest.get())),
                 Ok(Err(FenceError::Store(error))) => error,
                 Ok(Err(other)) => StoreError::unknown(other),
                 Err(_) => StoreError::unknown("the store did not answer in time"),
             };
-            if logged.replace(error.kind()) != Some(error.kind()) {
+
+            if logged_kind != Some(error.kind()) {
+                logged_kind = Some(error.kind());
                 tracing::warn!(lock = %self.name, %error, "a request for the period's record failed");
             }
-            self.lock.iter().for_each(|lock| lock.notify_failure(&error));
+            if let Some(lock) = &self.lock {
+                lock.notify_failure(&error);
+            }
+
             match check.retry(classify(&error), started.elapsed(), ttl) {
                 Some(pause) if pause < time_left() => sleep(pause).await,
                 Some(_) | None => return Err(error),

@@ -40,8 +40,12 @@ static ABOVE_PIPE: AtomicI32 = AtomicI32::new(0);
 pub(super) fn build_runtime(builder: &mut Builder) -> io::Result<Runtime> {
     let above_pipe = ABOVE_PIPE.load(Ordering::Relaxed);
     if above_pipe > 0 {
-        return build_apart(builder, above_pipe)?.map_or_else(|| builder.build(), Ok);
+        return match build_apart(builder, above_pipe)? {
+            Some(runtime) => Ok(runtime),
+            None => builder.build(),
+        };
     }
+
     let runtime = builder.build()?;
     ABOVE_PIPE.store(last_socket().map_or(0, |last| last + 1), Ordering::Relaxed);
     Ok(runtime)
@@ -55,15 +59,20 @@ fn last_socket() -> Option<RawFd> {
     sockets.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).max()
 }
 
+/// Builds the runtime in a private descriptor table, and copies its descriptors to the real one.
+///
 /// Returns `None` if the system allows no private table, or too few descriptors from `first` on.
 fn build_apart(builder: &mut Builder, first: RawFd) -> io::Result<Option<Runtime>> {
     let (sender, receiver) = UnixDatagram::pair()?;
     sender.set_nonblocking(true)?;
+
+    // Reserve the numbers that the runtime's descriptors will have.
     let reserved: Result<Vec<_>, _> =
         (0..RESERVED).map(|_| fcntl_dupfd_cloexec(&sender, first)).collect();
     let Ok(mut reserved) = reserved else { return Ok(None) };
     reserved.sort_by_key(OwnedFd::as_raw_fd);
     let numbers: Vec<_> = reserved.iter().map(OwnedFd::as_raw_fd).collect();
+
     let built = thread::scope(|scope| {
         let build = || build_in_private_table(builder, &sender, &numbers);
         let building = thread::Builder::new().spawn_scoped(scope, build)?;
@@ -71,14 +80,7 @@ fn build_apart(builder: &mut Builder, first: RawFd) -> io::Result<Option<Runtime
     })?;
     let Some((runtime, used)) = built else { return Ok(None) };
 
-    let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(RESERVED))];
-    let mut control = RecvAncillaryBuffer::new(&mut space);
-    let flags = RecvFlags::CMSG_CLOEXEC | RecvFlags::DONTWAIT;
-    recvmsg(&receiver, &mut [IoSliceMut::new(&mut [0])], &mut control, flags)?;
-    let mut received = Vec::new();
-    if let Some(RecvAncillaryMessage::ScmRights(descriptors)) = control.drain().next() {
-        received.extend(descriptors);
-    }
+    let received = receive_descriptors(&receiver)?;
     if received.len() != used {
         return Err(rustix::io::Errno::MFILE.into());
     }
@@ -87,9 +89,24 @@ fn build_apart(builder: &mut Builder, first: RawFd) -> io::Result<Option<Runtime
         // The runtime owns this number.
         mem::forget(place);
     }
+
     // The silent socket's peer stays open. On gVisor tokio would otherwise read an end of file, and panic.
     mem::forget(receiver);
     Ok(Some(mem::ManuallyDrop::into_inner(runtime)))
+}
+
+/// Receives the descriptors that [`build_in_private_table`] has sent.
+fn receive_descriptors(receiver: &UnixDatagram) -> io::Result<Vec<OwnedFd>> {
+    let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(RESERVED))];
+    let mut control = RecvAncillaryBuffer::new(&mut space);
+    let flags = RecvFlags::CMSG_CLOEXEC | RecvFlags::DONTWAIT;
+    recvmsg(receiver, &mut [IoSliceMut::new(&mut [0])], &mut control, flags)?;
+
+    let mut received = Vec::new();
+    if let Some(RecvAncillaryMessage::ScmRights(descriptors)) = control.drain().next() {
+        received.extend(descriptors);
+    }
+    Ok(received)
 }
 
 /// Builds a runtime whose descriptors have the first of `numbers`, sends them through `sender`, and
@@ -102,6 +119,7 @@ fn build_in_private_table(
     if !unshare_descriptors() {
         return Ok(None);
     }
+
     // A new descriptor gets the lowest free number, so only `numbers` are left free.
     for number in 0..=numbers.last().copied().unwrap_or(0) {
         if numbers.contains(&number) {
@@ -115,15 +133,19 @@ fn build_in_private_table(
             return Err(io::Error::last_os_error());
         }
     }
+
     let runtime = mem::ManuallyDrop::new(builder.build()?);
+
     // SAFETY: this only asks whether the descriptor is open.
     let is_open = |number: RawFd| unsafe { libc::fcntl(number, libc::F_GETFD) } >= 0;
     let used = numbers.iter().copied().take_while(|number| is_open(*number));
     // SAFETY: the descriptor is open, and stays so until this thread ends.
     let used: Vec<_> = used.map(|number| unsafe { BorrowedFd::borrow_raw(number) }).collect();
-    if used.len() == numbers.len() || numbers.iter().skip(used.len()).any(|it| is_open(*it)) {
+    let unused = &numbers[used.len()..];
+    if unused.is_empty() || unused.iter().any(|number| is_open(*number)) {
         return Err(io::Error::other("the runtime has opened unexpected descriptors"));
     }
+
     let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(RESERVED))];
     let mut control = SendAncillaryBuffer::new(&mut space);
     control.push(SendAncillaryMessage::ScmRights(&used));

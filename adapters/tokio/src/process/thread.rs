@@ -43,10 +43,13 @@ pub(crate) fn runtime() -> Result<&'static Handle, StoreError> {
     if let Some(runtime) = simulated() {
         return Ok(runtime);
     }
+
     let thread = THREAD.get();
     if let Some(runtime) = thread.runtime.get() {
         return Ok(runtime);
     }
+
+    // Another thread may have started it while this one waited for the mutex.
     let _starting = locked(&thread.starting);
     if let Some(runtime) = thread.runtime.get() {
         return Ok(runtime);
@@ -118,18 +121,24 @@ where
     T: Send + 'static,
     E: Send + 'static,
 {
-    struct DelayExit(Weak<OnceLock<PendingRelease>>, Generation);
+    struct DelayExit {
+        /// Gone once `work` has ended or was dropped.
+        pending: Weak<OnceLock<PendingRelease>>,
+        generation: Generation,
+    }
 
     impl Drop for DelayExit {
         fn drop(&mut self) {
-            if let Some(pending) = self.0.upgrade().filter(|_| !self.1.is_inherited()) {
+            if let Some(pending) = self.pending.upgrade()
+                && !self.generation.is_inherited()
+            {
                 pending.get_or_init(PendingRelease::begin);
             }
         }
     }
 
     let pending = Arc::new(OnceLock::new());
-    let _delay = DelayExit(Arc::downgrade(&pending), Generation::current());
+    let _delay = DelayExit { pending: Arc::downgrade(&pending), generation: Generation::current() };
     run(async move {
         let _pending = pending;
         work.await
@@ -147,6 +156,7 @@ fn start() -> io::Result<Handle> {
     let (sender, receiver) = oneshot::channel();
     #[cfg(unix)]
     let _inherited = tenure_support::BlockedSignals::block();
+
     // The runtime is built on the new thread: dropping it in an async caller would panic.
     thread::Builder::new().name("tenure".to_owned()).spawn(move || {
         IS_CURRENT.set(true);
@@ -157,6 +167,7 @@ fn start() -> io::Result<Handle> {
         let build = || super::signal_pipe::build_runtime(&mut builder);
         #[cfg(not(target_os = "linux"))]
         let build = || builder.build();
+
         // The first runtime initialises tokio's globals, which a child would wait for forever.
         match without_fork(build) {
             Ok(runtime) => {
@@ -167,6 +178,7 @@ fn start() -> io::Result<Handle> {
             Err(error) => drop(sender.send(Err(error))),
         }
     })?;
+
     exit::register();
     blocking::receive(receiver).ok_or_else(|| io::Error::other("it has panicked"))?
 }
@@ -192,11 +204,11 @@ impl<T> Future for Spawned<T> {
     type Output = Result<T, StoreError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let inherited = self.generation.is_inherited();
-        let Some(task) = self.task.as_mut().filter(|_| !inherited) else {
-            return Poll::Ready(Err(forked()));
-        };
-        Pin::new(task).poll(cx).map(joined)
+        let is_inherited = self.generation.is_inherited();
+        match &mut self.task {
+            Some(task) if !is_inherited => Pin::new(task).poll(cx).map(joined),
+            Some(_) | None => Poll::Ready(Err(forked())),
+        }
     }
 }
 

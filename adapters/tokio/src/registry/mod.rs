@@ -51,22 +51,25 @@ fn mention_spaces(error: ConnectError, address: &StoreAddress) -> ConnectError {
     {
         let text =
             format!("{cause} (the password in `password_file` starts or ends with white space)");
-        let refusal = StoreError::new(cause.failure(), text).with_kind(cause.kind());
-        return ConnectError::Unreachable(
-            cause.code().into_iter().fold(refusal, StoreError::with_code),
-        );
+        let mut refusal = StoreError::new(cause.failure(), text).with_kind(cause.kind());
+        if let Some(code) = cause.code() {
+            refusal = refusal.with_code(code);
+        }
+        return ConnectError::Unreachable(refusal);
     }
     error
 }
 
 pub(crate) fn schema(address: &str) -> Result<String, ConnectError> {
-    let is_scheme =
-        address.trim().bytes().all(|b| b.is_ascii_alphanumeric() || b"+-_".contains(&b));
-    let address = if is_scheme && !address.trim().is_empty() {
-        StoreAddress::parse(&format!("{}://", address.trim()))?
+    let trimmed = address.trim();
+    let is_scheme_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"+-_".contains(&byte);
+    let is_scheme = !trimmed.is_empty() && trimmed.bytes().all(is_scheme_byte);
+    let address = if is_scheme {
+        StoreAddress::parse(&format!("{trimmed}://"))?
     } else {
         StoreAddress::parse(address)?
     };
+
     match client(address.scheme())?.schema {
         Some(schema) => Ok(schema()),
         None => Err(ConnectError::Invalid(format!(

@@ -106,10 +106,10 @@ impl Holding {
         if let Some(guard) = &self.exclusive {
             guard.install_fence().await?;
         }
-        let Some((guard, token)) = self.guards().next().zip(self.read_token) else {
-            return Ok(());
-        };
-        self.of_read_fence(guard.fences()?.install_read(self.name.as_bytes(), token).await)
+
+        let Some((guard, token)) = self.shared_hold() else { return Ok(()) };
+        let installed = guard.fences()?.install_read(self.name.as_bytes(), token).await;
+        self.allow_missing_read_fence(installed)
     }
 
     /// Checks that the fences have seen no later holder that conflicts with this one.
@@ -123,14 +123,19 @@ impl Holding {
         if let Some(guard) = &self.exclusive {
             guard.check_fence().await?;
         }
-        let Some((guard, token)) = self.guards().next().zip(self.read_token) else {
-            return Ok(());
-        };
-        self.of_read_fence(guard.fences()?.admit_read(self.name.as_bytes(), token).await)
+
+        let Some((guard, token)) = self.shared_hold() else { return Ok(()) };
+        let admitted = guard.fences()?.admit_read(self.name.as_bytes(), token).await;
+        self.allow_missing_read_fence(admitted)
+    }
+
+    /// Returns a guard in the member's store, and the token of the shared hold, if there is one.
+    fn shared_hold(&self) -> Option<(&Guard, ReadToken)> {
+        self.guards().next().zip(self.read_token)
     }
 
     /// Lets a permit do without the fence for readers where the store has none.
-    fn of_read_fence(&self, result: Result<(), FenceError>) -> Result<(), FenceError> {
+    fn allow_missing_read_fence(&self, result: Result<(), FenceError>) -> Result<(), FenceError> {
         match result {
             Err(error) if self.slot.is_some() && error.kind() == ErrorKind::Unsupported => Ok(()),
             result => result,
@@ -150,7 +155,8 @@ impl Holding {
                 self.shared.insert(guard)
             }
             Part::Permit { guard, read_token, remains, .. } => {
-                (self.read_token, self.remains) = (Some(read_token), Some(remains));
+                self.read_token = Some(read_token);
+                self.remains = Some(remains);
                 self.exclusive.insert(guard)
             }
         }

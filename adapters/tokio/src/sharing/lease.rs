@@ -21,8 +21,8 @@ pub(super) async fn acquire(lock: &Arc<LockContext>, wait: Wait) -> Result<Guard
     Ok(Guard::new(driver, token))
 }
 
-/// Like [`acquire`], for a caller that must first wait for its turn in the process.
-pub(super) async fn acquire_in_turn(
+/// Like [`acquire`], for a caller that first queues with the other waiters of its process.
+pub(super) async fn acquire_queued(
     lock: &Arc<LockContext>,
     mode: Mode,
     wait: Wait,
@@ -45,7 +45,8 @@ pub(super) async fn grant(
 
 /// Returns how long a caller waits at the slots before it joins their queue: five shortest polls.
 pub(super) fn brief_wait(lock: &LockContext) -> Duration {
-    lock.config.poll_pause().0.saturating_mul(5)
+    let (shortest_poll_pause, _) = lock.config.poll_pause();
+    shortest_poll_pause.saturating_mul(5)
 }
 
 pub(super) fn busy() -> AcquireError {
@@ -83,7 +84,8 @@ pub(super) fn for_ordering(lock: &LockContext, role: Role, options: Options) -> 
     let name = derived_name(&lock.name, role);
     let options = Options { time_limit: None, ..options };
     let mut ordering = lock.derive(Arc::clone(&lock.store), name, options);
-    ordering.config = lock.config.for_waiter(lock.store.profile().terms.0);
+    let (shortest_ttl, _) = lock.store.profile().terms;
+    ordering.config = lock.config.for_waiter(shortest_ttl);
     ordering
 }
 

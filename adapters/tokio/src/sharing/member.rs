@@ -65,39 +65,30 @@ impl Member {
     pub(crate) fn new(lock: Lock, access: Access) -> Result<Self, LockError> {
         let context = lock.context();
         let sharing = context.store.guarantees().sharing;
-        // A store's own queue holds off the readers, but cannot say who the writer is.
-        let as_label = sharing == Sharing::Queued
+
+        // A store's own queue holds off the readers, but cannot show who the writer is. A writer that
+        // identifies itself therefore takes the turnstile as a label.
+        let turnstile_is_label = sharing == Sharing::Queued
             && context.identity().is_some()
             && matches!(access, Access::Exclusive | Access::Writer);
-        let access = if as_label { Access::Exclusive } else { access };
-        let plan = access
-            .plan(sharing == Sharing::Turnstile || as_label, context.config.waiting())
-            .ok_or_else(|| {
-                let limit = if let Access::Permit { limit, .. } = access { limit } else { 0 };
-                LockError::InvalidLimit { limit }
-            })?;
-        let hold = match plan.hold {
-            None => None,
-            Some(Hold::Exclusive { turnstile: None }) => Some(Step::Exclusive(Arc::clone(context))),
-            Some(Hold::Exclusive { turnstile: Some(when) }) => {
-                let options = Options { on_contended: None, ..context.options() };
-                let turnstile = Arc::new(lease::for_ordering(context, Role::Turnstile, options));
-                Some(Step::Writer { lock: Arc::clone(context), turnstile, when })
-            }
-            Some(Hold::Shared { behind_turnstile }) => {
-                let (missing, queue) = if plan.slots.is_some() {
-                    (LockError::NeedsSlotsOnly, None)
-                } else {
-                    (LockError::NoSharedMode, readers::permit_queue(context))
-                };
-                let shared = readers::shared(context, behind_turnstile).ok_or(missing)??;
-                Some(Step::Shared { lock: Arc::clone(context), shared, queue })
-            }
+        let access = if turnstile_is_label { Access::Exclusive } else { access };
+        let has_turnstile = sharing == Sharing::Turnstile || turnstile_is_label;
+
+        let Some(plan) = access.plan(has_turnstile, context.config.waiting()) else {
+            let limit = if let Access::Permit { limit, .. } = access { limit } else { 0 };
+            return Err(LockError::InvalidLimit { limit });
         };
-        let shared =
-            if let Some(Step::Shared { shared, .. }) = &hold { Some(shared) } else { None };
-        let permits = plan.slots.map(|slots| Permits::new(context, slots, shared)).transpose()?;
-        let steps: Vec<_> = permits.map(Box::new).map(Step::Slot).into_iter().chain(hold).collect();
+        let is_permit = plan.slots.is_some();
+        let hold = plan.hold.map(|hold| Step::for_hold(context, hold, is_permit)).transpose()?;
+
+        // A permit takes its slot first, and then the hold on the name.
+        let mut steps = Vec::new();
+        if let Some(slots) = plan.slots {
+            let shared =
+                if let Some(Step::Shared { shared, .. }) = &hold { Some(shared) } else { None };
+            steps.push(Step::Slot(Box::new(Permits::new(context, slots, shared)?)));
+        }
+        steps.extend(hold);
         Ok(Self { lock, steps: steps.into() })
     }
 
@@ -133,16 +124,36 @@ impl Member {
 }
 
 impl Step {
+    /// Returns the step that takes `hold` on the name of `lock`.
+    fn for_hold(lock: &Arc<LockContext>, hold: Hold, is_permit: bool) -> Result<Self, LockError> {
+        match hold {
+            Hold::Exclusive { turnstile: None } => Ok(Self::Exclusive(Arc::clone(lock))),
+            Hold::Exclusive { turnstile: Some(when) } => {
+                let options = Options { on_contended: None, ..lock.options() };
+                let turnstile = Arc::new(lease::for_ordering(lock, Role::Turnstile, options));
+                Ok(Self::Writer { lock: Arc::clone(lock), turnstile, when })
+            }
+            Hold::Shared { behind_turnstile } => {
+                let queue = if is_permit { None } else { readers::permit_queue(lock) };
+                match readers::shared(lock, behind_turnstile).transpose()? {
+                    Some(shared) => Ok(Self::Shared { lock: Arc::clone(lock), shared, queue }),
+                    None if is_permit => Err(LockError::NeedsSlotsOnly),
+                    None => Err(LockError::NoSharedMode),
+                }
+            }
+        }
+    }
+
     pub(super) async fn acquire(&self, wait: Wait, needs_more: bool) -> Result<Part, AcquireError> {
         match self {
-            Self::Exclusive(lock) => lease::acquire_in_turn(lock, Mode::Plain, wait, needs_more)
+            Self::Exclusive(lock) => lease::acquire_queued(lock, Mode::Plain, wait, needs_more)
                 .await
                 .map(Part::Exclusive),
             Self::Writer { lock, turnstile, when } => {
                 writer::acquire(lock, turnstile, *when, wait, needs_more).await.map(Part::Exclusive)
             }
             Self::Shared { shared, queue: None, .. } => {
-                lease::acquire_in_turn(shared, Mode::Reader, wait, needs_more)
+                lease::acquire_queued(shared, Mode::Reader, wait, needs_more)
                     .await
                     .map(Part::Shared)
             }

@@ -115,9 +115,12 @@ impl MultiGuard {
         if let Some(inherited) = self.view.0.iter().find(|lease| lease.is_inherited()) {
             return inherited.cancellation_token();
         }
+
         let stop = self.stop.get_or_init(|| {
             let stop = CancellationToken::new();
-            self.view.0.iter().for_each(|lease| lease.also_cancel(&stop));
+            for lease in &self.view.0 {
+                lease.also_cancel(&stop);
+            }
             stop
         });
         if self.view.should_stop() {
@@ -197,7 +200,8 @@ impl MultiGuard {
     }
 
     pub(super) fn add(&mut self, member: usize, part: Part) {
-        self.view.0.push(self.holdings[member].add(part).view().clone());
+        let guard = self.holdings[member].add(part);
+        self.view.0.push(guard.view().clone());
     }
 
     /// Returns the lease of a guard whose only member is exclusive.
@@ -210,12 +214,17 @@ impl MultiGuard {
         self,
         release: fn(Guard) -> F,
     ) -> impl Future<Output = Released> + Send {
-        let guards = self.holdings.into_iter().flat_map(|it| [it.exclusive, it.shared]).flatten();
+        let guards = self
+            .holdings
+            .into_iter()
+            .flat_map(|holding| [holding.exclusive, holding.shared])
+            .flatten();
         let releases = join_all(guards.map(release));
         async move {
-            let each = releases.await;
-            let found_gone = each.iter().any(|it| it.found_gone);
-            Released { confirmed: each.iter().all(|it| it.confirmed), found_gone }
+            let results = releases.await;
+            let confirmed = results.iter().all(|released| released.confirmed);
+            let found_gone = results.iter().any(|released| released.found_gone);
+            Released { confirmed, found_gone }
         }
     }
 }

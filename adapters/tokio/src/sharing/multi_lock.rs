@@ -6,7 +6,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{forms::acquire_forms, lease, member::Member, multi_guard::MultiGuard};
 use crate::{
-    contention::{Epoch, Outcomes, correct},
+    contention::{Epoch, Obstacle, Outcomes, correct},
     context::LockContext,
     engine::Usage,
     error::{AcquireError, LockError},
@@ -55,6 +55,7 @@ impl MultiLock {
         if members.is_empty() {
             return Err(LockError::NoMembers);
         }
+
         let mut order: Vec<_> = (0..members.len()).collect();
         let name = |position: usize| members[position].name();
         order.sort_by_key(|position| name(*position));
@@ -88,6 +89,7 @@ impl MultiLock {
         let waits: Vec<_> = self.members.iter().map(wait).collect();
         let background = self.members.iter().all(|member| member.lock().context().background);
         let locks = self.clone();
+
         async move {
             // A plain lock needs no task of its own.
             if let [member] = &*locks.members
@@ -95,51 +97,62 @@ impl MultiLock {
             {
                 return member.lock().acquire_while(waits[0], None).await.map(MultiGuard::from);
             }
+
             let acquire = Box::pin(locks.acquire_all(waits));
             if !background {
                 return acquire.await;
             }
-            // There it has timers, and keeps no part of a lock just because its caller is busy.
+            // On Tenure's thread it has timers, and keeps no part of a lock just because its caller
+            // is busy.
             thread::run_with_leases(acquire).await.map_err(AcquireError::Failed)?
         }
     }
 
+    /// Acquires every member, and starts again if one is lost during the wait for a later one.
     async fn acquire_all(self, waits: Vec<Wait>) -> Result<MultiGuard, AcquireError> {
         let first = self.members[0].lock().context();
         loop {
             let last_try = lease::time_left(first, waits[0]) == Some(Duration::ZERO);
-            let mut guard = MultiGuard::empty(self.members.iter().map(|it| it.name().clone()));
+            let mut guard =
+                MultiGuard::empty(self.members.iter().map(|member| member.name().clone()));
             let complete = self.fill(&mut guard, &waits).await;
             if matches!(complete, Ok(true)) {
                 return Ok(guard);
             }
+
             // Awaited, so that a caller who is refused finds the other members free.
             let _ = timeout(guard.view().attempt_timeout(), guard.clean_up()).await;
             complete?;
             if last_try {
                 return Err(AcquireError::TooLate);
             }
+
             let time_left = lease::time_left(first, waits[0]).unwrap_or(Duration::MAX);
             sleep(random_pause(first)?.min(time_left)).await;
         }
     }
 
-    /// Acquires every lease in turn. Returns `false` if one that is held ends before the last.
+    /// Acquires the leases in order. Returns `false` if one that is held ends before the last.
     async fn fill(&self, guard: &mut MultiGuard, waits: &[Wait]) -> Result<bool, AcquireError> {
         let time_left = || lease::time_left(self.members[0].lock().context(), waits[0]);
-        let (half, mut obstacles) = (time_left().map(|left| left / 2), Vec::new());
+        let half_timeout = time_left().map(|left| left / 2);
+        let mut obstacles = Vec::new();
+
         for &position in self.order.iter() {
             let member = &self.members[position];
+
             // The wait for one lease can leave too little time to ask for the next. Its obstacle
             // is then the cause, if it has taken half of the timeout.
-            if matches!(waits[position], Wait::Until(_))
-                && self.order.len() * member.steps.len() > 1
-            {
-                if time_left() > half {
+            let has_several_leases = self.order.len() * member.steps.len() > 1;
+            if matches!(waits[position], Wait::Until(_)) && has_several_leases {
+                let is_early =
+                    time_left().zip(half_timeout).is_some_and(|(left, half)| left > half);
+                if is_early {
                     obstacles.clear();
                 }
                 obstacles.push((Outcomes::of(member.lock().context()), Epoch::begin()));
             }
+
             let needs_more = self.order.last() != Some(&position);
             for step in member.steps.iter() {
                 // A store may have granted a permit's shared hold with its slot.
@@ -150,21 +163,27 @@ impl MultiLock {
                 if let Some(earlier) = guard.view().0.last() {
                     earlier.adjust_time_limit(TimeLimit::pause);
                 }
+
                 let part = tokio::select! {
                     biased;
                     part = step.acquire(waits[position], needs_more) => part,
                     _ = guard.view().wait_stopping() => return Ok(false),
                 };
-                let obstacle =
-                    || obstacles.iter().rev().find_map(|(it, since)| it.obstacle(*since));
-                guard.add(position, part.map_err(|error| correct(error, obstacle()))?);
+                let part = part.map_err(|error| correct(error, latest_obstacle(&obstacles)))?;
+                guard.add(position, part);
             }
         }
+
+        // Every lease is held, so the work's time begins.
         let view = guard.view();
-        view.0.iter().for_each(|lease| lease.adjust_time_limit(TimeLimit::start));
+        for lease in &view.0 {
+            lease.adjust_time_limit(TimeLimit::start);
+        }
+
         let identified = view.0.iter().filter(|lease| lease.context().identity().is_some());
         let records = join_all(identified.map(identify));
         records.await;
+
         view.set_usage(Usage::InUse)?;
         Ok(view.0.len() == 1 || view.stopping().is_none())
     }
@@ -175,6 +194,11 @@ impl From<Member> for MultiLock {
     fn from(member: Member) -> Self {
         Self { members: Arc::new([member]), order: Arc::new([0]) }
     }
+}
+
+/// Returns what was in the way of the latest of these waits that met an obstacle.
+fn latest_obstacle(waits: &[(Outcomes, Epoch)]) -> Option<Obstacle> {
+    waits.iter().rev().find_map(|(outcomes, since)| outcomes.obstacle(*since))
 }
 
 /// Returns a pause of up to ten shortest polls, which keeps rivals from starting again in step.

@@ -13,10 +13,7 @@ use std::{
 use futures_util::future::poll_immediate;
 use tenure_core::{Access, Wait};
 use tenure_support::locked;
-use tokio::{
-    sync::{Semaphore, SemaphorePermit},
-    time::timeout,
-};
+use tokio::{sync::Semaphore, time::timeout};
 
 use super::lease;
 use crate::{
@@ -65,7 +62,7 @@ pub(super) struct Place {
 }
 
 /// A caller in the [`Window`].
-pub(super) struct Wanting<'a> {
+pub(super) struct SlotWaiter<'a> {
     place: &'a Place,
     id: u64,
 }
@@ -83,7 +80,14 @@ impl PermitQueue {
         wait: Wait,
     ) -> Result<Place, AcquireError> {
         let queue = self.open();
-        let counted = queue.places.try_acquire().map(SemaphorePermit::forget).is_ok();
+        let counted = match queue.places.try_acquire() {
+            Ok(permit) => {
+                // `Place` returns the permit when it is dropped.
+                permit.forget();
+                true
+            }
+            Err(_) => false,
+        };
         let must_wait = !counted && lease::time_left(lock, wait) != Some(Duration::ZERO);
         let mut place = Place {
             queue,
@@ -120,9 +124,9 @@ impl Place {
         self.waited.load(Ordering::Relaxed)
     }
 
-    /// Makes the caller one of those who want a slot, until the result is dropped.
-    pub(super) fn want_slot(&self) -> Wanting<'_> {
-        Wanting { place: self, id: locked(&self.queue.state).window.join() }
+    /// Adds the caller to those that want a slot, until the result is dropped.
+    pub(super) fn want_slot(&self) -> SlotWaiter<'_> {
+        SlotWaiter { place: self, id: locked(&self.queue.state).window.join() }
     }
 
     /// Runs `work` until the end of `wait`. That is reported as busy if the caller has been behind
@@ -188,8 +192,8 @@ impl Place {
         wait: Wait,
     ) -> Result<(), AcquireError> {
         // Joins the queue before it reports the wait, so that no later caller overtakes it.
-        let mut turn = pin!(self.queue.places.acquire());
-        let admitted = poll_immediate(&mut turn).await;
+        let mut admission = pin!(self.queue.places.acquire());
+        let admitted = poll_immediate(&mut admission).await;
 
         // Nobody asks the store while all places have grants, so an old failure would stay.
         if locked(&self.queue.state).ungranted == 0 {
@@ -199,7 +203,7 @@ impl Place {
 
         let admitted = match admitted {
             Some(admitted) => admitted,
-            None => self.within(lock, wait, turn).await?,
+            None => self.within(lock, wait, admission).await?,
         };
         if let Ok(permit) = admitted {
             permit.forget();
@@ -215,16 +219,16 @@ impl Place {
     }
 }
 
-impl Wanting<'_> {
+impl SlotWaiter<'_> {
     /// Waits until the caller may ask the store. The first wait is reported to `lock`.
-    pub(super) async fn turn(&self, lock: &LockContext) {
+    pub(super) async fn admitted(&self, lock: &LockContext) {
         poll_fn(|cx| {
-            let turn = locked(&self.place.queue.state).window.poll_turn(self.id, cx);
-            if turn.is_pending() && !self.place.waited() {
+            let admitted = locked(&self.place.queue.state).window.poll_admitted(self.id, cx);
+            if admitted.is_pending() && !self.place.waited() {
                 self.place.waited.store(true, Ordering::Relaxed);
                 self.place.report_wait(lock);
             }
-            turn
+            admitted
         })
         .await;
     }
@@ -252,7 +256,7 @@ impl Wanting<'_> {
     }
 }
 
-impl Drop for Wanting<'_> {
+impl Drop for SlotWaiter<'_> {
     fn drop(&mut self) {
         if !self.place.queue.generation.is_inherited() {
             let next = locked(&self.place.queue.state).window.leave(self.id);

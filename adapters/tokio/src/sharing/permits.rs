@@ -108,13 +108,13 @@ impl Permits {
             return whole.try_once(first).await;
         }
 
-        let wanting = place.want_slot();
+        let waiter = place.want_slot();
         let acquire = async {
             loop {
-                wanting.turn(&self.lock).await;
+                waiter.admitted(&self.lock).await;
                 match whole.arrive(first).await {
                     Ok(permit) => {
-                        wanting.granted();
+                        waiter.granted();
                         return Ok(permit);
                     }
                     Err(AcquireError::Failed(error)) if is_permanent(&error) => {
@@ -123,9 +123,9 @@ impl Permits {
                     Err(_) => {}
                 }
 
-                let is_first = wanting.refused();
+                let is_first = waiter.refused();
                 if is_first {
-                    return wanting.wait(whole.wait(first)).await;
+                    return waiter.wait(whole.wait(first)).await;
                 }
             }
         };
@@ -138,9 +138,9 @@ impl Permits {
             return slots.try_once(first).await;
         }
 
-        let wanting = place.want_slot();
+        let waiter = place.want_slot();
         loop {
-            place.within(&self.lock, wait, wanting.turn(&self.lock)).await?;
+            place.within(&self.lock, wait, waiter.admitted(&self.lock)).await?;
 
             // A local caller that waited for any slot may have been granted the one chosen before.
             let first = place.choose_slot(self.plan.limit, first);
@@ -150,13 +150,13 @@ impl Permits {
                 self.plan.arrival
             };
             if let Some(found) = slots.arrive(arrival, place, first, wait).await? {
-                wanting.granted();
+                waiter.granted();
                 return Ok(found);
             }
 
-            let is_first = wanting.refused();
+            let is_first = waiter.refused();
             if is_first {
-                return wanting.wait(slots.wait_in_queue(first, wait)).await;
+                return waiter.wait(slots.wait_in_queue(first, wait)).await;
             }
         }
     }

@@ -63,7 +63,7 @@ pub(super) async fn acquire(
 
     let guard = if place.waited() {
         let acquire = async {
-            // Readers have no queue in the store, so this is the turn of other processes (L13).
+            // Readers have no queue in the store, so this pause lets other processes in (L13).
             let (shortest_poll_pause, _) = lock.config.poll_pause();
             sleep(shortest_poll_pause).await;
             lease::acquire(shared, Wait::Forever).await

@@ -189,16 +189,16 @@ impl Slots {
     /// it starts again if it loses that (L13).
     pub(super) async fn wait_in_queue(&self, first: u32, wait: Wait) -> Found {
         loop {
-            let turn = tokio::select! {
+            let queue_guard = tokio::select! {
                 biased;
-                turn = lease::acquire(&self.queue, wait) => turn?,
-                found = self.try_now_and_then(first) => return Ok(found),
+                queue_guard = lease::acquire(&self.queue, wait) => queue_guard?,
+                found = self.try_once_per_ttl(first) => return Ok(found),
             };
 
             let lost = async {
                 // So that an operator can see who is in the way.
-                identify(turn.view()).await;
-                turn.lost().await
+                identify(queue_guard.view()).await;
+                queue_guard.lost().await
             };
             let found = tokio::select! {
                 biased;
@@ -207,7 +207,7 @@ impl Slots {
             };
 
             // Awaited, or the next caller of this process would find the queue taken and join it too.
-            let _ = timeout(self.queue.config.attempt_timeout(), turn.clean_up()).await;
+            let _ = timeout(self.queue.config.attempt_timeout(), queue_guard.clean_up()).await;
             return Ok(found);
         }
     }
@@ -250,7 +250,7 @@ impl Slots {
     }
 
     /// Tries the slots once in each TTL. A suspended waiter keeps the queue if it is a session lock.
-    async fn try_now_and_then(&self, first: u32) -> HeldSlot {
+    async fn try_once_per_ttl(&self, first: u32) -> HeldSlot {
         loop {
             sleep(self.lock.config.term()).await;
             if let Ok(found) = self.try_each(first).await {

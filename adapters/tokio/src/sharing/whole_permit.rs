@@ -68,15 +68,15 @@ impl WholePermits {
                 sleep(lease::brief_wait(&self.lock)).await;
                 self.take_queue().await
             };
-            let turn = tokio::select! {
+            let queue_guard = tokio::select! {
                 biased;
                 permit = self.acquire(first, LastSlot::Leave, Wait::Forever) => return permit,
-                turn = join_queue => turn?,
+                queue_guard = join_queue => queue_guard?,
             };
             tokio::select! {
                 biased;
                 permit = self.acquire(first, LastSlot::Take, Wait::Forever) => return permit,
-                _ = turn.lost() => {}
+                _ = queue_guard.lost() => {}
             }
         }
     }
@@ -94,16 +94,16 @@ impl WholePermits {
         };
 
         let (shortest_ttl, _) = lock.store.profile().terms;
-        let mut brief = queue();
-        brief.config = lock.config.for_permit_queue(shortest_ttl);
-        let brief = Arc::new(brief);
-        let patient = Arc::new(queue());
+        let mut short_lived = queue();
+        short_lived.config = lock.config.for_permit_queue(shortest_ttl);
+        let short_lived = Arc::new(short_lived);
+        let long_lived = Arc::new(queue());
 
         tokio::select! {
             biased;
-            turn = lease::acquire(&brief, Wait::Forever) => turn,
-            () = failed.notified(), if brief.config != patient.config => {
-                lease::acquire(&patient, Wait::Forever).await
+            queue_guard = lease::acquire(&short_lived, Wait::Forever) => queue_guard,
+            () = failed.notified(), if short_lived.config != long_lived.config => {
+                lease::acquire(&long_lived, Wait::Forever).await
             }
         }
     }

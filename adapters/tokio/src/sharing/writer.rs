@@ -42,8 +42,10 @@ pub(super) async fn acquire(
     let outcomes = tries_first.then(|| (Outcomes::of(lock), Epoch::begin()));
     if let Some((outcomes, since)) = &outcomes {
         let tried = timeout(time_left, lease::acquire(lock, Wait::Once)).await;
-        if let Ok(guard) = tried.map_err(|_| timeout_error(outcomes.held_back(*since)))? {
-            return Ok(guard);
+        match tried {
+            Ok(Ok(guard)) => return Ok(guard),
+            Ok(Err(_)) => {}
+            Err(_) => return Err(timeout_error(outcomes.held_back(*since))),
         }
     }
 
@@ -97,7 +99,7 @@ async fn until_readers_hold(lock: &LockContext) {
 /// Waits for the turnstile and keeps it. The writers of a process share one attempt at it too.
 async fn hold(turnstile: &Arc<LockContext>, held: &mut Option<Guard>) -> Infallible {
     loop {
-        match lease::acquire_in_turn(turnstile, Mode::Plain, Wait::Forever, false).await {
+        match lease::acquire_queued(turnstile, Mode::Plain, Wait::Forever, false).await {
             Ok(guard) => {
                 let guard = held.insert(guard);
                 // So that an operator can see which writer holds off the readers.

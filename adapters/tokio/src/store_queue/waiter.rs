@@ -88,7 +88,7 @@ pub(crate) enum NextAction {
     Wait(Duration),
 }
 
-/// What a waiter that does not ask learns from those who do.
+/// What a waiter that does not ask the store learns from the waiters that do.
 pub(crate) struct Observation {
     pub(crate) obstacle: Obstacle,
     /// Whether a request has failed since its last observation.
@@ -174,7 +174,7 @@ impl StoreWaiter {
         }
     }
 
-    /// Makes the renewal of a dormant entry wait for its turn. If it times out first, it is never sent.
+    /// Limits how many dormant entries are renewed at once. A renewal that times out first is never sent.
     pub(crate) fn pace(&self, request: &Request, send: ResponseFuture) -> ResponseFuture {
         let renews = matches!(request, Request::Store(RequestKind::Renew { .. }));
         let Stage::Enqueued { id, is_dormant: true } = self.stage else { return send };
@@ -268,7 +268,7 @@ impl StoreWaiter {
         Ok(Response::Store(Reply::NotYet { retry_after }.into()))
     }
 
-    /// Fails if the waiter has lost its entry, and must wait for its turn to enqueue again.
+    /// Fails if the waiter has lost its entry, and must wait for admission to enqueue again.
     fn admit_enqueue(&mut self, nonce: Nonce) -> Result<(), StoreError> {
         let is_repeated = self.nonce == Some(nonce);
         self.nonce = Some(nonce);
@@ -302,8 +302,8 @@ impl StoreWaiter {
         }
 
         if let Stage::Behind(id) = self.stage {
-            let turn = queue.window.poll_turn(id, &Context::from_waker(&self.waker));
-            if turn.is_pending()
+            let admitted = queue.window.poll_admitted(id, &Context::from_waker(&self.waker));
+            if admitted.is_pending()
                 && let Some(delay) = self.time_until(queue.window_deadline)
             {
                 return NextAction::Wait(delay);
@@ -362,7 +362,7 @@ impl StoreWaiter {
         if left.is_zero() { None } else { Some(left) }
     }
 
-    /// Wakes those who do not ask: at each failure, and at the first of many refusals.
+    /// Wakes the waiters that do not ask the store: at each failure, and at the first of many refusals.
     fn share(&self, is_refusal: bool) {
         let mut queue = locked(&self.queue);
         let is_known = queue.was_refused && is_refusal;

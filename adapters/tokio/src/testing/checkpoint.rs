@@ -3,7 +3,6 @@
 use std::{
     collections::VecDeque,
     future::poll_fn,
-    mem,
     pin::pin,
     sync::{Arc, Mutex},
     task::Poll,
@@ -78,8 +77,15 @@ pub(super) async fn at_every_await<F: Future>(work: F) -> F::Output {
     }
 }
 
+/// Waits until the task is polled again, without waking it.
 async fn next_poll() {
     let mut was_polled = false;
-    poll_fn(|_| if mem::replace(&mut was_polled, true) { Poll::Ready(()) } else { Poll::Pending })
-        .await;
+    poll_fn(|_| {
+        if was_polled {
+            return Poll::Ready(());
+        }
+        was_polled = true;
+        Poll::Pending
+    })
+    .await;
 }

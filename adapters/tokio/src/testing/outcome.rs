@@ -33,15 +33,15 @@ impl<T> Outcome<T> {
     /// Returns the outcome that an error stands for, if any.
     pub(super) fn of_error(error: &(impl fmt::Debug + fmt::Display)) -> Option<Self> {
         let text = format!("{error:#}\n{error:?}");
-        let says = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
+        let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
 
-        if says(&["stale token", "StaleToken {"]) {
+        if mentions(&["stale token", "StaleToken {"]) {
             Some(Self::StaleToken)
-        } else if says(&["the lease was lost", "reason: SessionLost", "Lost(SessionLost)"]) {
+        } else if mentions(&["the lease was lost", "reason: SessionLost", "Lost(SessionLost)"]) {
             Some(Self::LeaseLost)
-        } else if says(&["timed out waiting for the fence"]) {
+        } else if mentions(&["timed out waiting for the fence"]) {
             Some(Self::FenceTimeout)
-        } else if says(&["the lock is held by another client", "Busy(Contended"]) {
+        } else if mentions(&["the lock is held by another client", "Busy(Contended"]) {
             Some(Self::Busy)
         } else {
             None

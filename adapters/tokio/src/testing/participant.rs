@@ -103,8 +103,13 @@ impl Participant {
             return;
         }
 
-        let (name, notices) = (name.clone(), notices.clone());
-        let lease = Lease { name, nonce, token, notices, has_expired: false };
+        let lease = Lease {
+            name: name.clone(),
+            nonce,
+            token,
+            notices: notices.clone(),
+            has_expired: false,
+        };
         self.report(&state, Event::Granted(lease.to_grant()));
         state.leases.push(lease);
     }

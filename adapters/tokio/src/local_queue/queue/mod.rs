@@ -210,7 +210,7 @@ impl LocalQueue {
         if attempt.wait != Wait::Once {
             attempt.is_contended = true;
 
-            // Another process has had its turn. One node's answer does not show that.
+            // Another process has held the lock. One node's answer does not show that.
             let is_quorum = self.lock.store.nodes().is_some();
             if !is_quorum {
                 self.pause.follows_holder = false;
