@@ -7,6 +7,8 @@ const FREE_FAILURES: u8 = 3;
 const FIRST_PAUSE_MICROS: u32 = 400_000;
 /// The longest pause is 25.6 s. A lease adds up to 4 s before its next request, which makes 30 s.
 const DOUBLINGS: u8 = 6;
+/// The jitter counts in parts of this size, so that its highest value takes off about a half.
+const JITTER_SCALE: u32 = 512;
 
 /// The pause between connects that keep failing, each of which may cost a TLS handshake.
 pub(crate) struct Backoff {
@@ -20,12 +22,15 @@ impl Backoff {
     pub(crate) const NONE: Self = Self { failures: 0, jitter: 0, until: Instant::ZERO };
 
     pub(crate) fn seed(&mut self, nonce: Nonce) {
-        self.jitter = nonce.to_bytes().iter().fold(self.jitter, |sum, it| sum.wrapping_add(*it));
+        for byte in nonce.to_bytes() {
+            self.jitter = self.jitter.wrapping_add(byte);
+        }
     }
 
     pub(crate) fn connect_failed(&mut self) {
         if let Some(doublings) = self.failures.checked_sub(FREE_FAILURES) {
-            let pause = (FIRST_PAUSE_MICROS << doublings) / 512 * (512 - u32::from(self.jitter));
+            let full_pause = FIRST_PAUSE_MICROS << doublings;
+            let pause = full_pause / JITTER_SCALE * (JITTER_SCALE - u32::from(self.jitter));
             self.until = Instant::from_micros(clock::now().as_micros() + u64::from(pause));
         }
         self.failures = (self.failures + 1).min(FREE_FAILURES + DOUBLINGS);

@@ -9,7 +9,8 @@ pub(crate) fn now() -> Instant {
     Instant::from_micros(embassy_time::Instant::now().as_micros())
 }
 
-/// Rings at `due`, or up to a tick later: one that rang earlier would ring again and again.
+/// Returns a timer that fires at `due`, or up to a tick later. One that fired early would be set again
+/// in a busy loop.
 pub(crate) fn alarm(due: Instant) -> Timer {
     let left = due.as_micros().saturating_sub(now().as_micros());
     Timer::after(Duration::from_micros(left))

@@ -54,7 +54,7 @@ pub trait Connect {
     /// Opens a connection, or returns `None` if that fails, in which case the runner retries. The
     /// future is dropped after the [connect timeout](crate::Options::connect_timeout), 30 s by
     /// default. Requests that time out meanwhile fail as not sent.
-    #[expect(async_fn_in_trait, reason = "embassy's executors do not ask for `Send`")]
+    #[expect(async_fn_in_trait, reason = "embassy's executors do not require `Send`")]
     async fn connect(&mut self) -> Option<Self::Connection<'_>>;
 }
 

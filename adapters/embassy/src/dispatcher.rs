@@ -9,7 +9,7 @@ use core::{
 use tenure_core::{Failure, RequestKind};
 use tenure_dialects::redis::client::{
     self, UsageError,
-    internal::{Marked, Need, Session, Setup, check_name},
+    internal::{Marked, Need, Report, Session, Setup, check_name},
 };
 
 use crate::{
@@ -30,7 +30,7 @@ pub(crate) struct Dispatcher<'a, S> {
     first: usize,
     session: Session<Marked<S>>,
     current: Option<(&'a Slot<'a>, Request)>,
-    /// Why the last connection never became ready. After a slow connect, no request is left to hear it.
+    /// Why the last connection never became ready. After a slow connect, no request is left to get it.
     setup_error: Option<Error>,
     /// The cause of the session's next report, if the socket has failed.
     socket_error: Option<embedded_io_async::ErrorKind>,
@@ -85,9 +85,14 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         &mut self,
         mut io: Pin<&mut impl Future<Output = T>>,
     ) -> impl Future<Output = Option<T>> {
-        poll_fn(move |cx| match io.as_mut().poll(cx) {
-            Poll::Pending if self.poll(cx) == Need::Close => Poll::Ready(None),
-            poll @ (Poll::Pending | Poll::Ready(_)) => poll.map(Some),
+        poll_fn(move |cx| {
+            if let Poll::Ready(output) = io.as_mut().poll(cx) {
+                return Poll::Ready(Some(output));
+            }
+            match self.poll(cx) {
+                Need::Close => Poll::Ready(None),
+                Need::Connect | Need::Read | Need::Write | Need::Nothing => Poll::Pending,
+            }
         })
     }
 
@@ -112,16 +117,22 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
 
     /// Returns the next bytes to send, and whether they complete a command.
     pub(crate) fn write<'b>(&mut self, buffer: &'b mut [u8]) -> Option<(&'b [u8], bool)> {
+        // The session's own bytes, such as those of the handshake, come before the request's.
         let mut length = self.session.write(None, buffer);
-        if let (None, Some((slot, request))) = (length, &self.current) {
+        if length.is_none()
+            && let Some((slot, request)) = &self.current
+        {
             let _ = slot.state().machine.command(slot.name, request, &mut |command| {
                 length = self.session.write(Some(command), buffer);
             });
         }
-        if length.is_none() {
+
+        let Some(length) = length else {
             self.session.withdraw();
-        }
-        Some((buffer.get(..length?)?, self.session.need() == Need::Read))
+            return None;
+        };
+        let is_last = self.session.need() == Need::Read;
+        Some((buffer.get(..length)?, is_last))
     }
 
     pub(crate) fn received(&mut self, bytes: &[u8], buffer: &mut [u8]) {
@@ -130,16 +141,25 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         if !was_ready {
             self.advance();
         }
+
         self.session.received(bytes, buffer, |text, is_whole| {
-            self.current.take_if(|(slot, request)| slot.read(request, text, is_whole)).is_some()
+            let Some((slot, request)) = &self.current else { return false };
+            let is_valid = slot.read(request, text, is_whole);
+            if is_valid {
+                self.current = None;
+            }
+            is_valid
         });
+
         if !was_ready && self.session.is_ready() {
-            (self.setup_error, self.backoff) = (None, Backoff::NONE);
+            self.setup_error = None;
+            self.backoff = Backoff::NONE;
             emit!(info, "connected to Redis");
-            while let Some(concern) = self.session.setup.take_warning() {
-                emit!(warn, "Redis: {}", concern.text());
+            while let Some(issue) = self.session.setup.take_warning() {
+                emit!(warn, "Redis: {}", issue.text());
             }
         }
+
         self.settle(buffer);
         self.advance();
     }
@@ -156,10 +176,12 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
                     slot.fail(&request, Failure::NotSent, error);
                 } else {
                     self.session.request(request.respond_by);
-                    (self.current, self.first) = (Some((slot, request)), index + 1);
+                    self.current = Some((slot, request));
+                    self.first = index + 1;
                 }
             }
         }
+
         clock::wake_at(cx, self.session.alarm());
         if self.poll_link(cx) { Need::Connect } else { self.session.need() }
     }
@@ -172,7 +194,7 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         {
             self.backoff = Backoff::NONE;
         }
-        self.setup_error.filter(|_| self.backoff.is_pausing())
+        if self.backoff.is_pausing() { self.setup_error } else { None }
     }
 
     /// Serves [`Link::connect`](crate::Link::connect). Returns whether to connect for it now.
@@ -190,7 +212,8 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
 
     fn check(&self, slot: &Slot<'_>, request: &Request) -> Result<(), UsageError> {
         // Without a prefix, the name is sent from where it is, and may have any length.
-        if let Some(namespace) = self.session.setup.namespace().filter(|it| !it.prefix().is_empty())
+        if let Some(namespace) = self.session.setup.namespace()
+            && !namespace.prefix().is_empty()
         {
             check_name(slot.name.as_bytes(), namespace)?;
         }
@@ -199,37 +222,52 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
 
     /// Logs the session's error, and reports the request's failure. `buffer` has the server's text.
     fn settle(&mut self, buffer: &mut [u8]) {
-        let report = self.session.take_report();
-        let mut error = Error(Cause::Redis(report.map_or(client::Error::Timeout, |it| it.error)));
-        if let Some(report) = report {
-            // A socket's error has been logged already.
-            let is_logged = self.socket_error.is_some();
-            error = self.socket_error.map_or(error, |kind| Error(Cause::Socket(kind)));
-            match (&self.current, self.session.setup.is_done(), self.session.need()) {
-                (Some(_), true, _) if is_logged => {}
-                (Some((slot, _)), true, _) => {
-                    emit!(warn, "lock {}: {}", slot.name, self.session.explain(report, buffer));
-                }
-                (_, _, Need::Close) => {
-                    if !is_logged {
-                        emit!(warn, "connect failed: {}", self.session.explain(report, buffer));
-                    }
-                    self.setup_error = Some(error);
-                    self.backoff.connect_failed();
-                    if self.backoff.is_pausing() {
-                        // A request that has time left would open the next socket at once.
-                        self.session.withdraw();
-                    }
-                    self.link.borrow_mut().finish(Err(error));
-                }
-                // Only the request has timed out, and the connect continues.
-                _ => error = self.setup_error.unwrap_or(error),
-            }
-        }
+        let error = match self.session.take_report() {
+            Some(report) => self.handle_report(report, buffer),
+            None => Error(Cause::Redis(client::Error::Timeout)),
+        };
+
         if let Some(failure) = self.session.take_failure()
             && let Some((slot, request)) = self.current.take()
         {
             slot.fail(&request, failure, error);
         }
+    }
+
+    /// Logs the session's report, and returns the error that the current request gets for it.
+    fn handle_report(&mut self, report: Report, buffer: &mut [u8]) -> Error {
+        let error = match self.socket_error {
+            Some(kind) => Error(Cause::Socket(kind)),
+            None => Error(Cause::Redis(report.error)),
+        };
+        // A socket's error has been logged already.
+        let is_logged = self.socket_error.is_some();
+
+        // The request has failed on a connection that was ready.
+        if let Some((slot, _)) = &self.current
+            && self.session.setup.is_done()
+        {
+            if !is_logged {
+                emit!(warn, "lock {}: {}", slot.name, self.session.explain(report, buffer));
+            }
+            return error;
+        }
+
+        // Only the request has timed out, and the connect continues.
+        if self.session.need() != Need::Close {
+            return self.setup_error.unwrap_or(error);
+        }
+
+        if !is_logged {
+            emit!(warn, "connect failed: {}", self.session.explain(report, buffer));
+        }
+        self.setup_error = Some(error);
+        self.backoff.connect_failed();
+        if self.backoff.is_pausing() {
+            // A request that has time left would open the next socket at once.
+            self.session.withdraw();
+        }
+        self.link.borrow_mut().finish(Err(error));
+        error
     }
 }

@@ -74,7 +74,7 @@ impl Error {
     pub(crate) fn is_permanent(&self) -> bool {
         match self.0 {
             Cause::Redis(client::Error::Server { reply, .. }) => reply.failure() == REFUSED,
-            Cause::Redis(client::Error::Unsafe(concern)) => concern != SettingsIssue::Replica,
+            Cause::Redis(client::Error::Unsafe(issue)) => issue != SettingsIssue::Replica,
             Cause::Redis(error) => error == client::Error::Cluster,
             Cause::Socket(_) => false,
             Cause::Usage(_) | Cause::ValueTooLong => true,

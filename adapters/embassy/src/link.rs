@@ -36,7 +36,7 @@ pub(crate) struct LinkState {
 }
 
 /// Withdraws the request for a connection when dropped. Any other caller then repeats it.
-struct Wanted<'a>(&'a RefCell<LinkState>);
+struct ConnectRequest<'a>(&'a RefCell<LinkState>);
 
 impl<const N: usize> Link<'_, N> {
     /// Connects, and waits until the login and the check of the server have passed. It keeps trying
@@ -71,14 +71,17 @@ impl<const N: usize> Link<'_, N> {
     }
 
     async fn connect_once(&self, nonce: Nonce) -> Result<(), Error> {
-        let wanted = Wanted(self.state);
+        let wanted = ConnectRequest(self.state);
         wanted.0.borrow_mut().result = None;
         poll_fn(|cx| {
             let mut state = wanted.0.borrow_mut();
             if let Some(result) = state.result {
                 return Poll::Ready(result);
             }
-            if state.wanted.replace(nonce).is_none() {
+
+            let is_first_caller = state.wanted.is_none();
+            state.wanted = Some(nonce);
+            if is_first_caller {
                 state.runner.wake();
             }
             state.waiters.register(cx);
@@ -100,12 +103,13 @@ impl LinkState {
     }
 
     pub(crate) fn finish(&mut self, result: Result<(), Error>) {
-        (self.wanted, self.result) = (None, Some(result));
+        self.wanted = None;
+        self.result = Some(result);
         self.waiters.wake();
     }
 }
 
-impl Drop for Wanted<'_> {
+impl Drop for ConnectRequest<'_> {
     fn drop(&mut self) {
         let mut state = self.0.borrow_mut();
         state.wanted = None;

@@ -66,10 +66,11 @@ pub(crate) async fn acquire<'a>(
     check_entropy(entropy).map_err(|error| refuse(slot, Error(Cause::Usage(error))))?;
     slot.acquire(entropy, wait).await;
     let attempt = Attempt(slot);
+
     let outcome = slot.until(|state| match state.status {
         Status::Acquired(token) => Some(Ok(token)),
         Status::Denied(reason) => Some(Err(reason)),
-        // Lost before anybody was told of the grant.
+        // The lease was lost before the caller saw the grant.
         Status::Lost(LossReason::ClockWentBack) => Some(Err(DenyReason::ClockWentBack)),
         Status::Lost(_) => Some(Err(DenyReason::TooLate)),
         Status::Waiting | Status::Stopping | Status::Released { .. } => None,
@@ -77,7 +78,8 @@ pub(crate) async fn acquire<'a>(
     match outcome.await {
         Ok(token) => Ok(Guard::new(attempt, token)),
         Err(reason) => {
-            let cause = slot.state().last_error.filter(|_| matches!(reason, DenyReason::Failed(_)));
+            let has_failed = matches!(reason, DenyReason::Failed(_));
+            let cause = if has_failed { slot.state().last_error } else { None };
             Err(Denied { reason, cause })
         }
     }

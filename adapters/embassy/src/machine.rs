@@ -86,7 +86,11 @@ impl Request {
         is_whole: bool,
         machine: &mut impl Machine,
     ) -> bool {
-        let (Kind::Lease(kind), true) = (self.kind, is_whole) else { return false };
+        let Kind::Lease(kind) = self.kind else { return false };
+        if !is_whole {
+            return false;
+        }
+
         let Some(reply) = kind.read(Answer::Text(text)) else { return false };
         machine.handle(Input::Reply { op: self.op, reply, as_of: None });
         true
@@ -105,8 +109,9 @@ impl From<Output> for Next {
     }
 }
 
-/// A request counts as sent once it is polled. So while it cannot be sent, a copy of the machine
-/// shows whether one is next, and when the machine needs the time again.
+/// Returns when the machine needs the time again if its next output is a request, and otherwise `None`.
+///
+/// A request counts as sent once it is polled, so this polls a copy of the machine.
 pub(crate) fn postponed(mut poll_copy: impl FnMut() -> Next) -> Option<Instant> {
     let Next::Request(_) = poll_copy() else { return None };
     loop {

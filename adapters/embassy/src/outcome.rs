@@ -1,4 +1,4 @@
-//! How an acquire or a lease can end badly.
+//! The errors of an acquire and of a lease.
 
 use core::{error, fmt};
 
@@ -35,6 +35,7 @@ impl fmt::Display for Denied {
                 | ErrorKind::ZeroEntropy => return cause.fmt(f),
             }
         }
+
         f.write_str(match self.reason {
             DenyReason::Busy => "another client holds the lock: wait, or try again later",
             DenyReason::Failed(Failure::Refused { permanent: true, .. }) => {
@@ -50,7 +51,11 @@ impl fmt::Display for Denied {
                 "the lease was not granted: try again"
             }
         })?;
-        self.cause.map_or(Ok(()), |cause| write!(f, ": {cause}"))
+
+        match self.cause {
+            Some(cause) => write!(f, ": {cause}"),
+            None => Ok(()),
+        }
     }
 }
 

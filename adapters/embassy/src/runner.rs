@@ -90,7 +90,11 @@ async fn transfer<S: Read + Write>(
                     Ok(length) => length,
                     Err(error) => return Some(error),
                 };
-                dispatcher.received(bytes.get(..length).filter(|it| !it.is_empty())?, &mut buffer);
+                // A read of zero bytes is the end of the stream.
+                if length == 0 {
+                    return None;
+                }
+                dispatcher.received(bytes.get(..length)?, &mut buffer);
             }
             Need::Close | Need::Connect | Need::Nothing => return None,
         }

@@ -64,7 +64,7 @@ impl<M: ?Sized> Slot<'_, M> {
         self.state.borrow()
     }
 
-    /// Returns the state for a change, and wakes everyone to look at it.
+    /// Returns the state for a change, and wakes the runner and all waiters.
     pub(crate) fn change(&self) -> RefMut<'_, State<M>> {
         let mut state = self.state.borrow_mut();
         state.runner.wake();
@@ -73,13 +73,16 @@ impl<M: ?Sized> Slot<'_, M> {
     }
 }
 
-/// For the handles.
+/// The methods that locks, guards and observers use.
 impl Slot<'_> {
     /// Starts to acquire, once the previous acquire has ended.
     pub(crate) async fn acquire(&self, entropy: [u8; 16], wait: Wait) {
         self.until(|state| state.is_closed.then_some(())).await;
+
         let mut state = self.change();
-        (state.status, state.is_closed, state.went_back) = (Status::Waiting, false, None);
+        state.status = Status::Waiting;
+        state.is_closed = false;
+        state.went_back = None;
         state.machine.handle(Input::Acquire { entropy, wait });
     }
 
@@ -107,7 +110,7 @@ impl Slot<'_> {
     }
 }
 
-/// For the runner.
+/// The methods that the runner uses.
 impl Slot<'_> {
     /// Advances the machine, and takes its next request if the runner `can_send` it.
     pub(crate) fn poll(&self, cx: &mut Context<'_>, can_send: bool) -> Option<Request> {

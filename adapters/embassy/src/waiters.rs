@@ -4,7 +4,7 @@ use tenure_core::Instant;
 
 use crate::clock;
 
-/// How often a task looks again if there was no room for its waker.
+/// How often a task polls if there was no room for its waker.
 const POLL_MICROS: u64 = 20_000;
 
 /// The tasks that wait on one lock.
@@ -17,13 +17,20 @@ pub(crate) struct Waiters([Option<Waker>; 4]);
 impl Waiters {
     pub(crate) fn register(&mut self, cx: &mut Context<'_>) {
         // The places fill in order, and are emptied together.
-        let waker = cx.waker();
-        if !self.0.iter_mut().any(|it| it.get_or_insert_with(|| waker.clone()).will_wake(waker)) {
-            clock::wake_at(cx, Instant::from_micros(clock::now().as_micros() + POLL_MICROS));
+        for place in &mut self.0 {
+            let waker = place.get_or_insert_with(|| cx.waker().clone());
+            if waker.will_wake(cx.waker()) {
+                return;
+            }
         }
+
+        // There is no room, so the task polls.
+        clock::wake_at(cx, Instant::from_micros(clock::now().as_micros() + POLL_MICROS));
     }
 
     pub(crate) fn wake(&mut self) {
-        self.0.iter_mut().filter_map(Option::take).for_each(Waker::wake);
+        for waker in self.0.iter_mut().filter_map(Option::take) {
+            waker.wake();
+        }
     }
 }

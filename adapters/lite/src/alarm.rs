@@ -19,6 +19,8 @@ impl<H: Host> Alarm<H> {
     /// Wakes the task at `until` or earlier.
     pub(crate) fn wake_by(&mut self, until: Instant, host: &H, cx: &mut Context<'_>) {
         let now = host.now();
+
+        // The current sleep stays if it is still running, and ends in time.
         if let Some((end, sleep)) = &mut self.0
             && now < *end
             && *end <= until
@@ -26,6 +28,7 @@ impl<H: Host> Alarm<H> {
         {
             return;
         }
+
         self.0 = None;
         let duration = until.saturating_since(now).min(LONGEST_SLEEP);
         if !duration.is_zero() {
@@ -35,6 +38,8 @@ impl<H: Host> Alarm<H> {
                 return;
             }
         }
+
+        // The time has already come.
         cx.waker().wake_by_ref();
     }
 }

@@ -87,7 +87,8 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         Self { driver, config, observer, alarm: Alarm::new(), late_polls, cause: None, error: None }
     }
 
-    /// After a denial, it waits for the withdrawal of its requests for `withdrawal_timeout`.
+    /// Acquires the lock, runs `work` and releases the lock. After a denial, it waits at most
+    /// `withdrawal_timeout` for its requests to be withdrawn.
     pub(crate) async fn run<F: Future>(
         mut self,
         name: &str,
@@ -122,7 +123,8 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
     /// Releases what a dropped call, a loss or an unconfirmed release has left.
     async fn release_previous(&mut self, name: &str, wait: Wait) -> Result<(), Error> {
         // A lease on the same name would block this call, so its release is never abandoned.
-        let (now, is_same) = (self.driver.host.now(), self.driver.name == name);
+        let now = self.driver.host.now();
+        let is_same = self.driver.name == name;
         let limit = match (wait, is_same) {
             (Wait::Forever, true) => Instant::NEVER,
             (Wait::Until(timeout), true) => timeout,
@@ -131,6 +133,7 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
             }
             _ => self.attempt_deadline(),
         };
+
         self.release();
         self.close(limit, |_| false).await;
         if self.driver.is_active && !is_same {
@@ -138,6 +141,7 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         }
         self.error = None;
         let cause = self.cause.take();
+
         // The lease would take a timeout that has passed for a try, which can last much longer.
         let is_late = matches!(wait, Wait::Until(timeout) if timeout <= self.driver.host.now());
         if is_late || self.driver.is_active {
@@ -151,7 +155,8 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         &mut self,
         work: impl FnOnce(Guard<H>) -> F,
     ) -> Result<F::Output, Error> {
-        let (mut start, mut running) = (Some(work), pin!(None));
+        let mut start = Some(work);
+        let mut running = pin!(None);
         poll_fn(|cx| {
             let mut until = self.drive(cx);
             if let Some(error) = &self.error {

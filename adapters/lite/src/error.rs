@@ -64,8 +64,12 @@ impl fmt::Display for Error {
                 ("the lease was lost", why, cause)
             }
         };
+
         write!(f, "{what}, because {why}")?;
-        cause.iter().try_for_each(|cause| write!(f, ": {cause}"))
+        if let Some(cause) = cause {
+            write!(f, ": {cause}")?;
+        }
+        Ok(())
     }
 }
 

@@ -37,7 +37,8 @@ impl<H: Host> Guard<H> {
     /// Completes when [`should_stop`](Self::should_stop) becomes true. It has its own timer, so in
     /// another task it does not depend on the call being polled.
     pub async fn stopping(&self) {
-        let (mut alarm, mut change) = (Alarm::new(), self.grant.changed.listen());
+        let mut alarm = Alarm::new();
+        let mut change = self.grant.changed.listen();
         poll_fn(|cx| {
             while Pin::new(&mut change).poll(cx).is_ready() {
                 change = self.grant.changed.listen();

@@ -4,7 +4,7 @@ use tenure_core::Instant;
 
 /// The clock, timers and randomness of a platform.
 pub trait Host: Clone {
-    /// How much time may have passed that [`now`](Self::now) does not show yet. It is the least
+    /// How much time may have passed that [`now`](Self::now) does not show yet. It is the minimum
     /// [margin](tenure_core::LeaseConfigBuilder::margin) of a lease.
     const CLOCK_MARGIN: Duration = Duration::from_millis(1);
 

@@ -41,12 +41,12 @@ impl<T: Copy> SelfCheck<T> {
     }
 }
 
-/// Refuses the server if a concern is unsafe, and logs it otherwise.
-pub(crate) fn report(is_unsafe: bool, concern: impl fmt::Display) -> Result<(), BackendError> {
+/// Refuses the server if a settings issue is unsafe, and logs the issue otherwise.
+pub(crate) fn report(is_unsafe: bool, issue: impl fmt::Display) -> Result<(), BackendError> {
     if is_unsafe {
-        return Err(BackendError::refused(concern));
+        return Err(BackendError::refused(issue));
     }
-    Tokio.warn(&concern);
+    Tokio.warn(&issue);
     Ok(())
 }
 

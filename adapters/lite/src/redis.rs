@@ -1,6 +1,6 @@
 use alloc::{boxed::Box, format, string::String};
 use core::{
-    fmt, mem,
+    fmt,
     task::{Context, Poll},
 };
 
@@ -50,8 +50,24 @@ impl<C: Connect> Redis<C> {
     }
 
     pub(crate) fn set_password(&mut self, password: String) {
-        self.lock.iter_mut().for_each(|lock| lock.set_password(password.clone()));
+        if let Some(lock) = &mut self.lock {
+            lock.set_password(password.clone());
+        }
         self.password = Some(password);
+    }
+
+    /// Creates the sans-IO lock, with the password and the highest token that have outlasted the last.
+    fn new_lock(&self, name: &str, config: LeaseConfig) -> Result<Box<Lock<String>>, Error> {
+        let lock = Lock::new(name.into(), config.into(), self.options.clone());
+        let mut lock = Box::new(lock.map_err(Error::invalid)?);
+        lock.set_wake_ups(true).map_err(Error::invalid)?;
+        if let Some(password) = &self.password {
+            lock.set_password(password.clone());
+        }
+        if let Some(token) = self.highest {
+            lock.remember(token);
+        }
+        Ok(lock)
     }
 
     /// Passes one result of the socket to the lock. Returns whether there was one.
@@ -61,13 +77,15 @@ impl<C: Connect> Redis<C> {
         };
         let mut buffer = [0; 1024];
         let Poll::Ready(progress) = socket.poll(cx, &mut buffer) else { return false };
+
         let now = host.now();
         match progress {
             Ok(Progress::Connected) => lock.connected(now, *number),
             Ok(Progress::Read(length @ 1..)) => lock.received(now, *number, &buffer[..length]),
             Ok(Progress::Read(0)) | Err(_) => {
                 lock.closed(now, *number);
-                (self.socket, self.socket_error) = (None, progress.err());
+                self.socket = None;
+                self.socket_error = progress.err();
             }
         }
         true
@@ -86,21 +104,16 @@ impl<C: Connect> Machine for Redis<C> {
     ) -> Result<(), Error> {
         let lock = match &mut self.lock {
             Some(lock) => lock,
-            none @ None => {
-                let lock = Lock::new(name.into(), config.into(), self.options.clone());
-                let mut lock = Box::new(lock.map_err(Error::invalid)?);
-                lock.set_wake_ups(true).map_err(Error::invalid)?;
-                self.password.iter().for_each(|password| lock.set_password(password.clone()));
-                self.highest.into_iter().for_each(|token| lock.remember(token));
-                none.insert(lock)
-            }
+            None => self.lock.insert(self.new_lock(name, config)?),
         };
         self.was_idle = true;
         lock.acquire_named(host.now(), name, host.entropy(), wait).map_err(Error::invalid)
     }
 
     fn release(&mut self, now: Instant) {
-        self.lock.iter_mut().for_each(|lock| lock.release(now));
+        if let Some(lock) = &mut self.lock {
+            lock.release(now);
+        }
     }
 
     fn held(&self, now: Instant) -> Option<Held> {
@@ -122,20 +135,29 @@ impl<C: Connect> Machine for Redis<C> {
     fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step {
         // A reply that has arrived goes before its timeout. And if the server has closed the idle socket, a
         // request on it would fail and wait for a retry.
-        if mem::take(&mut self.was_idle) {
+        if self.was_idle {
+            self.was_idle = false;
             self.poll_socket(host, cx);
         }
+
         let Some(lock) = &mut self.lock else { return Step::Wait(None) };
         match lock.poll(host.now()) {
             Action::Connect { connection, .. } => {
                 let socket = Socket::Connecting(Box::pin(self.connect.connect()));
                 self.socket = Some((connection, socket));
             }
-            Action::Send(bytes) => self.socket.iter_mut().for_each(|(_, it)| it.send(bytes)),
-            Action::Close => (self.socket, self.socket_error) = (None, None),
-            Action::Warning(concern) => host.warn(&concern.text()),
+            Action::Send(bytes) => {
+                if let Some((_, socket)) = &mut self.socket {
+                    socket.send(bytes);
+                }
+            }
+            Action::Close => {
+                self.socket = None;
+                self.socket_error = None;
+            }
+            Action::Warning(issue) => host.warn(&issue.text()),
             Action::Error(error) => {
-                let detail = self.socket_error.take().map(|it| format!(": {it}"));
+                let detail = self.socket_error.take().map(|cause| format!(": {cause}"));
                 return Step::Failed(format!("{error}{}", detail.unwrap_or_default()));
             }
             Action::Event(event) => {
@@ -145,7 +167,8 @@ impl<C: Connect> Machine for Redis<C> {
                 return Step::Event(event);
             }
             Action::Wait(until) => {
-                if !self.poll_socket(host, cx) {
+                let has_progressed = self.poll_socket(host, cx);
+                if !has_progressed {
                     self.was_idle = true;
                     return Step::Wait(until);
                 }
@@ -163,7 +186,9 @@ impl<C: Connect> Machine for Redis<C> {
     }
 
     fn reset(&mut self) {
-        (self.lock, self.socket, self.socket_error) = (None, None, None);
+        self.lock = None;
+        self.socket = None;
+        self.socket_error = None;
     }
 }
 

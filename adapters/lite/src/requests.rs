@@ -97,9 +97,9 @@ impl<B: Backend> Requests<B> {
         }
     }
 
-    /// The constant keeps reservations out of a program that has only an endpoint.
     fn reservation(&mut self) -> Option<&mut Reservation> {
-        self.reservation.as_mut().filter(|_| B::HAS_RESERVATIONS)
+        // Testing the constant keeps reservations out of a program that has only an endpoint.
+        if B::HAS_RESERVATIONS { self.reservation.as_mut() } else { None }
     }
 
     fn send(&mut self, host: &impl Host, now: Instant, op: OpId, kind: RequestKind) {
@@ -120,7 +120,7 @@ impl<B: Backend> Requests<B> {
             name: Arc::clone(&self.name),
             kind,
             timeout,
-            seniority: self.reservation().map(|it| it.send(now, kind)),
+            seniority: self.reservation().map(|reservation| reservation.send(now, kind)),
             token: self.grant.map(|(token, _)| token),
         };
         let outcome = Box::pin(self.backend.execute(host, request));
@@ -174,7 +174,7 @@ impl<B: Backend> Requests<B> {
 
     /// Runs when the lease has nothing to do before `until`.
     fn wait(&mut self, host: &impl Host, now: Instant, until: Option<Instant>) -> Step {
-        let next = self.exchanges.iter().map(|it| it.respond_by).chain(until).min();
+        let next = self.exchanges.iter().map(|exchange| exchange.respond_by).chain(until).min();
         if next.is_some() || !self.is_closed {
             return Step::Wait(next);
         }
@@ -223,7 +223,7 @@ impl<B: Backend> Machine for Requests<B> {
 
     fn release(&mut self, now: Instant) {
         self.lease.handle(now, Input::Release);
-        self.exchanges.retain(|it| !it.is_renewal());
+        self.exchanges.retain(|exchange| !exchange.is_renewal());
     }
 
     fn held(&self, now: Instant) -> Option<Held> {
@@ -231,7 +231,10 @@ impl<B: Backend> Machine for Requests<B> {
     }
 
     fn proof(&self) -> Option<String> {
-        let (token, nonce) = self.grant.filter(|_| B::HAS_PROOFS)?;
+        if !B::HAS_PROOFS {
+            return None;
+        }
+        let (token, nonce) = self.grant?;
         Some(endpoint::proof(token, nonce).to_string())
     }
 

@@ -35,23 +35,31 @@ impl<C: Connect> Socket<C> {
         let (stream, unsent, is_flushed) = match self {
             Self::Open { stream, unsent, is_flushed } => (stream, unsent, is_flushed),
             Self::Connecting(future) => {
-                let stream = ready!(future.as_mut().poll(cx)).map_err(|it| format!("{it}"))?;
+                let stream =
+                    ready!(future.as_mut().poll(cx)).map_err(|error| format!("{error}"))?;
                 *self = Self::Open { stream, unsent: VecDeque::new(), is_flushed: true };
                 return Poll::Ready(Ok(Progress::Connected));
             }
         };
+
         let message = |error| format!("{error}");
         while let Some(bytes) = unsent.front_mut() {
             match stream.poll_write(cx, bytes).map_err(message)? {
-                Poll::Ready(length) if length >= bytes.len() => drop(unsent.pop_front()),
+                Poll::Ready(length) if length >= bytes.len() => {
+                    unsent.pop_front();
+                }
+                // The stream takes no more bytes, so it has ended.
                 Poll::Ready(0) => return Poll::Ready(Ok(Progress::Read(0))),
-                Poll::Ready(length) => drop(bytes.drain(..length)),
+                Poll::Ready(length) => {
+                    bytes.drain(..length);
+                }
                 Poll::Pending => break,
             }
         }
         if unsent.is_empty() && !*is_flushed {
             *is_flushed = stream.poll_flush(cx).map_err(message)?.is_ready();
         }
+
         stream.poll_read(cx, buffer).map_ok(Progress::Read).map_err(message)
     }
 }

@@ -48,7 +48,8 @@ pub(super) struct Value<const V: usize> {
 impl<const V: usize> Value<V> {
     pub(super) fn new(value: &[u8]) -> Result<Self, Error> {
         let mut bytes = [0; V];
-        bytes.get_mut(..value.len()).ok_or(Error(Cause::ValueTooLong))?.copy_from_slice(value);
+        let used = bytes.get_mut(..value.len()).ok_or(Error(Cause::ValueTooLong))?;
+        used.copy_from_slice(value);
         Ok(Self { bytes, length: value.len() })
     }
 

@@ -1,5 +1,3 @@
-use core::mem;
-
 use tenure_core::{
     Election, ElectionInput, ElectionOutput, Failure, Held, Input, Instant, LeaseConfig, OpId,
     Output,
@@ -18,6 +16,9 @@ use crate::{
     Error, clock,
     machine::{Kind, Machine, Next, Request, Sender, postponed},
 };
+
+/// Room for the longest name, and for what the key of the leader's record adds to it.
+const LONGEST_LEADER_KEY: usize = LONGEST_NAME + 32;
 
 /// The core's election, the candidate's value, and the observer's read.
 pub(super) struct ElectionMachine<const V: usize> {
@@ -45,7 +46,8 @@ impl<const V: usize> ElectionMachine<V> {
     }
 
     pub(super) const fn set_value(&mut self, value: Option<Value<V>>) {
-        (self.value, self.is_value_current) = (value, false);
+        self.value = value;
+        self.is_value_current = false;
     }
 
     pub(super) const fn start_read(&mut self) {
@@ -67,7 +69,8 @@ impl<const V: usize> ElectionMachine<V> {
 fn poll(election: &mut Election, wants_read: &mut bool) -> Next {
     loop {
         match election.poll() {
-            ElectionOutput::Lease(Output::Wait(_)) if mem::take(wants_read) => {
+            ElectionOutput::Lease(Output::Wait(_)) if *wants_read => {
+                *wants_read = false;
                 let timeout = election.config().attempt_timeout();
                 let respond_by = clock::now().checked_add(timeout).unwrap_or(Instant::NEVER);
                 let op = OpId { instance: 0, generation: 0, sequence: 0 };
@@ -126,15 +129,18 @@ impl<const V: usize> Machine for ElectionMachine<V> {
         if let Kind::Lease(_) = request.kind {
             return request.lease_command(name, send);
         }
-        let (name, mut key) = (name.as_bytes(), [0; LONGEST_NAME + 32]);
+
+        let name = name.as_bytes();
+        let mut key = [0; LONGEST_LEADER_KEY];
         let key = leader::key(name, &mut key).ok_or(UsageError::NameLength)?;
-        send(&mut match (request.kind, &self.value) {
+        let mut command = match (request.kind, &self.value) {
             (Kind::ReadLeader, _) => look_command(name, key),
             (Kind::Publish(leader), Some(value)) if self.is_value_current => {
                 proclaim_command(name, key, leader, value.as_bytes())
             }
             _ => return Ok(()),
-        });
+        };
+        send(&mut command);
         Ok(())
     }
 
@@ -147,10 +153,12 @@ impl<const V: usize> Machine for ElectionMachine<V> {
             }
             Kind::Publish(_) => return false,
             Kind::ReadLeader => {
-                let Some(seen) = Observation::read(Answer::Text(text)) else { return false };
+                let Some(record) = Observation::read(Answer::Text(text)) else { return false };
                 // What remains of a truncated value is still longer than any capacity.
-                let leader = seen
-                    .map(|it| Ok(Leader { token: it.leader.token, value: Value::new(it.value)? }));
+                let leader = record.map(|record| {
+                    let value = Value::new(record.value)?;
+                    Ok(Leader { token: record.leader.token, value })
+                });
                 self.finish_read(leader.transpose());
             }
         }

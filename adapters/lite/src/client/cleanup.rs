@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// How long a cleanup holds up the name's next caller, which would find the lock taken before it ends.
-const LONGEST_TURN: Duration = Duration::from_secs(1);
+const LONGEST_HOLD_UP: Duration = Duration::from_secs(1);
 
 pub(super) type Spawn<H, B> = dyn Fn(Cleanup<H, B>) + Send + Sync;
 
@@ -48,7 +48,7 @@ impl<H: Host, B: Backend> Drop for SpawnOnDrop<'_, H, B> {
         let Some(mut state) = self.state.take() else { return };
         if state.driver.is_active() {
             state.call().release();
-            state.place.limit_turn(LONGEST_TURN);
+            state.place.expire_after(LONGEST_HOLD_UP);
             (self.spawn)(Cleanup { state: Some(state), alarm: Alarm::new() });
         }
     }

@@ -133,10 +133,10 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
         let mut on_drop = SpawnOnDrop { spawn: &*self.spawn, state: None };
         let state = on_drop.state.insert(self.join(name, now)?);
 
-        let turn = state.place.wait(deadline).await?;
-        state.driver.store.inherit(turn.waiting_since, turn.last_token);
+        let admission = state.place.wait(deadline).await?;
+        state.driver.store.inherit(admission.waiting_since, admission.last_token);
 
-        let earliest_end = after(self.host.now(), reply_allowance(turn.round_trip));
+        let earliest_end = after(self.host.now(), reply_allowance(admission.round_trip));
         let wait = deadline.map_or(Wait::Once, |end| Wait::Until(end.max(earliest_end)));
         state.call().run(name, wait, SHORTEST_ALLOWANCE, work).await
     }
@@ -157,7 +157,7 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
 
 /// Returns how long a caller waits for its first reply, even if its time is up.
 ///
-/// Under overload, every turn reaches a caller that is about to leave. Without this, each grant would
+/// Under overload, a caller is about to leave when it reaches the front. Without this, each grant would
 /// come too late, and nobody would be served.
 fn reply_allowance(round_trip: Duration) -> Duration {
     round_trip.saturating_mul(2).clamp(SHORTEST_ALLOWANCE, LONGEST_ALLOWANCE)

@@ -26,7 +26,7 @@ pub(super) struct Place<H: Host> {
 }
 
 /// What a caller takes over from those before it.
-pub(super) struct Turn {
+pub(super) struct Admission {
     pub(super) waiting_since: Instant,
     pub(super) last_token: Option<Token>,
     /// How long the last acquire took, or zero.
@@ -45,7 +45,7 @@ impl<H: Host> Place<H> {
     }
 
     /// Waits until the caller may ask the store. A `deadline` of `None` does not wait.
-    pub(super) async fn wait(&self, deadline: Option<Instant>) -> Result<Turn, Error> {
+    pub(super) async fn wait(&self, deadline: Option<Instant>) -> Result<Admission, Error> {
         let end = deadline.unwrap_or(Instant::ZERO);
         let mut alarm = Alarm::new();
 
@@ -55,15 +55,15 @@ impl<H: Host> Place<H> {
             let _old_waker;
             let mut queues = self.queues.lock();
             let Queues { by_name, last_grant, .. } = &mut *queues;
-            // Only a caller that has had its turn can be removed by another.
+            // Only a caller that has been admitted can be removed by another.
             let Some(queue) = by_name.get_mut(&self.name) else { unreachable!() };
             _old_waker = queue.take_waker(self.number);
 
-            let start = queue.turn_start(self.number, now);
+            let start = queue.admission_time(self.number, now);
             if start <= now {
                 let own_grant = last_grant.as_ref().filter(|(name, _)| *name == self.name);
                 let last_token = own_grant.map(|(_, token)| *token);
-                return Poll::Ready(Ok(Turn {
+                return Poll::Ready(Ok(Admission {
                     waiting_since: queue.waiting_since(),
                     last_token,
                     round_trip: queue.round_trip(),
@@ -82,12 +82,12 @@ impl<H: Host> Place<H> {
     }
 
     /// Lets the next caller proceed after `remaining`, even if this place still exists.
-    pub(super) fn limit_turn(&self, remaining: Duration) {
+    pub(super) fn expire_after(&self, remaining: Duration) {
         let now = self.host.now();
-        self.update(|queue| queue.limit_turn(now, remaining));
+        self.update(|queue| queue.expire_first_after(now, remaining));
     }
 
-    /// Changes the queue, unless this caller's turn is over.
+    /// Changes the queue, unless this caller is no longer the first.
     fn update(&self, change: impl FnOnce(&mut Queue)) {
         if let Some(queue) = self.queues.lock().by_name.get_mut(&self.name)
             && queue.is_first(self.number)

@@ -11,14 +11,14 @@ pub(super) struct Queue {
     /// By their numbers, which rise in the order of arrival.
     callers: BTreeMap<u64, Option<Waker>>,
     /// When the first caller loses its place, so that a future that nobody polls cannot block the others.
-    turn_end: Instant,
+    first_expires_at: Instant,
     store: StoreState,
     /// How long the last acquire took.
     round_trip: Duration,
     /// The end of this client's last lease, or the first arrival. It outlasts callers that time out.
     waiting_since: Instant,
     streak: Option<Streak>,
-    /// The end of the pause that gives other processes a turn (L13).
+    /// The end of the pause that lets other processes acquire the lock (L13).
     pause_end: Instant,
 }
 
@@ -41,7 +41,7 @@ impl Queue {
     pub(super) const fn new(now: Instant) -> Self {
         Self {
             callers: BTreeMap::new(),
-            turn_end: Instant::NEVER,
+            first_expires_at: Instant::NEVER,
             store: StoreState::Unknown,
             round_trip: Duration::ZERO,
             waiting_since: now,
@@ -75,32 +75,32 @@ impl Queue {
         self.callers.get_mut(&caller)?.take()
     }
 
-    /// Returns when the caller may ask the store. Only the second caller ends an overdue turn.
-    pub(super) fn turn_start(&mut self, caller: u64, now: Instant) -> Instant {
+    /// Returns when the caller may ask the store. Only the second caller removes an overdue first one.
+    pub(super) fn admission_time(&mut self, caller: u64, now: Instant) -> Instant {
         if self.callers.keys().nth(1) == Some(&caller) {
-            if now < self.turn_end {
-                return self.turn_end;
+            if now < self.first_expires_at {
+                return self.first_expires_at;
             }
-            self.end_turn(now);
+            self.remove_first(now);
         }
 
         if self.is_first(caller) { self.pause_end } else { Instant::NEVER }
     }
 
-    /// Removes a caller, and returns the waker of the one whose turn has come.
+    /// Removes a caller, and returns the waker of the one that becomes the first.
     pub(super) fn remove(&mut self, caller: u64, now: Instant) -> Option<Waker> {
         if !self.is_first(caller) {
             self.callers.remove(&caller);
             return None;
         }
 
-        self.end_turn(now);
+        self.remove_first(now);
         self.callers.values_mut().next()?.take()
     }
 
-    fn end_turn(&mut self, now: Instant) {
+    fn remove_first(&mut self, now: Instant) {
         self.callers.pop_first();
-        self.turn_end = Instant::NEVER;
+        self.first_expires_at = Instant::NEVER;
 
         let Some(streak) = &mut self.streak else { return };
         let Some(config) = streak.holder.take() else { return };
@@ -114,9 +114,10 @@ impl Queue {
         }
     }
 
-    /// Ends the first caller's turn after `remaining`. The second one is polled at least once a second.
-    pub(super) fn limit_turn(&mut self, now: Instant, remaining: Duration) {
-        self.turn_end = after(now, remaining);
+    /// Makes the first caller lose its place after `remaining`. The second one is polled at least once
+    /// a second.
+    pub(super) fn expire_first_after(&mut self, now: Instant, remaining: Duration) {
+        self.first_expires_at = after(now, remaining);
     }
 
     /// Records a grant or a renewal.
@@ -124,7 +125,7 @@ impl Queue {
         let since = self.streak.as_ref().and_then(|streak| streak.since);
         self.streak = Some(Streak { since, holder: Some(config) });
         self.store = StoreState::Replies;
-        self.limit_turn(now, config.ttl());
+        self.expire_first_after(now, config.ttl());
     }
 
     /// Records the reply to an acquire.
@@ -145,7 +146,7 @@ impl Queue {
         }
     }
 
-    /// Returns the error of a caller that leaves before its turn. An outage must not look like a holder.
+    /// Returns the error of a caller that was never admitted. An outage must not look like a holder.
     pub(super) fn refusal(&self, has_waited: bool) -> Error {
         let reason = DenyReason::Failed(Failure::NotSent);
         match &self.store {

@@ -1,4 +1,4 @@
-//! The rule of the npm package's `clock.ts`. Both pass `clock.json`.
+//! The same clock as the npm package's `clock.ts`. Both pass the test vectors in `clock.json`.
 
 use core::time::Duration;
 
@@ -36,11 +36,16 @@ impl Clock {
         if step < -MAX_LAG {
             step = 0.0;
         }
+
+        // The wall clock is clearly ahead after a suspend, which the monotonic clock has missed.
         let lead = self.lead + (wall - self.wall);
         if lead > step + NOISE {
             step = lead;
         }
-        (self.monotonic, self.wall, self.lead) = (monotonic, wall, (lead - step).max(0.0));
+
+        self.monotonic = monotonic;
+        self.wall = wall;
+        self.lead = (lead - step).max(0.0);
         self.elapsed += step.min(MAX_STEP);
         self.latest = self.latest.max(Instant::from_micros((self.elapsed * 1_000.0) as u64));
         self.latest

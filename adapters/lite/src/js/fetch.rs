@@ -66,9 +66,13 @@ impl Fetch {
     /// Resolves a relative URL now, because a page's address can change while it holds a lock.
     #[must_use]
     pub fn new(url: &str) -> Self {
-        let request = Request::new(url).ok().filter(|_| !url.trim_ascii().is_empty());
-        let url = request.map(|request| request.url()).filter(|url| is_http_without_login(url));
-        Self { url: url.ok_or(INVALID_URL), add_headers: None, credentials: None }
+        let url = match Request::new(url) {
+            // An empty URL would resolve to the page's own.
+            Ok(request) if !url.trim_ascii().is_empty() => Some(request.url()),
+            Ok(_) | Err(_) => None,
+        };
+        let url = url.filter(|url| is_http_without_login(url)).ok_or(INVALID_URL);
+        Self { url, add_headers: None, credentials: None }
     }
 
     /// Sets a function that returns the names and values of further headers. It runs for every request, so
@@ -93,7 +97,8 @@ impl Fetch {
     /// `"include"`, which also sends cookies to another origin.
     #[must_use]
     pub fn credentials(mut self, mode: &str) -> Self {
-        self.credentials = ["omit", "same-origin", "include"].into_iter().find(|it| *it == mode);
+        self.credentials =
+            ["omit", "same-origin", "include"].into_iter().find(|known| *known == mode);
         if self.credentials.is_none() {
             self.url = Err(INVALID_CREDENTIALS);
         }
@@ -110,7 +115,7 @@ impl Fetch {
     }
 }
 
-/// `url` is absolute and normalised.
+/// Checks the scheme and the authority of `url`, which must be absolute and normalised.
 fn is_http_without_login(url: &str) -> bool {
     let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
     rest.and_then(|rest| rest.split('/').next()).is_some_and(|authority| !authority.contains('@'))
@@ -170,7 +175,8 @@ fn object(fields: &[(&str, JsValue)]) -> Result<JsValue, JsValue> {
     Ok(object.into())
 }
 
-/// A request that timed out must not keep one of the few connections of a page or a Worker.
+/// Aborts a request when dropped, so that one that timed out does not keep one of the few connections
+/// of a page or a Worker.
 struct AbortOnDrop(AbortController);
 
 impl Drop for AbortOnDrop {

@@ -73,7 +73,8 @@ impl Host for Js {
 
     fn entropy(&self) -> [u8; 16] {
         // `getRandomValues` refuses a view of a shared memory.
-        let (array, mut bytes) = (Uint8Array::new_with_length(16), [0; 16]);
+        let array = Uint8Array::new_with_length(16);
+        let mut bytes = [0; 16];
         get_random_values(&array);
         array.copy_to(&mut bytes);
         bytes

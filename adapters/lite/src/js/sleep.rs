@@ -31,7 +31,9 @@ impl Sleep {
         let waker = Rc::new(RefCell::new(Some(Waker::noop().clone())));
         let shared = Rc::clone(&waker);
         let callback = Closure::<dyn FnMut()>::own_assert_unwind_safe(move || {
-            shared.take().into_iter().for_each(Waker::wake);
+            if let Some(waker) = shared.take() {
+                waker.wake();
+            }
         });
         let timer = set_timeout(callback.as_js_value(), millis(duration));
         Self { timer, waker, _callback: callback }

@@ -11,7 +11,7 @@ use tenure_dialects::redis::{
 use super::replies::{convert, send};
 use crate::{backend::BackendError, preflight};
 
-/// Refuses an unsafe server, logs the other concerns, and returns the layout of the keys.
+/// Refuses an unsafe server, logs the other settings issues, and returns the layout of the keys.
 pub(super) async fn run(connection: &mut impl ConnectionLike) -> Result<Layout, BackendError> {
     let mut settings = Settings::default();
 
@@ -34,8 +34,8 @@ pub(super) async fn run(connection: &mut impl ConnectionLike) -> Result<Layout, 
         settings.read_hello(text(name).as_bytes(), text(value).as_bytes());
     }
 
-    for concern in settings.concerns() {
-        preflight::report(concern.is_unsafe(), concern.text())?;
+    for issue in settings.concerns() {
+        preflight::report(issue.is_unsafe(), issue.text())?;
     }
     Ok(settings.layout())
 }

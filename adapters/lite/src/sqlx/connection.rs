@@ -110,7 +110,7 @@ pub(super) fn bind(statement: &Statement<'_>) -> Query<'static, Postgres, PgArgu
     query
 }
 
-/// A cell of a type that no statement returns counts as null.
+/// Returns the row's cells. One of a type that no statement returns counts as null.
 pub(super) fn cells(row: &PgRow) -> Vec<Cell<'_>> {
     let cells = row.columns().iter().map(|column| {
         let index = column.ordinal();
@@ -128,7 +128,7 @@ pub(super) fn cells(row: &PgRow) -> Vec<Cell<'_>> {
 
 /// Returns the SQLSTATE, which is empty if the server sent none.
 pub(super) fn state_of(error: &sqlx::Error) -> String {
-    error.as_database_error().and_then(|it| it.code()).unwrap_or_default().into_owned()
+    error.as_database_error().and_then(|reply| reply.code()).unwrap_or_default().into_owned()
 }
 
 fn convert(error: sqlx::Error) -> BackendError {

@@ -99,18 +99,18 @@ impl fmt::Debug for Sqlx {
     }
 }
 
-/// Refuses an unsafe server, and logs the other concerns.
+/// Refuses an unsafe server, and logs the other settings issues.
 async fn self_check(connection: &mut Connection) -> Result<(), BackendError> {
     let row = connection.query(sqlx::query(settings::QUERY)).await?;
     let row = row.as_ref().map(cells).unwrap_or_default();
 
-    // That waiters poll is no news here.
-    for concern in Settings::read(&row).concerns().filter(|it| *it != SettingsIssue::Pooled) {
-        let mut text = String::from(concern.text());
-        if let Some(remedy) = concern.statement(&row) {
+    // A pooler only makes waiters poll, which this client does in any case.
+    for issue in Settings::read(&row).concerns().filter(|issue| *issue != SettingsIssue::Pooled) {
+        let mut text = String::from(issue.text());
+        if let Some(remedy) = issue.statement(&row) {
             text.extend([": ", remedy]);
         }
-        preflight::report(concern.is_unsafe(), text)?;
+        preflight::report(issue.is_unsafe(), text)?;
     }
     Ok(())
 }
