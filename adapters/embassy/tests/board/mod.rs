@@ -1,4 +1,4 @@
-// What the README's examples take from the board. They are compiled, and not run.
+// Stubs for the board functions that the README's examples call. They are compiled, but not run.
 
 async fn start_network(_: embassy_executor::Spawner) -> embassy_net::Stack<'static> {
     unreachable!()

@@ -9,9 +9,9 @@ use tenure_dialects::redis::client::internal::{Bare, Marked, Setup as _};
 use tenure_embassy::{Connect, DenyReason, ErrorKind, Failure, Leases, Options, Tcp};
 
 use crate::{
-    TERM, config,
+    TTL, config,
     redis::{Connection, Redis},
-    time::play,
+    time::simulate,
     with_locks, with_options,
 };
 
@@ -42,7 +42,7 @@ fn a_connect_is_dropped_at_its_timeout() {
         let redis = Redis::default();
         redis.server().connect_time = Duration::from_secs(seconds);
         with_options(&redis, options, async |mut valve| {
-            assert_eq!(with_timeout(TERM * 10, valve.acquire([1; 16])).await.is_ok(), works);
+            assert_eq!(with_timeout(TTL * 10, valve.acquire([1; 16])).await.is_ok(), works);
             assert_eq!(redis.connections() == 1, works);
         });
     }
@@ -53,15 +53,15 @@ fn a_holder_stops_in_time_while_a_connect_or_a_write_hangs() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
         let guard = valve.acquire([1; 16]).await.unwrap();
-        redis.server().write_time = TERM * 100;
-        redis.server().connect_time = TERM * 100;
+        redis.server().write_time = TTL * 100;
+        redis.server().connect_time = TTL * 100;
         guard.stopping().await;
         assert_eq!((Instant::now().as_secs(), redis.connections()), (8, 2));
     });
 }
 
 #[test]
-fn it_reconnects_only_after_an_error_that_this_can_cure() {
+fn reconnects_only_after_errors_that_a_new_connection_can_cure() {
     for (error, connections) in
         [("READONLY no", 2), ("NOAUTH no", 2), ("NOPERM no", 2), ("OOM no", 1), ("WRONGTYPE no", 1)]
     {
@@ -103,10 +103,11 @@ fn a_waiter_outlasts_a_failover() {
         redis.fail("");
         redis.server().info = "role:slave".into();
         let promote = async {
-            Timer::after(TERM).await;
+            Timer::after(TTL).await;
             redis.server().info.clear();
         };
-        assert!(join(valve.acquire([3; 16]), promote).await.0.is_ok());
+        let (acquired, ()) = join(valve.acquire([3; 16]), promote).await;
+        assert!(acquired.is_ok());
     });
 }
 
@@ -119,7 +120,7 @@ fn a_grant_whose_reply_is_lost_is_released() {
         valve.try_acquire([2; 16]).await.unwrap_err();
         assert!(redis.holder("valve").is_some());
         redis.refuse(false);
-        with_timeout(TERM / 2, redis.until_free("valve")).await.unwrap();
+        with_timeout(TTL / 2, redis.until_free("valve")).await.unwrap();
     });
 }
 
@@ -136,7 +137,8 @@ fn a_broken_connection_fails_the_request_at_once() {
                 reply => redis.server().next_reply = Some(reply.into()),
             }
             assert!(with_timeout(Duration::from_millis(1), valve.acquire([2; 16])).await.is_err());
-            let kind = if fault.len() > 5 { ErrorKind::Protocol } else { ErrorKind::Connection };
+            let is_bad_reply = !matches!(fault, "end" | "write");
+            let kind = if is_bad_reply { ErrorKind::Protocol } else { ErrorKind::Connection };
             assert_eq!(valve.last_error().unwrap().kind(), kind);
         });
     }
@@ -148,7 +150,7 @@ fn no_marker_is_sent_twice_even_if_the_entropy_is_a_counter() {
     redis.hold_back(true);
     for boot in 1..4_u128 {
         with_locks(&redis, ["valve"], async |[mut valve]| {
-            with_timeout(TERM * 2, valve.acquire(boot.to_le_bytes())).await.unwrap_err();
+            with_timeout(TTL * 2, valve.acquire(boot.to_le_bytes())).await.unwrap_err();
         });
     }
     let markers = redis.server().commands.clone();
@@ -165,7 +167,8 @@ fn a_slow_marker_does_not_cost_a_first_attempt() {
             Timer::after_millis(1_400).await;
             redis.hold_back(false);
         };
-        assert!(join(valve.try_acquire([1; 16]), wake_radio).await.0.is_ok());
+        let (acquired, ()) = join(valve.try_acquire([1; 16]), wake_radio).await;
+        assert!(acquired.is_ok());
     });
 }
 
@@ -194,7 +197,7 @@ fn a_reply_that_waited_for_a_blocked_executor_keeps_the_connection() {
             Timer::after_millis(1).await;
         }
         MockDriver::get().advance(Duration::from_secs(2));
-        guard.run(Timer::after(TERM)).await.unwrap();
+        guard.run(Timer::after(TTL)).await.unwrap();
         assert_eq!(redis.connections(), 1);
     });
 }
@@ -238,11 +241,12 @@ fn a_replica_at_boot_fails_a_single_try_but_not_a_wait() {
         let denied = valve.try_acquire([1; 16]).await.unwrap_err();
         assert!(denied.to_string().contains("is a replica"), "{denied}");
         let promote = async {
-            Timer::after(TERM).await;
+            Timer::after(TTL).await;
             assert_eq!(redis.count("valve"), 0);
             redis.server().info.clear();
         };
-        assert!(join(valve.acquire([2; 16]), promote).await.0.is_ok());
+        let (acquired, ()) = join(valve.acquire([2; 16]), promote).await;
+        assert!(acquired.is_ok());
     });
 }
 
@@ -250,7 +254,8 @@ fn a_replica_at_boot_fails_a_single_try_but_not_a_wait() {
 fn the_marker_depends_on_the_request_and_on_the_number_of_connects() {
     let mut markers = HashSet::new();
     for sequence in 1..4 {
-        let (mut setup, mut buffer) = (Marked::new(Bare), [0; 128]);
+        let mut setup = Marked::new(Bare);
+        let mut buffer = [0; 128];
         for _ in 0..3 {
             setup.seed(Nonce::from_bytes([1; 16]), sequence);
             setup.encode(0, &mut buffer);
@@ -265,7 +270,10 @@ impl embedded_nal_async::TcpConnect for Redis {
 
     async fn connect(&self, address: SocketAddr) -> Result<Connection, Self::Error> {
         let connection = Connect::connect(&mut self.clone()).await;
-        connection.filter(|_| address.port() == 7).ok_or(Self::Error::ConnectionRefused)
+        match connection {
+            Some(connection) if address.port() == 7 => Ok(connection),
+            Some(_) | None => Err(Self::Error::ConnectionRefused),
+        }
     }
 }
 
@@ -287,8 +295,9 @@ fn a_byte_stream_is_its_own_connector() {
 
 fn acquires_through(server: impl Connect) -> bool {
     let mut leases = Leases::new(config(), ["valve"]).unwrap();
-    let (([mut valve], mut runner), mut is_acquired) = (leases.split(), false);
-    play(async {
+    let ([mut valve], mut runner) = leases.split();
+    let mut is_acquired = false;
+    simulate(async {
         let acquire = async { is_acquired = valve.try_acquire([1; 16]).await.is_ok() };
         select(acquire, runner.run(server)).await;
     });

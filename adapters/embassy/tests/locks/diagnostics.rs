@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use embassy_time::{Duration, Timer, with_timeout};
 use tenure_embassy::{Elections, ErrorKind, Leases, Options};
 
-use crate::{TERM, config, redis::Redis, with_locks, with_options};
+use crate::{TTL, config, redis::Redis, with_locks, with_options};
 
 thread_local!(static LINES: RefCell<Vec<String>> = RefCell::default());
 
@@ -82,10 +82,10 @@ fn an_error_belongs_to_one_lock_and_lasts_until_the_server_answers() {
         assert_eq!(valve.last_error().unwrap().kind(), ErrorKind::Permission);
 
         redis.take("valve");
-        with_timeout(TERM, valve.acquire([3; 16])).await.unwrap_err();
+        with_timeout(TTL, valve.acquire([3; 16])).await.unwrap_err();
         assert_eq!(valve.last_error(), None);
         redis.cut(true);
-        with_timeout(TERM, valve.acquire([4; 16])).await.unwrap_err();
+        with_timeout(TTL, valve.acquire([4; 16])).await.unwrap_err();
         assert_eq!(valve.last_error().unwrap().kind(), ErrorKind::Timeout);
     });
 }
@@ -101,7 +101,7 @@ fn a_refusal_after_a_slow_connect_reaches_the_next_request() {
                 let denied = valve.try_acquire([entropy; 16]).await.unwrap_err();
                 assert_eq!(denied.cause.unwrap().kind(), kind);
                 assert_eq!(denied.to_string().contains("did not answer"), entropy == 1);
-                Timer::after(TERM).await;
+                Timer::after(TTL).await;
             }
         });
     });
@@ -124,12 +124,12 @@ fn each_connect_refusal_and_loss_is_one_line_without_the_password() {
     assert_logs(&lines, || {
         with_options(&redis, Options::new().login("", "secret"), async |mut valve| {
             let guard = valve.acquire([1; 16]).await.unwrap();
-            Timer::after(TERM).await;
+            Timer::after(TTL).await;
             redis.free("valve");
-            let lost = guard.run(Timer::after(TERM)).await.unwrap_err();
+            let lost = guard.run(Timer::after(TTL)).await.unwrap_err();
             assert!(lost.to_string().ends_with("stopped: the server no longer has it"));
             drop(guard);
-            Timer::after(TERM).await;
+            Timer::after(TTL).await;
             redis.fail("READONLY secret \x1b[2J");
             valve.try_acquire([2; 16]).await.unwrap_err();
             redis.fail("");

@@ -5,20 +5,21 @@ use embassy_time::{Duration, Timer, with_timeout};
 use tenure_dialects::redis::Script;
 use tenure_embassy::{Candidate, Elections, ErrorKind, Observer, Options};
 
-use crate::{TERM, config, redis::Redis, time::play, with_locks};
+use crate::{TTL, config, redis::Redis, time::simulate, with_locks};
 
 const MOMENT: Duration = Duration::from_millis(10);
 
+/// Runs `test` with both roles of one election, while their runner runs.
 fn with_election(
     redis: &Redis,
     (prefix, name): (&str, &str),
-    life: impl AsyncFnOnce(Candidate<'_, 384>, Observer<'_, 384>),
+    test: impl AsyncFnOnce(Candidate<'_, 384>, Observer<'_, 384>),
 ) {
     let mut elections = Elections::new(config(), [name]).unwrap();
     let ([(candidate, observer)], mut runner) = elections.split();
     let options = Options::new().prefix(prefix).unwrap();
-    play(async {
-        select(life(candidate, observer), runner.run_with(redis.clone(), options)).await;
+    simulate(async {
+        select(test(candidate, observer), runner.run_with(redis.clone(), options)).await;
     });
 }
 
@@ -29,7 +30,7 @@ fn a_candidate_follows_the_leader_and_then_replaces_it() {
         assert_eq!(observer.leader().await, Ok(None));
         redis.elect("gate", "a b\r\n");
         let follow = async {
-            Timer::after(TERM).await;
+            Timer::after(TTL).await;
             assert_eq!(
                 format!("{:?}", observer.leader().await),
                 r#"Ok(Some(Leader(1, "a b\r\n")))"#
@@ -39,7 +40,7 @@ fn a_candidate_follows_the_leader_and_then_replaces_it() {
         let guard = join(candidate.campaign([1; 16], b"me"), follow).await.0.unwrap();
         let leader = observer.leader().await.unwrap().unwrap();
         assert_eq!((leader.token(), leader.value()), (guard.token(), &b"me"[..]));
-        guard.run(Timer::after(TERM * 3)).await.unwrap();
+        guard.run(Timer::after(TTL * 3)).await.unwrap();
         assert_eq!(redis.count(Script::PROCLAIM.sha1), 1);
         assert!(guard.release().await.confirmed);
         assert_eq!(observer.leader().await, Ok(None));
@@ -54,8 +55,9 @@ fn a_candidate_follows_the_leader_and_then_replaces_it() {
 #[test]
 fn the_longest_names_and_values_fit() {
     for length in [0, 1, 191] {
-        let (redis, prefix, name) =
-            (Redis::default(), "p".repeat(length), "n".repeat(192 - length));
+        let redis = Redis::default();
+        let prefix = "p".repeat(length);
+        let name = "n".repeat(192 - length);
         with_election(&redis, (&prefix, &name), async |mut candidate, mut observer| {
             let _guard = candidate.campaign([1; 16], &[b'v'; 384]).await.unwrap();
             assert_eq!(observer.leader().await.unwrap().unwrap().value(), [b'v'; 384]);
@@ -92,7 +94,7 @@ fn a_value_is_published_again_after_a_failure() {
     with_election(&redis, ("", "gate"), async |mut candidate, _| {
         let guard = candidate.campaign([1; 16], b"me").await.unwrap();
         redis.server().next_reply = Some("nonsense".into());
-        guard.run(Timer::after(TERM)).await.unwrap();
+        guard.run(Timer::after(TTL)).await.unwrap();
         assert_eq!(redis.count(Script::PROCLAIM.sha1), 2);
     });
 }
@@ -131,15 +133,15 @@ fn a_read_survives_a_restart_of_the_runner_and_a_lock_publishes_nothing() {
         select(runner.run(redis.clone()), Timer::after(MOMENT * 3 / 2)).await;
         runner.run(redis.clone()).await
     };
-    let life = async {
+    let test = async {
         assert_eq!(observer.leader().await, Ok(None));
         candidate.campaign([1; 16], b"me").await.unwrap().release().await;
         let mut lock = candidate.into_lock();
         let guard = lock.acquire([2; 16]).await.unwrap();
         assert_eq!((observer.leader().await, guard.last_error()), (Ok(None), None));
     };
-    play(async {
-        select(life, network).await;
+    simulate(async {
+        select(test, network).await;
     });
 }
 
@@ -155,7 +157,7 @@ fn zero_entropy_is_refused_for_locks_and_candidates_before_anything_is_sent() {
         assert!(denied.to_string().starts_with("the entropy is all zeros"), "{denied}");
         assert_eq!(valve.try_acquire([0; 16]).await.unwrap_err(), denied);
         assert_eq!(valve.last_error(), denied.cause);
-        Timer::after(TERM).await;
+        Timer::after(TTL).await;
         assert!(redis.server().commands.is_empty());
         assert!(valve.try_acquire([1; 16]).await.is_ok());
     });

@@ -1,7 +1,8 @@
-//! What a guard reports, and to whom.
+//! What a guard reports, and which tasks it wakes.
 
 use std::{
     future::poll_fn,
+    pin::Pin,
     sync::{Arc, atomic::Ordering::Relaxed},
     task::{Context, Poll, Waker},
 };
@@ -10,34 +11,57 @@ use embassy_futures::{join::join, poll_once, yield_now};
 use embassy_time::{Duration, Instant, MockDriver, Timer};
 use tenure_embassy::{DenyReason, LossReason};
 
-use crate::{TERM, redis::Redis, time::Woken, with_locks};
+use crate::{TTL, redis::Redis, time::Woken, with_locks};
+
+/// A future that is polled by hand, and only after it was woken.
+struct Task<F> {
+    future: Pin<Box<F>>,
+    woken: Arc<Woken>,
+    polls: u32,
+    finished_at: Option<Instant>,
+}
+
+impl<F: Future> Task<F> {
+    fn new(future: F) -> Self {
+        let woken = Arc::new(Woken(true.into()));
+        Self { future: Box::pin(future), woken, polls: 0, finished_at: None }
+    }
+
+    fn poll_if_woken(&mut self) {
+        if self.finished_at.is_some() || !self.woken.0.swap(false, Relaxed) {
+            return;
+        }
+
+        let waker = Waker::from(Arc::clone(&self.woken));
+        self.polls += 1;
+        if self.future.as_mut().poll(&mut Context::from_waker(&waker)).is_ready() {
+            self.finished_at = Some(Instant::now());
+        }
+    }
+}
 
 #[test]
-fn tasks_that_wait_on_one_guard_do_not_spin_and_all_hear_of_the_loss() {
+fn all_tasks_on_one_guard_see_the_loss_without_spinning() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
         let guard = valve.acquire([1; 16]).await.unwrap();
         redis.free("valve");
         redis.server().read_time = Duration::from_millis(50);
-        let mut tasks =
-            [(); 6].map(|()| (Box::pin(guard.lost()), Arc::new(Woken(true.into())), 0, None));
+
+        let mut tasks = [(); 6].map(|()| Task::new(guard.lost()));
         while Instant::now().as_secs() < 5 {
-            for (task, woken, polls, end) in &mut tasks {
-                if end.is_none() && woken.0.swap(false, Relaxed) {
-                    let waker = Waker::from(Arc::clone(woken));
-                    *polls += 1;
-                    *end = task
-                        .as_mut()
-                        .poll(&mut Context::from_waker(&waker))
-                        .is_ready()
-                        .then(Instant::now);
-                }
+            for task in &mut tasks {
+                task.poll_if_woken();
             }
             Timer::after_millis(1).await;
         }
-        for (index, (_, _, polls, end)) in tasks.iter().enumerate() {
-            assert!(*polls < if index < 4 { 10 } else { 200 }, "task {index}: {polls} polls");
-            assert!(end.unwrap() - tasks[0].3.unwrap() <= Duration::from_millis(20));
+
+        // A guard has room for four wakers. The other tasks poll every 20 ms.
+        let first_finished_at = tasks[0].finished_at.unwrap();
+        for (index, Task { polls, finished_at, .. }) in tasks.iter().enumerate() {
+            let max_polls = if index < 4 { 10 } else { 200 };
+            assert!(*polls < max_polls, "task {index}: {polls} polls");
+            assert!(finished_at.unwrap() - first_finished_at <= Duration::from_millis(20));
         }
     });
 }
@@ -47,7 +71,7 @@ fn work_that_blocks_past_the_deadline_is_not_polled_again() {
     with_locks(&Redis::default(), ["valve"], async |[mut valve]| {
         let guard = valve.acquire([1; 16]).await.unwrap();
         let work = async {
-            MockDriver::get().advance(TERM);
+            MockDriver::get().advance(TTL);
             assert_eq!(guard.held(), None);
             yield_now().await;
         };
@@ -63,15 +87,13 @@ fn a_grant_that_expired_before_it_was_seen_is_denied() {
     with_locks(&redis, ["valve"], async |[mut valve]| {
         let block = poll_fn(|_| match redis.holder("valve") {
             Some(_) => {
-                MockDriver::get().advance(TERM);
+                MockDriver::get().advance(TTL);
                 Poll::Ready(())
             }
             None => Poll::Pending,
         });
-        assert_eq!(
-            join(block, valve.acquire([1; 16])).await.1.unwrap_err().reason,
-            DenyReason::TooLate
-        );
+        let ((), acquired) = join(block, valve.acquire([1; 16])).await;
+        assert_eq!(acquired.unwrap_err().reason, DenyReason::TooLate);
     });
 }
 
@@ -82,7 +104,7 @@ fn a_token_that_went_back_is_reported_for_that_grant_only() {
         for (token, seen) in [(7, None), (3, Some(7)), (8, None)] {
             redis.server().next_reply = Some(format!("granted {token}"));
             let guard = valve.acquire([token; 16]).await.unwrap();
-            assert_eq!(guard.token_went_back().map(|it| it.get()), seen);
+            assert_eq!(guard.token_went_back().map(|token| token.get()), seen);
             guard.release().await;
         }
     });

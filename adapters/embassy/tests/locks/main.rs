@@ -1,5 +1,5 @@
-//! Locks on a Redis that the test plays, on a clock that the test turns.
-#![allow(clippy::unwrap_used, reason = "helpers of tests are tests")]
+//! Tests of locks against a simulated Redis server, on a mock clock.
+#![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod connections;
 mod diagnostics;
@@ -21,24 +21,27 @@ use embassy_time::{Duration, Instant, Timer, with_timeout};
 use tenure_core::{LeaseConfig, LeaseConfigBuilder};
 use tenure_embassy::{DenyReason, Failure, Leases, Lock, LossReason, Options};
 
-use crate::{redis::Redis, time::play};
+use crate::{
+    redis::{Redis, XOFF},
+    time::simulate,
+};
 
-const TERM: Duration = Duration::from_secs(10);
+const TTL: Duration = Duration::from_secs(10);
 
 fn config() -> LeaseConfigBuilder {
-    LeaseConfig::builder().term(TERM.into())
+    LeaseConfig::builder().term(TTL.into())
 }
 
-/// Plays `life` with locks of these names while their runner runs.
+/// Runs `test` with locks of these names, while their runner runs.
 fn with_locks<const N: usize>(
     redis: &Redis,
     names: [&str; N],
-    life: impl AsyncFnOnce([Lock<'_>; N]),
+    test: impl AsyncFnOnce([Lock<'_>; N]),
 ) {
     let mut leases = Leases::new(config(), names).unwrap();
     let (locks, mut runner) = leases.split();
-    play(async {
-        match select(life(locks), runner.run(redis.clone())).await {
+    simulate(async {
+        match select(test(locks), runner.run(redis.clone())).await {
             Either::First(()) => {}
             Either::Second(never) => never,
         }
@@ -46,11 +49,11 @@ fn with_locks<const N: usize>(
 }
 
 /// Like [`with_locks`], for the lock `valve` under `run_with`.
-fn with_options(redis: &Redis, options: Options<'_>, life: impl AsyncFnOnce(Lock<'_>)) {
+fn with_options(redis: &Redis, options: Options<'_>, test: impl AsyncFnOnce(Lock<'_>)) {
     let mut leases = Leases::new(config(), ["valve"]).unwrap();
     let ([valve], mut runner) = leases.split();
-    play(async {
-        select(life(valve), runner.run_with(redis.clone(), options)).await;
+    simulate(async {
+        select(test(valve), runner.run_with(redis.clone(), options)).await;
     });
 }
 
@@ -60,7 +63,7 @@ fn a_lease_is_kept_until_it_is_released() {
     with_locks(&redis, ["valve"], async |[mut valve]| {
         let guard = valve.acquire([1; 16]).await.unwrap();
         assert_eq!(redis.holder("valve"), Some(guard.token()));
-        Timer::after(TERM * 5).await;
+        Timer::after(TTL * 5).await;
         assert_eq!(guard.held().unwrap().token, guard.token());
         assert_eq!(redis.holder("valve"), Some(guard.token()));
         assert!(guard.release().await.confirmed);
@@ -89,7 +92,7 @@ fn holders_exclude_each_other() {
         let denied = valve.try_acquire([1; 16]).await.unwrap_err();
         assert_eq!(denied.reason, DenyReason::Busy);
 
-        assert!(with_timeout(TERM, valve.acquire([2; 16])).await.is_err());
+        assert!(with_timeout(TTL, valve.acquire([2; 16])).await.is_err());
         redis.free("valve");
         let guard = valve.acquire([3; 16]).await.unwrap();
         assert!(guard.token() > other);
@@ -97,13 +100,13 @@ fn holders_exclude_each_other() {
 }
 
 #[test]
-fn what_is_dropped_is_given_back() {
+fn a_dropped_guard_and_a_cancelled_acquire_are_released() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
         drop(valve.acquire([1; 16]).await.unwrap());
         redis.until_free("valve").await;
 
-        // The server grants it, and the answer is on the way when the caller has had enough.
+        // The server grants it, but the caller times out before the reply arrives.
         redis.hold_back(true);
         assert!(with_timeout(Duration::from_millis(10), valve.acquire([2; 16])).await.is_err());
         assert!(redis.holder("valve").is_some());
@@ -127,7 +130,7 @@ fn a_silent_server_ends_the_work_before_the_lease() {
         let lost = guard.run(work).await.unwrap_err();
         assert_eq!(lost.reason, LossReason::Expired);
         assert!(guard.held().is_none());
-        assert_eq!(redis.holder("valve"), Some(guard.token()), "the next holder may be there");
+        assert_eq!(redis.holder("valve"), Some(guard.token()), "the server has expired it already");
         let grace = Instant::now() - warned.get().unwrap();
         assert_eq!(grace, Duration::from_secs(1));
 
@@ -144,7 +147,7 @@ fn a_guard_signals_in_time_without_its_runner() {
         let redis = Redis::default();
         let mut leases = Leases::new(config(), ["valve"]).unwrap();
         let ([mut valve], mut runner) = leases.split();
-        play(async {
+        simulate(async {
             let Either::First(guard) =
                 select(valve.acquire([1; 16]), runner.run(redis.clone())).await;
             let guard = guard.unwrap();
@@ -165,14 +168,15 @@ fn a_guard_signals_in_time_without_its_runner() {
 }
 
 #[test]
-fn a_late_answer_is_not_taken_for_the_next() {
+fn a_late_reply_does_not_answer_the_next_request() {
     let redis = Redis::default();
     redis.take("pump");
     with_locks(&redis, ["valve", "pump"], async |[mut valve, mut pump]| {
         assert!(valve.acquire([1; 16]).await.unwrap().release().await.confirmed);
-        // The valve is granted, but the answer comes when the pump is asked for.
+
+        // The valve is granted, but that reply arrives only when the pump is requested.
         redis.hold_back(true);
-        // Asked again on a new connection, which does not come about.
+        // The acquire is retried on a new connection, which never becomes ready.
         let denied = valve.try_acquire([2; 16]).await.unwrap_err();
         assert_eq!(denied.reason, DenyReason::Failed(Failure::NotSent));
         assert!(redis.holder("valve").is_some());
@@ -183,13 +187,13 @@ fn a_late_answer_is_not_taken_for_the_next() {
 }
 
 #[test]
-fn locks_share_a_line() {
+fn locks_share_a_connection() {
     let redis = Redis::default();
     with_locks(&redis, ["a", "b", "c"], async |[mut a, mut b, mut c]| {
         let a = a.acquire([1; 16]).await.unwrap();
         let b = b.acquire([2; 16]).await.unwrap();
         let c = c.acquire([3; 16]).await.unwrap();
-        Timer::after(TERM * 3).await;
+        Timer::after(TTL * 3).await;
         redis.free("b");
         assert_eq!(b.lost().await, LossReason::Gone);
         assert!(a.held().is_some() && c.held().is_some());
@@ -197,7 +201,7 @@ fn locks_share_a_line() {
 }
 
 #[test]
-fn who_asks_while_another_is_answered_waits() {
+fn a_request_waits_for_the_one_in_flight() {
     let redis = Redis::default();
     with_locks(&redis, ["a", "b"], async |[mut a, mut b]| {
         drop(a.acquire([1; 16]).await.unwrap());
@@ -214,7 +218,7 @@ fn who_asks_while_another_is_answered_waits() {
 }
 
 #[test]
-fn a_holder_is_warned_while_another_is_not_answered() {
+fn a_holder_is_warned_while_another_locks_request_hangs() {
     let redis = Redis::default();
     with_locks(&redis, ["valve", "pump"], async |[mut valve, mut pump]| {
         let guard = valve.acquire([1; 16]).await.unwrap();
@@ -233,7 +237,7 @@ fn a_holder_is_warned_while_another_is_not_answered() {
 }
 
 #[test]
-fn who_cannot_connect_is_told() {
+fn a_refused_connection_fails_a_try_and_expires_a_lease() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
         redis.refuse(true);
@@ -259,7 +263,7 @@ fn a_connection_that_hangs_has_sent_nothing() {
 }
 
 #[test]
-fn who_is_refused_is_told_at_once() {
+fn only_a_permanent_refusal_ends_a_wait_at_once() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
         for (entropy, refusal) in [
@@ -267,13 +271,13 @@ fn who_is_refused_is_told_at_once() {
             ([2; 16], "DENIED Redis is running in protected mode"),
         ] {
             redis.fail(refusal);
-            let asked = Instant::now();
+            let started = Instant::now();
             let denied = valve.acquire(entropy).await.unwrap_err();
             assert!(
                 denied.to_string().starts_with("the server refused the request permanently"),
                 "{denied}"
             );
-            assert_eq!(Instant::now(), asked);
+            assert_eq!(Instant::now(), started);
         }
 
         redis.fail("LOADING Redis is loading the dataset in memory");
@@ -283,10 +287,11 @@ fn who_is_refused_is_told_at_once() {
             "{denied}"
         );
         let loaded = async {
-            Timer::after(TERM).await;
+            Timer::after(TTL).await;
             redis.fail("");
         };
-        assert!(join(valve.acquire([4; 16]), loaded).await.0.is_ok());
+        let (acquired, ()) = join(valve.acquire([4; 16]), loaded).await;
+        assert!(acquired.is_ok());
     });
 }
 
@@ -311,10 +316,11 @@ fn the_longest_refusal_is_understood() {
     });
 }
 
+/// A serial line with software flow control stops at the byte XOFF, so no command may contain it.
 #[test]
-fn no_word_stops_the_line() {
+fn commands_contain_no_xoff_byte() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
-        assert!(valve.try_acquire([0x13; 16]).await.is_ok());
+        assert!(valve.try_acquire([XOFF; 16]).await.is_ok());
     });
 }

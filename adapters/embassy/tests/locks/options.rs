@@ -4,7 +4,7 @@ use embassy_futures::select::select;
 use embassy_time::{Duration, Instant, Timer};
 use tenure_embassy::{ErrorKind, InvalidPrefix, Leases, Options};
 
-use crate::{TERM, config, redis::Redis, time::play, with_locks, with_options};
+use crate::{TTL, config, redis::Redis, time::simulate, with_locks, with_options};
 
 #[test]
 fn every_option_reaches_the_server_on_every_connection() {
@@ -18,10 +18,10 @@ fn every_option_reaches_the_server_on_every_connection() {
         let acquire = redis.server().commands.pop().unwrap();
         assert!(acquire.contains("}:valve shop:__tenure:1:token ") && acquire.ends_with(" clock"));
         redis.server().is_logged_in = false;
-        Timer::after(TERM * 2).await;
+        Timer::after(TTL * 2).await;
         assert!(guard.release().await.confirmed);
     });
-    assert_eq!(["AUTH app secret", "SELECT 2", "INFO"].map(|it| redis.count(it)), [2; 3]);
+    assert_eq!(["AUTH app secret", "SELECT 2", "INFO"].map(|command| redis.count(command)), [2; 3]);
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn old_replies_do_not_answer_the_login_or_the_request() {
             with_options(&redis, Options::new().login("", password), async |mut valve| {
                 redis.take("valve");
                 let denied = valve.try_acquire([1; 16]).await.unwrap_err();
-                assert_eq!(denied.cause.map(|it| it.kind()), cause, "{old:?}");
+                assert_eq!(denied.cause.map(|error| error.kind()), cause, "{old:?}");
             });
         }
     }
@@ -85,14 +85,12 @@ fn only_a_prefix_limits_the_length_of_a_name() {
         let name = "n".repeat(length);
         let mut leases = Leases::new(config(), [&name]).unwrap();
         let ([mut lock], mut runner) = leases.split();
-        play(async {
+        simulate(async {
             let options = Options::new().prefix(prefix).unwrap();
             select(lock.acquire([1; 16]), runner.run_with(Redis::default(), options)).await;
         });
-        assert_eq!(
-            lock.last_error().map(|it| it.kind()),
-            (!works).then_some(ErrorKind::InvalidName)
-        );
+        let expected = if works { None } else { Some(ErrorKind::InvalidName) };
+        assert_eq!(lock.last_error().map(|error| error.kind()), expected);
     }
     with_locks(&Redis::default(), ["", &"n".repeat(2_000)], async |locks| {
         for mut lock in locks {

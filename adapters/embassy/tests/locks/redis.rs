@@ -1,3 +1,5 @@
+//! A simulated Redis server that knows the lock scripts, with switches for delays and failures.
+
 use std::{
     cell::{RefCell, RefMut},
     collections::{HashMap, HashSet, VecDeque},
@@ -14,13 +16,19 @@ use tenure_dialects::redis::{
 };
 use tenure_embassy::{Connect, Token};
 
+/// The byte with which software flow control stops a serial line.
+pub(crate) const XOFF: u8 = 0x13;
+
+/// The TTL of another client's lock, which is longer than any test.
+const FOREVER: Duration = Duration::from_secs(1_000_000);
+
 /// A server behind a serial line, which keeps unread replies across connections.
 #[derive(Clone, Default)]
 pub(crate) struct Redis(Rc<RefCell<Server>>);
 
 #[derive(Default)]
 pub(crate) struct Server {
-    /// Every command, with spaces between its words.
+    /// Every command so far, with spaces between its arguments.
     pub(crate) commands: Vec<String>,
     pub(crate) password: &'static str,
     pub(crate) is_logged_in: bool,
@@ -42,9 +50,13 @@ pub(crate) struct Server {
     pub(crate) answers: VecDeque<u8>,
     reader: Option<Waker>,
     pub(crate) connects: Vec<Instant>,
+    /// Set by [`Redis::hold_back`].
     holds_back: bool,
+    /// Set by [`Redis::cut`], and by the byte [`XOFF`].
     is_cut: bool,
+    /// Set by [`Redis::refuse`].
     refuses: bool,
+    /// Set by [`Redis::fail`].
     error: &'static str,
 }
 
@@ -55,6 +67,7 @@ struct Held {
 }
 
 impl Redis {
+    /// Removes the locks that have expired, and returns the server's state.
     pub(crate) fn server(&self) -> RefMut<'_, Server> {
         let mut server = self.0.borrow_mut();
         server.locks.retain(|_, held| held.until > Instant::now());
@@ -72,16 +85,17 @@ impl Redis {
         self.server().locks.get(lock).map(|held| held.token)
     }
 
-    /// Somebody else takes the lock, and keeps it until it is freed.
+    /// Gives the lock to another client, which keeps it until it is freed.
     pub(crate) fn take(&self, lock: &str) -> Token {
-        self.0.borrow_mut().acquire(lock, "somebody", Duration::from_secs(1_000_000))
+        self.0.borrow_mut().acquire(lock, "somebody", FOREVER)
     }
 
     /// Makes another client the leader.
     pub(crate) fn elect(&self, lock: &str, value: &str) -> Token {
-        let (mut server, nonce) = (self.server(), "f".repeat(32));
+        let mut server = self.server();
+        let nonce = "f".repeat(32);
         server.values.insert(lock.into(), (nonce.clone(), value.into()));
-        server.acquire(lock, &nonce, Duration::from_secs(1_000_000))
+        server.acquire(lock, &nonce, FOREVER)
     }
 
     /// Counts the commands that contain `text`.
@@ -103,24 +117,24 @@ impl Redis {
         self.server().connects.len()
     }
 
-    /// Whether its answers wait, to come all at once later.
+    /// Sets whether replies are held back. They all arrive once this is turned off.
     pub(crate) fn hold_back(&self, holds_back: bool) {
         let mut server = self.server();
         server.holds_back = holds_back;
         server.wake();
     }
 
-    /// Whether what is sent gets lost.
+    /// Sets whether the bytes that the client sends are lost.
     pub(crate) fn cut(&self, is_cut: bool) {
         self.server().is_cut = is_cut;
     }
 
-    /// The error that it answers whatever it is asked with; none if that is empty.
+    /// Makes the server reply to every command with `error`. An empty one turns that off.
     pub(crate) fn fail(&self, error: &'static str) {
         self.server().error = error;
     }
 
-    /// Whether no new connection comes about, and the present one ends.
+    /// Sets whether the server ends the current connection, and refuses new ones.
     pub(crate) fn refuse(&self, refuses: bool) {
         let mut server = self.server();
         server.refuses = refuses;
@@ -135,68 +149,76 @@ impl Server {
         }
     }
 
-    fn acquire(&mut self, lock: &str, nonce: &str, term: Duration) -> Token {
+    fn acquire(&mut self, lock: &str, nonce: &str, ttl: Duration) -> Token {
         self.tokens += 1;
         let token = Token::new(self.tokens).unwrap();
-        let held = Held { nonce: nonce.into(), token, until: Instant::now() + term };
+        let held = Held { nonce: nonce.into(), token, until: Instant::now() + ttl };
         self.locks.insert(lock.into(), held);
         token
     }
 
+    /// Executes the complete commands that have been received.
     fn serve(&mut self) {
         let received = std::mem::take(&mut self.received);
         let mut rest = received.as_slice();
         while let Some((value, length)) = decode(rest).unwrap() {
-            let Value::Array(words) = value else { panic!("no command") };
-            let words = words.iter().map(|word| word.as_text().unwrap());
-            let words: Vec<_> = words.map(|word| String::from_utf8_lossy(word)).collect();
-            let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
-            self.commands.push(words.join(" "));
-            let answer = match words.as_slice() {
-                _ if !self.error.is_empty() => format!("-{}\r\n", self.error).into_bytes(),
-                ["AUTH", _, password] if *password == self.password => {
-                    self.is_logged_in = true;
-                    b"+OK\r\n".to_vec()
-                }
-                ["AUTH", ..] => b"-WRONGPASS invalid username-password pair\r\n".to_vec(),
-                _ if !self.is_logged_in && !self.password.is_empty() => {
-                    b"-NOAUTH Authentication required.\r\n".to_vec()
-                }
-                ["SELECT", "99"] => b"-ERR DB index is out of range\r\n".to_vec(),
-                ["SELECT", _] => b"+OK\r\n".to_vec(),
-                ["HELLO", "2"] => b"*2\r\n+mode\r\n+standalone\r\n".to_vec(),
-                ["INFO", _] => {
-                    let safe = "connected_slaves:0\r\naof_enabled:1\r\nmaxmemory_policy:noeviction";
-                    let info = format!("{safe}\r\n{}", self.info);
-                    format!("${}\r\n{info}\r\n", info.len()).into_bytes()
-                }
-                ["CONFIG", _, "appendfsync"] => b"*2\r\n+appendfsync\r\n+always\r\n".to_vec(),
-                ["CONFIG", ..] => b"*0\r\n".to_vec(),
-                ["PUBSUB", ..] => b"*2\r\n+channel\r\n:0\r\n".to_vec(),
-                ["EVAL", "return ARGV[1]", "0", word] => {
-                    format!("${}\r\n{word}\r\n", word.len()).into_bytes()
-                }
-                ["EVALSHA", sha1, ..] if !self.scripts.contains(*sha1) => {
-                    b"-NOSCRIPT No matching script.\r\n".to_vec()
-                }
-                ["EVALSHA", sha1, _, args @ ..] => self.run(sha1, args),
-                ["EVAL", source, _, args @ ..] => {
-                    let script = Script::ALL.into_iter().find(|script| script.source == *source);
-                    let sha1 = script.unwrap().sha1;
-                    self.scripts.insert(sha1.into());
-                    self.run(sha1, args)
-                }
-                _ => panic!("{words:?}"),
-            };
+            let Value::Array(args) = value else { panic!("not a command") };
+            let args = args.iter().map(|arg| arg.as_text().unwrap());
+            let args: Vec<_> = args.map(|arg| String::from_utf8_lossy(arg)).collect();
+            let args: Vec<&str> = args.iter().map(AsRef::as_ref).collect();
+            self.commands.push(args.join(" "));
+
+            let answer = self.execute(&args);
             self.answers.extend(answer);
             rest = &rest[length..];
         }
+
         self.received = rest.to_vec();
         self.wake();
     }
 
-    fn run(&mut self, sha1: &str, args: &[&str]) -> Vec<u8> {
-        let term = |millis: &str| Duration::from_millis(millis.parse().unwrap());
+    /// Executes one command, and returns its encoded reply.
+    fn execute(&mut self, command: &[&str]) -> Vec<u8> {
+        match command {
+            _ if !self.error.is_empty() => format!("-{}\r\n", self.error).into_bytes(),
+            ["AUTH", _, password] if *password == self.password => {
+                self.is_logged_in = true;
+                b"+OK\r\n".to_vec()
+            }
+            ["AUTH", ..] => b"-WRONGPASS invalid username-password pair\r\n".to_vec(),
+            _ if !self.is_logged_in && !self.password.is_empty() => {
+                b"-NOAUTH Authentication required.\r\n".to_vec()
+            }
+            ["SELECT", "99"] => b"-ERR DB index is out of range\r\n".to_vec(),
+            ["SELECT", _] => b"+OK\r\n".to_vec(),
+            ["HELLO", "2"] => b"*2\r\n+mode\r\n+standalone\r\n".to_vec(),
+            ["INFO", _] => {
+                let safe = "connected_slaves:0\r\naof_enabled:1\r\nmaxmemory_policy:noeviction";
+                let info = format!("{safe}\r\n{}", self.info);
+                format!("${}\r\n{info}\r\n", info.len()).into_bytes()
+            }
+            ["CONFIG", _, "appendfsync"] => b"*2\r\n+appendfsync\r\n+always\r\n".to_vec(),
+            ["CONFIG", ..] => b"*0\r\n".to_vec(),
+            ["PUBSUB", ..] => b"*2\r\n+channel\r\n:0\r\n".to_vec(),
+            ["EVAL", "return ARGV[1]", "0", marker] => {
+                format!("${}\r\n{marker}\r\n", marker.len()).into_bytes()
+            }
+            ["EVALSHA", sha1, ..] if !self.scripts.contains(*sha1) => {
+                b"-NOSCRIPT No matching script.\r\n".to_vec()
+            }
+            ["EVALSHA", sha1, _, args @ ..] => self.run_script(sha1, args),
+            ["EVAL", source, _, args @ ..] => {
+                let script = Script::ALL.into_iter().find(|script| script.source == *source);
+                let sha1 = script.unwrap().sha1;
+                self.scripts.insert(sha1.into());
+                self.run_script(sha1, args)
+            }
+            _ => panic!("unexpected command: {command:?}"),
+        }
+    }
+
+    fn run_script(&mut self, sha1: &str, args: &[&str]) -> Vec<u8> {
+        let ttl = |millis: &str| Duration::from_millis(millis.parse().unwrap());
         let answer = match *args {
             [lock, _, nonce, millis, ..] if sha1 == Script::ACQUIRE.sha1 => {
                 match self.locks.get(lock) {
@@ -205,12 +227,12 @@ impl Server {
                         format!("busy {} {}", left.as_millis(), held.token)
                     }
                     Some(held) => format!("granted {}", held.token),
-                    None => format!("granted {}", self.acquire(lock, nonce, term(millis))),
+                    None => format!("granted {}", self.acquire(lock, nonce, ttl(millis))),
                 }
             }
             [lock, nonce, millis] if sha1 == Script::RENEW.sha1 => match self.locks.get_mut(lock) {
                 Some(held) if held.nonce == nonce => {
-                    held.until = Instant::now() + term(millis);
+                    held.until = Instant::now() + ttl(millis);
                     "renewed".into()
                 }
                 _ => "gone".into(),
@@ -286,8 +308,10 @@ impl Write for Connection {
             return Err(ErrorKind::BrokenPipe);
         }
         let bytes = &bytes[..bytes.len().min(300)];
-        // XOFF: the other end of the line sends nothing more.
-        server.is_cut |= bytes.contains(&0x13);
+        // After XOFF, the line passes nothing more.
+        if bytes.contains(&XOFF) {
+            server.is_cut = true;
+        }
         if !server.is_cut {
             server.received.extend(bytes);
         }

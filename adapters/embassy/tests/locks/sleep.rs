@@ -4,13 +4,13 @@ use embassy_futures::{join::join, select::select};
 use embassy_time::{Duration, Instant, Timer, with_timeout};
 use tenure_embassy::{ErrorKind, Leases, Link, Lock, Options};
 
-use crate::{TERM, config, redis::Redis, time::play};
+use crate::{TTL, config, redis::Redis, time::simulate};
 
-fn with_link(redis: &Redis, life: impl AsyncFnOnce(Link<'_, 2>, [Lock<'_>; 2])) {
+fn with_link(redis: &Redis, test: impl AsyncFnOnce(Link<'_, 2>, [Lock<'_>; 2])) {
     let mut leases = Leases::new(config(), ["valve", "pump"]).unwrap();
     let (locks, mut runner) = leases.split();
-    play(async {
-        select(life(runner.link(), locks), runner.run_with(redis.clone(), Options::new())).await;
+    simulate(async {
+        select(test(runner.link(), locks), runner.run_with(redis.clone(), Options::new())).await;
     });
 }
 
@@ -49,10 +49,10 @@ fn connect_fails_only_if_waiting_cannot_help_and_stops_when_it_is_dropped() {
         redis.server().info = info.into();
         redis.fail(error);
         with_link(&redis, async |link, _| {
-            let result = with_timeout(TERM, link.connect([entropy; 16])).await;
-            assert_eq!(result.ok().map(|it| it.unwrap_err().kind()), kind);
+            let result = with_timeout(TTL, link.connect([entropy; 16])).await;
+            assert_eq!(result.ok().map(|connected| connected.unwrap_err().kind()), kind);
             let connections = redis.connections();
-            Timer::after(TERM * 4).await;
+            Timer::after(TTL * 4).await;
             assert_eq!(redis.connections(), connections);
         });
     }
@@ -66,11 +66,11 @@ fn idle_waits_for_the_releases_of_a_dropped_guard_and_a_cancelled_acquire() {
         link.idle().await;
         assert_eq!(redis.connections(), 0);
         let guard = valve.acquire([1; 16]).await.unwrap();
-        with_timeout(TERM / 2, link.idle()).await.unwrap_err();
+        with_timeout(TTL / 2, link.idle()).await.unwrap_err();
         with_timeout(Duration::from_millis(10), pump.acquire([2; 16])).await.unwrap_err();
         drop(guard);
         assert!(redis.holder("pump").is_some());
-        with_timeout(TERM / 10, link.idle()).await.unwrap();
+        with_timeout(TTL / 10, link.idle()).await.unwrap();
         assert_eq!([redis.holder("valve"), redis.holder("pump")], [None; 2]);
     });
 }
@@ -117,12 +117,14 @@ fn there_is_no_backoff_with_a_lease_or_a_pending_release() {
         with_link(&redis, async |_, [mut valve, mut pump]| {
             let mut guard = valve.acquire([seed; 16]).await.ok();
             redis.refuse(true);
-            guard.take_if(|_| is_dropped);
+            if is_dropped {
+                drop(guard.take());
+            }
             with_timeout(Duration::from_secs(6), pump.acquire([seed + 50; 16])).await.unwrap_err();
             redis.refuse(false);
             Timer::at(Instant::from_secs(if is_dropped { 7 } else { 20 })).await;
             assert_eq!(redis.holder("valve").is_none(), is_dropped);
-            assert!(pauses(&redis).iter().all(|it| *it < 1_000), "{:?}", pauses(&redis));
+            assert!(pauses(&redis).iter().all(|pause| *pause < 1_000), "{:?}", pauses(&redis));
         });
     }
 }

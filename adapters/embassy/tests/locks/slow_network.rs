@@ -21,9 +21,9 @@ use embedded_io_async::{Read, Write};
 use tenure_embassy::{Connect as _, Leases, Options, Tcp};
 
 use crate::{
-    TERM, config,
+    TTL, config,
     redis::Redis,
-    time::{play, task},
+    time::{simulate, task},
 };
 
 const ROUND_TRIP_MILLIS: u64 = 400;
@@ -105,7 +105,9 @@ fn address(host: u8) -> Config {
 /// Serves connections, and forgets each after 15 s, so that the device's next packet gets a reset.
 async fn serve(stack: Stack<'_>, redis: &Redis) {
     loop {
-        let (mut received, mut to_send, mut bytes) = ([0; 4096], [0; 4096], [0; 4096]);
+        let mut received = [0; 4096];
+        let mut to_send = [0; 4096];
+        let mut bytes = [0; 4096];
         let mut socket = TcpSocket::new(stack, &mut received, &mut to_send);
         socket.accept(6379).await.unwrap();
         let mut server = redis.clone().connect().await.unwrap();
@@ -129,20 +131,24 @@ fn a_connection_takes_three_round_trips_after_tcps_own_and_a_lease_survives_reco
     redis.server().password = "secret";
     // The replies to the check are then as long as a real server's.
     redis.server().info = "name:val\r\n".repeat(50);
-    let mut leases = Leases::new(config().grace((TERM / 5).into()), ["valve"]).unwrap();
+    let mut leases = Leases::new(config().grace((TTL / 5).into()), ["valve"]).unwrap();
     let ([mut valve], mut runner) = leases.split();
     let link = runner.link();
-    play(async {
-        let (up, down) = (Wire::default(), Wire::default());
+
+    simulate(async {
+        let up = Wire::default();
+        let down = Wire::default();
         let [mut ours, mut theirs] = [(); 2].map(|()| StackResources::<3>::new());
         let (device, mut device_network) =
             embassy_net::new(Port { incoming: &down, outgoing: &up }, address(7), &mut ours, 1);
         let (server, mut server_network) =
             embassy_net::new(Port { incoming: &up, outgoing: &down }, address(1), &mut theirs, 2);
+
         let buffers = TcpClientState::<1, 1024, 1024>::new();
         let client = TcpClient::new(device, &buffers);
         let options = Options::new().login("app", "secret").database(2).prefix("shop:").unwrap();
         let run = runner.run_with(Tcp::new(&client, ([192, 0, 2, 1], 6379).into()), options);
+
         let work = async {
             link.connect([1; 16]).await.unwrap();
             assert_eq!(Instant::now().as_millis() / ROUND_TRIP_MILLIS, 1 + 3);

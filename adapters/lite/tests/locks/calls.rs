@@ -1,3 +1,5 @@
+//! Calls that succeed, wait or are denied, on Redis and on the lock endpoint.
+
 use std::{
     convert::Infallible,
     future::ready,
@@ -26,13 +28,15 @@ on_both_stores! {
 }
 
 async fn the_lease_is_renewed_and_released<S: Store>(world: &World, open: Open<S>) {
-    let (mut locks, not_send) = (open(world), Rc::new(7));
+    let mut locks = open(world);
+    let not_send = Rc::new(7);
     let result = locks.with("a", async |guard| {
         sleep(3 * TTL).await;
         assert!(!guard.should_stop() && world.holder("a") == Some(guard.token().get()));
         (guard, *not_send)
     });
     let (guard, value) = result.await.expect("the lease lasts");
+
     assert!(guard.should_stop() && value == 7 && world.holder("a").is_none());
     let state = world.state();
     assert!(state.warnings.is_empty(), "{:?}", state.warnings);
@@ -40,7 +44,8 @@ async fn the_lease_is_renewed_and_released<S: Store>(world: &World, open: Open<S
 }
 
 async fn a_caller_tries_or_waits<S: Store>(world: &World, open: Open<S>) {
-    let (mut first, mut second) = (open(world), open(world));
+    let mut first = open(world);
+    let mut second = open(world);
     let (held, ()) = join!(first.with("a", |_| sleep(10_000)), async {
         sleep(100).await;
         assert_eq!(second.try_with("a", async |_| ()).await, Err(Error::Busy));
@@ -88,6 +93,7 @@ async fn a_denial_names_its_cause<S: Store>(world: &World, open: Open<S>) {
     world.state().faults.push((Kind::Acquire, Fault::Refuse));
     let error = locks.with("a", async |_| ()).await.expect_err("it is refused").to_string();
     assert!(error.contains("was refused") && error.contains("403"), "{error}");
+
     world.state().is_cut = true;
     let error = locks.try_with("a", async |_| ()).await.expect_err("it is cut off").to_string();
     assert!(error.ends_with("did not reply in time"), "{error}");
@@ -126,6 +132,7 @@ async fn only_a_token_of_the_same_counter_goes_back<S: Store>(world: &World, ope
         assert_eq!(locks.with(name, async |_| ()).await, Ok(()));
     }
     assert!(world.state().warnings.is_empty());
+
     world.state().counters.clear();
     locks = locks.configure(|lease| lease).expect("it is valid");
     assert_eq!(locks.with("b", async |_| ()).await, Ok(()));
@@ -136,7 +143,8 @@ async fn only_a_token_of_the_same_counter_goes_back<S: Store>(world: &World, ope
 #[tokio::test(start_paused = true)]
 async fn a_release_wakes_a_waiter_on_redis() {
     let world = World::new(0);
-    let (mut first, mut second) = (stores::redis(&world), stores::redis(&world));
+    let mut first = stores::redis(&world);
+    let mut second = stores::redis(&world);
     for hold in [7_000, 7_300, 7_600] {
         let start = world.millis();
         let (held, granted) = join!(first.with("a", |_| sleep(hold)), async {

@@ -1,3 +1,5 @@
+//! Calls of `Locks` that are dropped or leaked, and the release that the next call makes for them.
+
 use std::{
     future::{pending, poll_fn},
     mem,
@@ -36,9 +38,11 @@ async fn a_call_can_be_dropped_at_every_await<S: Store>(_: &World, open: Open<S>
     for polls in 1.. {
         for next_polls in 0..15 {
             let world = &World::new(0);
-            let (mut locks, mut rival, mut guard) = (open(world), open(world), None);
-            let call = locks.with("a", async |it| {
-                guard = Some(it);
+            let mut locks = open(world);
+            let mut rival = open(world);
+            let mut guard = None;
+            let call = locks.with("a", async |granted| {
+                guard = Some(granted);
                 sleep(TTL / 3 + 500).await;
             });
             let (_, result) = join!(rival.with("a", |_| sleep(500)), async {
@@ -46,8 +50,10 @@ async fn a_call_can_be_dropped_at_every_await<S: Store>(_: &World, open: Open<S>
                 drop_after(polls, call).await
             });
             if let Some(result) = result {
-                return assert!(result.is_ok() && polls > 15, "{result:?} after {polls} polls");
+                assert!(result.is_ok() && polls > 15, "{result:?} after {polls} polls");
+                return;
             }
+
             let context = format!("dropped after {polls} and {next_polls} polls");
             drop(rival);
             assert_eq!(world.state().open, 0, "{context}");
@@ -87,21 +93,25 @@ async fn calls_for_the_same_name_keep_trying_the_release<S: Store>(world: &World
         locks.with_timeout("a", ms(100), async |_| ()).await,
         locks.try_with("a", async |_| ()).await,
     ];
-    assert!(results.iter().all(|it| matches!(it, Err(Error::Denied { .. }))), "{results:?}");
+    assert!(
+        results.iter().all(|result| matches!(result, Err(Error::Denied { .. }))),
+        "{results:?}"
+    );
     assert_eq!(world.millis(), 600 + ATTEMPT);
     assert_eq!(locks.with("a", async |_| world.millis() < TTL / 2).await, Ok(true));
 }
 
 async fn a_leaked_call_stops_its_guards_before_its_release<S: Store>(world: &World, open: Open<S>) {
-    let (mut locks, mut guard) = (open(world), None);
-    let mut call = Box::pin(locks.with("a", async |it| {
-        guard = Some(it);
+    let mut locks = open(world);
+    let mut guard = None;
+    let mut call = Box::pin(locks.with("a", async |granted| {
+        guard = Some(granted);
         pending::<()>().await;
     }));
     assert!(timeout(ms(500), &mut call).await.is_err());
     mem::forget(call);
     assert_eq!(
-        locks.try_with("a", async |_| guard.map(|it| it.should_stop())).await,
+        locks.try_with("a", async |_| guard.map(|guard| guard.should_stop())).await,
         Ok(Some(true))
     );
 }

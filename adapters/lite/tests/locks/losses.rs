@@ -1,3 +1,5 @@
+//! How a call ends when its lease is lost.
+
 use std::{
     cell::Cell,
     future::{pending, poll_fn},
@@ -30,7 +32,9 @@ async fn a_cut_link_stops_the_work_and_then_drops_it<S: Store>(world: &World, op
     // The host's margin is 20 ms, and the larger one counts.
     for (margin, usable) in [(0, USABLE), (120, USABLE - 100)] {
         let locks = open(world).configure(|lease| lease.margin(ms(margin)));
-        let (mut locks, start, mut stop) = (locks.expect("it is valid"), world.millis(), 0);
+        let mut locks = locks.expect("it is valid");
+        let start = world.millis();
+        let mut stop = 0;
         let result = locks.with("a", async |guard| {
             world.state().is_cut = true;
             guard.stopping().await;
@@ -69,18 +73,21 @@ async fn the_work_is_not_polled_after_a_pause_past_the_deadline<S: Store>(
         panic!("the work went on");
     });
     assert_lost(between_polls.await, LossReason::Expired);
+
     let before_the_first_poll = locks.with("a", |_| {
         world.pause(TTL);
         async { panic!("the work went on") }
     });
     assert_lost(before_the_first_poll.await, LossReason::Expired);
+
     let in_the_last_poll = locks.with("a", async |_| world.pause(TTL));
     assert_lost(in_the_last_poll.await, LossReason::Expired);
     assert_eq!(locks.try_with("a", async |_| ()).await, Ok(()));
 }
 
 async fn a_suspend_is_noticed_within_a_second<S: Store>(world: &World, open: Open<S>) {
-    let (mut locks, last_poll) = (open(world), Cell::new(0));
+    let mut locks = open(world);
+    let last_poll = Cell::new(0);
     let work = poll_fn(|_| {
         last_poll.set(world.millis());
         Poll::Pending
@@ -105,13 +112,15 @@ async fn a_lease_that_is_gone_is_a_loss<S: Store>(world: &World, open: Open<S>) 
     assert_lost(at_a_renewal.await, LossReason::Gone);
     task.expect("the work ran").await.expect("the task ends");
     assert_eq!(world.millis(), TTL / 3 + 20);
+
     let at_the_release = locks.with("a", async |_| world.state().locks.clear());
     assert_lost(at_the_release.await, LossReason::Gone);
     assert_eq!(locks.try_with("a", async |_| ()).await, Ok(()));
 }
 
 async fn a_guard_stops_although_the_call_is_not_polled<S: Store>(world: &World, open: Open<S>) {
-    let (mut locks, (sender, guard)) = (open(world), oneshot::channel());
+    let mut locks = open(world);
+    let (sender, guard) = oneshot::channel();
     let mut call = Box::pin(locks.with("a", async |guard| {
         _ = sender.send(guard);
         pending().await

@@ -11,9 +11,12 @@ use crate::world::sleep;
 #[tokio::test]
 async fn spawned_tasks_exclude_each_other() {
     let server = redis::start(&[]).unwrap();
-    let (port, log, mut tasks) = (server.port(), Arc::new(Mutex::new(Vec::new())), JoinSet::new());
+    let port = server.port();
+    let log = Arc::new(Mutex::new(Vec::new()));
+    let mut tasks = JoinSet::new();
     for _ in 0..4 {
-        let (log, name) = (log.clone(), String::from("job"));
+        let log = log.clone();
+        let name = String::from("job");
         // `spawn` needs `Send`, here of a call with borrowed arguments.
         tasks.spawn(async move {
             let connect = || async { TcpStream::connect(("127.0.0.1", port)).await.map(TokioIo) };

@@ -27,12 +27,14 @@ async fn work_runs_only_under_its_lease_and_every_call_ends_in_time<S: Store>(
         println!("seed {seed}");
         let world = &World::new(seed);
         let clients = join_all([(); 3].map(|()| client(world, open(world))));
-        outcomes.extend(join!(clients, inject_faults(world)).0.concat());
+        let (of_each_client, ()) = join!(clients, inject_faults(world));
+        outcomes.extend(of_each_client.concat());
         assert_eq!([world.holder("a"), world.holder("b")], [None; 2]);
         assert_eq!(world.state().open, 0);
     }
+
     for outcome in ["done", "busy", "denied", "lost", "dropped"] {
-        let count = outcomes.iter().filter(|it| **it == outcome).count();
+        let count = outcomes.iter().filter(|ended| **ended == outcome).count();
         assert!(count >= 10, "only {count} calls ended as {outcome}");
     }
 }
@@ -82,9 +84,12 @@ async fn client<S: Store>(world: &World, mut locks: Locks<World, S>) -> Vec<&'st
 async fn call<S: Store>(world: &World, locks: &mut Locks<World, S>) -> Result<(), Error> {
     let name = ["a", "b"][world.below(2) as usize];
     let limit = world.below([1, 200, TTL][world.below(3) as usize]);
+
     // These instants do not count pauses.
     let now = tokio::time::Instant::now;
-    let (start, began, ended) = (now(), Cell::new(false), Cell::new(None));
+    let start = now();
+    let began = Cell::new(false);
+    let ended = Cell::new(None);
     let result = locks.with_timeout(name, ms(limit), async |guard| {
         began.set(true);
         for _ in 0..=world.below(60) {
@@ -95,6 +100,7 @@ async fn call<S: Store>(world: &World, locks: &mut Locks<World, S>) -> Result<()
         ended.set(Some(now()));
     });
     let result = result.await;
+
     if let Some(ended) = ended.get() {
         // The store never loses a lease, so the release cannot find it gone.
         assert!(result.is_ok() && ended.elapsed() <= ms(ATTEMPT), "{result:?}");

@@ -21,7 +21,8 @@ pub(crate) fn endpoint(world: &World) -> Locks<World, impl Store + use<>> {
     let world = world.clone();
     Locks::endpoint(world.clone(), move |body: String| {
         // A request that was sent arrives even if it is dropped.
-        let (open, response) = (world.open(), tokio::spawn(answer(world.clone(), body)));
+        let open = world.open();
+        let response = tokio::spawn(answer(world.clone(), body));
         async move {
             let _open = open;
             response.await
@@ -31,22 +32,27 @@ pub(crate) fn endpoint(world: &World) -> Locks<World, impl Store + use<>> {
 
 pub(crate) async fn answer(world: World, body: String) -> Response {
     let request: Value = serde_json::from_str(&body).expect("the body is JSON");
-    let [kind, name, nonce] = ["kind", "name", "nonce"].map(|it| request[it].as_str().expect(it));
+    let [kind, name, nonce] =
+        ["kind", "name", "nonce"].map(|field| request[field].as_str().expect(field));
     let kind = match kind {
         "acquire" => Kind::Acquire,
         "renew" => Kind::Renew,
         _ => Kind::Release,
     };
-    let token = request["token"].as_str().and_then(|it| it.parse().ok());
+    // A renewal with the wrong token must find the lease gone.
+    let token = request["token"].as_str().and_then(|text| text.parse().ok());
     let nonce = if kind == Kind::Renew && token != world.holder(name) { "" } else { nonce };
     let ttl = request["ttl"].as_u64().unwrap_or_default();
+
     let mut reply = match world.request(kind, [name, name, nonce], ttl).await {
         Some(Verdict::Granted(token)) => json!({ "kind": "granted", "token": token.to_string() }),
         Some(Verdict::Word(word)) => json!({ "kind": word }),
         Some(Verdict::Refused) => return Response::new(403, "Forbidden"),
         None => pending().await,
     };
-    (reply["tenure"], reply["id"], reply["ttl"]) = (1.into(), request["id"].clone(), ttl.into());
+    reply["tenure"] = 1.into();
+    reply["id"] = request["id"].clone();
+    reply["ttl"] = ttl.into();
     Response::new(200, reply.to_string())
 }
 
@@ -93,8 +99,10 @@ impl Stream for Link {
 /// Like a server with a `timeout`, it closes a connection after an idle minute.
 async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
     let (mut reader, mut writer) = split(stream);
-    let (mut received, mut releases) = (Vec::new(), world.releases.subscribe());
-    let (mut replies, mut is_subscribed) = (String::new(), false);
+    let mut received = Vec::new();
+    let mut releases = world.releases.subscribe();
+    let mut replies = String::new();
+    let mut is_subscribed = false;
     loop {
         tokio::select! {
             biased;
@@ -107,6 +115,7 @@ async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
             },
             () = sleep(60_000) => return Ok(()),
         }
+
         while let Some(command) = take_command(&mut received) {
             let command = command.replace(Script::RENEW.source, Script::RENEW.sha1);
             let (kind, name, nonce, ttl) = match command.split(' ').collect::<Vec<_>>()[..] {

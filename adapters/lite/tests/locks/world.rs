@@ -128,7 +128,7 @@ impl World {
 
     pub(crate) fn holder(&self, name: &str) -> Option<u64> {
         let now = self.millis();
-        self.state().locks.get(name).filter(|it| now < it.until).map(|it| it.token)
+        self.state().locks.get(name).filter(|holder| now < holder.until).map(|holder| holder.token)
     }
 
     /// Carries a request to the store and its reply back, in 10 ms each. `counter` names the source of
@@ -145,24 +145,30 @@ impl World {
         [name, counter, nonce]: [&str; 3],
         ttl: u64,
     ) -> Option<Verdict> {
-        let fault = {
-            let mut state = self.state();
-            let at = state.faults.iter().position(|it| it.0 == kind);
-            if state.is_cut {
-                Some(Fault::LoseRequest)
-            } else {
-                at.map(|at| state.faults.remove(at).1)
-            }
-        };
+        let fault = self.take_fault(kind);
         sleep(if let Some(Fault::DelayRequest(delay)) = fault { delay } else { 10 }).await;
         let verdict = match fault {
             Some(Fault::LoseRequest) => return None,
             Some(Fault::Refuse) => Verdict::Refused,
-            _ if waiter.is_some_and(|it| self.must_yield(name, it)) => Verdict::Word("busy"),
+            _ if waiter.is_some_and(|waiter| self.must_yield(name, waiter)) => {
+                Verdict::Word("busy")
+            }
             _ => self.execute(kind, [name, counter, nonce], ttl),
         };
         sleep(if let Some(Fault::DelayReply(delay)) = fault { delay } else { 10 }).await;
         (fault != Some(Fault::LoseReply)).then_some(verdict)
+    }
+
+    /// Returns the fault for the next request of this kind. While the link is cut, none is used up.
+    fn take_fault(&self, kind: Kind) -> Option<Fault> {
+        let mut state = self.state();
+        if state.is_cut {
+            return Some(Fault::LoseRequest);
+        }
+
+        let index = state.faults.iter().position(|(faulty, _)| *faulty == kind)?;
+        let (_, fault) = state.faults.remove(index);
+        Some(fault)
     }
 
     /// Applies the rules of [`Seniority`], and returns whether a free lock is refused.
@@ -172,13 +178,14 @@ impl World {
         let is_free = self.holder(name).is_none();
 
         let reservations = &mut self.state().reservations;
-        reservations.retain(|_, it| now < it.until);
-        if reservations.get(name).is_some_and(|it| it.id != waiter.id && it.since <= since) {
+        reservations.retain(|_, reservation| now < reservation.until);
+        if reservations.get(name).is_some_and(|other| other.id != waiter.id && other.since <= since)
+        {
             return is_free;
         }
 
         if is_free {
-            reservations.retain(|_, it| it.id != waiter.id);
+            reservations.retain(|_, reservation| reservation.id != waiter.id);
         } else if waiter.reserves {
             let until = now + waiter.reservation_ms();
             reservations.insert(name.into(), Reservation { id: waiter.id, since, until });
@@ -190,12 +197,15 @@ impl World {
         let now = self.millis();
         let State { locks, counters, requests, .. } = &mut *self.state();
         requests.push((kind, name.into()));
-        locks.retain(|_, it| now < it.until);
+        locks.retain(|_, holder| now < holder.until);
+
         let is_free = !locks.contains_key(name);
-        match (kind, locks.get_mut(name).filter(|it| it.nonce == nonce)) {
+        match (kind, locks.get_mut(name).filter(|holder| holder.nonce == nonce)) {
             (Kind::Acquire, Some(own)) => Verdict::Granted(own.token),
             (Kind::Acquire, None) if is_free => {
-                let token = *counters.entry(counter.into()).and_modify(|it| *it += 1).or_insert(1);
+                let last_token = counters.entry(counter.into()).or_default();
+                *last_token += 1;
+                let token = *last_token;
                 locks.insert(name.into(), Holder { nonce: nonce.into(), token, until: now + ttl });
                 Verdict::Granted(token)
             }

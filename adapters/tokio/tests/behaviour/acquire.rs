@@ -1,3 +1,5 @@
+//! Acquiring a plain lock: waiting, timeouts, cancellation and tokens.
+
 use std::{
     sync::{Arc, Mutex},
     time::Duration,
@@ -8,13 +10,14 @@ use tenure_core::Waiting;
 use tokio::time::sleep;
 
 use crate::{
-    store::{Mood, TestStore},
+    store::{Behaviour, TestStore},
     time::{VirtualClock, eventually, on_time, soon},
 };
 
 #[tokio::test(start_paused = true)]
 async fn an_uncontended_acquire_and_release_are_one_request_each() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
     assert!(guard.release().await.confirmed);
     assert_eq!(store.requests(), ["acquire", "release"]);
@@ -22,8 +25,10 @@ async fn an_uncontended_acquire_and_release_are_one_request_each() {
 
 #[tokio::test(start_paused = true)]
 async fn two_locks_of_one_name_exclude_each_other() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
-    let (ours, theirs) = (store.lock(&clock), store.lock(&clock));
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
+    let ours = store.lock(&clock);
+    let theirs = store.lock(&clock);
     let guard = ours.try_acquire().await.unwrap();
     let Err(AcquireError::Busy(contended)) = theirs.try_acquire().await else {
         panic!("two holders");
@@ -36,20 +41,23 @@ async fn two_locks_of_one_name_exclude_each_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_acquire_by_the_same_lock_is_a_second_holder() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn a_lock_is_not_reentrant() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     let _guard = lock.acquire().await.unwrap();
     assert!(matches!(lock.clone().try_acquire().await, Err(AcquireError::Busy(_))));
 }
 
 #[tokio::test(start_paused = true)]
-async fn waiters_are_served_one_after_the_other_with_rising_tokens() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn waiters_get_rising_tokens() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let tokens = Arc::new(Mutex::new(Vec::new()));
     let tasks: Vec<_> = (0..8)
         .map(|_| {
-            let (lock, tokens) = (store.lock(&clock), Arc::clone(&tokens));
+            let lock = store.lock(&clock);
+            let tokens = Arc::clone(&tokens);
             tokio::spawn(async move {
                 let guard = lock.acquire().await.unwrap();
                 tokens.lock().unwrap().push(guard.token());
@@ -59,9 +67,11 @@ async fn waiters_are_served_one_after_the_other_with_rising_tokens() {
             })
         })
         .collect();
+
     for task in tasks {
         task.await.unwrap();
     }
+
     let tokens = tokens.lock().unwrap();
     assert_eq!(tokens.len(), 8);
     assert!(tokens.is_sorted_by(|earlier, later| earlier < later), "{tokens:?}");
@@ -69,9 +79,11 @@ async fn waiters_are_served_one_after_the_other_with_rising_tokens() {
 
 #[tokio::test(start_paused = true)]
 async fn a_timeout_ends_the_wait() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     let _guard = lock.acquire().await.unwrap();
+
     let before = clock.elapsed();
     let timeout = Duration::from_millis(2_500);
     assert!(matches!(lock.acquire_timeout(timeout).await, Err(AcquireError::Busy(_))));
@@ -79,8 +91,9 @@ async fn a_timeout_ends_the_wait() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_timeout_too_long_for_the_clock_waits_for_ever() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn a_timeout_that_overflows_the_clock_is_accepted() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     assert!(store.lock(&clock).acquire_timeout(Duration::MAX).await.is_ok());
 }
 
@@ -102,14 +115,16 @@ async fn a_hint_wakes_the_waiter_before_its_next_poll() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_that_is_slower_than_the_grant_is_not_left_behind() {
+async fn a_watch_slower_than_the_grant_is_removed() {
     let store = TestStore::with(Waiting::PollAndWatch, Tenancy::Term);
-    let (clock, pause) = (VirtualClock::new(), Duration::from_millis(100));
+    let clock = VirtualClock::new();
+    let pause = Duration::from_millis(100);
     let guard = store.lock(&clock).acquire().await.unwrap();
     let waiting = store.builder(&clock).poll_pause(pause, pause).build().unwrap();
     store.set_latency(Duration::from_millis(500));
     let waiter = tokio::spawn(async move { waiting.acquire().await });
-    eventually("asked to watch", || store.requests().contains(&"watch")).await;
+
+    eventually("a watch is requested", || store.requests().contains(&"watch")).await;
     store.set_latency(Duration::ZERO);
     guard.release().await;
     let _held = waiter.await.unwrap().unwrap();
@@ -118,11 +133,13 @@ async fn a_watch_that_is_slower_than_the_grant_is_not_left_behind() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_blocks_is_asked_once() {
+async fn a_blocking_store_gets_one_acquire_per_caller() {
     let store = TestStore::with(Waiting::Block, Tenancy::Session);
     let clock = VirtualClock::new();
-    let (ours, theirs) = (store.lock(&clock), store.lock(&clock));
+    let ours = store.lock(&clock);
+    let theirs = store.lock(&clock);
     let guard = ours.acquire().await.unwrap();
+
     let waiter = tokio::spawn(async move { theirs.acquire().await.map(|guard| guard.token()) });
     sleep(Duration::from_secs(3_600)).await;
     let token = guard.token();
@@ -133,70 +150,79 @@ async fn a_store_that_blocks_is_asked_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_acquire_dropped_while_the_store_blocks_is_disconnected() {
+async fn cancelling_a_blocked_acquire_disconnects() {
     let store = TestStore::with(Waiting::Block, Tenancy::Session);
     let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     let _guard = lock.acquire().await.unwrap();
+
     let abandoned = tokio::time::timeout(Duration::from_secs(3_600), lock.acquire()).await;
     assert!(abandoned.is_err());
     eventually("disconnected", || store.requests().contains(&"disconnect")).await;
-    eventually("no request is left under way", || store.under_way() == 0).await;
-    assert!(!store.is_free(), "the holder's is another session");
+    eventually("no request is in flight", || store.in_flight() == 0).await;
+    assert!(!store.is_free(), "the holder has its own session");
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_callback_hears_who_has_the_lease() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn on_contended_reports_the_holders_token() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
-    let heard = Arc::new(Mutex::new(Vec::<Contended>::new()));
+
+    let reports = Arc::new(Mutex::new(Vec::<Contended>::new()));
     let lock = store
         .builder(&clock)
         .on_contended({
-            let heard = Arc::clone(&heard);
-            move |contended| heard.lock().unwrap().push(contended)
+            let reports = Arc::clone(&reports);
+            move |contended| reports.lock().unwrap().push(contended)
         })
         .build()
         .unwrap();
+
     let waiter = tokio::spawn(async move { lock.acquire().await.map(|guard| guard.token()) });
-    eventually("heard", || !heard.lock().unwrap().is_empty()).await;
-    assert_eq!(heard.lock().unwrap()[0].holder, Some(guard.token()));
+    eventually("the callback has run", || !reports.lock().unwrap().is_empty()).await;
+    assert_eq!(reports.lock().unwrap()[0].holder, Some(guard.token()));
     guard.release().await;
     assert!(waiter.await.unwrap().is_ok());
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_acquire_dropped_before_the_answer_leaves_nothing_behind() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn a_cancelled_acquire_is_released_without_a_reply() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
-    store.set_mood(Mood::Mute);
+    store.set_behaviour(Behaviour::LosesReplies);
+
     let abandoned = tokio::time::timeout(Duration::from_millis(10), lock.acquire()).await;
     assert!(abandoned.is_err());
-    assert!(!store.is_free(), "granted, and the answer is lost");
+    assert!(!store.is_free(), "the store has granted it, but the reply is lost");
 
-    store.set_mood(Mood::Well);
+    store.set_behaviour(Behaviour::Healthy);
     let before = clock.elapsed();
     eventually("released", || store.is_free()).await;
-    assert!(clock.elapsed() - before < Duration::from_secs(5), "released, not lapsed");
-    eventually("given up", || store.under_way() == 0).await;
+    assert!(clock.elapsed() - before < Duration::from_secs(5), "the lease was left to expire");
+    eventually("no request is in flight", || store.in_flight() == 0).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_grant_that_arrives_after_its_acquire_was_dropped_is_released() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn a_grant_after_a_cancellation_is_released() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     store.set_latency(Duration::from_millis(50));
+
     let abandoned = tokio::time::timeout(Duration::from_millis(10), lock.acquire()).await;
     assert!(abandoned.is_err());
     eventually("granted", || !store.is_free()).await;
     let before = clock.elapsed();
     eventually("released", || store.is_free()).await;
-    assert!(clock.elapsed() - before < Duration::from_secs(1), "released, not lapsed");
+    assert!(clock.elapsed() - before < Duration::from_secs(1), "the lease was left to expire");
 }
 
-/// Half a second after it was asked for.
+/// Cancels an acquire that takes half a second, so that its release reaches the store first.
 async fn released_before_it_is_granted() -> (TestStore, VirtualClock) {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     store.set_latency(Duration::from_millis(500));
     let abandoned = tokio::time::timeout(Duration::from_millis(10), lock.acquire()).await;
@@ -207,7 +233,7 @@ async fn released_before_it_is_granted() -> (TestStore, VirtualClock) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_grant_that_its_release_overtook_is_released_again() {
+async fn a_grant_overtaken_by_its_release_is_released_again() {
     let (store, _) = released_before_it_is_granted().await;
     sleep(Duration::from_secs(1)).await;
     assert_eq!(store.requests(), ["acquire", "release", "release"]);
@@ -215,10 +241,12 @@ async fn a_grant_that_its_release_overtook_is_released_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_grant_that_comes_after_the_callers_limit_is_released() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn a_grant_after_the_timeout_is_released() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     store.set_latency(Duration::from_millis(500));
+
     let overtake = async {
         sleep(Duration::from_millis(5)).await;
         store.set_latency(Duration::ZERO);
@@ -231,20 +259,20 @@ async fn a_grant_that_comes_after_the_callers_limit_is_released() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_late_grant_is_released_though_that_fails_at_first() {
+async fn the_release_of_a_late_grant_is_retried() {
     let (store, clock) = released_before_it_is_granted().await;
     store.set_latency(Duration::from_millis(100));
     eventually("granted", || !store.is_free()).await;
-    store.set_mood(Mood::Unreachable("connection refused"));
+    store.set_behaviour(Behaviour::Unreachable("connection refused"));
     sleep(Duration::from_millis(200)).await;
-    store.set_mood(Mood::Well);
+    store.set_behaviour(Behaviour::Healthy);
     let before = clock.elapsed();
     eventually("released", || store.is_free()).await;
-    assert!(clock.elapsed() - before < Duration::from_secs(5), "released, not lapsed");
+    assert!(clock.elapsed() - before < Duration::from_secs(5), "the lease was left to expire");
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_acquire_dropped_while_it_waits_leaves_no_watch_behind() {
+async fn cancelling_a_wait_removes_its_watch() {
     let store = TestStore::with(Waiting::PollAndWatch, Tenancy::Term);
     let clock = VirtualClock::new();
     let lock = store.lock(&clock);
@@ -257,14 +285,15 @@ async fn an_acquire_dropped_while_it_waits_leaves_no_watch_behind() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_that_went_back_is_told_to_the_holder() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn guard_reports_a_token_that_went_back() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     lock.remember(Token::new(7).unwrap());
     let guard = lock.acquire().await.unwrap();
-    let told = guard.token_went_back().unwrap();
-    assert_eq!((told.seen.get(), told.got.get()), (7, 1));
-    assert_eq!(lock.highest_token(), Token::new(7), "the high mark stays");
+    let went_back = guard.token_went_back().unwrap();
+    assert_eq!((went_back.seen.get(), went_back.got.get()), (7, 1));
+    assert_eq!(lock.highest_token(), Token::new(7), "the highest token does not fall");
     guard.release().await;
 
     for _ in 0..6 {
@@ -276,13 +305,14 @@ async fn a_token_that_went_back_is_told_to_the_holder() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_was_flushed_is_noticed_by_the_next_grant() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn the_next_grant_detects_a_flushed_store() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     for _ in 0..3 {
         lock.acquire().await.unwrap().release().await;
     }
     store.flush();
-    let told = lock.acquire().await.unwrap().token_went_back().unwrap();
-    assert_eq!((told.seen.get(), told.got.get()), (3, 1));
+    let went_back = lock.acquire().await.unwrap().token_went_back().unwrap();
+    assert_eq!((went_back.seen.get(), went_back.got.get()), (3, 1));
 }

@@ -33,7 +33,7 @@ const CALLERS: usize = 150;
 struct Server {
     store: MemoryStore,
     row_time: Arc<Mutex<Duration>>,
-    turn: Arc<tokio::sync::Mutex<()>>,
+    executing: Arc<tokio::sync::Mutex<()>>,
     /// The names of the acquires that it has received, without the suffix of a slot.
     received: Arc<Mutex<HashSet<Vec<u8>>>>,
     runtime: Handle,
@@ -66,7 +66,7 @@ impl Server {
             }
         }
 
-        let _turn = self.turn.lock().await;
+        let _executing = self.executing.lock().await;
         let row_time = *self.row_time.lock().unwrap();
         let notices = &Notices::new(drop);
         let mut replies = Vec::new();
@@ -134,12 +134,12 @@ impl Store for Scheduled {
     }
 }
 
-/// Readers are not batched. Each waits for its turn in its own future.
+/// The store's view for readers. They are not batched, so each waits for the mutex in its own future.
 #[derive(Debug)]
 struct Readers {
     store: Arc<dyn Store>,
     row_time: Duration,
-    turn: tokio::sync::Mutex<()>,
+    executing: tokio::sync::Mutex<()>,
 }
 
 impl Store for Readers {
@@ -154,7 +154,7 @@ impl Store for Readers {
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move {
             call.notices.admission().hold_back();
-            let _turn = self.turn.lock().await;
+            let _executing = self.executing.lock().await;
             call.notices.admission().admit();
             sleep(self.row_time).await;
             self.store.execute(call).await
@@ -190,12 +190,13 @@ impl Process {
         let server = Server {
             store: world.store.clone(),
             row_time: Arc::new(Mutex::new(row_time)),
-            turn: Arc::default(),
+            executing: Arc::default(),
             received: Arc::default(),
             runtime: Handle::current(),
         };
         let scheduler = Arc::new(Scheduler::new(server.clone()));
-        let readers = Readers { store: world.store.shared().unwrap(), row_time, turn: ().into() };
+        let readers =
+            Readers { store: world.store.shared().unwrap(), row_time, executing: ().into() };
         let store = Scheduled { store: world.store.clone(), scheduler, readers: readers.into() };
         let store: Arc<dyn Store> = if caller == Caller::Direct {
             Arc::new(store)
@@ -274,22 +275,22 @@ async fn only_unsent_requests_are_overloaded(caller: Caller) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_timeout_in_a_local_queue() {
+async fn a_timeout_in_a_local_queue_is_overloaded_only_if_unsent() {
     only_unsent_requests_are_overloaded(Caller::Queued).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_timeout_of_the_callers_own_attempt() {
+async fn a_direct_timeout_is_overloaded_only_if_unsent() {
     only_unsent_requests_are_overloaded(Caller::Direct).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cancelled_wait() {
+async fn a_cancelled_wait_is_overloaded_only_if_unsent() {
     only_unsent_requests_are_overloaded(Caller::Cancelled).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_timeout_of_a_permit() {
+async fn a_permits_timeout_is_overloaded_only_if_unsent() {
     only_unsent_requests_are_overloaded(Caller::Permit).await;
 }
 

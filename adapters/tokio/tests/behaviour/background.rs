@@ -13,7 +13,7 @@ use tenure::{Client, Election, ErrorKind, Inspection, Lock, LossReason, Store};
 use tenure_core::Waiting;
 use tenure_memory::MemoryStore;
 
-use crate::store::{Mood, TestStore};
+use crate::store::{Behaviour, TestStore};
 
 #[test]
 fn locks_need_no_tokio_runtime() {
@@ -27,7 +27,7 @@ fn locks_need_no_tokio_runtime() {
         let first = lock.acquire().await.unwrap();
         let timed_out = lock.acquire_timeout(Duration::from_millis(300)).await;
         assert!(timed_out.is_err());
-        let (second, released) = zip(lock.with(async |it| it.token()), first.release()).await;
+        let (second, released) = zip(lock.with(async |guard| guard.token()), first.release()).await;
         assert!(released.confirmed && second.unwrap().get() > 1);
     });
     assert!(store.is_free());
@@ -71,7 +71,7 @@ fn an_acquire_goes_on_while_its_caller_is_not_polled() {
 }
 
 #[test]
-fn a_store_without_fences_says_so() {
+fn install_fence_is_unsupported_without_fences() {
     let lock = Lock::new(client(&TestStore::new()), "lock").unwrap();
     let error = block_on(lock.with(async |guard| guard.install_fence().await)).unwrap();
     assert_eq!(error.unwrap_err().kind(), ErrorKind::Unsupported);
@@ -90,7 +90,7 @@ fn a_callback_that_panics_ends_no_other_lease() {
 #[test]
 fn a_callback_that_panics_does_not_hide_the_error() {
     let store = TestStore::new();
-    store.set_mood(Mood::Refusing("no permission"));
+    store.set_behaviour(Behaviour::Refusing("no permission"));
     let faulty = Lock::builder(client(&store), "lock").on_failure(|_| panic!("a bug"));
     let error = block_on(faulty.build().unwrap().try_acquire()).unwrap_err();
     assert!(error.to_string().contains("no permission"), "{error}");

@@ -1,3 +1,5 @@
+//! The API for threads.
+
 use std::{
     sync::{Arc, Mutex, mpsc},
     thread,
@@ -62,10 +64,11 @@ fn a_loss_reaches_callbacks_and_waits() {
     let (store, lock) = lock(Tenancy::Session);
     let guard = Arc::new(lock.acquire().unwrap());
     let (sender, received) = mpsc::channel();
-    let (same, stopping) = (Arc::clone(&guard), sender.clone());
+    let same = Arc::clone(&guard);
+    let stopping = sender.clone();
     // The callback may use the guard and may wait.
     guard.on_lost(move |reason| sender.send(same.wait_lost() == reason).unwrap());
-    guard.on_stopping(move |it| stopping.send(it.remaining.is_zero()).unwrap());
+    guard.on_stopping(move |warning| stopping.send(warning.remaining.is_zero()).unwrap());
     let elsewhere = guard.begin_wait_lost();
     assert_eq!((guard.wait_lost_timeout(SHORT), guard.should_stop()), (None, false));
 
@@ -82,7 +85,8 @@ fn a_release_is_not_a_loss() {
     let guard = lock.acquire().unwrap();
     let (sender, received) = mpsc::channel();
     guard.on_lost(move |reason| sender.send(reason).unwrap());
-    let (lost, stopping) = (guard.begin_wait_lost(), guard.begin_wait_stopping());
+    let lost = guard.begin_wait_lost();
+    let stopping = guard.begin_wait_stopping();
     let waiter = thread::spawn(|| (lost.wait(), stopping.wait()));
     drop(guard);
     assert_eq!(waiter.join().unwrap(), (None, None));
@@ -131,12 +135,12 @@ async fn it_works_inside_a_task_that_has_no_budget_left() {
 fn a_wait_on_tenures_own_thread_is_refused() {
     let (store, other) = lock(Tenancy::Term);
     let _holder = other.acquire().unwrap();
-    let said = Arc::new(Mutex::new(String::new()));
-    let seen = Arc::clone(&said);
+    let message = Arc::new(Mutex::new(String::new()));
+    let seen = Arc::clone(&message);
     let lock = Lock::builder(store, "lock")
         .on_contended(move |_| *seen.lock().unwrap() = other.acquire().unwrap_err().to_string());
     assert!(lock.build().unwrap().try_acquire().is_err());
-    assert!(said.lock().unwrap().contains("Tenure's own thread"), "{said:?}");
+    assert!(message.lock().unwrap().contains("Tenure's own thread"), "{message:?}");
 }
 
 fn lock(tenancy: Tenancy) -> (TestStore, Lock) {

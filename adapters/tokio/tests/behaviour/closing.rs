@@ -1,4 +1,4 @@
-//! Closing a store while requests are under way. The behaviour suite has the cases for every store.
+//! Closing a store while requests are in flight. The behaviour suite has the cases for every store.
 
 use std::{
     future::{pending, ready},
@@ -38,7 +38,8 @@ async fn no_form_of_lock_is_released_while_it_is_in_use() {
 #[tokio::test]
 async fn a_record_that_has_begun_is_written_and_its_lock_released() {
     let store = MemoryStore::new();
-    let (client, period) = (connect(&store).await, Period::of(TTL).due(UNIX_EPOCH + TTL));
+    let client = connect(&store).await;
+    let period = Period::of(TTL).due(UNIX_EPOCH + TTL);
     let turn = lock(&client, "job").once_per(period).await.unwrap().unwrap();
     let (guard, due) = turn.into_parts();
     store.fail_next_of(Kind::Other, Fault::LoseRequest);
@@ -52,7 +53,9 @@ async fn a_record_that_has_begun_is_written_and_its_lock_released() {
 async fn a_lock_whose_period_is_still_being_checked_is_released() {
     let store = MemoryStore::new();
     let client = connect(&store).await;
-    (0..1_000).for_each(|_| store.fail_next_of(Kind::Other, Fault::LoseRequest));
+    for _ in 0..1_000 {
+        store.fail_next_of(Kind::Other, Fault::LoseRequest);
+    }
     let job = lock(&client, "job");
     let turn = spawn(async move { job.once_per(Period::of(TTL)).await.map(drop) });
     until(|| store.requests(Kind::Other) > 0).await;

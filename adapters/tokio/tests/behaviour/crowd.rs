@@ -12,43 +12,49 @@ use tokio::time::{sleep, timeout};
 
 use crate::{
     time::soon,
-    world::{MS, SECOND, TERM, World, is_busy},
+    world::{MS, SECOND, TTL, World, is_busy},
     wrapped::Wrapped,
 };
 
+/// Acquires and releases `lock`.
 async fn visit(lock: Lock) {
     lock.acquire().await.unwrap().release().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn only_the_first_few_watch_and_poll_and_the_order_among_processes_is_kept() {
-    let (world, order) = (World::new(Waiting::Queue), RefCell::new(Vec::new()));
-    let (here, other) =
-        (world.lock("a"), Wrapped::new(&world).builder(&world, "a").build().unwrap());
+    let world = World::new(Waiting::Queue);
+    let order = RefCell::new(Vec::new());
+    let here = world.lock("a");
+    let other = Wrapped::new(&world).builder(&world, "a").build().unwrap();
     let holder = here.acquire().await.unwrap();
+
     let task = async |number: u32| {
         sleep(MS * number).await;
         let lock = if number % 50 == 49 { &other } else { &here };
         lock.with(async |_| order.borrow_mut().push(number)).await.unwrap();
     };
     let release = async {
-        sleep(2 * TERM).await;
+        sleep(2 * TTL).await;
         assert_eq!(world.store.requests(Kind::Watch), 2 * (4 + 1), "one more for each TTL");
         assert!(world.store.requests(Kind::Claim) < 2_000);
         holder.release().await;
     };
+
     tokio::join!(join_all((0..300).map(task)), release);
-    assert!(world.clock.elapsed() < 2 * TERM + SECOND, "a hand-off waited for a poll");
+    assert!(world.clock.elapsed() < 2 * TTL + SECOND, "a hand-off waited for a poll");
     assert!(order.take().into_iter().eq(0..300));
     assert_eq!(world.store.requests(Kind::Enqueue), 301);
-    world.is_left_empty().await;
+    world.assert_becomes_empty().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_silent_store_gets_few_enqueues_at_first_and_after_the_entries_have_expired() {
     for silent_from in [0, 1] {
-        let (world, gate) = (World::new(Waiting::Queue), Gate::new());
+        let world = World::new(Waiting::Queue);
+        let gate = Gate::new();
         let _holder = world.lock("a").acquire().await.unwrap();
+
         let crowd = async {
             sleep(MS).await;
             soon(join_all((0..300).map(|_| visit(world.lock("a"))))).await;
@@ -57,13 +63,14 @@ async fn a_silent_store_gets_few_enqueues_at_first_and_after_the_entries_have_ex
             sleep(silent_from * SECOND).await;
             world.store.fail_all(Some(Fault::HoldRequest(gate.clone())));
             let before = world.store.requests(Kind::Enqueue);
-            sleep(2 * TERM).await;
+            sleep(2 * TTL).await;
             let enqueues = world.store.requests(Kind::Enqueue) - before;
             assert!((8..=8 * 12).contains(&enqueues), "{enqueues}");
             let behind = world.lock("a").acquire_timeout(SECOND).await;
             assert!(matches!(behind, Err(AcquireError::Failed(_))), "{behind:?}");
             world.store.fail_all(None);
         };
+
         tokio::join!(crowd, outage);
     }
 }
@@ -73,7 +80,8 @@ async fn waiters_that_time_out_are_busy_and_activate_those_behind() {
     let world = World::new(Waiting::Queue);
     let lock = Wrapped::new(&world).with_delay(100 * MS).builder(&world, "a").build().unwrap();
     let holder = lock.acquire().await.unwrap();
-    let impatient = async {
+
+    let short_timeouts = async {
         let results = join_all((0..200).map(|_| lock.acquire_timeout(SECOND))).await;
         assert!(results.into_iter().all(is_busy));
         holder.release().await;
@@ -82,7 +90,9 @@ async fn waiters_that_time_out_are_busy_and_activate_those_behind() {
         sleep(MS).await;
         lock.acquire_timeout(3 * SECOND).await
     };
-    assert!(tokio::join!(impatient, last).1.is_ok());
+
+    let ((), acquired) = tokio::join!(short_timeouts, last);
+    assert!(acquired.is_ok());
 }
 
 #[tokio::test(start_paused = true)]
@@ -97,7 +107,7 @@ async fn waiters_that_are_no_longer_polled_do_not_block_the_others() {
             assert!(poll_once(waiter).await.is_none());
         }
         holder.release().await;
-        assert!(lock.acquire_timeout(2 * TERM).await.is_ok(), "{delay}");
+        assert!(lock.acquire_timeout(2 * TTL).await.is_ok(), "{delay}");
     }
 }
 
@@ -112,34 +122,39 @@ async fn many_readers_are_granted_in_few_round_trips() {
 
 #[tokio::test(start_paused = true)]
 async fn an_enqueue_that_is_repeated_after_a_late_reply_stays_first() {
-    let (world, gate) = (World::new(Waiting::Queue), Gate::new());
+    let world = World::new(Waiting::Queue);
+    let gate = Gate::new();
     let holder = world.lock("a").acquire().await.unwrap();
     world.store.fail_next_of(Kind::Enqueue, Fault::HoldAnswer(gate.clone()));
+
     let late = async {
         let mut first = pin!(visit(world.lock("a")));
         assert!(poll_once(&mut first).await.is_none());
         gate.open();
-        sleep(TERM / 5).await;
-        assert!(timeout(TERM / 5, &mut first).await.is_err());
+        sleep(TTL / 5).await;
+        assert!(timeout(TTL / 5, &mut first).await.is_err());
         assert_eq!(world.store.requests(Kind::Enqueue), 1 + 2 + 6);
         holder.release().await;
         first.await;
     };
+
     let others = join_all((0..6).map(|_| visit(world.lock("a"))));
-    timeout(TERM, zip(late, others)).await.expect("the queue has stalled");
+    timeout(TTL, zip(late, others)).await.expect("the queue has stalled");
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_queue_empties_after_random_faults_and_pauses() {
     for seed in 0..100 {
-        let (world, mut random) = (World::new(Waiting::Queue), Rng::with_seed(seed));
+        let world = World::new(Waiting::Queue);
+        let mut random = Rng::with_seed(seed);
         let holder = world.lock("a").acquire().await.unwrap();
+
         let waiter = async |mut random: Rng| {
             let mut visit = pin!(visit(world.lock("a")));
             while random.u8(..3) == 0 {
                 let gate = Gate::new();
-                let (late, slow) =
-                    (Fault::HoldAnswer(gate.clone()), Fault::HoldRequest(gate.clone()));
+                let late = Fault::HoldAnswer(gate.clone());
+                let slow = Fault::HoldRequest(gate.clone());
                 let faults = [Fault::NotSent, Fault::LoseRequest, Fault::LoseAnswer, late, slow];
                 world.store.fail_next(random.choice(faults).unwrap());
                 if timeout(MS * (1 << random.u8(..14)), &mut visit).await.is_ok() {
@@ -151,28 +166,32 @@ async fn the_queue_empties_after_random_faults_and_pauses() {
             visit.await;
         };
         let release = async {
-            sleep(TERM).await;
+            sleep(TTL).await;
             holder.release().await;
         };
+
         let crowd = join_all((0..12).map(|_| waiter(random.fork())));
-        assert!(timeout(20 * TERM, zip(crowd, release)).await.is_ok(), "seed {seed}");
+        assert!(timeout(20 * TTL, zip(crowd, release)).await.is_ok(), "seed {seed}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_dormant_entry_is_granted_after_the_store_has_moved_the_active_ones_behind_it() {
-    let (world, gate) = (World::new(Waiting::Queue), Gate::new());
+    let world = World::new(Waiting::Queue);
+    let gate = Gate::new();
     let _flushed = world.lock("a").acquire().await.unwrap();
+
     let mut active = pin!(join_all((0..4).map(|_| visit(world.lock("a")))));
     world.store.fail_all(Some(Fault::HoldAnswer(gate.clone())));
     assert!(poll_once(&mut active).await.is_none());
     world.store.fail_all(None);
     gate.open();
-    sleep(TERM / 5).await;
+    sleep(TTL / 5).await;
     // They get their late replies, and will repeat their enqueues after a pause.
     assert!(poll_once(&mut active).await.is_none());
+
     world.store.flush();
     let holder = world.lock("a").try_acquire().await.unwrap();
     let all = zip(visit(world.lock("a")), zip(holder.release(), active));
-    timeout(3 * TERM, all).await.expect("the queue has stalled");
+    timeout(3 * TTL, all).await.expect("the queue has stalled");
 }

@@ -1,26 +1,30 @@
+//! The errors of building and acquiring a lock.
+
 use std::time::Duration;
 
 use tenure::{AcquireError, Fencing, Lock, LockError, Tenancy};
 
 use crate::{
-    store::{Mood, TestStore},
+    store::{Behaviour, TestStore},
     time::{VirtualClock, eventually, on_time, soon},
 };
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_refuses_is_quoted() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
-    store.set_mood(Mood::Refusing("no space left on /var/lock: free some"));
+async fn a_refusal_includes_the_stores_message() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
+    store.set_behaviour(Behaviour::Refusing("no space left on /var/lock: free some"));
     let error = store.lock(&clock).acquire().await.unwrap_err();
     assert!(matches!(error, AcquireError::Failed(_)));
     assert!(error.to_string().contains("no space left on /var/lock: free some"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_cannot_be_reached_is_quoted_when_the_wait_is_over() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn a_timeout_includes_the_connection_error() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
-    store.set_mood(Mood::Unreachable("connection refused"));
+    store.set_behaviour(Behaviour::Unreachable("connection refused"));
     let error = lock.try_acquire().await.unwrap_err();
     assert!(error.to_string().contains("connection refused"), "{error}");
 
@@ -31,30 +35,32 @@ async fn a_store_that_cannot_be_reached_is_quoted_when_the_wait_is_over() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_store_is_called_silent() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
-    store.set_mood(Mood::Deaf);
+async fn an_unanswered_acquire_reports_no_answer() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
+    store.set_behaviour(Behaviour::LosesRequests);
     let error = store.lock(&clock).try_acquire().await.unwrap_err();
     assert!(error.to_string().contains("did not answer"), "{error}");
-    eventually("no request is left under way", || store.under_way() == 0).await;
+    eventually("no request is in flight", || store.in_flight() == 0).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_on_another_clock_grants_nothing() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
-    store.set_mood(Mood::OnAnotherClock);
+async fn a_grant_timed_by_another_clock_is_rejected() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
+    store.set_behaviour(Behaviour::OnAnotherClock);
     let error = store.lock(&clock).try_acquire().await.unwrap_err();
     assert!(error.to_string().contains("another clock"), "{error}");
-    eventually("what it granted is given back", || store.is_free()).await;
+    eventually("the grant is released", || store.is_free()).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_term_is_the_nearest_that_the_store_grants() {
+async fn the_ttl_is_clamped_to_the_stores_range() {
     let clock = VirtualClock::new();
     let store = TestStore::new().with_ttl_range(Duration::from_secs(15), Duration::from_secs(60));
-    for (asked, term) in [(5, 15), (20, 20), (3_600, 60)] {
-        let lock = store.builder(&clock).ttl(Duration::from_secs(asked)).build().unwrap();
-        assert_eq!(lock.config().term(), Duration::from_secs(term));
+    for (requested, expected) in [(5, 15), (20, 20), (3_600, 60)] {
+        let lock = store.builder(&clock).ttl(Duration::from_secs(requested)).build().unwrap();
+        assert_eq!(lock.config().term(), Duration::from_secs(expected));
     }
     assert!(store.builder(&clock).ttl(Duration::ZERO).build().is_err());
 }
@@ -63,15 +69,16 @@ async fn a_term_is_the_nearest_that_the_store_grants() {
 fn term_is_an_alias_of_ttl() {
     let store = TestStore::new().with_ttl_range(Duration::from_secs(15), Duration::from_secs(60));
     let builder = || store.builder(&VirtualClock::new());
-    let asked = Duration::from_secs(5);
-    let lock = builder().term(asked).build().unwrap();
-    let blocking = tenure::blocking::LockBuilder::from(builder()).term(asked).build().unwrap();
+    let requested = Duration::from_secs(5);
+    let lock = builder().term(requested).build().unwrap();
+    let blocking = tenure::blocking::LockBuilder::from(builder()).term(requested).build().unwrap();
     assert_eq!([lock.config().term(), blocking.config().term()], [Duration::from_secs(15); 2]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_gives_too_little_is_refused() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn build_rejects_unmet_requirements() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let strict = store.builder(&clock).require(Fencing::Durable).require(Tenancy::Term).build();
     let error = strict.unwrap_err();
     assert!(matches!(error, LockError::Unmet(_)));
@@ -82,7 +89,7 @@ async fn a_store_that_gives_too_little_is_refused() {
 }
 
 #[test]
-fn a_lock_that_makes_no_sense_is_refused() {
+fn build_rejects_an_empty_name_and_a_long_grace_period() {
     let store = TestStore::new();
     assert!(matches!(Lock::new(store.clone(), ""), Err(LockError::Name(_))));
     let grace = Lock::builder(store, "lock").grace(Duration::from_secs(60)).build();
@@ -92,10 +99,11 @@ fn a_lock_that_makes_no_sense_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_panic_of_a_store_takes_the_deadline_away() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn the_lease_expires_on_time_if_the_store_panics() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
-    store.set_mood(Mood::Panicking);
+    store.set_behaviour(Behaviour::Panicking);
     soon(guard.lost()).await;
     assert!(on_time(clock.elapsed(), Duration::from_millis(9_988)), "{:?}", clock.elapsed());
 }

@@ -1,3 +1,5 @@
+//! Holding a lease: renewals, the status, the warning and the loss.
+
 use std::{
     cell::Cell,
     future::{pending, poll_fn},
@@ -12,19 +14,21 @@ use tenure_core::Waiting;
 use tokio::{sync::watch, time::sleep};
 
 use crate::{
-    store::{Mood, TestStore},
+    store::{Behaviour, TestStore},
     time::{FaultyClock, VirtualClock, on_time, soon},
 };
 
-/// The term of 10 s, less 1,000 ppm of drift, the store's tick and the margin of 1 ms each.
+/// The TTL of 10 s, minus 1,000 ppm of drift, and 1 ms each for the store's tick and the margin.
 const DEADLINE: Duration = Duration::from_millis(9_988);
 const GRACE: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
-async fn renewal_keeps_the_lease_over_many_terms() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn renewals_keep_the_lease_for_many_ttls() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
     let token = guard.token();
+
     for _ in 0..100 {
         sleep(Duration::from_secs(1)).await;
         assert_eq!(guard.held().unwrap().token, token);
@@ -32,25 +36,28 @@ async fn renewal_keeps_the_lease_over_many_terms() {
         assert!(!store.is_free());
     }
     let renewals = store.requests().iter().filter(|request| **request == "renew").count();
-    assert!((29..=31).contains(&renewals), "one each third of a term: {renewals}");
+    assert!((29..=31).contains(&renewals), "expected three per TTL: {renewals}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_status_tells_every_renewal() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn the_status_reports_every_renewal() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
     let mut status = guard.status();
     let mut last = Duration::ZERO;
+
     for _ in 0..5 {
-        let told = soon(status.changed()).await;
-        let Some(Status::Held { basis: Basis::Term { until } }) = told else {
-            panic!("not held: {told:?}");
+        let update = soon(status.changed()).await;
+        let Some(Status::Held { basis: Basis::Term { until } }) = update else {
+            panic!("not held: {update:?}");
         };
         let until = Duration::from_micros(until.as_micros());
         assert!(until > last);
         last = until;
     }
-    // Who looks at it keeps nobody from telling the next.
+
+    // Reading the status must not block the next update.
     if let Status::Held { .. } = status.borrow() {
         assert!(guard.release().await.confirmed);
     }
@@ -58,19 +65,21 @@ async fn the_status_tells_every_renewal() {
     assert_eq!(soon(status.changed()).await, None);
 }
 
+/// Waits for a status that `wanted` accepts.
 async fn until(status: &mut StatusReceiver, wanted: impl Fn(Status) -> bool) {
     while !wanted(soon(status.changed()).await.unwrap()) {}
 }
 
-/// Renewals may wait for one another; the warning waits for nothing, however long the grace is.
+/// Renewals may be delayed to share a batch, but the warning never is, whatever the grace period.
 #[tokio::test(start_paused = true)]
 async fn the_warning_is_on_time() {
     for grace in [3_007, 3_041].map(Duration::from_millis) {
-        let (store, clock) = (TestStore::new(), VirtualClock::new());
+        let store = TestStore::new();
+        let clock = VirtualClock::new();
         let lock = store.builder(&clock).ttl(Duration::from_secs(30)).grace(grace);
         let guard = lock.build().unwrap().acquire().await.unwrap();
         let remaining = guard.remaining().unwrap();
-        store.set_mood(Mood::Deaf);
+        store.set_behaviour(Behaviour::LosesRequests);
         soon(guard.cancellation_token().cancelled()).await;
         assert!(on_time(clock.elapsed(), remaining - grace), "{:?}", clock.elapsed());
     }
@@ -78,11 +87,12 @@ async fn the_warning_is_on_time() {
 
 #[tokio::test(start_paused = true)]
 async fn a_silent_store_stops_the_holder_at_its_deadline() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
     let mut status = guard.status();
     let token = guard.cancellation_token();
-    store.set_mood(Mood::Deaf);
+    store.set_behaviour(Behaviour::LosesRequests);
 
     until(&mut status, |status| status == Status::AtRisk).await;
     assert!(guard.held().is_some() && !token.is_cancelled());
@@ -98,40 +108,44 @@ async fn a_silent_store_stops_the_holder_at_its_deadline() {
     assert_eq!((guard.held(), guard.remaining()), (None, None));
     assert_eq!(guard.stopping().await.remaining, Duration::ZERO);
     until(&mut status, |status| status == Status::Lost { reason: LossReason::Expired }).await;
-    assert_eq!(soon(status.changed()).await, None, "though the guard is still there");
+    assert_eq!(soon(status.changed()).await, None, "a loss is final while the guard exists");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_comes_back_in_time_costs_nothing() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
-    let (said, last_failure) = watch::channel(String::new());
+async fn the_lease_survives_a_short_outage() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
+    let (failures, last_failure) = watch::channel(String::new());
     let lock = store.builder(&clock);
-    let lock = lock.on_failure(move |error| drop(said.send_replace(error.to_string())));
+    let lock = lock.on_failure(move |error| drop(failures.send_replace(error.to_string())));
     let guard = lock.build().unwrap().acquire().await.unwrap();
     let mut status = guard.status();
-    store.set_mood(Mood::Unreachable("connection refused"));
+
+    store.set_behaviour(Behaviour::Unreachable("connection refused"));
     until(&mut status, |status| status == Status::AtRisk).await;
     assert_eq!(*last_failure.borrow(), "connection refused");
-    store.set_mood(Mood::Well);
+    store.set_behaviour(Behaviour::Healthy);
     until(&mut status, |status| matches!(status, Status::Held { .. })).await;
     sleep(Duration::from_secs(60)).await;
     assert!(guard.held().is_some());
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_the_store_forgot_is_lost_at_the_next_renewal() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn a_flushed_lease_is_lost_at_the_next_renewal() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
     store.flush();
     assert_eq!(soon(guard.lost()).await, LossReason::Gone);
-    // Renewals may wait a little for others.
+    // A renewal may be delayed a little to share a batch.
     let third = Duration::from_secs(10) / 3;
     assert!((third..third + Duration::from_millis(65)).contains(&clock.elapsed()));
 }
 
 #[tokio::test(start_paused = true)]
-async fn run_gives_the_result_of_the_work() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn run_returns_the_works_output() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
     let work = async {
         sleep(Duration::from_secs(60)).await;
@@ -148,9 +162,11 @@ async fn run_drops_the_work_when_the_lease_is_lost() {
             self.0.store(true, Ordering::SeqCst);
         }
     }
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
-    store.set_mood(Mood::Deaf);
+    store.set_behaviour(Behaviour::LosesRequests);
     let dropped = AtomicBool::new(false);
     let work = Dropped(&dropped);
     let outcome = soon(guard.run(async move {
@@ -164,14 +180,16 @@ async fn run_drops_the_work_when_the_lease_is_lost() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn run_polls_no_work_after_the_deadline_though_no_timer_fired() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn run_checks_the_deadline_before_each_poll() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
     let polls = Cell::new(0);
     let mut run = pin!(guard.run(poll_fn(|_| {
         polls.set(polls.get() + 1);
         Poll::<()>::Pending
     })));
+
     let mut cx = Context::from_waker(Waker::noop());
     assert!(run.as_mut().poll(&mut cx).is_pending());
     assert!(run.as_mut().poll(&mut cx).is_pending());
@@ -181,8 +199,9 @@ async fn run_polls_no_work_after_the_deadline_though_no_timer_fired() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_suspend_is_seen_at_once_by_who_asks_and_soon_by_who_waits() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn a_suspend_ends_the_lease_and_soon_wakes_waiters() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
     let mut status = guard.status();
     tokio::task::yield_now().await;
@@ -196,9 +215,10 @@ async fn a_suspend_is_seen_at_once_by_who_asks_and_soon_by_who_waits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_reading_of_the_clock_is_one_at_which_a_suspend_goes_unseen() {
+async fn a_suspend_is_detected_at_any_clock_reading() {
     for reading in 0..40 {
-        let (store, clock) = (TestStore::new(), VirtualClock::new());
+        let store = TestStore::new();
+        let clock = VirtualClock::new();
         let lock = store.builder(&clock).clock(FaultyClock::suspended_at(reading)).build().unwrap();
         let outcome = soon(lock.try_acquire()).await;
         println!("suspended at reading {reading}: {outcome:?}");
@@ -219,6 +239,7 @@ async fn the_end_of_a_session_ends_the_lease_at_once() {
     let guard = store.lock(&clock).acquire().await.unwrap();
     assert!(matches!(guard.held().unwrap().basis, Basis::Session { .. }));
     assert_eq!(guard.remaining(), None);
+
     let before = clock.elapsed();
     store.end_session();
     assert_eq!(guard.held(), None, "the store may free the lock before the lease's next step");
@@ -227,11 +248,11 @@ async fn the_end_of_a_session_ends_the_lease_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_that_cannot_be_kept_alive_stops_the_holder_too() {
+async fn an_unreachable_session_stops_the_holder() {
     let store = TestStore::with(Waiting::Poll, Tenancy::Session);
     let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
-    store.set_mood(Mood::Unreachable("connection refused"));
+    store.set_behaviour(Behaviour::Unreachable("connection refused"));
     let stopping = soon(guard.stopping()).await;
     assert!(stopping.remaining > Duration::ZERO && stopping.remaining <= GRACE, "{stopping:?}");
     assert!(guard.held().is_some());
@@ -239,10 +260,11 @@ async fn a_session_that_cannot_be_kept_alive_stops_the_holder_too() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn many_may_wait_for_the_loss() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn several_tasks_can_wait_for_the_loss() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.lock(&clock).acquire().await.unwrap();
-    store.set_mood(Mood::Deaf);
+    store.set_behaviour(Behaviour::LosesRequests);
     let (first, second, third) = tokio::join!(guard.lost(), guard.lost(), guard.stopping());
     assert_eq!((first, second), (LossReason::Expired, LossReason::Expired));
     assert!(third.remaining > Duration::ZERO);

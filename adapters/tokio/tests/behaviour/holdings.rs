@@ -9,7 +9,7 @@ use tenure_memory::{Fault, Kind};
 
 use crate::{
     time::VirtualClock,
-    world::{TERM, World, name},
+    world::{TTL, World, name},
     wrapped::Wrapped,
 };
 
@@ -22,7 +22,8 @@ async fn fence_errors(guard: &MultiGuard) -> [Option<ErrorKind>; 2] {
 #[tokio::test(start_paused = true)]
 async fn a_member_is_found_by_its_lock_or_any_form_of_its_name() {
     let world = World::new(Waiting::Poll);
-    let (rw_lock, lock) = (world.rw_lock(), world.lock("c"));
+    let rw_lock = world.rw_lock();
+    let lock = world.lock("c");
     let semaphore = Semaphore::from_lock(world.lock("b"), 2).unwrap();
     let all = MultiLock::new([lock.clone().into(), rw_lock.reader(), semaphore.clone().into()]);
     let guard = all.unwrap().acquire().await.unwrap();
@@ -43,7 +44,8 @@ async fn a_member_is_found_by_its_lock_or_any_form_of_its_name() {
 #[tokio::test(start_paused = true)]
 async fn each_permit_has_its_own_slot_and_read_token() {
     let world = World::new(Waiting::Poll);
-    let (semaphore, mut permits) = (world.semaphore(3), Vec::new());
+    let semaphore = world.semaphore(3);
+    let mut permits = Vec::new();
     for _ in 0..semaphore.limit() {
         permits.push(semaphore.try_acquire().await.unwrap());
     }
@@ -58,7 +60,8 @@ async fn each_permit_has_its_own_slot_and_read_token() {
 #[tokio::test(start_paused = true)]
 async fn debug_output_shows_names_modes_and_tokens() {
     let world = World::new(Waiting::Poll);
-    let (lock, semaphore) = (world.rw_lock(), Member::from(world.semaphore(1)));
+    let lock = world.rw_lock();
+    let semaphore = Member::from(world.semaphore(1));
     let members = [(lock.reader(), "shared"), (lock.writer(), "exclusive"), (semaphore, "permit")];
     for (member, mode) in members {
         assert!(format!("{member:?}").contains(&format!("mode: {mode:?}")), "{member:?}");
@@ -71,14 +74,14 @@ async fn debug_output_shows_names_modes_and_tokens() {
 #[tokio::test(start_paused = true)]
 async fn readers_and_writers_are_told_of_a_token_below_a_remembered_one() {
     let lock = World::new(Waiting::Poll).rw_lock();
-    let told = |guard: MultiGuard| {
-        let told = guard.get("a").and_then(Holding::token_went_back);
-        told.map(|it| (it.seen.get(), it.got.get()))
+    let seen_and_got = |guard: MultiGuard| {
+        let went_back = guard.get("a").and_then(Holding::token_went_back);
+        went_back.map(|tokens| (tokens.seen.get(), tokens.got.get()))
     };
-    assert_eq!(told(lock.read().await.unwrap().into()), None);
+    assert_eq!(seen_and_got(lock.read().await.unwrap().into()), None);
     lock.remember(Token::new(7).unwrap());
-    assert_eq!(told(lock.read().await.unwrap().into()), Some((7, 2)));
-    assert_eq!(told(lock.write().await.unwrap().into()), Some((7, 3)));
+    assert_eq!(seen_and_got(lock.read().await.unwrap().into()), Some((7, 2)));
+    assert_eq!(seen_and_got(lock.write().await.unwrap().into()), Some((7, 3)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -131,12 +134,12 @@ async fn work_that_outlasts_one_member_is_reported_as_lost() {
     // The store's clock does not jump, so the release finds nothing wrong.
     let clock = VirtualClock::new();
     let brief = world.builder("b").clock(clock.clone()).build().unwrap();
-    let long = world.builder("a").ttl(10 * TERM).clock(clock.clone()).build().unwrap();
+    let long = world.builder("a").ttl(10 * TTL).clock(clock.clone()).build().unwrap();
     let both = MultiLock::new([long, brief]).unwrap();
     let result = both
         .with(async |guard| {
             assert_eq!(guard.check(), Ok(()));
-            clock.suspend(TERM);
+            clock.suspend(TTL);
             guard.check().map_err(|lost| lost.reason)
         })
         .await;

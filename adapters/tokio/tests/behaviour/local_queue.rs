@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::{
     time::soon,
-    world::{ALL, MS, SECOND, TERM, World, is_busy, name},
+    world::{ALL, MS, SECOND, TTL, World, is_busy, name},
     wrapped::{Wrapped, elsewhere},
 };
 
@@ -24,8 +24,9 @@ fn acquires(world: &World) -> u64 {
 
 #[tokio::test(start_paused = true)]
 async fn waiters_are_granted_in_order_and_ask_only_for_a_free_slot() {
-    for (waiting, limit) in ALL.into_iter().flat_map(|it| [(it, 3), (it, 128)]) {
-        let (world, order) = (World::new(waiting), RefCell::new(Vec::new()));
+    for (waiting, limit) in ALL.into_iter().flat_map(|waiting| [(waiting, 3), (waiting, 128)]) {
+        let world = World::new(waiting);
+        let order = RefCell::new(Vec::new());
         let task = async |number: u64| {
             sleep(MS * u32::try_from(number).unwrap()).await;
             let permit = world.semaphore(limit).acquire().await.unwrap();
@@ -33,20 +34,25 @@ async fn waiters_are_granted_in_order_and_ask_only_for_a_free_slot() {
             sleep(SECOND).await;
             permit.release().await;
         };
+
         join_all((0..300).map(task)).await;
         assert!(order.take().into_iter().eq(0..300), "{waiting:?}");
         // One for the slot, and one for the shared hold.
         assert_eq!(acquires(&world), 2 * 300, "{waiting:?}, limit {limit}");
-        world.is_left_empty().await;
+        world.assert_becomes_empty().await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn behind_another_process_one_waiter_asks_the_store_and_the_order_is_kept() {
-    for (waiting, hold) in ALL.into_iter().flat_map(|it| [(it, SECOND), (it, Duration::ZERO)]) {
-        let (world, order) = (World::new(waiting), RefCell::new(Vec::new()));
+    for (waiting, hold) in
+        ALL.into_iter().flat_map(|waiting| [(waiting, SECOND), (waiting, Duration::ZERO)])
+    {
+        let world = World::new(waiting);
+        let order = RefCell::new(Vec::new());
         let other = elsewhere(&world, 12);
         let mut held = join_all((0..12).map(async |_| other.acquire().await.unwrap())).await;
+
         let task = async |number: u32| {
             sleep(SECOND * number).await;
             let permit = world.semaphore(12).acquire().await.unwrap();
@@ -58,6 +64,7 @@ async fn behind_another_process_one_waiter_asks_the_store_and_the_order_is_kept(
             sleep(SECOND * 21).await;
             held.pop().unwrap().release().await;
         };
+
         tokio::join!(join_all((0..20).map(task)), release_one);
         assert!(order.take().into_iter().eq(0..20), "{waiting:?}, {hold:?}");
     }
@@ -72,11 +79,13 @@ async fn after_a_refusal_a_crowd_fills_the_free_slots_in_few_round_trips() {
     let store = Wrapped::new(&world).with_delay(10 * MS);
     let permits =
         Semaphore::slots_only(store.builder(&world, "a").build().unwrap(), LIMIT).unwrap();
+
     let release = async {
         sleep(10 * SECOND).await;
         drop(held);
         world.clock.elapsed()
     };
+
     let (granted, freed) = tokio::join!(join_all((0..LIMIT).map(|_| permits.acquire())), release);
     assert!(granted.iter().all(Result::is_ok));
     let waited = world.clock.elapsed() - freed;
@@ -93,9 +102,10 @@ async fn a_silent_store_is_not_busy_because_it_once_granted_a_permit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn another_process_gets_its_turn_beside_a_crowd() {
+async fn a_crowd_does_not_starve_another_process() {
     for waiting in ALL {
-        let (world, done) = (World::new(waiting), Cell::new(false));
+        let world = World::new(waiting);
+        let done = Cell::new(false);
         let task = async |_| {
             while !done.get() {
                 let permit = world.semaphore(1).acquire().await.unwrap();
@@ -119,7 +129,7 @@ async fn a_lost_permit_frees_its_place_while_its_guard_is_kept() {
     let world = World::new(Waiting::Poll);
     let lost = world.semaphore(1).acquire().await.unwrap();
     world.store.break_lease(&name("a~slot~0"));
-    let next = timeout(TERM, world.semaphore(1).acquire()).await.unwrap().unwrap();
+    let next = timeout(TTL, world.semaphore(1).acquire()).await.unwrap().unwrap();
     assert!(lost.check().is_err() && next.token() > lost.token());
     // Dropping it frees no second place.
     drop(lost);
@@ -141,7 +151,8 @@ async fn a_try_asks_the_store_even_if_the_local_places_are_taken() {
 #[tokio::test(start_paused = true)]
 async fn waiters_that_give_up_leave_no_place_taken() {
     let world = World::new(Waiting::PollAndWatch);
-    let (permits, other) = (world.semaphore(2), elsewhere(&world, 2));
+    let permits = world.semaphore(2);
+    let other = elsewhere(&world, 2);
     let held = (permits.acquire().await.unwrap(), other.acquire().await.unwrap());
     let timed_out = join_all((1..9).map(|number| permits.acquire_timeout(SECOND * number)));
     let dropped = join_all((1..9).map(|number| timeout(SECOND * number, permits.acquire())));
@@ -169,7 +180,8 @@ async fn a_local_timeout_reports_a_failing_store_and_not_a_busy_lock() {
 
 #[tokio::test(start_paused = true)]
 async fn each_store_name_and_limit_has_its_own_queue() {
-    let (world, second) = (World::new(Waiting::Poll), World::new(Waiting::Poll));
+    let world = World::new(Waiting::Poll);
+    let second = World::new(Waiting::Poll);
     let other_name = Lock::builder(Arc::new(world.store.clone()), "b").clock(world.clock.clone());
     let other_name = Semaphore::from_lock(other_name.build().unwrap(), 1).unwrap();
     let mut held = Vec::new();
@@ -192,7 +204,8 @@ async fn a_failure_of_an_earlier_call_does_not_hide_the_local_holders() {
 #[tokio::test(start_paused = true)]
 async fn a_multi_lock_is_busy_if_a_holder_has_cost_most_of_its_time_and_otherwise_unanswered() {
     for (hold, expected) in [(10 * MS, ErrorKind::Unreachable), (600 * MS, ErrorKind::Busy)] {
-        let (world, silent) = (World::new(Waiting::PollAndWatch), World::new(Waiting::Poll));
+        let world = World::new(Waiting::PollAndWatch);
+        let silent = World::new(Waiting::Poll);
         silent.store.fail_all(Some(Fault::HoldRequest(Gate::new())));
         let both = MultiLock::new([world.lock("a"), silent.lock("b")]).unwrap();
         let holder = world.lock("a").acquire().await.unwrap();

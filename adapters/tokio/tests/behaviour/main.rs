@@ -1,10 +1,6 @@
-//! What a user of `Lock` and `Guard` may rely on, on virtual time.
+//! Tests of the crate's public API, mostly in virtual time.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::wildcard_enum_match_arm,
-    reason = "a test fails by its panic"
-)]
+#![allow(clippy::unwrap_used, clippy::wildcard_enum_match_arm, reason = "tests fail by panicking")]
 
 mod acquire;
 mod admission;

@@ -1,3 +1,5 @@
+//! The metrics of the feature `metrics`.
+
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
@@ -14,22 +16,23 @@ use tenure::metric_names::{
 use tokio::time::sleep;
 
 use crate::{
-    store::{Mood, TestStore},
+    store::{Behaviour, TestStore},
     time::{VirtualClock, eventually},
 };
 
 #[tokio::test(start_paused = true)]
-async fn what_happens_to_a_lease_is_counted() {
+async fn lease_events_are_counted() {
     let counts = Counts::default();
     let _recorder = metrics::set_default_local_recorder(&counts);
 
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     let guard = lock.acquire().await.unwrap();
     assert!(lock.acquire_timeout(Duration::from_secs(3)).await.is_err());
-    store.set_mood(Mood::Unreachable("connection refused"));
+    store.set_behaviour(Behaviour::Unreachable("connection refused"));
     sleep(Duration::from_secs(1)).await;
-    store.set_mood(Mood::Well);
+    store.set_behaviour(Behaviour::Healthy);
     sleep(Duration::from_secs(2)).await;
     clock.suspend(Duration::from_secs(60));
     eventually("lost", || guard.held().is_none()).await;
@@ -45,7 +48,7 @@ async fn what_happens_to_a_lease_is_counted() {
     assert_eq!(counts.rest(), BTreeMap::new());
 }
 
-/// What was counted, by name and label.
+/// The recorded values, by metric name and labels.
 #[derive(Clone, Default)]
 struct Counts(Arc<Mutex<BTreeMap<String, Vec<f64>>>>);
 
@@ -104,7 +107,7 @@ impl Recorder for Counts {
     }
 
     fn register_gauge(&self, key: &Key, _: &Metadata<'_>) -> Gauge {
-        panic!("no gauge is promised: {key}");
+        panic!("unexpected gauge: {key}");
     }
 
     fn register_histogram(&self, key: &Key, _: &Metadata<'_>) -> Histogram {

@@ -139,7 +139,8 @@ async fn only_a_holder_that_learns_of_its_loss_is_cancelled() {
     let record = async |paused, _| outcomes.borrow_mut().push(paused);
     explore_pauses(async || {}, hold, record).await.unwrap();
 
-    let (returned, lost) = (Outcome::Returned(()), Outcome::LeaseLost);
+    let returned = Outcome::Returned(());
+    let lost = Outcome::LeaseLost;
     assert_eq!(outcomes.take()[1..], [returned.clone(), lost.clone(), returned, lost]);
 }
 

@@ -1,3 +1,5 @@
+//! Jobs that run once per period.
+
 use std::{
     collections::HashMap,
     sync::{
@@ -83,8 +85,8 @@ impl Fences for Fenced {
             if state.refusing {
                 return Err(StoreError::refused("read-only").into());
             }
-            if let Some(fewer) = state.lost_requests.checked_sub(1) {
-                state.lost_requests = fewer;
+            if state.lost_requests > 0 {
+                state.lost_requests -= 1;
                 return Err(StoreError::unknown("no reply").into());
             }
             Ok(state.fences.entry(resource.to_vec()).or_default().install(token)?)
@@ -120,7 +122,8 @@ fn periods_count_from_the_epoch_and_the_offset() {
 #[tokio::test(start_paused = true)]
 async fn a_period_that_is_done_stays_done() {
     let store = Fenced::new();
-    let (lock, hourly) = (store.lock(), |time| Period::of(HOUR).due(at(time)));
+    let lock = store.lock();
+    let hourly = |time| Period::of(HOUR).due(at(time));
     assert!(runs(&lock, hourly(7_300)).await);
     assert_eq!(store.record(), 10_800);
     assert!(!runs(&lock, hourly(7_200)).await && !runs(&lock, hourly(10_799)).await);
@@ -132,7 +135,8 @@ async fn a_period_that_is_done_stays_done() {
 #[tokio::test(start_paused = true)]
 async fn a_waiter_takes_over_only_after_a_failure() {
     for succeeds in [false, true] {
-        let (lock, period) = (Fenced::new().lock(), Period::of(HOUR).due(at(7_200)));
+        let lock = Fenced::new().lock();
+        let period = Period::of(HOUR).due(at(7_200));
         let turn = lock.once_per(period).await.unwrap().unwrap();
         assert_eq!(lock.try_once_per(period).await.unwrap_err().kind(), ErrorKind::Busy);
         let (standby_ran, _) = tokio::join!(runs(&lock, period), async {
@@ -144,14 +148,16 @@ async fn a_waiter_takes_over_only_after_a_failure() {
 
 #[tokio::test(start_paused = true)]
 async fn without_retries_a_failed_run_counts() {
-    let (lock, period) = (Fenced::new().lock(), Period::of(HOUR).due(at(7_200)));
+    let lock = Fenced::new().lock();
+    let period = Period::of(HOUR).due(at(7_200));
     lock.once_per(period.no_retry()).await.unwrap().unwrap().release().await;
     assert!(!runs(&lock, period).await);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_minimum_interval_counts_from_the_start_of_any_run() {
-    let (lock, hourly) = (Fenced::new().lock(), Period::at_least(HOUR));
+    let lock = Fenced::new().lock();
+    let hourly = Period::at_least(HOUR);
     let start = at(7_300) + Duration::from_millis(500);
     lock.once_per(hourly.due(start)).await.unwrap().unwrap().release().await;
     assert!(!runs(&lock, hourly.due(start + HOUR - Duration::from_millis(1))).await);
@@ -162,7 +168,8 @@ async fn a_minimum_interval_counts_from_the_start_of_any_run() {
 #[tokio::test(start_paused = true)]
 #[expect(clippy::disallowed_methods, reason = "the record is compared with the time of day")]
 async fn a_record_far_ahead_is_an_error() {
-    let (store, hourly) = (Fenced::new(), Period::of(HOUR));
+    let store = Fenced::new();
+    let hourly = Period::of(HOUR);
     let lock = store.lock();
     assert!(runs(&lock, hourly.due(SystemTime::now() + HOUR / 2)).await);
     assert!(!runs(&lock, hourly).await);
@@ -201,7 +208,8 @@ async fn no_run_starts_after_the_lease_is_lost() {
 
 #[tokio::test(start_paused = true)]
 async fn bad_periods_and_stores_without_fences_are_refused() {
-    let (lock, fraction) = (Fenced::new().lock(), Duration::from_millis(1_500));
+    let lock = Fenced::new().lock();
+    let fraction = Duration::from_millis(1_500);
     for period in
         [Period::of(Duration::ZERO), Period::of(fraction), Period::of(HOUR).offset(fraction)]
     {
@@ -225,7 +233,8 @@ async fn skipped(lock: &Lock, period: Period) -> Skip {
 
 #[tokio::test(start_paused = true)]
 async fn a_period_on_several_locks_is_recorded_for_the_first() {
-    let (job, period) = (Fenced::new().lock(), Period::of(HOUR).due(at(7_300)));
+    let job = Fenced::new().lock();
+    let period = Period::of(HOUR).due(at(7_300));
     // It sorts first, and its store has no fences.
     let data = Lock::new(TestStore::new(), "data").unwrap();
     let request = Request::new([job.clone(), data].map(|lock| (lock, Access::Exclusive))).unwrap();
@@ -245,7 +254,8 @@ async fn a_run_after_the_record_is_due_whatever_its_period() {
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_run_does_not_mark_earlier_periods_as_done() {
-    let (lock, hourly) = (Fenced::new().lock(), |time| Period::of(HOUR).due(at(time)));
+    let lock = Fenced::new().lock();
+    let hourly = |time| Period::of(HOUR).due(at(time));
     lock.once_per(hourly(10_800)).await.unwrap().unwrap().release().await;
     assert!(runs(&lock, hourly(7_200)).await);
 }
@@ -253,7 +263,8 @@ async fn a_failed_run_does_not_mark_earlier_periods_as_done() {
 #[tokio::test(start_paused = true)]
 async fn a_skip_is_unexpected_unless_the_record_is_the_end_of_the_period() {
     let store = Fenced::new();
-    let (lock, hourly) = (store.lock(), |time| Period::of(HOUR).due(at(time)));
+    let lock = store.lock();
+    let hourly = |time| Period::of(HOUR).due(at(time));
     assert!(runs(&lock, hourly(10_800)).await);
     let done = skipped(&lock, hourly(10_900)).await;
     assert_eq!((done.unexpected, done.until), (false, at(14_400)));
@@ -269,7 +280,8 @@ async fn a_skip_is_unexpected_unless_the_record_is_the_end_of_the_period() {
 
 #[tokio::test(start_paused = true)]
 async fn explicit_periods_run_once_each() {
-    let (lock, between) = (Fenced::new().lock(), |start, end| Period::between(at(start), at(end)));
+    let lock = Fenced::new().lock();
+    let between = |start, end| Period::between(at(start), at(end));
     assert!(runs(&lock, between(100, 130)).await && !runs(&lock, between(100, 130)).await);
     assert!(runs(&lock, between(130, 900)).await);
     for invalid in [between(900, 900), between(901, 900), between(900, 950).due(at(950))] {
@@ -291,7 +303,8 @@ async fn the_check_before_the_job_obeys_the_timeout() {
 
 #[tokio::test(start_paused = true)]
 async fn a_store_that_falls_silent_delays_neither_the_timeout_nor_a_recorded_success() {
-    let (store, period) = (Fenced::new(), Period::of(HOUR).due(at(7_200)));
+    let store = Fenced::new();
+    let period = Period::of(HOUR).due(at(7_200));
     let request =
         Request::new([(store.lock(), Access::Exclusive)]).unwrap().period(period).unwrap();
     let Ok(Outcome::Granted(guard, Some(due))) = request.acquire(None).await else { panic!() };
@@ -302,7 +315,8 @@ async fn a_store_that_falls_silent_delays_neither_the_timeout_nor_a_recorded_suc
 
     let store = Fenced::new();
     store.state.lock().unwrap().delay = HOUR;
-    let (lock, started) = (store.lock(), tokio::time::Instant::now());
+    let lock = store.lock();
+    let started = tokio::time::Instant::now();
     let (turn, ()) = tokio::join!(lock.once_per_timeout(period, 2 * SECOND), async {
         tokio::time::sleep(SECOND).await;
         store.locks.set_latency(HOUR);
@@ -313,7 +327,8 @@ async fn a_store_that_falls_silent_delays_neither_the_timeout_nor_a_recorded_suc
 
 #[tokio::test(start_paused = true)]
 async fn recording_outlasts_a_cancellation_for_one_ttl_and_reports_its_failures() {
-    let (store, failures) = (Fenced::new(), Arc::new(AtomicU32::new(0)));
+    let store = Fenced::new();
+    let failures = Arc::new(AtomicU32::new(0));
     let count = Arc::clone(&failures);
     let builder = Lock::builder(store.clone(), "job").clock(VirtualClock::new()).ttl(90 * SECOND);
     let builder = builder.on_failure(move |_| _ = count.fetch_add(1, Ordering::Relaxed));
@@ -332,8 +347,8 @@ async fn recording_outlasts_a_cancellation_for_one_ttl_and_reports_its_failures(
 async fn a_job_that_was_told_to_stop_is_not_recorded() {
     let store = Fenced::new();
     let builder = Lock::builder(store.clone(), "job").clock(VirtualClock::new());
-    let (lock, period) =
-        (builder.at_most(60 * SECOND).build().unwrap(), Period::of(HOUR).due(at(7_200)));
+    let lock = builder.at_most(60 * SECOND).build().unwrap();
+    let period = Period::of(HOUR).due(at(7_200));
     for overrun in [Duration::ZERO, 60 * SECOND] {
         let turn = lock.once_per(period).await.unwrap().unwrap();
         turn.run(turn.stopping()).await.unwrap();
@@ -358,21 +373,43 @@ async fn a_job_that_a_loss_has_stopped_is_not_recorded() {
         "asks",
         "multi-lock",
     ] {
-        let (store, other) = (Fenced::new(), Fenced::new());
+        let store = Fenced::new();
+        let other = Fenced::new();
         let data = Lock::builder(other.clone(), "data").clock(VirtualClock::new()).build().unwrap();
         let request = Request::new([store.lock(), data].map(|lock| (lock, Access::Exclusive)));
         let request = request.unwrap().period(Period::of(HOUR)).unwrap();
         let Ok(Outcome::Granted(guard, Some(due))) = request.acquire(None).await else { panic!() };
         let job = guard.cancellation_token().cancelled_owned();
-        if form == "multi-lock" { &other } else { &store }.locks.flush();
+
+        let flushed = if form == "multi-lock" { &other } else { &store };
+        flushed.locks.flush();
         match form {
             "dropped by run" => _ = guard.run(job).await,
-            "second step" => _ = (guard.run(async {}).await, guard.run(job).await),
-            "inner step" => _ = guard.run(async { (guard.run(async {}).await, job.await) }).await,
-            "after run" => _ = (guard.run(async {}).await, guard.cancellation_token(), job.await),
-            "asks" => _ = (guard.run(async {}).await, guard.watch().should_stop(), job.await),
+            "second step" => {
+                _ = guard.run(async {}).await;
+                _ = guard.run(job).await;
+            }
+            "inner step" => {
+                let outer_step = async {
+                    _ = guard.run(async {}).await;
+                    job.await;
+                };
+                _ = guard.run(outer_step).await;
+            }
+            "after run" => {
+                _ = guard.run(async {}).await;
+                let _token = guard.cancellation_token();
+                job.await;
+            }
+            "asks" => {
+                _ = guard.run(async {}).await;
+                let watch = guard.watch();
+                _ = watch.should_stop();
+                job.await;
+            }
             _ => job.await,
         }
+
         let result = due.finish_and_release(guard).await;
         assert!(matches!(result, Err(TurnError::Stopped)), "{form}: {result:?}");
         assert_eq!(store.record(), 1, "{form}");
@@ -381,7 +418,8 @@ async fn a_job_that_a_loss_has_stopped_is_not_recorded() {
 
 #[tokio::test(start_paused = true)]
 async fn a_job_that_blocks_past_the_deadline_is_not_recorded() {
-    let (store, clock) = (Fenced::new(), VirtualClock::new());
+    let store = Fenced::new();
+    let clock = VirtualClock::new();
     let lock = Lock::builder(store.clone(), "job").clock(clock.clone()).build().unwrap();
     let turn = lock.once_per(Period::of(HOUR)).await.unwrap().unwrap();
     turn.run(async { clock.suspend(HOUR) }).await.unwrap();

@@ -2,7 +2,6 @@
 
 use std::{
     cell::{Cell, RefCell},
-    iter,
     pin::Pin,
     sync::Arc,
     time::Duration,
@@ -33,7 +32,7 @@ fn store(waiting: Waiting) -> (MemoryStore, Client) {
     (store.clone(), client(&store))
 }
 
-/// No poll and no renewal falls into a test.
+/// Returns a builder whose polls and renewals are too rare to happen during a test.
 fn builder(client: &Client) -> LockBuilder {
     Lock::builder(client.clone(), "a").ttl(HOUR).attempt_timeout(60 * SECOND).poll_pause(HOUR, HOUR)
 }
@@ -62,17 +61,20 @@ async fn waiting(
 #[tokio::test]
 async fn a_crowd_is_granted_in_order_with_two_requests_each() {
     let members: [fn(Lock) -> Member; 2] = [Member::from, Member::lazy_writer];
-    for (kind, member) in RACING.into_iter().flat_map(|kind| members.map(|it| (kind, it))) {
-        let ((store, client), grants) = (store(kind), RefCell::new(Vec::new()));
+    for (kind, member) in RACING.into_iter().flat_map(|kind| members.map(|member| (kind, member))) {
+        let (store, client) = store(kind);
+        let grants = RefCell::new(Vec::new());
         let task = async |number: u32| {
             let guard = MultiLock::from(member(lock(&client))).acquire().await.unwrap();
             grants.borrow_mut().push((number, guard.token("a")));
             sleep(MS).await;
             assert!(guard.release().await.confirmed);
         };
+
         soon(join_all((0..100).map(task))).await;
         assert!(grants.take().is_sorted_by(|a, b| a.0 < b.0 && a.1 < b.1), "{kind:?}");
-        let requests = [Kind::Acquire, Kind::Release, Kind::Watch].map(|it| store.requests(it));
+        let requests =
+            [Kind::Acquire, Kind::Release, Kind::Watch].map(|request| store.requests(request));
         assert_eq!(requests, [100, 100, 0], "{kind:?}");
     }
 }
@@ -83,12 +85,15 @@ async fn a_broken_lease_is_noticed_by_a_try_after_a_poll_pause_and_within_a_time
     let _first = lock(&client).acquire().await.unwrap();
     let behind = waiting(builder(&client)).await;
     assert!(is_busy(lock(&client).try_acquire().await));
+
     store.break_lease(&name("a"));
     let _second = lock(&client).try_acquire().await.unwrap();
     drop(behind);
+
     store.break_lease(&name("a"));
     let polling = builder(&client).poll_pause(MS, 50 * MS).build().unwrap();
     let _third = soon(polling.acquire()).await.unwrap();
+
     store.break_lease(&name("a"));
     assert!(lock(&client).acquire_timeout(6 * SECOND).await.is_ok());
 }
@@ -96,7 +101,8 @@ async fn a_broken_lease_is_noticed_by_a_try_after_a_poll_pause_and_within_a_time
 #[tokio::test]
 async fn a_cancellation_a_timeout_and_a_detach_each_admit_the_next() {
     let (store, client) = store(Waiting::Poll);
-    let (lock, holder) = (lock(&client), lock(&client).acquire().await.unwrap());
+    let holder = lock(&client).acquire().await.unwrap();
+    let lock = lock(&client);
     let cancelled = waiting(builder(&client)).await;
     let mut unpolled = Box::pin(lock.acquire_timeout(100 * MS));
     drop(poll_once(&mut unpolled).await);
@@ -121,12 +127,15 @@ async fn a_waiter_that_already_polls_asks_at_a_local_release() {
 }
 
 #[tokio::test]
-async fn a_failing_store_is_reported_to_those_who_do_not_ask() {
-    let ((store, client), failed) = (store(Waiting::Poll), Arc::new(Notify::new()));
+async fn a_failing_store_is_reported_to_queued_waiters() {
+    let (store, client) = store(Waiting::Poll);
+    let failed = Arc::new(Notify::new());
     store.fail_all(Some(Fault::NotSent));
-    let (first, report) = (lock(&client), Arc::clone(&failed));
+    let first = lock(&client);
+    let report = Arc::clone(&failed);
     let second = builder(&client).on_failure(move |_| report.notify_one());
     let second = second.on_contended(|_| panic!("nobody holds it")).build().unwrap();
+
     let behind = tokio::select! {
         biased;
         first = first.acquire() => panic!("{first:?}"),
@@ -149,12 +158,13 @@ async fn closing_the_store_ends_every_local_wait() {
 
 /// The other process is so distant that it loses every race for a release.
 #[tokio::test]
-async fn another_process_gets_its_turn_beside_a_crowd() {
-    for (kind, hold) in RACING.into_iter().flat_map(|it| [(it, 50 * MS), (it, 600 * MS)]) {
+async fn a_crowd_does_not_starve_another_process() {
+    for (kind, hold) in RACING.into_iter().flat_map(|kind| [(kind, 50 * MS), (kind, 600 * MS)]) {
         let (world, done) = (World::new(kind), Cell::new(false));
         let lock = builder(&client(&world.store)).poll_pause(20 * MS, 500 * MS).build().unwrap();
         let distant = Wrapped::new(&world).with_delay(20 * MS).builder(&world, "a");
         let distant = distant.poll_pause(80 * MS, 80 * MS).build().unwrap();
+
         let task = async |_| {
             while !done.get() {
                 lock.with(async |_| sleep(hold).await).await.unwrap();
@@ -166,6 +176,7 @@ async fn another_process_gets_its_turn_beside_a_crowd() {
             }
             done.set(true);
         };
+
         soon(async { tokio::join!(join_all((0..2).map(task)), other) }).await;
     }
 }
@@ -197,7 +208,13 @@ async fn flood(
     mut is_done: impl FnMut(Result<(), AcquireError>) -> bool,
 ) {
     let mut callers = JoinSet::new();
-    while !iter::from_fn(|| callers.try_join_next()).any(|result| is_done(result.unwrap())) {
+    loop {
+        while let Some(result) = callers.try_join_next() {
+            if is_done(result.unwrap()) {
+                return;
+            }
+        }
+
         let lock = lock.clone();
         callers.spawn(async move { lock.acquire_timeout(limit).await.map(drop) });
         sleep(5 * MS).await;
@@ -209,7 +226,9 @@ async fn grants_go_on_while_more_callers_come_than_can_be_served() {
     let store = Wrapped::new(&World::new(Waiting::Poll)).with_delay(50 * MS);
     let mut grants = 0;
     let count = |result: Result<(), _>| {
-        grants += u32::from(result.is_ok());
+        if result.is_ok() {
+            grants += 1;
+        }
         grants == 30
     };
     soon(flood(&lock(&client(&store)), SECOND, count)).await;
@@ -219,11 +238,18 @@ async fn grants_go_on_while_more_callers_come_than_can_be_served() {
 async fn a_store_that_goes_silent_does_not_stay_busy_for_callers_with_short_timeouts() {
     let (store, client) = store(Waiting::Poll);
     let _elsewhere = Lock::new(store.clone(), "a").unwrap().acquire().await.unwrap();
-    let (lock, mut is_silent) = (builder(&client).attempt_timeout(SECOND).build().unwrap(), false);
+    let lock = builder(&client).attempt_timeout(SECOND).build().unwrap();
+
+    // The store goes silent once a caller has found the lock busy.
+    let mut is_silent = false;
     let is_failure = |result| {
         let is_busy = is_busy(result);
-        is_silent |= is_busy;
-        store.fail_all(is_silent.then(|| Fault::HoldRequest(Gate::new())));
+        if is_busy {
+            is_silent = true;
+        }
+        if is_silent {
+            store.fail_all(Some(Fault::HoldRequest(Gate::new())));
+        }
         is_silent && !is_busy
     };
     soon(flood(&lock, 500 * MS, is_failure)).await;
@@ -233,7 +259,8 @@ async fn a_store_that_goes_silent_does_not_stay_busy_for_callers_with_short_time
 async fn a_waiter_does_not_time_out_on_a_refusal_from_before_its_call() {
     let (store, client) = store(Waiting::Poll);
     let elsewhere = Lock::builder(store, "a").ttl(HOUR).build().unwrap().acquire().await.unwrap();
-    let (first, lock) = (waiting(builder(&client)).await, lock(&client));
+    let first = waiting(builder(&client)).await;
+    let lock = lock(&client);
     elsewhere.release().await;
     let first = async { first.await.unwrap().release().await };
     let behind = async { assert!(lock.acquire_timeout(6 * SECOND).await.is_ok()) };
@@ -258,7 +285,8 @@ async fn a_broken_lease_is_noticed_although_no_waiter_stays_for_a_poll_pause() {
 #[tokio::test]
 async fn an_attempt_passes_to_the_next_waiter_unless_its_store_is_wrapped() {
     for is_wrapped in [false, true] {
-        let ((store, client), gate) = (store(Waiting::Poll), Gate::new());
+        let (store, client) = store(Waiting::Poll);
+        let gate = Gate::new();
         let first = lock(&client);
         let same: Arc<dyn Store> = Arc::clone(first.store());
         let next = if is_wrapped {
@@ -268,13 +296,16 @@ async fn an_attempt_passes_to_the_next_waiter_unless_its_store_is_wrapped() {
         };
         let next =
             next.ttl(HOUR).attempt_timeout(60 * SECOND).poll_pause(HOUR, HOUR).build().unwrap();
+
         store.fail_next_of(Kind::Acquire, Fault::HoldRequest(gate.clone()));
-        let (mut cancelled, mut waiting) = (Box::pin(first.acquire()), Box::pin(next.acquire()));
+        let mut cancelled = Box::pin(first.acquire());
+        let mut waiting = Box::pin(next.acquire());
         while store.requests(Kind::Acquire) == 0 {
             assert!(timeout(MS, &mut cancelled).await.is_err());
         }
         assert!(poll_once(&mut waiting).await.is_none());
         drop(cancelled);
+
         if !is_wrapped {
             gate.open();
         }

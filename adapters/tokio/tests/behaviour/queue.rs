@@ -1,3 +1,5 @@
+//! Waiting in a store's own queue.
+
 use std::{
     sync::{
         Arc, Mutex,
@@ -14,13 +16,15 @@ use tokio::time::sleep;
 use crate::time::{VirtualClock, eventually, soon};
 
 #[tokio::test(start_paused = true)]
-async fn waiters_are_served_in_the_order_in_which_they_came() {
+async fn waiters_are_served_in_fifo_order() {
     let (store, clock) = store();
     let guard = lock(&store, &clock).acquire().await.unwrap();
+
     let served = Arc::new(Mutex::new(Vec::new()));
     let mut waiters = Vec::new();
     for number in 0..5 {
-        let (lock, served) = (lock(&store, &clock), Arc::clone(&served));
+        let lock = lock(&store, &clock);
+        let served = Arc::clone(&served);
         waiters.push(tokio::spawn(async move {
             let guard = lock.acquire().await.unwrap();
             served.lock().unwrap().push((number, guard.token()));
@@ -28,13 +32,15 @@ async fn waiters_are_served_in_the_order_in_which_they_came() {
         }));
         sleep(Duration::from_millis(10)).await;
     }
-    // Longer than a place is kept without renewals.
+
+    // This is longer than a queue entry lasts without renewals.
     sleep(Duration::from_secs(60)).await;
     let first = guard.token();
     guard.release().await;
     for waiter in waiters {
         soon(waiter).await.unwrap();
     }
+
     eventually("nothing is left", || store.is_empty()).await;
     let served = served.lock().unwrap();
     assert!(served.is_sorted() && served.len() == 5, "{served:?}");
@@ -43,28 +49,28 @@ async fn waiters_are_served_in_the_order_in_which_they_came() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_who_is_not_the_first_is_told_to_wait() {
+async fn on_contended_runs_only_behind_another_entry() {
     let (store, clock) = store();
-    let told = Arc::new(AtomicU32::new(0));
+    let reports = Arc::new(AtomicU32::new(0));
     let counting = {
-        let told = Arc::clone(&told);
+        let reports = Arc::clone(&reports);
         Lock::builder(store.clone(), "lock")
             .clock(clock.clone())
             .on_contended(move |_| {
-                told.fetch_add(1, Ordering::SeqCst);
+                reports.fetch_add(1, Ordering::SeqCst);
             })
             .build()
             .unwrap()
     };
     let guard = counting.acquire().await.unwrap();
-    assert_eq!(told.load(Ordering::SeqCst), 0);
+    assert_eq!(reports.load(Ordering::SeqCst), 0);
     assert!(counting.acquire_timeout(Duration::from_secs(1)).await.is_err());
-    assert!(told.load(Ordering::SeqCst) > 0);
+    assert!(reports.load(Ordering::SeqCst) > 0);
     guard.release().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_acquire_dropped_in_the_queue_gives_up_its_place() {
+async fn a_cancelled_acquire_leaves_the_queue() {
     let (store, clock) = store();
     let guard = lock(&store, &clock).acquire().await.unwrap();
     let waiting = lock(&store, &clock);
@@ -72,7 +78,7 @@ async fn an_acquire_dropped_in_the_queue_gives_up_its_place() {
     assert!(abandoned.is_err());
     guard.release().await;
     eventually("nothing is left", || store.is_empty()).await;
-    assert!(clock.elapsed() < Duration::from_secs(5), "given up, not lapsed");
+    assert!(clock.elapsed() < Duration::from_secs(5), "the entry was left to expire");
 }
 
 fn store() -> (MemoryStore, VirtualClock) {

@@ -11,7 +11,7 @@ use tokio::{task::JoinHandle, time::sleep};
 
 use crate::{
     time::{on_time, soon},
-    world::{ALL, MS, SECOND, TERM, World, is_busy, name},
+    world::{ALL, MS, SECOND, TTL, World, is_busy, name},
     wrapped::Wrapped,
 };
 
@@ -42,10 +42,8 @@ async fn readers_do_not_starve_a_writer() {
         for names in [&["a"][..], &["a", "0"]] {
             let world = World::new(waiting);
             let stream = stream_of_readers(&world).await;
-            drop(
-                granted(names.iter().map(|it| (world.lock(it), Access::Exclusive)), 5 * SECOND)
-                    .await,
-            );
+            let locks = names.iter().map(|name| (world.lock(name), Access::Exclusive));
+            drop(granted(locks, 5 * SECOND).await);
             stream.abort();
         }
     }
@@ -55,7 +53,7 @@ async fn readers_do_not_starve_a_writer() {
 async fn a_paused_writer_is_not_starved() {
     let world = World::new(Waiting::PollAndWatch);
     let reader = world.rw_lock().read().await.unwrap();
-    let writer = granted([(world.lock("a"), Access::Exclusive)], 2 * TERM);
+    let writer = granted([(world.lock("a"), Access::Exclusive)], 2 * TTL);
     let (_guard, (stream, _)) = tokio::join!(writer, async {
         sleep(SECOND).await;
         // To the writer, a pause of a TTL looks like this.
@@ -70,11 +68,12 @@ async fn a_paused_writer_is_not_starved() {
 async fn no_turnstile_without_readers() {
     for waiting in ALL {
         let world = World::new(waiting);
-        let (holder, store) = (world.lock("a").acquire().await.unwrap(), Wrapped::new(&world));
+        let holder = world.lock("a").acquire().await.unwrap();
+        let store = Wrapped::new(&world);
         // A failed inspection shows no reader.
         store.fail_inspections(Some(Failure::Unknown));
         let writer = store.builder(&world, "a").identify(None).build().unwrap();
-        let (guard, _) = tokio::join!(granted([(writer, Access::Exclusive)], TERM), async {
+        let (guard, _) = tokio::join!(granted([(writer, Access::Exclusive)], TTL), async {
             sleep(SECOND).await;
             assert!(store.inspections() > 0);
             store.fail_inspections(None);
@@ -90,12 +89,13 @@ async fn no_turnstile_without_readers() {
 #[tokio::test(start_paused = true)]
 async fn a_writer_notices_readers_that_come_after_a_long_wait() {
     let world = World::new(Waiting::Poll);
-    let (holder, lock) = (world.lock("a").acquire().await.unwrap(), world.rw_lock());
-    let writer = world.builder("a").poll_pause(4 * TERM, 4 * TERM).ttl(20 * TERM).build().unwrap();
+    let holder = world.lock("a").acquire().await.unwrap();
+    let lock = world.rw_lock();
+    let writer = world.builder("a").poll_pause(4 * TTL, 4 * TTL).ttl(20 * TTL).build().unwrap();
     tokio::select! {
-        _ = granted([(writer, Access::Exclusive)], 10 * TERM) => panic!("it has not polled yet"),
+        _ = granted([(writer, Access::Exclusive)], 10 * TTL) => panic!("it has not polled yet"),
         () = async {
-            sleep(TERM).await;
+            sleep(TTL).await;
             holder.release().await;
             let _reader = lock.read().await.unwrap();
             sleep(SECOND + MS).await;
@@ -108,7 +108,8 @@ async fn a_writer_notices_readers_that_come_after_a_long_wait() {
 async fn the_checks_for_readers_slow_down_most_where_the_store_has_a_queue() {
     for (waiting, expected) in [(Waiting::Poll, 300..320), (Waiting::Queue, 10..30)] {
         let world = World::new(waiting);
-        let (_holder, store) = (world.lock("a").acquire().await.unwrap(), Wrapped::new(&world));
+        let _holder = world.lock("a").acquire().await.unwrap();
+        let store = Wrapped::new(&world);
         let writer = store.builder(&world, "a").identify(None).build().unwrap();
         let request = Request::new([(writer, Access::Exclusive)]).unwrap();
         assert!(is_busy(request.acquire_locks(Some(300 * SECOND)).await));
@@ -117,7 +118,7 @@ async fn the_checks_for_readers_slow_down_most_where_the_store_has_a_queue() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn status_shows_a_waiting_writer_and_who_it_is() {
+async fn status_shows_a_waiting_writer_and_its_label() {
     for waiting in ALL {
         for identifies in [false, true] {
             let world = World::new(waiting);
@@ -126,7 +127,7 @@ async fn status_shows_a_waiting_writer_and_who_it_is() {
             assert_eq!(status().await.waiting_writer, None);
             let builder = world.builder("a");
             let writer = if identifies { builder.identify(Some("migration")) } else { builder };
-            let writer = granted([(writer.build().unwrap(), Access::Writer)], TERM);
+            let writer = granted([(writer.build().unwrap(), Access::Writer)], TTL);
             let (guard, _) = tokio::join!(writer, async {
                 sleep(SECOND).await;
                 let writer = status().await.waiting_writer.unwrap();
@@ -136,7 +137,7 @@ async fn status_shows_a_waiting_writer_and_who_it_is() {
             });
             assert_eq!(status().await.waiting_writer, None);
             guard.release().await;
-            world.is_left_empty().await;
+            world.assert_becomes_empty().await;
         }
     }
 }
@@ -149,7 +150,7 @@ async fn at_most_starts_at_the_last_grant() {
         |name| (world.builder(name).at_most(4 * SECOND).build().unwrap(), Access::Exclusive);
     // Only the first has a limit, so nothing else sets a timer for it.
     let locks = [limited("a"), (world.lock("b"), Access::Exclusive)];
-    let (guard, _) = tokio::join!(granted(locks, TERM), async {
+    let (guard, _) = tokio::join!(granted(locks, TTL), async {
         sleep(11 * SECOND).await;
         rival.release().await
     });
@@ -161,7 +162,7 @@ async fn at_most_starts_at_the_last_grant() {
 }
 
 #[test]
-fn what_cannot_work_is_refused_with_its_cause() {
+fn invalid_arguments_are_refused_with_their_cause() {
     let lock = || Lock::new(MemoryStore::builder().exclusive_only().build(), "a").unwrap();
     let permit = |limit, slots_only| Access::Permit { limit, slots_only };
     let refusal = |access| Request::new([(lock(), access)]).unwrap_err();

@@ -1,3 +1,5 @@
+//! Guards across threads and runtimes, including runtimes that are blocked or shut down.
+
 use std::{
     pin::pin,
     sync::mpsc,
@@ -18,23 +20,25 @@ use crate::{
 };
 
 #[test]
-fn locks_guards_and_their_futures_cross_threads() {
-    fn crosses<T: Send>(_: &T) {}
-    fn is_shared<T: Send + Sync + 'static>() {}
-    is_shared::<Lock>();
-    is_shared::<Guard>();
+fn locks_guards_and_their_futures_are_send() {
+    fn assert_send<T: Send>(_: &T) {}
+    fn assert_send_and_sync<T: Send + Sync + 'static>() {}
+    assert_send_and_sync::<Lock>();
+    assert_send_and_sync::<Guard>();
+
     let lock = lock(&TestStore::new());
-    crosses(&lock.acquire());
-    crosses(&lock.try_acquire());
+    assert_send(&lock.acquire());
+    assert_send(&lock.try_acquire());
+
     let runtime = runtime();
     let guard = runtime.block_on(lock.acquire()).unwrap();
-    crosses(&guard.lost());
-    crosses(&guard.run(async {}));
-    crosses(&guard.release());
+    assert_send(&guard.lost());
+    assert_send(&guard.run(async {}));
+    assert_send(&guard.release());
 }
 
 #[test]
-fn a_guard_is_of_use_on_a_thread_without_a_runtime() {
+fn a_guard_works_on_a_thread_without_a_runtime() {
     let store = TestStore::new();
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_time().build().unwrap();
     let guard = runtime.block_on(lock(&store).acquire()).unwrap();
@@ -45,7 +49,7 @@ fn a_guard_is_of_use_on_a_thread_without_a_runtime() {
     })
     .join()
     .unwrap();
-    // The task that renewed does the release.
+    // The runtime that renewed the lease also releases it.
     runtime.block_on(async {
         while !store.is_free() {
             tokio::task::yield_now().await;
@@ -68,14 +72,14 @@ fn a_guard_outlives_its_runtime_and_can_be_released_on_another() {
     let first = runtime();
     let guard = first.block_on(lock(&store).acquire()).unwrap();
     drop(first);
-    assert!(guard.held().is_some(), "validity is asked from the clock");
+    assert!(guard.held().is_some(), "validity depends only on the clock");
     store.set_latency(Duration::from_millis(2));
     assert!(runtime().block_on(guard.release()).confirmed);
     assert!(store.is_free());
 }
 
 #[test]
-fn a_lease_that_is_given_back_early_needs_no_task() {
+fn a_short_lease_spawns_no_task() {
     let store = TestStore::new();
     let runtime = runtime();
     runtime.block_on(async {
@@ -87,11 +91,12 @@ fn a_lease_that_is_given_back_early_needs_no_task() {
 }
 
 #[test]
-fn whoever_blocks_after_a_drop_holds_up_no_release() {
-    let (store, other) = (TestStore::new(), TestStore::new());
+fn blocking_after_a_drop_does_not_delay_the_release() {
+    let store = TestStore::new();
+    let other = TestStore::new();
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_time().build().unwrap();
     let _kept = runtime.block_on(lock(&other).acquire()).unwrap();
-    // The second time, the task that releases is there already.
+    // In the second round, the scheduler's task exists already.
     for _ in 0..2 {
         let guard = runtime.block_on(lock(&store).acquire()).unwrap();
         let (free, freed) = mpsc::channel();
@@ -108,10 +113,11 @@ fn whoever_blocks_after_a_drop_holds_up_no_release() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_clock_that_panics_takes_no_other_lease_with_it() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+async fn a_panicking_clock_does_not_affect_other_leases() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let other = store.lock(&clock).acquire().await.unwrap();
-    // At each of the readings in the life of a lease, whoever has it read.
+    // The clock panics at each reading in the life of a lease, whichever task reads it.
     for reading in 1..100 {
         let lock = Lock::builder(TestStore::new(), "lock").ttl(Duration::from_secs(10));
         let lock = lock.clock(FaultyClock::panicking_at(reading)).build().unwrap();
@@ -125,7 +131,7 @@ async fn a_clock_that_panics_takes_no_other_lease_with_it() {
 }
 
 #[test]
-fn a_guard_dropped_without_a_runtime_is_left_to_its_term() {
+fn a_guard_dropped_without_a_runtime_is_left_to_expire() {
     let store = TestStore::new();
     let runtime = runtime();
     let guard = runtime.block_on(lock(&store).acquire()).unwrap();
@@ -136,7 +142,7 @@ fn a_guard_dropped_without_a_runtime_is_left_to_its_term() {
 }
 
 #[test]
-fn a_runtime_that_shuts_down_with_guards_in_its_tasks_does_so() {
+fn a_runtime_can_shut_down_with_guards_in_its_tasks() {
     let store = TestStore::new();
     let runtime = runtime();
     let lock = lock(&store);
@@ -154,7 +160,8 @@ fn a_runtime_that_shuts_down_with_guards_in_its_tasks_does_so() {
 
 #[test]
 fn cancellation_tokens_do_not_need_the_runtime_that_renews() {
-    let (blocked, dropped) = (runtime(), runtime());
+    let blocked = runtime();
+    let dropped = runtime();
     let acquire = |runtime: &Runtime| {
         let lock = Lock::builder(TestStore::new(), "lock").ttl(Duration::from_secs(2));
         runtime.block_on(lock.build().unwrap().acquire()).unwrap()
@@ -185,7 +192,7 @@ fn runtime() -> Runtime {
     Builder::new_current_thread().enable_time().build().unwrap()
 }
 
-/// On the host's own clock; the term is longer than any test.
+/// Returns a lock on the system clock, with a TTL that is longer than any test.
 fn lock(store: &TestStore) -> Lock {
     Lock::builder(store.clone(), "lock").ttl(Duration::from_secs(3_600)).build().unwrap()
 }

@@ -1,16 +1,19 @@
+//! `Lock::with` and its variants.
+
 use std::{error::Error, future::pending, time::Duration};
 
 use tenure::{ErrorKind, Guard, LossReason, WithError};
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    store::{Mood, TestStore},
+    store::{Behaviour, TestStore},
     time::{VirtualClock, eventually, on_time, soon},
 };
 
 #[tokio::test(start_paused = true)]
 async fn the_release_is_awaited_whatever_the_work_does() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     store.set_latency(Duration::from_millis(100));
     let lock = store.lock(&clock);
 
@@ -32,11 +35,14 @@ async fn work_that_borrows_can_be_spawned() {
     }
     let lock = TestStore::new().lock(&VirtualClock::new());
     let task = tokio::spawn(async move {
-        let (name, mut log) = (String::from("a"), Vec::new());
-        let (rows, lock) = ([name.as_str()], &lock);
+        let name = String::from("a");
+        let mut log = Vec::new();
+        let rows = [name.as_str()];
+        let lock = &lock;
         lock.with(async |guard| write(guard, &rows, &mut log).await).await??;
         lock.try_with(async |guard| write(guard, &rows[..], &mut log).await).await??;
-        let (rows, shared) = (&rows, &mut log);
+        let rows = &rows;
+        let shared = &mut log;
         let work = async move |guard: &Guard| write(guard, rows, shared).await;
         lock.with_timeout(Duration::ZERO, work).await??;
         Ok::<_, Box<dyn Error + Send + Sync>>(log)
@@ -46,7 +52,8 @@ async fn work_that_borrows_can_be_spawned() {
 
 #[tokio::test(start_paused = true)]
 async fn a_busy_lock_starts_no_work() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     let _holder = lock.acquire().await.unwrap();
     let error = lock.try_with(async |_| unreachable!()).await.unwrap_err();
@@ -59,7 +66,8 @@ async fn a_busy_lock_starts_no_work() {
 
 #[tokio::test(start_paused = true)]
 async fn work_that_outlasts_its_lease_keeps_its_output() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let paused = async |_: &Guard| {
         clock.suspend(Duration::from_secs(60));
         42
@@ -72,10 +80,11 @@ async fn work_that_outlasts_its_lease_keeps_its_output() {
 
 #[tokio::test(start_paused = true)]
 async fn a_loss_drops_the_work_and_does_not_wait_for_a_silent_store() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     let cut_off = lock.with(async |_| {
-        store.set_mood(Mood::Deaf);
+        store.set_behaviour(Behaviour::LosesRequests);
         pending::<()>().await;
     });
     let Err(WithError::Lost { error, output: None }) = soon(cut_off).await else {
@@ -88,7 +97,8 @@ async fn a_loss_drops_the_work_and_does_not_wait_for_a_silent_store() {
 
 #[tokio::test(start_paused = true)]
 async fn a_cancelled_scope_releases_in_the_background() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.lock(&clock);
     let endless = lock.with(async |_| pending::<()>().await);
     assert!(timeout(Duration::from_secs(1), endless).await.is_err());

@@ -12,7 +12,7 @@ use tokio::{task::JoinSet, time::sleep};
 
 use crate::{
     time::{on_time, soon},
-    world::{ALL, MS, SECOND, TERM, WAKING, World, is_busy, name},
+    world::{ALL, MS, SECOND, TTL, WAKING, World, is_busy, name},
     wrapped::{Wrapped, elsewhere},
 };
 
@@ -30,15 +30,17 @@ async fn a_writer_waits_only_for_the_readers_before_it() {
             });
             sleep(SECOND + MS).await;
         }
-        let asked = world.clock.elapsed();
+
+        let started = world.clock.elapsed();
         let writer = soon(world.rw_lock().write()).await.unwrap();
-        let waited = world.clock.elapsed() - asked;
+        let waited = world.clock.elapsed() - started;
         let poll = if waiting == Waiting::Poll { SECOND } else { Duration::ZERO };
         assert!((9 * SECOND..=10 * SECOND + poll).contains(&waited), "{waiting:?}: {waited:?}");
         assert!(!world.is_held("a~turnstile"));
+
         readers.shutdown().await;
         drop(writer);
-        world.is_left_empty().await;
+        world.assert_becomes_empty().await;
     }
 }
 
@@ -49,8 +51,8 @@ async fn a_writer_that_need_not_wait_takes_no_turnstile() {
         world.rw_lock().write().await.unwrap().release().await;
         let reader = world.rw_lock().read().await.unwrap();
         assert!(is_busy(world.rw_lock().try_write().await));
-        let asked = world.store.requests(Kind::Acquire) + world.store.requests(Kind::Enqueue);
-        assert_eq!(asked, 3, "{waiting:?}");
+        let acquires = world.store.requests(Kind::Acquire) + world.store.requests(Kind::Enqueue);
+        assert_eq!(acquires, 3, "{waiting:?}");
         drop(reader);
     }
 }
@@ -60,9 +62,10 @@ async fn a_taken_turnstile_stops_new_readers_but_no_writer_and_no_renewal() {
     let world = World::new(Waiting::PollAndWatch);
     let reader = world.rw_lock().read().await.unwrap();
     let _turnstile = world.lock("a~turnstile").acquire().await.unwrap();
-    assert!(is_busy(world.rw_lock().read_timeout(2 * TERM).await));
+    assert!(is_busy(world.rw_lock().read_timeout(2 * TTL).await));
     assert!(reader.held().is_some());
     let lock = world.rw_lock();
+
     let (writer, _) = tokio::join!(lock.write_timeout(2 * SECOND), async {
         sleep(SECOND).await;
         reader.release().await
@@ -73,11 +76,12 @@ async fn a_taken_turnstile_stops_new_readers_but_no_writer_and_no_renewal() {
 #[tokio::test(start_paused = true)]
 async fn a_writer_takes_a_lost_turnstile_again_and_frees_it_at_its_timeout() {
     let world = World::new(Waiting::Poll);
-    let (lock, _reader) = (world.rw_lock(), world.rw_lock().read().await.unwrap());
-    let (writer, ()) = tokio::join!(lock.write_timeout(2 * TERM), async {
+    let lock = world.rw_lock();
+    let _reader = world.rw_lock().read().await.unwrap();
+    let (writer, ()) = tokio::join!(lock.write_timeout(2 * TTL), async {
         sleep(SECOND).await;
         assert!(world.store.break_lease(&name("a~turnstile")).is_some());
-        sleep(TERM).await;
+        sleep(TTL).await;
         assert!(world.is_held("a~turnstile"));
     });
     assert!(is_busy(writer));
@@ -92,20 +96,23 @@ async fn a_release_of_any_slot_wakes_the_waiter() {
         for _ in 0..limit {
             permits.push(world.semaphore(limit).try_acquire().await.unwrap());
         }
+
         // The shortest of these ends before the waiter has joined the queue.
         for hold in [7 * MS, 2 * SECOND, 3 * SECOND] {
-            let (freed, semaphore) = (permits.remove(0), elsewhere(&world, limit));
-            let (slot, asked) = (freed.slot(), world.clock.elapsed());
+            let freed = permits.remove(0);
+            let semaphore = elsewhere(&world, limit);
+            let slot = freed.slot();
+            let started = world.clock.elapsed();
             let (next, _) = tokio::join!(soon(semaphore.acquire()), async {
                 sleep(hold).await;
                 freed.release().await
             });
-            assert!(on_time(world.clock.elapsed() - asked, hold), "{waiting:?}");
+            assert!(on_time(world.clock.elapsed() - started, hold), "{waiting:?}");
             assert_eq!(next.as_ref().unwrap().slot(), slot);
             permits.push(next.unwrap());
         }
         drop(permits);
-        world.is_left_empty().await;
+        world.assert_becomes_empty().await;
     }
 }
 
@@ -117,6 +124,7 @@ async fn a_free_slot_costs_one_request_and_a_short_wait_needs_no_queue() {
     assert_eq!(world.store.requests(Kind::Acquire), 1);
     let _second = semaphore.acquire().await.unwrap();
     let waiter = elsewhere(&world, 2);
+
     let (third, _) = tokio::join!(soon(waiter.acquire()), async {
         sleep(50 * MS).await;
         assert!(!world.is_held("a~queue~2"));
@@ -131,15 +139,19 @@ async fn a_free_slot_costs_one_request_and_a_short_wait_needs_no_queue() {
 async fn only_one_waiter_polls_the_slots() {
     const LIMIT: u32 = 16;
     let world = World::new(Waiting::Poll);
-    let (semaphore, mut permits, mut waiters) = (world.semaphore(LIMIT), vec![], JoinSet::new());
+    let semaphore = world.semaphore(LIMIT);
+    let mut permits = vec![];
+    let mut waiters = JoinSet::new();
     for _ in 0..LIMIT {
         permits.push(semaphore.acquire().await.unwrap());
     }
+
     for _ in 0..20 {
         let lock = Wrapped::new(&world).builder(&world, "a").poll_pause(SECOND, SECOND);
         let semaphore = Semaphore::from_lock(lock.build().unwrap(), LIMIT).unwrap();
         waiters.spawn(async move { semaphore.with(async |_| ()).await.unwrap() });
     }
+
     sleep(SECOND / 2).await;
     let before = world.store.requests(Kind::Acquire);
     sleep(10 * SECOND).await;
@@ -151,24 +163,26 @@ async fn only_one_waiter_polls_the_slots() {
 #[tokio::test(start_paused = true)]
 async fn a_newcomer_does_not_overtake_a_waiter_that_only_polls() {
     let world = World::new(Waiting::Poll);
-    let (busy, patient) = (world.semaphore(1), elsewhere(&world, 1));
+    let busy = world.semaphore(1);
+    let polling = elsewhere(&world, 1);
     let _looping = tokio::spawn(async move {
         loop {
             busy.with(async |_| sleep(SECOND).await).await.unwrap();
         }
     });
     sleep(MS).await;
-    assert!(patient.acquire_timeout(3 * SECOND).await.is_ok());
+    assert!(polling.acquire_timeout(3 * SECOND).await.is_ok());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_waiter_takes_a_lost_queue_again() {
     let world = World::new(Waiting::Poll);
-    let (_held, waiter) = (world.semaphore(1).acquire().await.unwrap(), elsewhere(&world, 1));
-    let (permit, ()) = tokio::join!(waiter.acquire_timeout(2 * TERM), async {
+    let _held = world.semaphore(1).acquire().await.unwrap();
+    let waiter = elsewhere(&world, 1);
+    let (permit, ()) = tokio::join!(waiter.acquire_timeout(2 * TTL), async {
         sleep(SECOND).await;
         assert!(world.store.break_lease(&name("a~queue~1")).is_some());
-        sleep(TERM).await;
+        sleep(TTL).await;
         assert!(world.is_held("a~queue~1"));
     });
     assert!(is_busy(permit));
@@ -179,7 +193,7 @@ async fn a_suspended_waiter_delays_others_for_one_ttl() {
     let world = World::new(Waiting::Block);
     let _suspended = world.lock("a~queue~2").acquire().await.unwrap();
     assert!(world.semaphore(2).try_acquire().await.is_ok());
-    assert!(world.semaphore(2).acquire_timeout(TERM + SECOND).await.is_ok());
+    assert!(world.semaphore(2).acquire_timeout(TTL + SECOND).await.is_ok());
 }
 
 #[tokio::test(start_paused = true)]
@@ -197,7 +211,7 @@ async fn fail_and_recover(world: &World) {
 
     let semaphore = world.semaphore(4);
     let (permit, ()) = tokio::join!(soon(semaphore.acquire()), async {
-        sleep(2 * TERM).await;
+        sleep(2 * TTL).await;
         world.store.fail_all(None);
     });
     assert!(permit.is_ok(), "{permit:?}");
@@ -232,7 +246,8 @@ async fn opposite_transfers_do_not_deadlock() {
 #[tokio::test(start_paused = true)]
 async fn one_timeout_covers_all_members_and_nothing_is_kept_after_it() {
     let world = World::new(Waiting::PollAndWatch);
-    let (a, _b) = (world.lock("a").acquire().await.unwrap(), world.lock("b").acquire().await);
+    let a = world.lock("a").acquire().await.unwrap();
+    let _b = world.lock("b").acquire().await;
     let both = world.multi(["a", "b"]);
     let (result, _) = tokio::join!(both.acquire_timeout(10 * SECOND), async {
         sleep(7 * SECOND).await;
@@ -245,11 +260,12 @@ async fn one_timeout_covers_all_members_and_nothing_is_kept_after_it() {
 #[tokio::test(start_paused = true)]
 async fn a_member_that_is_lost_during_the_wait_is_acquired_again() {
     let world = World::new(Waiting::PollAndWatch);
-    let (b, both) = (world.lock("b").acquire().await.unwrap(), world.multi(["a", "b"]));
+    let b = world.lock("b").acquire().await.unwrap();
+    let both = world.multi(["a", "b"]);
     let (guard, ()) = tokio::join!(soon(both.acquire()), async {
         sleep(SECOND).await;
         assert!(world.store.break_lease(&name("a")).is_some());
-        sleep(TERM).await;
+        sleep(TTL).await;
         assert!(world.is_held("a"), "the loss was noticed only at the end");
         b.release().await;
     });
@@ -263,7 +279,9 @@ async fn the_guard_has_the_earliest_deadline_and_ends_with_the_first_loss() {
     let world = World::new(Waiting::Poll);
     let brief = world.builder("b").ttl(3 * SECOND).build().unwrap();
     let guard = MultiLock::new([world.lock("a"), brief]).unwrap().acquire().await.unwrap();
-    let (mut status, stop, watch) = (guard.status(), guard.cancellation_token(), guard.watch());
+    let mut status = guard.status();
+    let stop = guard.cancellation_token();
+    let watch = guard.watch();
     let Some(basis @ Basis::Term { until }) = guard.held() else { panic!("{guard:?}") };
     assert!(until.as_micros() <= 3_000_000 && guard.remaining().unwrap() <= 3 * SECOND);
     assert_eq!(status.borrow(), Status::Held { basis });
@@ -277,7 +295,7 @@ async fn the_guard_has_the_earliest_deadline_and_ends_with_the_first_loss() {
     assert!(stop.is_cancelled() && watch.should_stop() && guard.remaining().is_none());
     assert_eq!(status.changed().await, Some(Status::Lost { reason: LossReason::Gone }));
     assert_eq!(status.changed().await, None);
-    sleep(2 * TERM).await;
+    sleep(2 * TTL).await;
     assert!(world.is_held("a"), "the other member is renewed until the work has stopped");
     assert!(!guard.release().await.confirmed && world.store.is_empty());
 }
@@ -286,12 +304,13 @@ async fn the_guard_has_the_earliest_deadline_and_ends_with_the_first_loss() {
 async fn a_watch_ends_with_its_guard() {
     let world = World::new(Waiting::Poll);
     let permit = world.semaphore(2).acquire().await.unwrap();
-    let (watch, stop) = (permit.watch(), permit.cancellation_token());
+    let watch = permit.watch();
+    let stop = permit.cancellation_token();
     assert!(watch.is_held() && !watch.should_stop());
     drop(permit);
     assert!(!watch.is_held() && watch.should_stop() && stop.is_cancelled());
     assert_eq!((soon(watch.lost()).await, watch.check()), (None, Ok(())));
-    world.is_left_empty().await;
+    world.assert_becomes_empty().await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -319,10 +338,13 @@ async fn holders_of_every_kind_identify_themselves_only_on_request() {
     let _all = MultiLock::new(members).unwrap().acquire().await.unwrap();
     let _plain = lock("d").acquire().await.unwrap();
     let _leader = tenure::Election::new(lock("e")).unwrap().campaign("").await.unwrap();
+
     let page = world.store.admin().unwrap().list(b"", None).await.unwrap();
     let named = page.locks.iter().filter(|lock| {
         let info = lock.grants[0].info.as_ref();
-        info.is_some_and(|it| it.pid == std::process::id() && it.label.as_deref() == Some("backup"))
+        info.is_some_and(|info| {
+            info.pid == std::process::id() && info.label.as_deref() == Some("backup")
+        })
     });
     let named: Vec<_> = named.map(|lock| lock.name.to_string()).collect();
     assert_eq!(named, ["a", "b", "b~slot~0", "d", "e"]);
@@ -332,10 +354,11 @@ async fn holders_of_every_kind_identify_themselves_only_on_request() {
 }
 
 #[test]
-fn what_cannot_work_is_refused_with_its_cause() {
+fn invalid_arguments_are_refused_with_their_cause() {
     let exclusive = MemoryStore::builder().exclusive_only().build();
     let lock = |name| Lock::new(MemoryStore::new(), name).unwrap();
-    let (unsupported, invalid) = (ErrorKind::Unsupported, ErrorKind::InvalidArgument);
+    let unsupported = ErrorKind::Unsupported;
+    let invalid = ErrorKind::InvalidArgument;
     let errors: [(LockError, _, _); 6] = [
         (RwLock::new(exclusive.clone(), "a").unwrap_err(), unsupported, "no shared mode"),
         (Semaphore::new(exclusive, "a", 2).unwrap_err(), unsupported, "slots_only"),
@@ -358,7 +381,9 @@ fn threads_need_no_runtime_and_can_cancel_a_wait() {
     let client = blocking::connect_with(move || std::future::ready(Ok(opened.clone()))).unwrap();
     let lock = RwLock::new(client.clone(), "a").unwrap();
     let semaphore = Semaphore::new(client.clone(), "a", 1).unwrap();
-    let (reader, permit) = (lock.read().unwrap(), semaphore.acquire().unwrap());
+
+    let reader = lock.read().unwrap();
+    let permit = semaphore.acquire().unwrap();
     assert!(permit.read_token() > Some(reader.token()) && is_busy(semaphore.try_acquire()));
     assert!(
         matches!(lock.lock().inspect(), Ok(Inspection::Shared { readers }) if readers.len() == 2)

@@ -1,3 +1,5 @@
+//! A store for tests, whose requests can be delayed, lost or refused.
+
 use std::{
     fmt, future,
     sync::{Arc, Mutex, MutexGuard},
@@ -16,7 +18,7 @@ use tokio::{sync::Notify, time::Instant};
 
 use crate::time::VirtualClock;
 
-/// A store with one lock, and switches for everything that can go wrong.
+/// A store with one lock, and switches for each kind of failure.
 #[derive(Clone)]
 pub(crate) struct TestStore {
     profile: Profile,
@@ -27,41 +29,41 @@ pub(crate) struct TestStore {
 
 /// How the store treats a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mood {
-    /// Executes it and answers.
-    Well,
-    /// Executes it, and the answer is lost.
-    Mute,
+pub(crate) enum Behaviour {
+    /// It executes the request and replies.
+    Healthy,
+    /// It executes the request, but the reply is lost.
+    LosesReplies,
     /// The request is lost.
-    Deaf,
+    LosesRequests,
     /// Only renewals are lost.
-    DeafToRenewals,
-    /// Says so, for good.
+    LosesRenewals,
+    /// It refuses permanently, with this message.
     Refusing(&'static str),
-    /// Cannot be reached.
+    /// The request is not sent, and fails with this message.
     Unreachable(&'static str),
-    /// Executes it, and counts by another clock than the lock does.
+    /// It executes the request, and dates the reply by another clock than the lock's.
     OnAnotherClock,
-    /// Its future panics.
+    /// The request's future panics.
     Panicking,
 }
 
 struct State {
-    mood: Mood,
+    behaviour: Behaviour,
     latency: Duration,
     holder: Option<Holder>,
     last_token: u64,
     watchers: Vec<(Nonce, Notices)>,
     requests: Vec<&'static str>,
-    under_way: usize,
+    in_flight: usize,
 }
 
-/// A request that the driver has not dropped.
-struct UnderWay<'a>(&'a TestStore);
+/// Counts a request as in flight until the driver drops it.
+struct InFlight<'a>(&'a TestStore);
 
-impl Drop for UnderWay<'_> {
+impl Drop for InFlight<'_> {
     fn drop(&mut self) {
-        self.0.state().under_way -= 1;
+        self.0.state().in_flight -= 1;
     }
 }
 
@@ -73,7 +75,7 @@ struct Holder {
 }
 
 impl TestStore {
-    /// Polled, with terms.
+    /// Creates a store whose waiters poll, and whose leases have a TTL.
     pub(crate) fn new() -> Self {
         Self::with(Waiting::Poll, Tenancy::Term)
     }
@@ -88,13 +90,13 @@ impl TestStore {
                 Fairness::None,
             ),
             state: Arc::new(Mutex::new(State {
-                mood: Mood::Well,
+                behaviour: Behaviour::Healthy,
                 latency: Duration::ZERO,
                 holder: None,
                 last_token: 0,
                 watchers: Vec::new(),
                 requests: Vec::new(),
-                under_way: 0,
+                in_flight: 0,
             })),
             freed: Arc::default(),
         }
@@ -104,7 +106,7 @@ impl TestStore {
         Self { profile: self.profile.with_ttl_range(shortest, longest), ..self }
     }
 
-    /// A lock with a term of 10 s and a grace of 1 s.
+    /// Returns a lock with a TTL of 10 s and a grace period of 1 s.
     pub(crate) fn lock(&self, clock: &VirtualClock) -> Lock {
         self.builder(clock).build().unwrap()
     }
@@ -116,15 +118,15 @@ impl TestStore {
             .clock(clock.clone())
     }
 
-    pub(crate) fn set_mood(&self, mood: Mood) {
-        self.state().mood = mood;
+    pub(crate) fn set_behaviour(&self, behaviour: Behaviour) {
+        self.state().behaviour = behaviour;
     }
 
     pub(crate) fn set_latency(&self, latency: Duration) {
         self.state().latency = latency;
     }
 
-    /// Loses all data.
+    /// Erases all data, including the token counter.
     pub(crate) fn flush(&self) {
         let mut state = self.state();
         state.holder = None;
@@ -144,14 +146,14 @@ impl TestStore {
         self.state().watchers.len()
     }
 
-    /// The names of the requests so far.
+    /// Returns the names of the requests so far.
     pub(crate) fn requests(&self) -> Vec<&'static str> {
         self.state().requests.clone()
     }
 
-    /// How many requests the driver waits for.
-    pub(crate) fn under_way(&self) -> usize {
-        self.state().under_way
+    /// Returns how many requests the driver is waiting for.
+    pub(crate) fn in_flight(&self) -> usize {
+        self.state().in_flight
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -162,25 +164,27 @@ impl TestStore {
         let latency = {
             let mut state = self.state();
             state.requests.push(name(call.request));
-            state.under_way += 1;
+            state.in_flight += 1;
             state.latency
         };
-        let _under_way = UnderWay(self);
+        let _in_flight = InFlight(self);
         if !latency.is_zero() {
             tokio::time::sleep(latency).await;
         }
-        let mood = self.state().mood;
-        let deaf = match mood {
-            Mood::Deaf => true,
-            Mood::DeafToRenewals => matches!(call.request, RequestKind::Renew { .. }),
-            Mood::Well | Mood::Mute | Mood::OnAnotherClock => false,
-            Mood::Refusing(text) => return Err(StoreError::refused(text)),
-            Mood::Unreachable(text) => return Err(StoreError::not_sent(text)),
-            Mood::Panicking => panic!("the store's client library has a fault"),
+
+        let behaviour = self.state().behaviour;
+        let is_lost = match behaviour {
+            Behaviour::LosesRequests => true,
+            Behaviour::LosesRenewals => matches!(call.request, RequestKind::Renew { .. }),
+            Behaviour::Healthy | Behaviour::LosesReplies | Behaviour::OnAnotherClock => false,
+            Behaviour::Refusing(text) => return Err(StoreError::refused(text)),
+            Behaviour::Unreachable(text) => return Err(StoreError::not_sent(text)),
+            Behaviour::Panicking => panic!("a bug in the store's client library"),
         };
-        if deaf {
+        if is_lost {
             return future::pending().await;
         }
+
         let session = self.guarantees.tenancy == Tenancy::Session;
         let blocks = matches!(call.request, RequestKind::Acquire { block: true, .. });
         let reply = loop {
@@ -194,11 +198,13 @@ impl TestStore {
         if reply == Reply::Released {
             self.freed.notify_waiters();
         }
-        if mood == Mood::Mute {
+
+        if behaviour == Behaviour::LosesReplies {
             return future::pending().await;
         }
-        if mood == Mood::OnAnotherClock {
-            return Ok(Answer::shared(reply, tenure::Instant::from_micros(1 << 50)));
+        if behaviour == Behaviour::OnAnotherClock {
+            let far_future = tenure::Instant::from_micros(1 << 50);
+            return Ok(Answer::shared(reply, far_future));
         }
         Ok(reply.into())
     }
@@ -221,19 +227,20 @@ impl Store for TestStore {
         Box::pin(future::ready(Ok(Inspection::Free)))
     }
 
-    /// With terms, so that the tests see both ways of renewing.
+    /// Only leases with a TTL are renewed in batches, so that the tests cover both ways of renewing.
     fn renewals(&self) -> Option<Arc<dyn Renewals>> {
         (self.guarantees.tenancy == Tenancy::Term).then(|| Arc::new(self.clone()) as _)
     }
 }
 
-/// Whoever answers them late, or not at all, does so for all of them.
+/// The renewals run one after another, so one that is late or lost delays the whole batch.
 impl Renewals for TestStore {
     fn renew<'a>(&'a self, renewals: &'a [Renewal<'a>], time_left: Duration) -> Renewing<'a> {
         Box::pin(async move {
             let mut answers = Vec::new();
             for &Renewal { lock, nonce, term } in renewals {
-                let (request, notices) = (RequestKind::Renew { nonce, term }, Notices::new(|_| {}));
+                let request = RequestKind::Renew { nonce, term };
+                let notices = Notices::new(|_| {});
                 let call = Call { lock, request, time_left: Some(time_left), notices: &notices };
                 answers.push(self.answer(call).await.map(|answer| answer.reply));
             }
@@ -250,7 +257,9 @@ impl fmt::Debug for TestStore {
 
 impl State {
     fn live_holder(&mut self) -> Option<&mut Holder> {
-        self.holder.take_if(|holder| holder.until <= Instant::now());
+        if self.holder.as_ref().is_some_and(|holder| holder.until <= Instant::now()) {
+            self.holder = None;
+        }
         self.holder.as_mut()
     }
 
@@ -266,6 +275,7 @@ impl State {
                         holder: Some(holder.token),
                     };
                 }
+
                 if self.holder.is_none() {
                     self.last_token += 1;
                     self.holder = Some(Holder {
@@ -290,7 +300,9 @@ impl State {
                 match self.live_holder() {
                     Some(holder) if holder.nonce == nonce => {
                         self.holder = None;
-                        self.watchers.iter().for_each(|(_, notices)| notices.hint());
+                        for (_, notices) in &self.watchers {
+                            notices.hint();
+                        }
                         Reply::Released
                     }
                     _ => Reply::Gone,
@@ -309,7 +321,7 @@ impl State {
     }
 }
 
-/// As long as a session lives.
+/// The lifetime of a session lock.
 const FOREVER: Duration = Duration::from_secs(1_000_000);
 
 fn name(request: RequestKind) -> &'static str {

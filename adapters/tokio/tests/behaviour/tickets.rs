@@ -11,12 +11,13 @@ use tokio::time::sleep;
 
 use crate::{
     time::soon,
-    world::{MS, SECOND, TERM, World, name},
+    world::{MS, SECOND, TTL, World, name},
 };
 
 /// Returns a guard whose renewal has been sent, and is answered when the gate opens.
 async fn renewing(world: &World) -> (Guard, Gate) {
-    let (guard, gate) = (world.lock("a").acquire().await.unwrap(), Gate::new());
+    let guard = world.lock("a").acquire().await.unwrap();
+    let gate = Gate::new();
     world.store.fail_next_of(Kind::Renew, Fault::HoldRequest(gate.clone()));
     gate.arrived(1).await;
     (guard, gate)
@@ -26,11 +27,12 @@ async fn renewing(world: &World) -> (Guard, Gate) {
 async fn nothing_renews_or_releases_a_detached_lease() {
     let world = World::new(Waiting::Poll);
     let guard = world.lock("a").acquire().await.unwrap();
-    let (watch, stop) = (guard.watch(), guard.cancellation_token());
+    let watch = guard.watch();
+    let stop = guard.cancellation_token();
     let ticket = guard.detach().await.unwrap();
     assert!(!watch.is_held() && stop.is_cancelled() && watch.lost().await.is_none());
     assert_eq!(format!("{ticket:?}"), "Ticket { lock: LockName(\"a\"), token: Token(1), .. }");
-    sleep(TERM - SECOND).await;
+    sleep(TTL - SECOND).await;
     assert!(world.is_held("a"));
     sleep(2 * SECOND).await;
     assert!(!world.is_held("a"));
@@ -53,11 +55,11 @@ async fn a_detach_that_fails_or_is_dropped_releases_the_lease() {
     let world = World::new(Waiting::Poll);
     let (guard, _closed) = renewing(&world).await;
     assert_eq!(soon(guard.detach()).await.unwrap_err().kind(), ErrorKind::Unreachable);
-    world.is_left_empty().await;
+    world.assert_becomes_empty().await;
 
     let (guard, _closed) = renewing(&world).await;
     assert!(poll_once(guard.detach()).await.is_none());
-    world.is_left_empty().await;
+    world.assert_becomes_empty().await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -66,11 +68,11 @@ async fn in_the_bindings_a_lease_stays_held_and_a_late_renewal_does_no_harm() {
     let (guard, gate) = renewing(&world).await;
     let guard = MultiGuard::from(guard);
     assert_eq!(soon(guard.detach_in_place()).await.unwrap_err().kind(), ErrorKind::Unreachable);
-    sleep(2 * TERM).await;
+    sleep(2 * TTL).await;
     let ticket = soon(guard.detach_in_place()).await.unwrap();
-    ticket::extend(&world.store, &ticket, Some(10 * TERM)).await.unwrap();
+    ticket::extend(&world.store, &ticket, Some(10 * TTL)).await.unwrap();
     gate.open();
-    sleep(5 * TERM).await;
+    sleep(5 * TTL).await;
     assert!(world.is_held("a"));
 }
 
@@ -89,7 +91,7 @@ async fn requests_are_retried_and_a_release_whose_answer_is_lost_still_counts() 
     let ticket = world.lock("a").acquire().await.unwrap().detach().await.unwrap();
     let extend = |ttl| ticket::extend(&world.store, &ticket, Some(ttl));
     world.store.fail_all(Some(Fault::NotSent));
-    assert_eq!(extend(TERM).await.unwrap_err().kind(), ErrorKind::Unreachable);
+    assert_eq!(extend(TTL).await.unwrap_err().kind(), ErrorKind::Unreachable);
     world.store.fail_all(None);
     for ttl in [Duration::ZERO, Duration::MAX] {
         assert_eq!(extend(ttl).await.unwrap_err().kind(), ErrorKind::InvalidArgument);
@@ -110,27 +112,28 @@ async fn a_request_that_times_out_gets_a_second_attempt() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_holder_of_a_detached_lease_is_no_process() {
+async fn a_detached_lease_has_no_process_id() {
     let world = World::new(Waiting::Poll);
     let info =
         async || admin::status(&world.store, &name("a")).await.unwrap().grants.remove(0).info;
     let guard = world.builder("a").identify(Some("x")).build().unwrap().acquire().await.unwrap();
     let mut expected = info().await.unwrap();
     guard.detach().await.unwrap();
-    (expected.pid, expected.detached) = (0, true);
+    expected.pid = 0;
+    expected.detached = true;
     assert_eq!(info().await, Some(expected));
 }
 
 #[test]
-fn a_thread_hands_a_lease_to_another() {
+fn a_thread_transfers_a_lease_to_another() {
     let memory = MemoryStore::new();
     let store = blocking::connect_with(move || std::future::ready(Ok(memory.clone()))).unwrap();
-    let lock = blocking::Lock::builder(store.clone(), "a").ttl(100 * TERM).build().unwrap();
+    let lock = blocking::Lock::builder(store.clone(), "a").ttl(100 * TTL).build().unwrap();
     let text = lock.acquire().unwrap().detach().unwrap().expose().to_owned();
     assert_eq!(lock.try_acquire().unwrap_err().kind(), ErrorKind::Busy);
     let other = std::thread::spawn(move || {
         let ticket = Ticket::parse(text).unwrap();
-        assert!(blocking::ticket::extend(&store, &ticket, None).unwrap() > 50 * TERM);
+        assert!(blocking::ticket::extend(&store, &ticket, None).unwrap() > 50 * TTL);
         blocking::ticket::release(&store, &ticket).unwrap()
     });
     assert!(other.join().unwrap() && lock.try_acquire().is_ok());
@@ -139,11 +142,11 @@ fn a_thread_hands_a_lease_to_another() {
 #[tokio::test(start_paused = true)]
 async fn an_extension_has_the_ttl_of_the_lease_by_default_and_never_revives_it() {
     let world = World::new(Waiting::Poll);
-    let lock = world.builder("a").ttl(7 * TERM).build().unwrap();
+    let lock = world.builder("a").ttl(7 * TTL).build().unwrap();
     let ticket = lock.acquire().await.unwrap().detach().await.unwrap();
-    sleep(TERM).await;
+    sleep(TTL).await;
     ticket::extend(&world.store, &ticket, None).await.unwrap();
-    sleep(7 * TERM - SECOND).await;
+    sleep(7 * TTL - SECOND).await;
     assert!(world.is_held("a"));
     sleep(2 * SECOND).await;
     let ended = ticket::extend(&world.store, &ticket, None).await.unwrap_err();
@@ -158,11 +161,11 @@ async fn detached(store: &MemoryStore, ttl: Duration) -> Ticket {
 
 #[tokio::test]
 async fn an_extension_reports_what_the_store_keeps_and_not_what_was_requested() {
-    let store = MemoryStore::builder().max_ttl(100 * TERM).build();
-    let ticket = detached(&store, 100 * TERM).await;
-    for requested in [MS, 1_000 * TERM] {
+    let store = MemoryStore::builder().max_ttl(100 * TTL).build();
+    let ticket = detached(&store, 100 * TTL).await;
+    for requested in [MS, 1_000 * TTL] {
         let left = ticket::extend(&store, &ticket, Some(requested)).await.unwrap();
-        assert!((50 * TERM..100 * TERM).contains(&left), "{left:?} for {requested:?}");
+        assert!((50 * TTL..100 * TTL).contains(&left), "{left:?} for {requested:?}");
     }
 }
 

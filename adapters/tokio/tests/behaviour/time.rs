@@ -1,3 +1,5 @@
+//! Clocks and waits for tests in virtual time.
+
 use std::{
     sync::{
         Arc,
@@ -8,7 +10,7 @@ use std::{
 
 use tenure::{Clock, Instant};
 
-/// Tokio's paused time, plus what the machine was "suspended" for: that, tokio's timers do not see.
+/// Tokio's paused time, plus simulated suspends, which tokio's timers do not see.
 #[derive(Clone)]
 pub(crate) struct VirtualClock {
     origin: tokio::time::Instant,
@@ -36,32 +38,32 @@ impl Clock for VirtualClock {
     }
 }
 
-/// A clock to which something happens at one of its readings.
+/// A clock that injects a fault at one of its readings.
 pub(crate) struct FaultyClock {
     clock: VirtualClock,
     readings_left: AtomicU64,
-    happens: fn(&VirtualClock),
+    fault: fn(&VirtualClock),
 }
 
 impl FaultyClock {
-    /// It finds that an hour has passed.
+    /// Creates a clock that jumps ahead by an hour at that reading.
     pub(crate) fn suspended_at(reading: u64) -> Self {
         Self::new(reading, |clock| clock.suspend(Duration::from_secs(3_600)))
     }
 
     pub(crate) fn panicking_at(reading: u64) -> Self {
-        Self::new(reading, |_| panic!("a clock with a fault"))
+        Self::new(reading, |_| panic!("a bug in the clock"))
     }
 
-    fn new(reading: u64, happens: fn(&VirtualClock)) -> Self {
-        Self { clock: VirtualClock::new(), readings_left: AtomicU64::new(reading), happens }
+    fn new(reading: u64, fault: fn(&VirtualClock)) -> Self {
+        Self { clock: VirtualClock::new(), readings_left: AtomicU64::new(reading), fault }
     }
 }
 
 impl Clock for FaultyClock {
     fn now(&self) -> Instant {
         if self.readings_left.fetch_sub(1, Ordering::SeqCst) == 0 {
-            (self.happens)(&self.clock);
+            (self.fault)(&self.clock);
         }
         self.clock.now()
     }
@@ -71,12 +73,12 @@ fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap()
 }
 
-/// The outcome of `future`. Fails the test if it takes more than a virtual hour.
+/// Returns the output of `future`. Fails the test if that takes more than a virtual hour.
 pub(crate) async fn soon<F: Future>(future: F) -> F::Output {
     tokio::time::timeout(Duration::from_secs(3_600), future).await.unwrap()
 }
 
-/// Waits for what happens in the background. Fails the test if it does not within a virtual hour.
+/// Waits until `condition` is true. Fails the test if that takes more than a virtual hour.
 pub(crate) async fn eventually(what: &str, condition: impl Fn() -> bool) {
     for _ in 0..3_600_000 {
         if condition() {
@@ -84,10 +86,10 @@ pub(crate) async fn eventually(what: &str, condition: impl Fn() -> bool) {
         }
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    panic!("it did not come true: {what}");
+    panic!("timed out waiting until: {what}");
 }
 
-/// Whether `actual` is `expected`, or up to 5 ms later: tokio's timers round up to milliseconds.
+/// Returns whether `actual` is `expected` or up to 5 ms later, because tokio's timers round up.
 pub(crate) fn on_time(actual: Duration, expected: Duration) -> bool {
     (expected..expected + Duration::from_millis(5)).contains(&actual)
 }

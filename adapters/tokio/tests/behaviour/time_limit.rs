@@ -1,3 +1,5 @@
+//! The time limit of `LockBuilder::at_most`.
+
 use std::{future::pending, time::Duration};
 
 use tenure::{ErrorKind, Lock, LossReason, Status, Tenancy, WithError};
@@ -5,7 +7,7 @@ use tenure_core::Waiting;
 use tokio::time::sleep;
 
 use crate::{
-    store::{Mood, TestStore},
+    store::{Behaviour, TestStore},
     time::{VirtualClock, eventually, on_time, soon},
 };
 
@@ -15,7 +17,8 @@ const GRACE: Duration = Duration::from_secs(1);
 #[tokio::test(start_paused = true)]
 async fn a_hung_holder_is_warned_and_then_released() {
     for tenancy in [Tenancy::Term, Tenancy::Session] {
-        let (store, clock) = (TestStore::with(Waiting::Poll, tenancy), VirtualClock::new());
+        let store = TestStore::with(Waiting::Poll, tenancy);
+        let clock = VirtualClock::new();
         let guard = store.builder(&clock).at_most(LIMIT).build().unwrap().acquire().await.unwrap();
         let status = guard.status();
 
@@ -34,7 +37,8 @@ async fn a_hung_holder_is_warned_and_then_released() {
 
 #[tokio::test(start_paused = true)]
 async fn the_limit_counts_from_the_grant_and_needs_no_timer() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let first = store.lock(&clock).acquire().await.unwrap();
     let lock = store.builder(&clock).at_most(Duration::from_secs(2)).build().unwrap();
     let (guard, _) = tokio::join!(lock.acquire(), async {
@@ -51,7 +55,8 @@ async fn the_limit_counts_from_the_grant_and_needs_no_timer() {
 
 #[tokio::test(start_paused = true)]
 async fn a_scope_ends_at_the_limit_with_the_lock_free() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     store.set_latency(Duration::from_millis(10));
     let lock = store.builder(&clock).at_most(LIMIT).build().unwrap();
     let result = soon(lock.with(async |_| pending::<()>().await)).await;
@@ -62,14 +67,15 @@ async fn a_scope_ends_at_the_limit_with_the_lock_free() {
 
 #[tokio::test(start_paused = true)]
 async fn a_scope_awaits_the_retry_of_a_release_at_the_limit() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let lock = store.builder(&clock).at_most(LIMIT).build().unwrap();
     let outage = store.clone();
     tokio::spawn(async move {
         sleep(LIMIT - Duration::from_millis(10)).await;
-        outage.set_mood(Mood::Unreachable("connection reset"));
+        outage.set_behaviour(Behaviour::Unreachable("connection reset"));
         sleep(Duration::from_millis(20)).await;
-        outage.set_mood(Mood::Well);
+        outage.set_behaviour(Behaviour::Healthy);
     });
     let result = soon(lock.with(async |_| pending::<()>().await)).await;
     let Err(WithError::Lost { error, .. }) = result else { panic!("{result:?}") };
@@ -79,9 +85,10 @@ async fn a_scope_awaits_the_retry_of_a_release_at_the_limit() {
 
 #[tokio::test(start_paused = true)]
 async fn the_limit_never_extends_a_lease() {
-    let (store, clock) = (TestStore::new(), VirtualClock::new());
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
     let guard = store.builder(&clock).at_most(LIMIT).build().unwrap().acquire().await.unwrap();
-    store.set_mood(Mood::Deaf);
+    store.set_behaviour(Behaviour::LosesRequests);
     assert_eq!(soon(guard.lost()).await, LossReason::Expired);
     assert!(clock.elapsed() < Duration::from_secs(10));
 }

@@ -16,7 +16,7 @@ use tokio::time::sleep;
 
 use crate::{
     time::{eventually, on_time, soon},
-    world::{ALL, MS, SECOND, TERM, World, is_busy, name},
+    world::{ALL, MS, SECOND, TTL, World, is_busy, name},
     wrapped::{Wrapped, elsewhere},
 };
 
@@ -48,7 +48,7 @@ async fn a_reader_that_cannot_see_the_turnstile_does_not_pass_it() {
         let result = lock.try_read().await;
         assert!(matches!(result, Err(AcquireError::Failed(_))), "{failure:?}: {result:?}");
         let (reader, ()) = tokio::join!(soon(lock.read()), async {
-            sleep(TERM).await;
+            sleep(TTL).await;
             let sent = [Kind::Acquire, Kind::Release].map(|kind| world.store.requests(kind));
             assert_eq!(sent, [0, 0], "{failure:?}");
             store.fail_inspections(None);
@@ -74,10 +74,10 @@ async fn the_time_limit_does_not_apply_to_the_turnstile() {
     let _reader = world.rw_lock().read().await.unwrap();
     let limited = world.builder("a").at_most(4 * SECOND).build().unwrap();
     let lock = RwLock::from_lock(limited).unwrap();
-    let (writer, ()) = tokio::join!(lock.write_timeout(TERM), async {
+    let (writer, ()) = tokio::join!(lock.write_timeout(TTL), async {
         sleep(SECOND).await;
         let first = world.store.holder(&name("a~turnstile")).unwrap();
-        sleep(TERM / 2).await;
+        sleep(TTL / 2).await;
         assert_eq!(world.store.holder(&name("a~turnstile")), Some(first));
     });
     assert!(is_busy(writer));
@@ -89,14 +89,17 @@ async fn a_semaphore_reports_contention_once_and_only_when_it_is_full() {
         for limit in [1, 3, 9] {
             let world = World::new(waiting);
             let (lock, reports) = counting_contention(&world);
-            let (semaphore, mut permits) = (Semaphore::from_lock(lock, limit).unwrap(), Vec::new());
+            let semaphore = Semaphore::from_lock(lock, limit).unwrap();
+            let mut permits = Vec::new();
             for _ in 0..limit {
                 permits.push(semaphore.acquire().await.unwrap());
             }
             assert_eq!(reports(), 0, "{waiting:?}, {limit}");
+
             let wait = || semaphore.acquire_timeout(5 * SECOND);
             assert!(is_busy(wait().await));
             assert_eq!(reports(), 1, "behind local holders: {waiting:?}, {limit}");
+
             let other = elsewhere(&world, limit);
             for permit in permits {
                 permit.release().await;
@@ -127,7 +130,8 @@ async fn a_timeout_after_a_taken_slot_means_busy_and_not_a_failure() {
 
 #[tokio::test(start_paused = true)]
 async fn new_clients_do_not_all_ask_for_the_same_slot_first() {
-    let (world, mut slots) = (World::new(Waiting::Poll), BTreeSet::new());
+    let world = World::new(Waiting::Poll);
+    let mut slots = BTreeSet::new();
     for seed in 0..20 {
         let semaphore = Semaphore::slots_only(seeded(world.builder("a"), seed), 4).unwrap();
         slots.insert(semaphore.with(async |permit| permit.slot()).await.unwrap());
@@ -142,7 +146,7 @@ async fn a_multi_lock_starts_again_after_one_to_ten_shortest_polls() {
         // The end of a session is noticed at once.
         let world = World::new(Waiting::Block);
         let _rival = world.lock("b").acquire().await.unwrap();
-        let first = seeded(world.builder("a").poll_pause(SECOND / 10, TERM), seed);
+        let first = seeded(world.builder("a").poll_pause(SECOND / 10, TTL), seed);
         let both = MultiLock::new([first, world.lock("b")]).unwrap();
         let pause = async {
             sleep(SECOND).await;
@@ -161,13 +165,13 @@ async fn a_multi_lock_starts_again_after_one_to_ten_shortest_polls() {
 #[tokio::test(start_paused = true)]
 async fn a_member_that_expires_unnoticed_before_the_last_grant_is_acquired_again() {
     let world = World::new(Waiting::PollAndWatch);
-    let long = || world.builder("b").ttl(10 * TERM).build().unwrap();
+    let long = || world.builder("b").ttl(10 * TTL).build().unwrap();
     let rival = long().acquire().await.unwrap();
     let both = MultiLock::new([world.lock("a"), long()]).unwrap();
     let (guard, _) = tokio::join!(soon(both.acquire()), async {
         sleep(SECOND / 4).await;
         // No timer fires during a suspension.
-        world.clock.suspend(2 * TERM);
+        world.clock.suspend(2 * TTL);
         rival.release().await
     });
     let guard = guard.unwrap();
@@ -176,18 +180,21 @@ async fn a_member_that_expires_unnoticed_before_the_last_grant_is_acquired_again
 
 #[tokio::test(start_paused = true)]
 async fn a_held_lock_in_a_distant_store_is_busy_whenever_the_wait_ends() {
-    for (waiting, limit) in
-        ALL.into_iter().flat_map(|it| (70..700).step_by(13).map(move |limit| (it, limit)))
-    {
+    let timeouts = || (70..700).step_by(13);
+    let cases = ALL.into_iter().flat_map(|waiting| timeouts().map(move |limit| (waiting, limit)));
+    for (waiting, limit) in cases {
         let world = World::new(waiting);
         let semaphore = world.semaphore(2);
         let _permits = (semaphore.acquire().await.unwrap(), semaphore.acquire().await.unwrap());
-        let (failures, store) = (Arc::new(AtomicU32::new(0)), Wrapped::new(&world));
+        let failures = Arc::new(AtomicU32::new(0));
+        let store = Wrapped::new(&world);
         let counted = Arc::clone(&failures);
         let builder = store.with_delay(30 * MS).builder(&world, "a").on_failure(move |_| {
             counted.fetch_add(1, Ordering::SeqCst);
         });
-        let (lock, limit) = (builder.build().unwrap(), limit * MS);
+
+        let lock = builder.build().unwrap();
+        let limit = limit * MS;
         let writer = RwLock::from_lock(lock.clone()).unwrap().write_timeout(limit).await;
         assert!(is_busy(writer), "writer, {waiting:?}, {limit:?}");
         let permit = Semaphore::from_lock(lock, 2).unwrap().acquire_timeout(limit).await;
@@ -201,10 +208,11 @@ async fn a_dead_waiter_does_not_block_an_idle_semaphore_for_its_ttl() {
     for waiting in [Waiting::Poll, Waiting::PollAndWatch, Waiting::Queue] {
         let world = World::new(waiting);
         let semaphore = |store: &Wrapped| {
-            let lock = store.builder(&world, "a").ttl(100 * TERM).build().unwrap();
+            let lock = store.builder(&world, "a").ttl(100 * TTL).build().unwrap();
             Semaphore::from_lock(lock, 1).unwrap()
         };
-        let (permit, dead) = (world.semaphore(1).acquire().await.unwrap(), Wrapped::new(&world));
+        let permit = world.semaphore(1).acquire().await.unwrap();
+        let dead = Wrapped::new(&world);
         let waiter = semaphore(&dead);
         tokio::join!(async { drop(waiter.acquire_timeout(2 * SECOND).await) }, async {
             sleep(SECOND).await;
@@ -212,15 +220,16 @@ async fn a_dead_waiter_does_not_block_an_idle_semaphore_for_its_ttl() {
         });
         permit.release().await;
         let next = semaphore(&Wrapped::new(&world)).acquire_timeout(20 * SECOND).await;
-        assert!(next.unwrap().remaining() > Some(90 * TERM), "{waiting:?}");
+        assert!(next.unwrap().remaining() > Some(90 * TTL), "{waiting:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_dead_writer_does_not_hold_off_readers_for_its_ttl() {
     let world = World::new(Waiting::Poll);
-    let (_reader, dead) = (world.rw_lock().read().await.unwrap(), Wrapped::new(&world));
-    let writer = RwLock::from_lock(dead.builder(&world, "a").ttl(100 * TERM).build().unwrap());
+    let _reader = world.rw_lock().read().await.unwrap();
+    let dead = Wrapped::new(&world);
+    let writer = RwLock::from_lock(dead.builder(&world, "a").ttl(100 * TTL).build().unwrap());
     tokio::join!(async { drop(writer.unwrap().write_timeout(2 * SECOND).await) }, async {
         sleep(SECOND).await;
         dead.kill();

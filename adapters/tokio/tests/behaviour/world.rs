@@ -8,7 +8,7 @@ use tenure_memory::MemoryStore;
 
 use crate::time::{VirtualClock, eventually};
 
-pub(crate) const TERM: Duration = Duration::from_secs(30);
+pub(crate) const TTL: Duration = Duration::from_secs(30);
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const MS: Duration = Duration::from_millis(1);
 
@@ -32,7 +32,7 @@ impl World {
     }
 
     pub(crate) fn builder(&self, name: &str) -> LockBuilder {
-        Lock::builder(self.store.clone(), name).ttl(TERM).clock(self.clock.clone())
+        Lock::builder(self.store.clone(), name).ttl(TTL).clock(self.clock.clone())
     }
 
     pub(crate) fn lock(&self, name: &str) -> Lock {
@@ -43,7 +43,7 @@ impl World {
         RwLock::from_lock(self.lock("a")).unwrap()
     }
 
-    /// Returns the semaphore `a`. All that it returns share their local queues.
+    /// Returns the semaphore `a`. All semaphores from this method share their local queues.
     pub(crate) fn semaphore(&self, limit: u32) -> Semaphore {
         Semaphore::from_lock(self.lock("a"), limit).unwrap()
     }
@@ -56,7 +56,7 @@ impl World {
         self.store.holder(&name(lock)).is_some()
     }
 
-    pub(crate) async fn is_left_empty(&self) {
+    pub(crate) async fn assert_becomes_empty(&self) {
         let before = self.clock.elapsed();
         eventually("nothing is left in the store", || self.store.is_empty()).await;
         assert!(self.clock.elapsed() - before < SECOND, "something was left to expire");

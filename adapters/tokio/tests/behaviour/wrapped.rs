@@ -15,10 +15,10 @@ use tenure::{
 use tenure_store::{Admitting, Call, Executing, Inspecting, Profile};
 use tokio::time::sleep;
 
-use crate::world::{TERM, World};
+use crate::world::{TTL, World};
 
-/// Its inspections are counted and can fail, it has no fences for readers, and its locks have
-/// descriptors.
+/// A wrapper whose inspections are counted and can fail. It has no fences for readers, and its locks
+/// have descriptors.
 #[derive(Clone, Debug)]
 pub(crate) struct Wrapped {
     store: Arc<dyn Store>,
@@ -49,7 +49,7 @@ impl Wrapped {
     }
 
     pub(crate) fn builder(&self, world: &World, name: &str) -> LockBuilder {
-        Lock::builder(self.clone(), name).ttl(TERM).clock(world.clock.clone())
+        Lock::builder(self.clone(), name).ttl(TTL).clock(world.clock.clone())
     }
 
     /// Lets no more requests reach the store.

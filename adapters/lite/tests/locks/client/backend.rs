@@ -12,7 +12,7 @@ pub(super) struct Simulated {
     pub(super) world: World,
     /// Each request is delayed by this many ms.
     pub(super) delay: u64,
-    /// And by up to this many more, so requests overtake each other, as in a pool.
+    /// A further random delay of up to this many ms lets requests overtake each other, as in a pool.
     pub(super) jitter: u64,
 }
 
@@ -53,7 +53,7 @@ async fn answer(world: World, delay: u64, request: Request) -> Result<Reply, Bac
         (RequestKind::Renew { term, .. }, _) => (Kind::Renew, term, None),
         (RequestKind::Release { .. }, _) => (Kind::Release, ms(0), None),
         (RequestKind::Unwatch { .. }, Some(waiter)) => {
-            world.state().reservations.retain(|_, it| it.id != waiter.id);
+            world.state().reservations.retain(|_, reservation| reservation.id != waiter.id);
             return Ok(Reply::Released);
         }
         _ => panic!("unexpected request: {kind:?}"),

@@ -13,10 +13,10 @@ use crate::{
 const SEEDS: u64 = 10;
 const LENGTH: u64 = 60_000;
 const WORK: u64 = 50;
-/// The work, an acquire and a release.
-const TURN: u64 = WORK + 40;
+/// The time for the work, an acquire and a release.
+const CYCLE: u64 = WORK + 40;
 
-/// Takes the lock in a loop in each of `tasks`, and returns the number of turns.
+/// Takes the lock in a loop in each of `tasks`, and returns the number of grants.
 async fn saturate(
     world: &World,
     locks: Client<World, impl Backend + Clone>,
@@ -25,13 +25,13 @@ async fn saturate(
 ) -> u64 {
     let task = async |number| {
         sleep(7 * number as u64).await;
-        let mut turns = 0;
+        let mut grants = 0;
         while world.millis() < LENGTH {
             if locks.with_timeout("a", ms(limit), |_| sleep(WORK)).await.is_ok() {
-                turns += 1;
+                grants += 1;
             }
         }
-        turns
+        grants
     };
     join_all((0..tasks).map(task)).await.into_iter().sum()
 }
@@ -43,11 +43,11 @@ async fn near_and_far_processes_share_a_lock_and_keep_it_busy() {
         for (tasks, limit) in [(1, LENGTH), (4, LENGTH), (4, 300)] {
             let world = &World::new(seed);
             let process = |jitter| saturate(world, with_jitter(world, jitter), tasks, limit);
-            let turns = join_all([0, 0, 0, 0, 20, 20].map(process)).await;
+            let grants = join_all([0, 0, 0, 0, 20, 20].map(process)).await;
 
-            let context = format!("seed {seed}, {tasks} tasks, {limit} ms: {turns:?}");
-            assert!(*turns.iter().max().unwrap() <= 2 * turns.iter().min().unwrap(), "{context}");
-            assert!(turns.iter().sum::<u64>() * TURN >= LENGTH * 2 / 3, "{context}");
+            let context = format!("seed {seed}, {tasks} tasks, {limit} ms: {grants:?}");
+            assert!(*grants.iter().max().unwrap() <= 2 * grants.iter().min().unwrap(), "{context}");
+            assert!(grants.iter().sum::<u64>() * CYCLE >= LENGTH * 2 / 3, "{context}");
         }
     }
 }
@@ -59,13 +59,14 @@ async fn a_process_whose_callers_time_out_early_still_reserves() {
     let holder = client(world);
 
     let call = holder.with("a", async |_| {
-        let impatient = saturate(world, locks, 4, 200);
+        let short_timeouts = saturate(world, locks, 4, 200);
         let reserved = async {
             while world.state().reservations.is_empty() {
                 sleep(1).await;
             }
         };
-        join!(impatient, timeout(ms(600), reserved)).1
+        let (_, reserved) = join!(short_timeouts, timeout(ms(600), reserved));
+        reserved
     });
     assert_eq!(call.await, Ok(Ok(())));
 }
@@ -78,7 +79,7 @@ async fn a_client_of_the_endpoint_pauses_for_others() {
     let locks = Client::endpoint(world.clone(), post, Tokio::spawn);
     assert_eq!(locks.with("a", async |guard| guard.proof().is_some()).await, Ok(true));
 
-    let busy_percent = saturate(world, locks, 4, LENGTH).await * TURN * 100 / LENGTH;
+    let busy_percent = saturate(world, locks, 4, LENGTH).await * CYCLE * 100 / LENGTH;
     assert!((78..85).contains(&busy_percent), "{busy_percent}");
 }
 
@@ -96,14 +97,14 @@ async fn a_waiter_backs_off_behind_a_long_holder() {
 #[tokio::test(start_paused = true)]
 async fn overload_costs_only_the_excess() {
     let world = &World::new(0);
-    let turns = saturate(world, client(world), 150, 1_000).await;
-    assert!(turns * TURN >= LENGTH * 3 / 4, "{turns} turns");
+    let grants = saturate(world, client(world), 150, 1_000).await;
+    assert!(grants * CYCLE >= LENGTH * 3 / 4, "{grants} grants");
 }
 
 #[tokio::test(start_paused = true)]
 async fn overload_on_a_slow_store_costs_only_the_excess() {
     for seed in 0..SEEDS {
-        let turns = async |limit| {
+        let grants = async |limit| {
             let world = &World::new(seed);
             let backend = Simulated { world: world.clone(), delay: 200, jitter: 100 };
             let locks = Client::new(world.clone(), backend, Tokio::spawn);
@@ -111,8 +112,8 @@ async fn overload_on_a_slow_store_costs_only_the_excess() {
             saturate(world, locks, tasks, limit).await
         };
 
-        let without_timeouts = turns(LENGTH).await;
-        let overloaded = turns(1_000).await;
+        let without_timeouts = grants(LENGTH).await;
+        let overloaded = grants(1_000).await;
         assert!(overloaded * 10 >= without_timeouts * 9, "{overloaded} of {without_timeouts}");
     }
 }

@@ -83,7 +83,7 @@ async fn a_holder_that_is_never_polled_blocks_only_for_its_ttl() {
         assert!(matches!(stuck.await, Err(Error::Lost { .. })));
         sleep(2 * TTL).await;
 
-        // The former holder has not ended this turn.
+        // The former holder's end has not removed this caller from the queue.
         let requests = world.state().requests.len();
         assert_eq!(locks.try_with("a", async |_| ()).await, Err(Error::Busy));
         assert_eq!(world.state().requests.len(), requests);

@@ -155,7 +155,7 @@ async fn faults_break_neither_exclusion_nor_the_order() {
     }
 
     for outcome in ["done", "busy", "denied", "lost", "dropped"] {
-        let count = outcomes.borrow().iter().filter(|it| **it == outcome).count();
+        let count = outcomes.borrow().iter().filter(|ended| **ended == outcome).count();
         assert!(count >= 10, "only {count} calls ended as {outcome}");
     }
 }
