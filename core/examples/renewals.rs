@@ -1,5 +1,5 @@
-//! Acquires a lease and renews it as often as the argument says, in no time at all: for counting
-//! the instructions of one renewal, as the difference of two runs (`cargo xtask bench`).
+//! Acquires a lease and renews it as many times as the argument says, on a simulated clock.
+//! `cargo xtask bench` compares two runs to count the instructions of one renewal.
 
 use core::error::Error;
 use std::env;
@@ -9,10 +9,11 @@ use tenure_core::{
 };
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let renewals: u64 = env::args().nth(1).ok_or("how many renewals?")?.parse()?;
+    let renewals: u64 = env::args().nth(1).ok_or("usage: renewals COUNT")?.parse()?;
     let mut lease = Lease::new(LeaseConfig::builder().build()?, 1);
     let mut now = Instant::ZERO;
     lease.handle(now, Input::Acquire { entropy: [7; 16], wait: Wait::Once });
+
     let mut renewed = 0_u64;
     while renewed < renewals {
         match lease.poll() {

@@ -33,8 +33,8 @@ impl Access {
     /// readers has room for at most this many.
     pub const MAX_LIMIT: u32 = 128;
 
-    /// Returns the plan for a store that has this way of `waiting`, or `None` if a permit's limit is
-    /// out of range. A store `needs_turnstile` if it has readers, and does not itself queue them
+    /// Returns the plan for a store that has this way of `waiting`, or `None` if a permit's limit
+    /// is out of range. A store `needs_turnstile` if it has readers, and does not itself queue them
     /// behind a waiting writer.
     ///
     /// # Examples
@@ -81,7 +81,7 @@ pub struct AccessPlan {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::exhaustive_enums, reason = "a store grants a lease in one of these two modes")]
 pub enum Hold {
-    /// Alone.
+    /// As the only holder.
     Exclusive {
         /// When the waiter takes the [`Role::Turnstile`](crate::Role::Turnstile), if at all. It
         /// waits for both locks at once, takes the turnstile again if it loses it, and releases it

@@ -218,8 +218,11 @@ impl LeaseConfig {
     /// Returns `None` for session locks, because the server decides when a session ends.
     #[must_use]
     pub fn worst_case(&self) -> Option<WorstCase> {
-        let loss = self.usable(self.term());
-        (self.assurance == Assurance::Term).then(|| WorstCase {
+        if self.assurance != Assurance::Term {
+            return None;
+        }
+        let loss = self.usable(self.ttl());
+        Some(WorstCase {
             warning: loss.saturating_sub(self.grace()),
             loss,
             takeover: self.max_lifetime().plus(self.poll_ceiling).get(),
@@ -244,10 +247,16 @@ impl LeaseConfig {
     /// Returns the exponential backoff before retry `number`, counted from 0.
     ///
     /// It is at most 4 s. That is shorter than the time for which a queue reserves the lock for its
-    /// next waiter, so a waiter does not miss its turn while it backs off.
+    /// next waiter, so a waiter does not miss its grant while it backs off.
     pub(crate) fn retry_pause(&self, number: u32) -> Micros {
-        let term = self.term.min(Micros(48_000_000));
-        term.divided_by(64).times(1 << number.min(4)).min(term.divided_by(12))
+        // A twelfth of this TTL is the longest pause, 4 s.
+        const TTL_CAP: Micros = Micros(48_000_000);
+        const MAX_DOUBLINGS: u32 = 4;
+
+        let ttl = self.term.min(TTL_CAP);
+        let first_pause = ttl.divided_by(64);
+        let longest_pause = ttl.divided_by(12);
+        first_pause.times(1 << number.min(MAX_DOUBLINGS)).min(longest_pause)
     }
 
     pub(crate) const fn timing(&self) -> Timing {
@@ -412,6 +421,7 @@ impl LeaseConfigBuilder {
         if self.waiting == Waiting::Block && self.mode.assurance() == Assurance::Term {
             return Err(ConfigError::BlockingNeedsSession);
         }
+
         let config = self.unchecked();
         let needed = LeaseConfig::renewal_interval(config.term)
             .plus(config.attempt_timeout.times(2))

@@ -63,7 +63,8 @@ impl Micros {
 impl fmt::Display for Micros {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self(micros) = *self;
-        let (seconds, millis) = (micros / 1_000_000, micros / 1_000 % 1_000);
+        let seconds = micros / 1_000_000;
+        let millis = micros / 1_000 % 1_000;
         match (seconds, millis) {
             (0, 0) => write!(f, "{micros}µs"),
             (0, _) => write!(f, "{millis}ms"),

@@ -46,8 +46,8 @@ pub enum Event {
         basis: Basis,
     },
     /// A renewal failed. The machine retries, but after a permanent refusal only with
-    /// [`retry_refusals`](crate::LeaseConfigBuilder::retry_refusals). `Recovered`, `Stopping` or the
-    /// end of the lease follows.
+    /// [`retry_refusals`](crate::LeaseConfigBuilder::retry_refusals). `Recovered`, `Stopping` or
+    /// the end of the lease follows.
     AtRisk,
     /// A renewal succeeded after `AtRisk`.
     Recovered {

@@ -17,7 +17,8 @@ use crate::{Nonce, Reply, RequestKind, Token};
 /// use core::time::Duration;
 /// use tenure_core::{Nonce, PermitLease, PermitReply, Promise, Reply, RequestKind, SlotGrant, Token};
 ///
-/// let (nonce, term) = (Nonce::from_bytes([7; 16]), Duration::from_secs(30));
+/// let nonce = Nonce::from_bytes([7; 16]);
+/// let term = Duration::from_secs(30);
 /// let mut permit = PermitLease::new(4, 2, false);
 /// let acquire = permit.request(RequestKind::Acquire { nonce, term, block: false });
 /// assert!(acquire.slots().eq([2, 3, 0, 1]));
@@ -31,13 +32,14 @@ use crate::{Nonce, Reply, RequestKind, Token};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PermitLease {
     limit: u32,
+    /// The slot to try first.
     first: u32,
     holds_queue: bool,
     /// The nonce of the latest acquire. The lease accepts a grant for no other.
     attempt: Option<Nonce>,
     /// Whether the lease or the network repeated that acquire. A copy may have taken another slot.
     repeated: bool,
-    /// What that nonce was granted, with the token of the shared grant.
+    /// The slot that this nonce was granted, and the token of the shared grant.
     grant: Option<(SlotGrant, Token)>,
 }
 
@@ -79,7 +81,7 @@ pub struct PermitReply {
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[expect(clippy::exhaustive_structs, reason = "stores build it")]
 pub struct SlotGrant {
-    /// Its number, counted from 0.
+    /// The slot's number, counted from 0.
     pub number: u32,
     /// The token from the slot's counter.
     pub token: Token,
@@ -112,14 +114,21 @@ impl PermitLease {
     pub fn request(&mut self, kind: RequestKind) -> PermitRequest {
         let is_acquire = matches!(kind, RequestKind::Acquire { .. });
         if is_acquire {
-            self.repeated = self.attempt.replace(kind.nonce()) == Some(kind.nonce());
-            self.grant = self.grant.filter(|_| self.repeated);
+            self.repeated = self.attempt == Some(kind.nonce());
+            self.attempt = Some(kind.nonce());
+            if !self.repeated {
+                self.grant = None;
+            }
         }
+
         // Once a slot is granted, renew only that slot. Otherwise the store could renew a different
         // slot while the holder's expires.
-        let searches = is_acquire || self.repeated && matches!(kind, RequestKind::Release { .. });
-        let known = self.slot().filter(|_| !searches && self.attempt == Some(kind.nonce()));
-        let (first, count) = known.map_or((self.first, self.limit), |slot| (slot.number, 1));
+        let searches = is_acquire || (self.repeated && matches!(kind, RequestKind::Release { .. }));
+        let is_latest_attempt = self.attempt == Some(kind.nonce());
+        let (first, count) = match self.slot() {
+            Some(slot) if !searches && is_latest_attempt => (slot.number, 1),
+            Some(_) | None => (self.first, self.limit),
+        };
         PermitRequest { kind, limit: self.limit, first, count, holds_queue: self.holds_queue }
     }
 
@@ -132,13 +141,17 @@ impl PermitLease {
         if self.attempt != Some(nonce) {
             return reply;
         }
-        match slot.filter(|slot| slot.number < self.limit) {
-            Some(slot) if *self.grant.get_or_insert((slot, token)) == (slot, token) => reply,
-            Some(_) | None => {
-                self.repeated = true;
-                Reply::Busy { retry_after: None, holder: None }
+
+        if let Some(slot) = slot
+            && slot.number < self.limit
+        {
+            let first_grant = *self.grant.get_or_insert((slot, token));
+            if first_grant == (slot, token) {
+                return reply;
             }
         }
+        self.repeated = true;
+        Reply::Busy { retry_after: None, holder: None }
     }
 
     /// Returns the slot, once the lease has been granted.

@@ -4,8 +4,8 @@
 //! store how long its caller has waited, and the store applies three rules:
 //!
 //! 1. A free lock is refused if an older waiter has reserved it.
-//! 2. A refused acquire that [`reserves`](Seniority::reserves) takes or renews the reservation, unless
-//!    an older waiter has it.
+//! 2. A refused acquire that [`reserves`](Seniority::reserves) takes or renews the reservation,
+//!    unless an older waiter has it.
 //! 3. The reservation ends with its waiter's grant or cancellation, or after [`Seniority::TTL`].
 //!
 //! A reservation only ever refuses an acquire, so exclusion does not depend on it.
@@ -18,7 +18,7 @@ use crate::{Instant, Role, Wait, Waiting};
 /// busier and writes nothing.
 const RESERVE_AFTER: u32 = 400;
 
-/// One wait that respects reservations, and makes one if it gets long. It stands beside the
+/// One wait that respects reservations, and makes one if it gets long. It is separate from the
 /// [`Lease`](crate::Lease), so that firmware without wake-ups does not link it.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,8 +44,8 @@ pub struct Seniority {
 impl Reserver {
     /// Starts the wait of an [`Input::Acquire`](crate::Input::Acquire) for the exclusive `lock`.
     ///
-    /// Returns `None` if it ignores reservations: it only tries, releases do not wake it, or `lock` is
-    /// a turnstile or a semaphore's slot, whose waiters another lock orders.
+    /// Returns `None` if the wait ignores reservations: it tries only once, releases do not wake
+    /// it, or `lock` is a turnstile or a semaphore's slot, whose waiters another lock orders.
     #[must_use]
     pub fn new(
         now: Instant,
@@ -91,8 +91,8 @@ impl Seniority {
     /// pause. A dead waiter keeps a lock idle for at most this long.
     pub const TTL: Duration = Duration::from_secs(2);
 
-    /// Returns whether the caller has waited long enough to reserve. If not, every reservation is that
-    /// of an older waiter.
+    /// Returns whether the caller has waited long enough to reserve. If not, every reservation is
+    /// that of an older waiter.
     #[must_use]
     pub const fn has_waited_long(&self) -> bool {
         self.age_ms >= RESERVE_AFTER

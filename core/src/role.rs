@@ -45,10 +45,13 @@ impl Role {
             let length = name.iter().rposition(|byte| !byte.is_ascii_digit())?.checked_add(1)?;
             let (rest, digits) = name.split_at_checked(length)?;
             // `Display` writes no leading zero.
-            let digits = Some(digits).filter(|digits| !matches!(digits, [b'0', _, ..]))?;
+            if matches!(digits, [b'0', _, ..]) {
+                return None;
+            }
             let number = str::from_utf8(digits).ok()?.parse().ok()?;
             Some((rest.strip_suffix(suffix.as_bytes())?, role(number)))
         };
+
         plain(TURNSTILE, Self::Turnstile)
             .or_else(|| plain(DONE, Self::Done))
             .or_else(|| numbered(SLOT, Self::Slot))

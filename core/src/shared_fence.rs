@@ -65,8 +65,8 @@ pub struct ReadNote {
 
 /// A fence for a resource that has readers as well as writers (S37).
 ///
-/// Once a holder is accepted, every earlier holder that conflicts with it is rejected. Readers never
-/// reject each other. A reader that is never rejected has seen one unchanged state.
+/// Once a holder is accepted, every earlier holder that conflicts with it is rejected. Readers
+/// never reject each other. A reader that is never rejected has seen one unchanged state.
 ///
 /// Store [`highest`](Self::highest) and [`note`](Self::note) with the data, and update them in the
 /// same transaction. `highest` is the same number as in a [`Fence`](crate::Fence).
@@ -76,7 +76,8 @@ pub struct ReadNote {
 /// ```
 /// use tenure_core::{ReadToken, SharedFence, Token};
 ///
-/// let (write, read) = (|n| Token::new(n).unwrap(), |n| ReadToken::new(n).unwrap());
+/// let write = |n| Token::new(n).unwrap();
+/// let read = |n| ReadToken::new(n).unwrap();
 /// let mut fence = SharedFence::new();
 /// fence.install(write(1))?;
 /// fence.install_read(read(3))?;
@@ -154,8 +155,8 @@ impl SharedFence {
         Ok(())
     }
 
-    /// Checks a read made with `token`, and changes nothing. Check in the same snapshot as the read,
-    /// and only after [`install_read`](Self::install_read).
+    /// Checks a read made with `token`, and changes nothing. Check in the same snapshot as the
+    /// read, and only after [`install_read`](Self::install_read).
     ///
     /// # Errors
     ///

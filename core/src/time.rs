@@ -124,7 +124,8 @@ impl Drift {
 
     pub(crate) const fn of_micros(self, span: Micros) -> Micros {
         // Whole seconds and the remainder are scaled separately, so that no TTL overflows 64 bits.
-        let (ppm, million) = (self.ppm as u64, Micros(1_000_000));
+        let ppm = self.ppm as u64;
+        let million = Micros(1_000_000);
         let whole = span.divided_by(million.0);
         let rest = span.minus(whole.times(million.0));
         whole.times(ppm).plus(Micros(rest.0.saturating_mul(ppm).div_ceil(million.0)))

@@ -6,8 +6,8 @@ use crate::{Basis, Event, Instant, LeaseConfig, LossReason, micros::Micros};
 ///
 /// It warns one grace period before the limit, and ends the lease at the limit. It only ever
 /// shortens what the lease's own machine grants. A driver passes that machine's events through
-/// [`filter`](Self::filter), calls [`poll`](Self::poll) no later than [`due`](Self::due), and passes
-/// each validity through [`cap`](Self::cap).
+/// [`filter`](Self::filter), calls [`poll`](Self::poll) no later than [`due`](Self::due), and
+/// passes each validity through [`cap`](Self::cap).
 ///
 /// # Examples
 ///
@@ -28,7 +28,7 @@ use crate::{Basis, Event, Instant, LeaseConfig, LossReason, micros::Micros};
 pub struct TimeLimit {
     limit: Micros,
     grace: Micros,
-    /// `NEVER` before the limit starts, and while it is paused.
+    /// When the limit is reached. It is `NEVER` before the limit starts, and while it is paused.
     end: Instant,
     state: State,
 }
@@ -109,10 +109,12 @@ impl TimeLimit {
         }
     }
 
-    /// Returns [`Event::Stopping`] once the grace period has begun, and [`Event::Lost`] at the limit,
-    /// each at most once. After `Lost`, release the lease.
+    /// Returns [`Event::Stopping`] once the grace period has begun, and [`Event::Lost`] at the
+    /// limit, each at most once. After `Lost`, release the lease.
     pub fn poll(&mut self, now: Instant) -> Option<Event> {
-        self.due().filter(|due| *due <= now)?;
+        if now < self.due()? {
+            return None;
+        }
         if now < self.end {
             self.state = State::Warned;
             return Some(Event::Stopping { until: self.end });
@@ -141,7 +143,8 @@ impl TimeLimit {
         match event {
             Event::Acquired { token, basis } => {
                 if self.state == State::Ended {
-                    (self.state, self.end) = (State::Working, Instant::NEVER);
+                    self.state = State::Working;
+                    self.end = Instant::NEVER;
                 }
                 self.start(now);
                 Some(Event::Acquired { token, basis: self.cap(basis) })
@@ -185,7 +188,8 @@ pub struct LimitTooShort {
 
 impl fmt::Display for LimitTooShort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (limit, grace) = (Micros::of(self.limit), Micros::of(self.grace));
+        let limit = Micros::of(self.limit);
+        let grace = Micros::of(self.grace);
         write!(f, "the time limit of {limit} must be longer than the grace period of {grace}")
     }
 }

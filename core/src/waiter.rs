@@ -1,5 +1,5 @@
 //! Timing rules for waiters: timeouts near the wait's deadline, the TTL of queue entries, and
-//! pauses that give other processes a turn.
+//! pauses that let other processes acquire a lock.
 
 use core::time::Duration;
 
@@ -49,12 +49,19 @@ impl LeaseConfig {
             return *self;
         }
         let shortest = shortest.max(PermitLease::QUEUE_TTL);
-        let (mut best, mut low, mut high) = (*self, 0, self.term().as_secs());
+
+        // A binary search over whole seconds, for the shortest TTL that makes valid settings.
+        let mut best = *self;
+        let mut low = 0;
+        let mut high = self.ttl().as_secs();
         while low < high {
             let middle = low.midpoint(high);
             let ttl = SECOND.times(middle).get();
             match self.with_timing(ttl, self.attempt_timeout()) {
-                Some(config) if ttl >= shortest => (best, high) = (config, middle),
+                Some(config) if ttl >= shortest => {
+                    best = config;
+                    high = middle;
+                }
                 Some(_) | None => low = middle.saturating_add(1),
             }
         }
@@ -76,9 +83,11 @@ impl LeaseConfig {
     pub fn for_permit_queue(&self, shortest: Duration) -> Self {
         let ttl = shortest.max(PermitLease::QUEUE_TTL);
         let is_slow = self.attempt_timeout() > Self::default().attempt_timeout();
-        self.with_timing(ttl, Micros::of(ttl).divided_by(6).get())
-            .filter(|_| ttl < self.term() && !is_slow)
-            .unwrap_or_else(|| self.for_waiter(shortest))
+        let attempt_timeout = Micros::of(ttl).divided_by(6).get();
+        match self.with_timing(ttl, attempt_timeout) {
+            Some(config) if ttl < self.ttl() && !is_slow => config,
+            Some(_) | None => self.for_waiter(shortest),
+        }
     }
 
     /// Returns settings with a short TTL for queueing at a semaphore's slots, or `None` to use
@@ -93,14 +102,17 @@ impl LeaseConfig {
     #[doc(hidden)]
     #[must_use]
     pub fn for_slot_wait(&self, shortest: Duration) -> Option<Self> {
-        (self.waiting() == Waiting::Queue)
-            .then(|| self.for_waiter(shortest))
-            .filter(|short| short.timing().ttl <= self.timing().ttl.divided_by(2))
+        if self.waiting() != Waiting::Queue {
+            return None;
+        }
+        let short = self.for_waiter(shortest);
+        let halves_ttl = short.timing().ttl <= self.timing().ttl.divided_by(2);
+        halves_ttl.then_some(short)
     }
 
-    /// Returns how long to leave a lock free so that other processes get a turn, or `None` if no
-    /// pause is due (L13). `elapsed` is how long this process has passed the lock between its own
-    /// waiters.
+    /// Returns how long to leave a lock free so that other processes can acquire it, or `None` if
+    /// no pause is due (L13). `elapsed` is how long this process has passed the lock between its
+    /// own waiters.
     ///
     /// The pause is short with [`Waiting::PollAndWatch`], where a release wakes the other
     /// processes. Every other mode gets a longer pause, so that a process that polls can find the
@@ -108,17 +120,24 @@ impl LeaseConfig {
     #[doc(hidden)]
     #[must_use]
     pub fn pause_for_others(&self, elapsed: Duration) -> Option<Duration> {
-        let (timing, elapsed) = (self.timing(), Micros::of(elapsed));
+        let timing = self.timing();
+        let elapsed = Micros::of(elapsed);
+        if elapsed < timing.poll_ceiling {
+            return None;
+        }
+
         let pause = if self.waiting() == Waiting::PollAndWatch {
             elapsed.divided_by(10).min(timing.poll_floor.times(5))
         } else {
             elapsed.divided_by(4)
         };
-        (elapsed >= timing.poll_ceiling).then(|| pause.min(timing.poll_ceiling).get())
+        Some(pause.min(timing.poll_ceiling).get())
     }
 
+    /// Returns these settings with another TTL and attempt timeout, and a waiter's grace period, or
+    /// `None` if they are invalid.
     fn with_timing(&self, ttl: Duration, attempt_timeout: Duration) -> Option<Self> {
-        let builder = LeaseConfigBuilder::from(*self).term(ttl).grace(GRACE);
+        let builder = LeaseConfigBuilder::from(*self).ttl(ttl).grace(GRACE);
         builder.attempt_timeout(attempt_timeout).build().ok()
     }
 }

@@ -24,6 +24,7 @@ pub(super) struct Announcements {
     edition: u32,
     /// The edition that was last sent to the store.
     sent: u32,
+    /// The request that publishes the host's value.
     proclaim: RequestState,
     /// The request that reads the leader. It is `Idle` only until the application starts observing.
     look: RequestState,
@@ -81,6 +82,7 @@ impl Announcements {
         self.now = now;
         let config = lock.config();
         self.advance(config);
+
         match input {
             ElectionInput::Lease(Input::Failed { op, .. })
             | ElectionInput::Proclaimed { op }
@@ -122,8 +124,10 @@ impl Announcements {
         if let Some(request) = self.next_request(lock) {
             return request;
         }
+
         // Only a leader publishes.
-        let proclaim = lock.grant().map_or(Instant::NEVER, |_| self.proclaim.next_timer());
+        let proclaim =
+            if lock.grant().is_some() { self.proclaim.next_timer() } else { Instant::NEVER };
         let timer = lock_timer
             .unwrap_or(Instant::NEVER)
             .min(proclaim)
@@ -173,6 +177,7 @@ impl Announcements {
         }
     }
 
+    /// Records the leader that the store reported, and schedules the next read.
     fn seen(
         &mut self,
         op: OpId,
@@ -182,12 +187,16 @@ impl Announcements {
     ) {
         let Some(pending) = self.look.complete(op) else { return };
         self.look = self.after_pause(None, config);
+
         let Timing { ttl, .. } = config.timing();
         let ttl = remaining.map_or(ttl, Micros::of);
         let usable = config.usable_micros(ttl);
         let until = pending.sent.deadline_after(usable);
-        self.observation =
-            leader.filter(|_| self.now < until).map(|leader| Observation { leader, until });
+        self.observation = match leader {
+            Some(leader) if self.now < until => Some(Observation { leader, until }),
+            Some(_) | None => None,
+        };
+
         if self.observation.is_some() {
             // The leader's TTL may be shorter than this observer's pause (L9).
             let halfway = pending.sent.timer_after(usable.divided_by(2));
@@ -225,8 +234,12 @@ impl Announcements {
 
     /// Applies the effects of time passing.
     fn advance(&mut self, config: &LeaseConfig) {
-        let (now, after_pause) = (self.now, self.after_pause(None, config));
-        self.observation.take_if(|seen| seen.until <= now);
+        let now = self.now;
+        if self.observation.is_some_and(|seen| seen.until <= now) {
+            self.observation = None;
+        }
+
+        let after_pause = self.after_pause(None, config);
         for state in [&mut self.proclaim, &mut self.look] {
             if state.timed_out(now) {
                 *state = after_pause;

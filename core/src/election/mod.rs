@@ -115,8 +115,8 @@ impl Election {
 
     /// Processes one input at the host's time `now`. See [`Lease::handle`].
     pub fn handle(&mut self, now: Instant, input: ElectionInput) {
-        let own = if let ElectionInput::Lease(input) = input { input } else { Input::Tick };
-        self.lease.handle(now, own);
+        let lease_input = if let ElectionInput::Lease(input) = input { input } else { Input::Tick };
+        self.lease.handle(now, lease_input);
         self.announcements.handle(now, input, &self.lease);
     }
 
@@ -131,6 +131,7 @@ impl Election {
                 return ElectionOutput::Lease(output);
             }
         };
+
         match self.announcements.poll(&mut self.lease, timer) {
             Next::Proclaim { op, leader, respond_by } => {
                 ElectionOutput::Proclaim { op, leader, respond_by }

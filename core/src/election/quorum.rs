@@ -11,8 +11,8 @@ use crate::{
 
 /// An [`Election`](crate::Election) whose lock is a [`Quorum`] of `N` nodes.
 ///
-/// Requests for the lock go to single nodes. `Proclaim` and `Look` go to the store as a whole, which
-/// must write to and read from a majority.
+/// Requests for the lock go to single nodes. `Proclaim` and `Look` go to the store as a whole,
+/// which must write to and read from a majority.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct QuorumElection<const N: usize> {
     quorum: Quorum<N>,
@@ -121,9 +121,10 @@ impl<const N: usize> QuorumElection<N> {
 
     /// Processes one input at the host's time `now`. See [`Lease::handle`](crate::Lease::handle).
     pub fn handle(&mut self, now: Instant, input: QuorumElectionInput) {
-        let own =
+        let quorum_input =
             if let QuorumElectionInput::Quorum(input) = input { input } else { QuorumInput::Tick };
-        self.quorum.handle(now, own);
+        self.quorum.handle(now, quorum_input);
+
         let input = match input {
             QuorumElectionInput::Quorum(QuorumInput::Failed { op, failure }) => {
                 Input::Failed { op, failure }.into()
@@ -151,6 +152,7 @@ impl<const N: usize> QuorumElection<N> {
                 return QuorumElectionOutput::Quorum(output);
             }
         };
+
         match self.announcements.poll(&mut self.quorum, timer) {
             Next::Proclaim { op, leader, respond_by } => {
                 QuorumElectionOutput::Proclaim { op, leader, respond_by }

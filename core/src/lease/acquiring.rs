@@ -17,6 +17,10 @@ use crate::{
     Waiting, config::Timing, micros::Micros,
 };
 
+/// The shortest pause between two polls, whatever the store reports.
+pub(super) const MIN_POLL_PAUSE: Micros = Micros(1_000);
+
+/// The state of a wait for the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Acquiring {
     /// The current attempt's nonce.
@@ -114,6 +118,7 @@ impl Lease {
         let unknown = acquiring.unresolved
             || self.claim.is_in_flight()
             || (self.ttl_request.is_in_flight() && !queued);
+
         self.events.denied(reason);
         self.end();
         if unknown {
@@ -123,37 +128,22 @@ impl Lease {
         }
     }
 
+    /// Sends the request that sets a TTL: an `Acquire` or `Enqueue`, or the `Renew` of the queue
+    /// entry or the lease.
     pub(super) fn send_ttl_request(&mut self) -> Option<Output> {
-        let ttl = self.config.term();
         let (output, pending) = match &mut self.phase {
-            Phase::Acquiring(acquiring) => {
-                let nonce = acquiring.nonce;
-                let block = self.config.waiting() == Waiting::Block && !acquiring.once;
-                if let Some(entry) = &mut acquiring.entry {
-                    // A renewal resets the TTL to the configured one, which may be less than what
-                    // remains. Shorten the deadline now, because the reply could be lost (D4).
-                    let renewed = QueueEntry { renewed_at: self.now, ttl: Micros::of(ttl) };
-                    if renewed.end(&self.config) < entry.end(&self.config) {
-                        *entry = renewed;
-                    }
-                    self.send(RequestKind::Renew { nonce, term: ttl })
-                } else {
-                    acquiring.first_sent.get_or_insert(self.now);
-                    match self.config.waiting() {
-                        Waiting::Queue => self.send(RequestKind::Enqueue { nonce, term: ttl }),
-                        Waiting::Block if block => {
-                            // The store does not reply until the lock is free, so no reply means
-                            // busy.
-                            acquiring.deny_reason = DenyReason::Busy;
-                            let limit = self.phase_timer();
-                            self.send_by(RequestKind::Acquire { nonce, term: ttl, block }, limit)
-                        }
-                        Waiting::Poll | Waiting::PollAndWatch | Waiting::Block => {
-                            self.send(RequestKind::Acquire { nonce, term: ttl, block })
-                        }
-                    }
+            Phase::Acquiring(Acquiring { nonce, entry: Some(entry), .. }) => {
+                // A renewal resets the TTL to the configured one, which may be less than what
+                // remains. Shorten the deadline now, because the reply could be lost (D4).
+                let ttl = self.config.ttl();
+                let renewed = QueueEntry { renewed_at: self.now, ttl: Micros::of(ttl) };
+                if renewed.end(&self.config) < entry.end(&self.config) {
+                    *entry = renewed;
                 }
+                let kind = RequestKind::Renew { nonce: *nonce, term: ttl };
+                self.send(kind)
             }
+            Phase::Acquiring(_) => self.send_acquire()?,
             Phase::Held(_) => self.send_renewal()?,
             Phase::Closed | Phase::Ending { .. } => return None,
         };
@@ -161,11 +151,33 @@ impl Lease {
         Some(output)
     }
 
+    /// Sends the attempt's `Acquire`, or its `Enqueue` if the store has a queue.
+    fn send_acquire(&mut self) -> Option<(Output, SentRequest)> {
+        let Phase::Acquiring(acquiring) = &mut self.phase else { return None };
+        acquiring.first_sent.get_or_insert(self.now);
+
+        let nonce = acquiring.nonce;
+        let ttl = self.config.ttl();
+        let block = self.config.waiting() == Waiting::Block && !acquiring.once;
+        Some(match self.config.waiting() {
+            Waiting::Queue => self.send(RequestKind::Enqueue { nonce, term: ttl }),
+            Waiting::Block if block => {
+                // The store does not reply until the lock is free, so no reply means busy.
+                acquiring.deny_reason = DenyReason::Busy;
+                let limit = self.phase_timer();
+                self.send_by(RequestKind::Acquire { nonce, term: ttl, block }, limit)
+            }
+            Waiting::Poll | Waiting::PollAndWatch | Waiting::Block => {
+                self.send(RequestKind::Acquire { nonce, term: ttl, block })
+            }
+        })
+    }
+
     pub(super) fn send_claim(&mut self) -> Option<Output> {
         let Phase::Acquiring(acquiring) = &mut self.phase else { return None };
         acquiring.hinted = false;
-        let (nonce, ttl) = (acquiring.nonce, self.config.term());
-        let (output, pending) = self.send(RequestKind::Claim { nonce, term: ttl });
+        let nonce = acquiring.nonce;
+        let (output, pending) = self.send(RequestKind::Claim { nonce, term: self.config.ttl() });
         self.claim = pending.into();
         Some(output)
     }
@@ -241,6 +253,7 @@ impl Lease {
         }
     }
 
+    /// Handles a `Busy` reply: ends the wait, or schedules the next poll with a new nonce.
     fn busy(&mut self, retry_after: Option<Duration>, holder: Option<Token>) {
         if let Some(holder) = holder {
             self.remember(holder);
@@ -249,10 +262,16 @@ impl Lease {
         acquiring.failures = 0;
         acquiring.found_busy = true;
         acquiring.deny_reason = DenyReason::Busy;
-        let (unresolved, hinted) = (acquiring.unresolved, core::mem::take(&mut acquiring.hinted));
-        if acquiring.once && !core::mem::take(&mut acquiring.split) {
-            return self.deny(DenyReason::Busy);
+        let unresolved = acquiring.unresolved;
+        let hinted = core::mem::take(&mut acquiring.hinted);
+
+        if acquiring.once {
+            if !acquiring.split {
+                return self.deny(DenyReason::Busy);
+            }
+            acquiring.split = false;
         }
+
         // An earlier copy of the request may still reach the store, and be granted.
         self.next_attempt(unresolved.then(|| self.action_for_unknown()));
         if self.config.waiting() == Waiting::PollAndWatch {
@@ -271,11 +290,12 @@ impl Lease {
         let longest = acquiring.last_pause.times(3).max(floor).min(ceiling);
         let mut pause = self.jitter.between(floor, longest);
         acquiring.last_pause = pause;
+
         if let Some(left) = holder_ttl {
             let spread = self.jitter.between(Micros::ZERO, floor);
             pause = pause.min(Micros::of(left).plus(spread));
         }
-        self.now.timer_after(pause.max(Micros(1_000)))
+        self.now.timer_after(pause.max(MIN_POLL_PAUSE))
     }
 
     /// Calls `on_failure` for a request that has failed.
@@ -293,9 +313,12 @@ impl Lease {
             if acquiring.found_busy
                 && matches!(acquiring.deny_reason, DenyReason::Busy)
                 && self.config.is_cut_short(failure, times, acquiring.until, self.now));
+
         on_failure(self, failure);
+
         if stays_busy && let Phase::Acquiring(acquiring) = &mut self.phase {
-            (acquiring.found_busy, acquiring.deny_reason) = (true, DenyReason::Busy);
+            acquiring.found_busy = true;
+            acquiring.deny_reason = DenyReason::Busy;
         }
     }
 
@@ -311,14 +334,19 @@ impl Lease {
         acquiring.found_busy = false;
         acquiring.deny_reason = DenyReason::Failed(failure);
         let nonce_is_fresh = acquiring.is_fresh(retry, &self.config);
+
+        // A queued attempt keeps its nonce, and so its place.
         if acquiring.entry.is_some() {
             let unknown = failure == Failure::Unknown;
-            if acquiring.once && (!nonce_is_fresh || unknown && session) {
-                acquiring.unresolved |= unknown;
+            if acquiring.once && (!nonce_is_fresh || (unknown && session)) {
+                if unknown {
+                    acquiring.unresolved = true;
+                }
                 return self.deny(DenyReason::Failed(failure));
             }
             return self.entry_request_failed(failure, retry);
         }
+
         if failure == Failure::Unknown {
             acquiring.unresolved = true;
         } else if !acquiring.unresolved {
@@ -326,7 +354,10 @@ impl Lease {
             // the network. Use a new nonce (S12).
             acquiring.next_attempt();
         }
-        let (once, unresolved) = (acquiring.once, acquiring.unresolved);
+
+        let once = acquiring.once;
+        let unresolved = acquiring.unresolved;
+        // Whether the retry uses the same nonce, to learn the outcome of the earlier request.
         let resolving = unresolved && nonce_is_fresh && !session;
 
         let permanent = matches!(failure, Failure::Refused { permanent: true, .. });
@@ -334,6 +365,7 @@ impl Lease {
         if permanent || (once && is_final) {
             return self.deny(DenyReason::Failed(failure));
         }
+
         if unresolved && !resolving {
             self.next_attempt(Some(self.action_for_unknown()));
         }
@@ -386,6 +418,7 @@ impl Lease {
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
         acquiring.deny_reason = DenyReason::TooLate;
         let give_up = acquiring.once || ttl_too_short;
+
         if acquiring.entry.is_some() {
             acquiring.watching = false;
             self.watch = RequestState::Idle;
@@ -393,6 +426,7 @@ impl Lease {
         self.ttl_request = RequestState::Idle;
         self.claim = RequestState::Idle;
         self.next_attempt(Some(Action::Release));
+
         if give_up {
             return self.deny(DenyReason::TooLate);
         }
@@ -408,7 +442,7 @@ impl Lease {
         }
     }
 
-    /// Polling continues without the watch. The next busy reply requests a new one.
+    /// Continues polling without the watch. The next busy reply requests a new one.
     pub(super) const fn watch_failed(&mut self) {
         if let Phase::Acquiring(acquiring) = &mut self.phase {
             acquiring.watching = false;
@@ -424,6 +458,7 @@ impl Lease {
         self.check_now();
     }
 
+    /// Requests a watch, unless one is active.
     pub(super) fn ensure_watch(&mut self) {
         let Phase::Acquiring(acquiring) = &self.phase else { return };
         if !acquiring.watching {
@@ -439,7 +474,7 @@ impl Lease {
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
         let queued = acquiring.entry.is_some();
         let state = if queued { &mut self.claim } else { &mut self.ttl_request };
-        if state.is_in_flight() || queued && acquiring.failures > 0 {
+        if state.is_in_flight() || (queued && acquiring.failures > 0) {
             acquiring.hinted = true;
         } else if acquiring.failures == 0 {
             state.expedite();
@@ -467,6 +502,7 @@ impl Lease {
         self.next_attempt(cleanup);
     }
 
+    /// Ends the wait if its deadline has passed.
     pub(super) fn advance_wait(&mut self) {
         let Phase::Acquiring(acquiring) = &self.phase else { return };
         if acquiring.until <= self.now {

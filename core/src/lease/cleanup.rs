@@ -13,6 +13,7 @@ pub(crate) struct Cleanups {
     entries: [Option<Cleanup>; 3],
 }
 
+/// A pending release or disconnect of one nonce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Cleanup {
     pub(crate) nonce: Nonce,
@@ -64,6 +65,7 @@ impl Cleanups {
     /// Adds a cleanup, or makes the existing one for `nonce` due again. `in_flight` says whether
     /// the request of the first cleanup is in flight.
     pub(crate) fn add(&mut self, nonce: Nonce, action: Action, in_flight: bool) {
+        // Only the first cleanup's request can be in flight.
         let mut first = in_flight;
         for cleanup in self.entries.iter_mut().flatten() {
             if cleanup.nonce == nonce {
@@ -79,6 +81,8 @@ impl Cleanups {
             }
             first = false;
         }
+
+        // Use a free entry. If there is none, replace the cleanup that has failed most often.
         let cleanup = Cleanup::new(nonce, action);
         if let Some(free) = self.entries.iter_mut().find(|entry| entry.is_none()) {
             *free = Some(cleanup);
@@ -97,12 +101,18 @@ impl Cleanups {
     /// Adds the release that the application asked for, before all others. If another cleanup's
     /// `request` is in flight, it is abandoned, and sent again later.
     pub(crate) fn add_requested(&mut self, nonce: Nonce, request: &mut RequestState) {
-        if core::mem::take(request).is_in_flight() {
+        if request.is_in_flight() {
             self.interrupt();
         }
+        *request = RequestState::Idle;
         self.drop_nonce(nonce);
+
         // A quorum's node may still have the release of an earlier generation.
-        self.entries.iter_mut().flatten().for_each(|cleanup| cleanup.requested = false);
+        for cleanup in self.entries.iter_mut().flatten() {
+            cleanup.requested = false;
+        }
+
+        // Make room at the front. If the list is full, the last cleanup is dropped.
         let free = self.entries.iter().position(Option::is_none);
         let last = self.entries.len().saturating_sub(1);
         if let Some(shifted) = self.entries.get_mut(..=free.unwrap_or(last)) {
@@ -124,8 +134,10 @@ impl Cleanups {
         if self.is_empty() {
             return None;
         }
+
+        // The lowest key wins, and `false` sorts before `true`.
         let due = |entry: &Option<Cleanup>| entry.filter(|cleanup| cleanup.retry_at <= now);
-        let (_, due) = self
+        let (_key, index) = self
             .entries
             .iter()
             .enumerate()
@@ -133,7 +145,8 @@ impl Cleanups {
                 due(entry).map(|cleanup| ((!cleanup.requested, cleanup.failures), index))
             })
             .min()?;
-        rotate_right(self.entries.get_mut(..=due)?);
+        rotate_right(self.entries.get_mut(..=index)?);
+
         let cleanup = self.entries.first_mut()?.as_mut()?;
         cleanup.retry_at = Instant::NEVER;
         cleanup.sends = cleanup.sends.saturating_add(1);
@@ -178,6 +191,8 @@ impl Cleanups {
         if failure == Failure::NotSent {
             cleanup.sends = cleanup.sends.saturating_sub(1);
         }
+
+        // If the release of a session lock may never work, closing the session frees the lock.
         let is_permanent = matches!(failure, Failure::Refused { permanent: true, .. });
         if session
             && cleanup.action == Action::Release
@@ -186,6 +201,7 @@ impl Cleanups {
             cleanup.disconnect();
             return;
         }
+
         cleanup.retry_at = match failure {
             Failure::Refused { permanent: true, .. } if cleanup.action == Action::Release => {
                 Instant::NEVER
@@ -205,6 +221,7 @@ impl Cleanups {
         *first = None;
     }
 
+    /// Makes the cleanup in flight due again, because its request was abandoned.
     fn interrupt(&mut self) {
         if let Some(cleanup) = self.entries.first_mut().and_then(Option::as_mut) {
             cleanup.retry_at = Instant::ZERO;
@@ -279,16 +296,18 @@ impl Cleanups {
 /// Which cleanups were dropped without a reply.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Dropped {
-    /// The one at index 0, so the request in flight is obsolete.
+    /// Whether the cleanup at index 0 was dropped, so that the request in flight is obsolete.
     pub(crate) first: bool,
-    /// The application's release, which is then reported as unconfirmed.
+    /// Whether the application's release was dropped. It is then reported as unconfirmed.
     pub(crate) requested: bool,
 }
 
 /// Equivalent to `entries.rotate_right(1)`, whose panic path the compiler does not remove.
 fn rotate_right(entries: &mut [Option<Cleanup>]) {
     if let [first, rest @ ..] = entries {
-        rest.iter_mut().for_each(|entry| core::mem::swap(first, entry));
+        for entry in rest {
+            core::mem::swap(first, entry);
+        }
     }
 }
 

@@ -1,10 +1,16 @@
-//! Hand-over: the machine stops holding a lease without releasing it. A driver passes the grant to
-//! another process as text, which is called a *ticket*.
+//! Transfer of a lease: the machine stops holding it without releasing it. A driver passes the
+//! grant to another process as text, which is called a *ticket*.
 
 use core::{error, fmt, task::Poll, time::Duration};
 
 use super::{Lease, Phase, request::RequestState};
 use crate::{Drift, Input, Instant, Nonce, Token, micros::Micros};
+
+/// How long the extension or release of a detached grant is retried by default.
+const DEFAULT_RETRY_LIMIT: Duration = Duration::from_secs(5);
+/// The bounds of the pause between those retries: 100 ms and 1 s.
+const MIN_RETRY_PAUSE: Micros = Micros(100_000);
+const MAX_RETRY_PAUSE: Micros = Micros(1_000_000);
 
 /// A grant that no machine holds any more, as returned by [`Lease::detach`]. It lasts until its TTL
 /// runs out, and can be extended or released with its nonce. `Debug` omits the nonce.
@@ -41,8 +47,8 @@ pub enum DetachError {
 }
 
 impl Detached {
-    /// Returns how long the grant can be relied on, if the store answered a request with `remaining`
-    /// and `elapsed` has passed since that request was sent (D1).
+    /// Returns how long the grant can be relied on, if the store answered a request with
+    /// `remaining` and `elapsed` has passed since that request was sent (D1).
     #[must_use]
     pub const fn time_left(&self, remaining: Duration, elapsed: Duration) -> Duration {
         let remaining = Micros::of(remaining);
@@ -60,8 +66,9 @@ impl Detached {
         elapsed: Duration,
         limit: Option<Duration>,
     ) -> Option<Duration> {
-        let pause = Micros::of(elapsed).divided_by(10).max(Micros(100_000)).min(Micros(1_000_000));
-        (attempts < 2 || elapsed < limit.unwrap_or(Duration::from_secs(5))).then_some(pause.get())
+        let pause = Micros::of(elapsed).divided_by(10).max(MIN_RETRY_PAUSE).min(MAX_RETRY_PAUSE);
+        let should_retry = attempts < 2 || elapsed < limit.unwrap_or(DEFAULT_RETRY_LIMIT);
+        should_retry.then_some(pause.get())
     }
 }
 
@@ -98,17 +105,26 @@ impl Lease {
         if holding.is_at_risk() {
             return Poll::Ready(Err(DetachError::AtRisk));
         }
-        let (ttl, margin) = (self.config.timing().ttl, self.config.total_margin());
+
+        let ttl = self.config.timing().ttl;
+        let margin = self.config.total_margin();
         if holding.needs_renewal_to_detach(ttl.minus(margin), self.ttl_request == RequestState::Due)
         {
             self.ttl_request.expedite();
             return Poll::Pending;
         }
-        let (nonce, token, drift) = (holding.nonce, holding.token, self.config.drift());
+
+        let detached = Detached {
+            nonce: holding.nonce,
+            token: holding.token,
+            ttl: ttl.get(),
+            drift: self.config.drift(),
+            margin: margin.get(),
+        };
         self.events.discard_holding_events();
         self.end();
         self.has_detached = true;
-        Poll::Ready(Ok(Detached { nonce, token, ttl: ttl.get(), drift, margin: margin.get() }))
+        Poll::Ready(Ok(detached))
     }
 }
 

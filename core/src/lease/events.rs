@@ -9,10 +9,12 @@ pub(super) struct Events {
     /// Whether any event may be pending. This is a fast path, since most polls have none.
     any: bool,
     lost: Option<LossReason>,
+    /// The highest token seen, and the token granted, for `TokenWentBack`.
     went_back: Option<(Token, Token)>,
     acquired: Option<(Token, Basis)>,
     risk: Option<Risk>,
     stopping: bool,
+    /// Whether the release was confirmed, for `Released`.
     released: Option<bool>,
     denied: Option<DenyReason>,
     closed: bool,

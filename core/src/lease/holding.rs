@@ -11,6 +11,7 @@ use crate::{
     RequestKind, Token, config::Timing, micros::Micros,
 };
 
+/// The state of a lease that is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Holding {
     pub(super) nonce: Nonce,
@@ -84,12 +85,19 @@ impl Holding {
     /// calls return `renewal_is_due`, so a store that keeps granting a short TTL cannot delay the
     /// detach forever.
     pub(super) fn needs_renewal_to_detach(&mut self, ttl: Micros, renewal_is_due: bool) -> bool {
-        matches!(self.validity, Validity::Term(granted) if granted < ttl)
-            && (!core::mem::replace(&mut self.renewed_for_detach, true) || renewal_is_due)
+        let is_short = matches!(self.validity, Validity::Term(granted) if granted < ttl);
+        if !is_short {
+            return false;
+        }
+        if !self.renewed_for_detach {
+            self.renewed_for_detach = true;
+            return true;
+        }
+        renewal_is_due
     }
 
-    /// A lease with a TTL always has a deadline. A session lock has one only while its renewals
-    /// fail.
+    /// Returns whether the lease has a deadline. A lease with a TTL always has one, and a session
+    /// lock only while its renewals fail.
     const fn has_deadline(&self) -> bool {
         !self.is_session() || self.failures > 0
     }
@@ -126,9 +134,8 @@ impl Lease {
 
     /// Returns when to renew a new grant.
     ///
-    /// A store may grant less than half of the requested TTL, as a queue does when it hands over
-    /// the lock. Even a brief outage would lose such a lease, so it is renewed early to get the
-    /// full TTL.
+    /// A store may grant less than half of the requested TTL, as a queue does at a hand-off. Even a
+    /// brief outage would lose such a lease, so it is renewed early to get the full TTL.
     fn first_renewal(&self, sent: Instant, ttl: Micros) -> Instant {
         let renewal_time = self.renewal_time(sent, ttl);
         if ttl >= self.config.timing().ttl.divided_by(2) {
@@ -181,14 +188,17 @@ impl Lease {
             renewed_for_detach: false,
         };
         holding.set_deadline(self.deadline(sent, ttl), self.config.timing().grace);
+
         if holding.has_deadline() && holding.grace_start <= self.now {
             let ttl_too_short = self.config.usable_micros(ttl) <= self.config.timing().grace;
             return self.grant_too_late(ttl_too_short);
         }
+
         self.events.acquired(token, holding.basis());
         self.phase = Phase::Held(holding);
         self.claim = RequestState::Idle;
         self.watch = RequestState::Idle;
+
         // A renewal of the queue entry that is in flight now counts as the lease's renewal, unless
         // the grant has a TTL of its own. The store may then have extended only the entry (D3).
         if !self.ttl_request.is_in_flight() || matches!(promise, Promise::Term(_)) {
@@ -201,7 +211,10 @@ impl Lease {
     pub(crate) fn renewable_grant(&self) -> Option<(Nonce, Token)> {
         let Phase::Held(holding) = &self.phase else { return None };
         let renewed = self.deadline(self.now, self.config.timing().ttl);
-        self.grant().filter(|_| !holding.stopping && holding.deadline <= renewed)
+        if holding.stopping || holding.deadline > renewed {
+            return None;
+        }
+        self.grant()
     }
 
     pub(super) fn send_renewal(&mut self) -> Option<(Output, SentRequest)> {
@@ -213,7 +226,8 @@ impl Lease {
         if matches!(holding.validity, Validity::Term(granted) if granted > ttl) {
             holding.set_deadline(holding.deadline.min(end), grace);
         }
-        let (nonce, round_trip) = (holding.nonce, holding.round_trip);
+
+        let Holding { nonce, round_trip, .. } = *holding;
         // Leave time for a second attempt, unless replies are too slow for two. The factor allows
         // for a quorum, which gives each node half of the timeout.
         let timeout = self.time_for_two_attempts().divided_by(2);
@@ -242,8 +256,8 @@ impl Lease {
         self.time_before_grace(ttl).minus(self.renewal_delay(ttl)).max(grace_start.since(self.now))
     }
 
-    /// Moves the timeout of `op` to the start of the grace period, if it is the renewal in flight. For a
-    /// session lock the timeout is the loss, which `held` may already have shown.
+    /// Moves the timeout of `op` to the start of the grace period, if it is the renewal in flight.
+    /// For a session lock the timeout is the loss, which `held` may already have shown.
     pub(super) fn extend_renewal_timeout(&mut self, op: OpId) {
         let Phase::Held(holding) = &self.phase else { return };
         let is_awaited = op.instance == self.instance && self.awaits(op);
@@ -266,6 +280,7 @@ impl Lease {
         }
     }
 
+    /// Extends the deadline after a successful renewal, and schedules the next one.
     fn renewed(&mut self, ttl: Micros, sent: Instant) {
         let Phase::Held(holding) = &self.phase else { return };
         let (validity, ttl, shorter) = match holding.validity {
@@ -275,20 +290,24 @@ impl Lease {
             }
             Validity::Term(granted) => (Validity::Term(ttl), ttl, ttl < granted),
         };
+
         let deadline = self.deadline(sent, ttl);
         // The deadline only moves forward (D3), unless the store has granted a shorter TTL than
         // before.
         let deadline = if shorter { deadline } else { deadline.max(holding.deadline) };
+
         let next = self.renewal_time(sent, ttl);
         let floor = self.earliest_renewal(ttl);
         self.ttl_request = RequestState::At(next.max(floor));
 
-        let (grace, round_trip) = (self.config.timing().grace, self.round_trip(sent, ttl));
+        let grace = self.config.timing().grace;
+        let round_trip = self.round_trip(sent, ttl);
         let Phase::Held(holding) = &mut self.phase else { return };
         holding.validity = validity;
         holding.round_trip = round_trip;
         holding.set_deadline(deadline, grace);
-        if core::mem::take(&mut holding.failures) > 0 {
+        if holding.failures > 0 {
+            holding.failures = 0;
             self.events.recovered();
         }
     }
@@ -298,12 +317,14 @@ impl Lease {
     /// retried only with `retry_refusals`.
     pub(super) fn renewal_failed(&mut self, failure: Failure) {
         let longest_pause = self.time_for_two_attempts().divided_by(4);
-        let (config, jitter) = (&self.config, &mut self.jitter);
+        let config = &self.config;
         let Phase::Held(holding) = &mut self.phase else { return };
+
         // The session may have ended, and then no TTL keeps other clients out.
         if holding.is_session() && failure == Failure::Unknown {
             return self.lose(LossReason::SessionUnknown);
         }
+
         if holding.failures == 0 {
             self.events.at_risk();
             if let Validity::Session { last_ok } = holding.validity {
@@ -315,7 +336,8 @@ impl Lease {
                 holding.set_deadline(start.deadline_after(config.usable_micros(ttl)), grace);
             }
         }
-        let pause = retry_pause(config, jitter, holding.failures).min(longest_pause);
+
+        let pause = retry_pause(config, &mut self.jitter, holding.failures).min(longest_pause);
         holding.failures = holding.failures.saturating_add(1);
         self.ttl_request = match config.effective_failure(failure) {
             Failure::Refused { permanent: true, .. } => RequestState::Idle,
@@ -349,6 +371,7 @@ impl Lease {
         self.events.discard_holding_events();
         self.events.lost(reason);
         self.end();
+
         match reason {
             LossReason::Gone | LossReason::SessionLost => {}
             LossReason::SessionUnknown => self.schedule_cleanup(nonce, Action::Disconnect),

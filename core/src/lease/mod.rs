@@ -105,6 +105,7 @@ pub struct Lease {
     sequence: u32,
     /// The time of the last `handle`.
     now: Instant,
+    /// The highest token seen for this lock.
     highest: Option<Token>,
     jitter: Jitter,
     phase: Phase,
@@ -234,6 +235,7 @@ impl Lease {
         }
         self.now = now;
         self.advance();
+
         match input {
             Input::Acquire { entropy, wait } => self.acquire(entropy, wait),
             Input::Release | Input::Cancel => self.release_or_cancel(),
@@ -243,12 +245,13 @@ impl Lease {
             Input::SessionLost { nonce } => self.session_lost(nonce),
             Input::Tick => {}
         }
+
         self.advance();
     }
 
-    /// Like [`handle`](Self::handle), but a reply to the renewal in flight counts after its timeout, until
-    /// the grace period begins (L21). It serves a host that shares its thread with the work, and so can read
-    /// a timely reply late. For Tenure's own drivers; not a stable API.
+    /// Like [`handle`](Self::handle), but a reply to the renewal in flight counts after its
+    /// timeout, until the grace period begins (L21). This is for a host that shares its thread with
+    /// the work, and so can read a timely reply late. For Tenure's own drivers; not a stable API.
     #[doc(hidden)]
     pub fn handle_reply_first(&mut self, now: Instant, input: Input) {
         if let Input::Reply { op, .. } = input {
@@ -297,6 +300,7 @@ impl Lease {
         self.release_found_gone
     }
 
+    /// Returns the validity and the deadline, if the lease is held.
     fn current_validity(&self) -> Option<(Basis, Instant)> {
         match &self.phase {
             Phase::Held(holding) => Some((holding.basis(), holding.deadline())),
@@ -304,14 +308,17 @@ impl Lease {
         }
     }
 
+    /// Starts a new generation, unless the previous one is still open.
     fn acquire(&mut self, entropy: [u8; 16], wait: Wait) {
         if !matches!(self.phase, Phase::Closed) || self.events.closing() {
             self.events.in_use();
             return;
         }
+
         self.generation = self.generation.wrapping_add(1);
         self.release_found_gone = false;
         self.jitter = Jitter::new(entropy);
+
         let (once, limit) = match wait {
             Wait::Once => (true, Instant::NEVER),
             Wait::Until(limit) if limit <= self.now => (true, Instant::NEVER),
@@ -326,7 +333,8 @@ impl Lease {
         match &self.phase {
             Phase::Acquiring(_) => self.deny(DenyReason::Cancelled),
             Phase::Held(holding) => {
-                let (nonce, deadline) = (holding.nonce, holding.valid_until());
+                let nonce = holding.nonce;
+                let deadline = holding.valid_until();
                 self.events.discard_holding_events();
                 self.end();
                 self.phase = Phase::Ending { deadline };
@@ -336,10 +344,13 @@ impl Lease {
         }
     }
 
+    /// Passes a reply to the handler of the request that it answers.
     fn reply(&mut self, op: OpId, reply: Reply, as_of: Option<Instant>) {
         if op.instance != self.instance {
             return;
         }
+
+        // `as_of` can only move the start of a TTL earlier.
         let since =
             |pending: SentRequest| as_of.map_or(pending.sent, |as_of| as_of.min(pending.sent));
         if let Some(pending) = self.ttl_request.complete(op) {
@@ -355,10 +366,12 @@ impl Lease {
         }
     }
 
+    /// Passes a failure to the handler of the request that it belongs to.
     fn failed(&mut self, op: OpId, failure: Failure) {
         if op.instance != self.instance {
             return;
         }
+
         if let Some(pending) = self.ttl_request.complete(op) {
             self.request_failed(pending, failure, Self::ttl_request_failed);
         } else if let Some(pending) = self.claim.complete(op) {
@@ -373,6 +386,7 @@ impl Lease {
     fn session_lost(&mut self, nonce: Nonce) {
         let dropped = self.cleanups.drop_nonce(nonce);
         self.cleanups_dropped(dropped);
+
         match &self.phase {
             Phase::Held(holding) if holding.nonce == nonce => self.lose(LossReason::SessionLost),
             Phase::Acquiring(acquiring) if acquiring.has_sent(nonce) => self.attempt_session_lost(),
@@ -398,6 +412,7 @@ impl Lease {
             Phase::Held(holding) => holding.nonce == nonce,
             Phase::Closed | Phase::Ending { .. } => false,
         };
+
         // The grant may be the detached one, which must stay in the store (S45).
         if self.has_detached {
             return;
@@ -425,6 +440,7 @@ impl Lease {
         if !matches!(reply, Reply::Released | Reply::Gone) {
             return self.release_failed(Failure::Unknown);
         }
+
         if matches!(reply, Reply::Gone)
             && let Phase::Ending { deadline } = self.phase
             && self.now < deadline
@@ -432,6 +448,7 @@ impl Lease {
         {
             self.release_found_gone = true;
         }
+
         if let Some(cleanup) = self.cleanups.acknowledged()
             && cleanup.requested
         {
@@ -451,14 +468,16 @@ impl Lease {
 
     fn release_failed(&mut self, failure: Failure) {
         let session = self.is_session_store();
-        let (config, jitter) = (&self.config, &mut self.jitter);
+        let config = &self.config;
         // Ignore `retry_refusals` for a session. A permanent refusal then closes the session, which
         // frees the lock sooner than a retry would.
         let failure = if session { failure } else { config.effective_failure(failure) };
-        self.cleanups
-            .failed(failure, session, self.now, |failures| retry_pause(config, jitter, failures));
+        self.cleanups.failed(failure, session, self.now, |failures| {
+            retry_pause(config, &mut self.jitter, failures)
+        });
     }
 
+    /// Abandons the request of a dropped cleanup, and reports a dropped release as unconfirmed.
     fn cleanups_dropped(&mut self, dropped: Dropped) {
         if dropped.first && self.release.is_in_flight() {
             self.release = RequestState::Idle;
@@ -475,6 +494,7 @@ impl Lease {
             self.release = RequestState::Idle;
         }
         self.cleanups.restart(now, self.config.max_lifetime());
+
         match &self.phase {
             Phase::Held(_) => self.lose(LossReason::ClockWentBack),
             Phase::Acquiring(_) => self.deny(DenyReason::ClockWentBack),
@@ -492,6 +512,7 @@ impl Lease {
             self.ttl_request_failed(Failure::Unknown);
         }
         self.advance_holding();
+
         if self.claim.timed_out(now) {
             self.claim = RequestState::Idle;
             self.claim_failed(Failure::Unknown);
@@ -505,8 +526,10 @@ impl Lease {
             self.release_failed(Failure::Unknown);
         }
         self.advance_entry();
+
         let dropped = self.cleanups.expire(now, self.is_session_store());
         self.cleanups_dropped(dropped);
+
         self.ttl_request.mark_due(now);
         self.claim.mark_due(now);
     }
@@ -519,6 +542,7 @@ impl Lease {
         self.watch = RequestState::Idle;
     }
 
+    /// Ends the generation once no cleanup and no `Unwatch` remains.
     fn close_if_clean(&mut self) {
         if matches!(self.phase, Phase::Ending { .. })
             && self.cleanups.is_empty()
@@ -534,18 +558,21 @@ impl Lease {
         if !self.release.is_in_flight()
             && let Some(cleanup) = self.cleanups.start_next(self.now, || self.config.max_lifetime())
         {
-            let (output, pending) = self.send(match cleanup.action {
+            let kind = match cleanup.action {
                 Action::Release => RequestKind::Release { nonce: cleanup.nonce },
                 Action::Disconnect => RequestKind::Disconnect { nonce: cleanup.nonce },
-            });
+            };
+            let (output, pending) = self.send(kind);
             self.release = pending.into();
             return Some(output);
         }
+
         if !self.wants_watch()
             && let Some(nonce) = self.watched.take()
         {
             return Some(self.send(RequestKind::Unwatch { nonce }).0);
         }
+
         if self.ttl_request == RequestState::Due && !self.waits_for_cleanups() {
             return self.send_ttl_request();
         }
@@ -558,12 +585,13 @@ impl Lease {
         None
     }
 
-    /// Returns whether a new attempt must wait, because its cleanup would replace another. A session
-    /// lock has no TTL, so it would stay for as long as its connection (L8).
+    /// Returns whether a new attempt must wait, because its cleanup would replace another. A
+    /// session lock has no TTL, so it would stay for as long as its connection (L8).
     fn waits_for_cleanups(&self) -> bool {
         self.is_session_store()
             && self.cleanups.is_full()
-            && matches!(&self.phase, Phase::Acquiring(it) if !it.once && !it.has_sent(it.nonce))
+            && matches!(&self.phase, Phase::Acquiring(acquiring)
+                if !acquiring.once && !acquiring.has_sent(acquiring.nonce))
     }
 
     fn send(&mut self, kind: RequestKind) -> (Output, SentRequest) {

@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-use super::{Lease, Phase, cleanup::Action, request::RequestState};
+use super::{Lease, Phase, acquiring::MIN_POLL_PAUSE, cleanup::Action, request::RequestState};
 use crate::{Assurance, DenyReason, Failure, Instant, LeaseConfig, Promise, Reply, micros::Micros};
 
 /// The attempt's entry in the store's queue.
@@ -23,6 +23,7 @@ impl QueueEntry {
 }
 
 impl Lease {
+    /// Records a new entry, and schedules its renewal and the first claim.
     pub(super) fn enqueued(&mut self, ttl: Micros, sent: Instant, retry_after: Option<Duration>) {
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
         acquiring.unresolved = false;
@@ -40,16 +41,19 @@ impl Lease {
         self.ttl_request = RequestState::At(next.max(floor));
     }
 
+    /// Handles the reply to the entry's renewal.
     pub(super) fn entry_renewed(&mut self, reply: Reply, sent: Instant) {
         match reply {
             Reply::Renewed { term: ttl } => {
                 let ttl = Micros::of(ttl);
                 let Phase::Acquiring(acquiring) = &mut self.phase else { return };
                 let Some(entry) = &mut acquiring.entry else { return };
+                // The entry's deadline only moves forward, unless the store granted a shorter TTL.
                 let renewed = QueueEntry { renewed_at: sent, ttl };
                 if ttl < entry.ttl || renewed.end(&self.config) > entry.end(&self.config) {
                     *entry = renewed;
                 }
+
                 acquiring.failures = 0;
                 if acquiring.hinted {
                     self.claim.expedite();
@@ -91,10 +95,14 @@ impl Lease {
         let retry = self.next_poll(None);
         self.restart_attempt(retry, Some(action));
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
-        if acquiring.once && core::mem::replace(&mut acquiring.lost_entry, true) {
-            let reason = acquiring.deny_reason;
-            self.deny(reason);
+        if !acquiring.once {
+            return;
         }
+        if acquiring.lost_entry {
+            let reason = acquiring.deny_reason;
+            return self.deny(reason);
+        }
+        acquiring.lost_entry = true;
     }
 
     /// Handles the reply to a claim. A TTL counts from the entry's last renewal, or from `sent` if
@@ -139,7 +147,7 @@ impl Lease {
         let retry = self.next_retry(Failure::Unknown);
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
 
-        // One short grant after a wait is a routine hand-off, so a timeout during it is still `Busy`.
+        // One short grant after a wait is a routine hand-off, so a timeout in it is still `Busy`.
         let was_busy = matches!(acquiring.deny_reason, DenyReason::Busy);
         if was_busy && acquiring.failures == 1 {
             self.claim = RequestState::Due;
@@ -157,11 +165,12 @@ impl Lease {
         }
     }
 
+    /// Handles the reply that other waiters are ahead: ends the wait, or schedules the next claim.
     fn not_yet(&mut self, retry_after: Option<Duration>) {
         let next = match retry_after.map(Micros::of) {
             Some(longest) => {
                 let pause = self.jitter.between(longest.divided_by(2), longest);
-                self.now.timer_after(pause.max(Micros(1_000)))
+                self.now.timer_after(pause.max(MIN_POLL_PAUSE))
             }
             None => self.next_poll(None),
         };
@@ -169,6 +178,7 @@ impl Lease {
         if acquiring.once {
             return self.deny(DenyReason::Busy);
         }
+
         acquiring.failures = 0;
         acquiring.found_busy = true;
         acquiring.deny_reason = DenyReason::Busy;
@@ -186,14 +196,13 @@ impl Lease {
         }
     }
 
+    /// Gives up the entry if its deadline has passed.
     pub(super) fn advance_entry(&mut self) {
         let Phase::Acquiring(acquiring) = &self.phase else { return };
         if acquiring.entry.is_some_and(|entry| entry.end(&self.config) <= self.now) {
-            self.entry_lost(if self.ttl_request.is_in_flight() || self.claim.is_in_flight() {
-                self.action_for_unknown()
-            } else {
-                Action::Release
-            });
+            let in_flight = self.ttl_request.is_in_flight() || self.claim.is_in_flight();
+            let action = if in_flight { self.action_for_unknown() } else { Action::Release };
+            self.entry_lost(action);
         }
     }
 }

@@ -101,7 +101,8 @@ impl RequestState {
         }
     }
 
-    /// See [`canonical`](crate::Lease::canonical).
+    /// Returns a copy that is relative to `now` and to the machine's last request, `sequence`. See
+    /// [`canonical`](crate::Lease::canonical).
     pub(crate) const fn relative(self, sequence: u32, now: Instant) -> Self {
         match self {
             Self::At(at) => Self::At(relative(at, now)),

@@ -13,11 +13,12 @@ use crate::Event;
 /// use tenure_core::{Event, JobInput, JobProgress, LossReason};
 ///
 /// let loss = JobInput::Lease(Event::Lost { reason: LossReason::Gone });
-/// let (mut stopped, mut finished) = (JobProgress::default(), JobProgress::default());
+/// let mut stopped = JobProgress::default();
 /// stopped.handle(loss);
 /// stopped.handle(JobInput::Ended);
 /// assert!(stopped.was_told_to_stop());
 ///
+/// let mut finished = JobProgress::default();
 /// finished.handle(JobInput::Ended);
 /// finished.handle(loss);
 /// assert!(!finished.was_told_to_stop());
@@ -26,7 +27,9 @@ use crate::Event;
 pub struct JobProgress {
     /// The number of parts that have started and not ended.
     running: u32,
+    /// Whether the last part has ended, and the job has not continued since.
     finished: bool,
+    /// Whether a stop signal has come, before or after the job's end.
     signalled: bool,
     told_to_stop: bool,
 }
@@ -68,11 +71,14 @@ impl JobProgress {
                 self.finished = self.running == 0;
             }
         }
-        self.told_to_stop |= self.signalled && !self.finished;
+
+        if self.signalled && !self.finished {
+            self.told_to_stop = true;
+        }
     }
 
-    /// Returns whether a stop signal came before the end of the job's last part. Such a job must not
-    /// be recorded as a success, whatever it returned.
+    /// Returns whether a stop signal came before the end of the job's last part. Such a job must
+    /// not be recorded as a success, whatever it returned.
     #[must_use]
     pub const fn was_told_to_stop(&self) -> bool {
         self.told_to_stop

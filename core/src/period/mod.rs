@@ -25,7 +25,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// The clock skew between hosts that a minimum interval tolerates without a warning.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
 
-/// How far from the clock a period is plausible, in seconds. A backfill can reach far into the past.
+/// How far from the clock a period is plausible, in seconds. A backfill can reach far back.
 const PLAUSIBLE_PAST: u64 = 20 * 365 * 86_400;
 const PLAUSIBLE_FUTURE: u64 = 10 * 365 * 86_400;
 
@@ -63,6 +63,7 @@ pub struct PeriodCheck {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum State {
+    /// Looking up the record with [`PROBE`].
     Probing,
     /// Recording this time before the run.
     Claiming(u64),
@@ -147,9 +148,9 @@ impl PeriodCheck {
         self.period.end
     }
 
-    /// Returns whether the period ended more than 20 years before `unix_now`, or starts more than 10
-    /// years after it. Warn the user if so: a time was probably given in the wrong unit, and runs
-    /// would then be skipped.
+    /// Returns whether the period ended more than 20 years before `unix_now`, or starts more than
+    /// 10 years after it. Warn the user if so: a time was probably given in the wrong unit, and
+    /// runs would then be skipped.
     #[must_use]
     pub const fn is_distant(&self, unix_now: Duration) -> bool {
         let now = unix_now.as_secs();
@@ -223,6 +224,7 @@ impl PeriodCheck {
         (is_retryable && elapsed < RETRY_FOR.max(ttl)).then_some(RETRY_PAUSE)
     }
 
+    /// Decides why the run is skipped, given a record of "done until `until`".
     fn skip(&self, now: Duration, until: u64) -> State {
         let within = |span: Duration| until <= round_up(now.saturating_add(span));
         let explained = match self.period.rule {

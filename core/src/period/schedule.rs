@@ -20,7 +20,7 @@ pub struct Schedule {
 enum Kind {
     Every(Duration),
     AtLeast(Duration),
-    /// In Unix seconds.
+    /// The period's start and end, in Unix seconds.
     Between(u64, u64),
 }
 
@@ -108,7 +108,7 @@ impl Schedule {
 pub(super) struct SelectedPeriod {
     /// The time for which the run was scheduled.
     pub(super) time: Duration,
-    /// In Unix seconds, like `end`.
+    /// The period's start in Unix seconds, which is also the unit of `end`.
     pub(super) start: u64,
     pub(super) end: u64,
     /// How far ahead of a correct clock a record can be.
@@ -137,6 +137,7 @@ fn bounds(time: u64, length: u64, offset: u64) -> (u64, u64) {
     (time.saturating_sub(elapsed), time.saturating_add(length.saturating_sub(elapsed)))
 }
 
+/// Returns `time` in whole seconds, rounded up.
 pub(super) fn round_up(time: Duration) -> u64 {
     time.as_secs().saturating_add((time.subsec_nanos() != 0).into())
 }

@@ -10,7 +10,8 @@ impl<const N: usize> Quorum<N> {
         relative.lease = self.lease.canonical(now);
         relative.now = crate::lease::relative(self.now, now);
         relative.sequence = 0;
-        relative.closing = self.closing.map(|_| 0);
+        relative.closing = self.closing.map(|_generation| 0);
+
         if let Some(round) = &mut relative.round {
             round.until = crate::lease::relative(round.until, now);
             round.parent = OpId { generation: 0, sequence: 0, ..round.parent };
@@ -18,6 +19,7 @@ impl<const N: usize> Quorum<N> {
         if let Some(releasing) = &mut relative.releasing {
             releasing.parent = OpId { generation: 0, sequence: 0, ..releasing.parent };
         }
+
         // The next number that `allocate_op` can return. No difference from it is 0, which
         // `abandoned` uses for "none".
         let sequence = self.sequence.wrapping_add(1).wrapping_mul(Self::NODES);

@@ -43,11 +43,11 @@ use crate::{
 /// An unresponsive node causes only a short delay. Once a majority has replied, that node's timeout
 /// is cut to an eighth of the attempt timeout. Later attempts do not wait for it until it responds.
 ///
-/// [`Event::Closed`] comes once a majority of the nodes has nothing left to release, and the release
-/// was tried on each other node. That takes one attempt timeout when a node falls silent, and none
-/// after that. Failed releases are retried for a TTL if you continue to drive the machine.
-/// A [blocking driver](crate#legal-orders-of-calls) instead waits an eighth of the timeout for each
-/// release to a silent node, and does not retry it.
+/// [`Event::Closed`] comes once a majority of the nodes has nothing left to release, and the
+/// release was tried on each other node. That takes one attempt timeout when a node stops
+/// responding, and none after that. Failed releases are retried for a TTL if you continue to drive
+/// the machine. A [blocking driver](crate#legal-orders-of-calls) instead waits an eighth of the
+/// timeout for each release to an unresponsive node, and does not retry it.
 ///
 /// # Contention
 ///
@@ -169,6 +169,8 @@ impl<const N: usize> Quorum<N> {
             self.clock_went_back(now);
         }
         self.now = now;
+
+        // The inner lease goes first, so that its timers fire before a node's reply is counted.
         match input {
             QuorumInput::Acquire { .. } if self.closing.is_some() => {
                 self.lease.handle(now, Input::Tick);
@@ -185,6 +187,7 @@ impl<const N: usize> Quorum<N> {
             }
         }
         self.advance();
+
         match input {
             QuorumInput::Reply { op, reply } => self.reply(op, reply),
             QuorumInput::Failed { op, failure } => self.failed(op, failure),
@@ -200,6 +203,7 @@ impl<const N: usize> Quorum<N> {
     /// Returns the next output. See [`Lease::poll`].
     pub fn poll(&mut self) -> QuorumOutput {
         self.last_polled = None;
+
         let lease_timer = loop {
             match self.lease.poll() {
                 Output::Event { generation, event: Event::Closed } => {
@@ -213,9 +217,10 @@ impl<const N: usize> Quorum<N> {
                 Output::Wait(timer) => break timer.unwrap_or(Instant::NEVER),
             }
         };
+
         if core::mem::take(&mut self.in_use) {
-            let (generation, reason) = (self.lease.generation(), DenyReason::InUse);
-            return QuorumOutput::Event { generation, event: Event::Denied { reason } };
+            let event = Event::Denied { reason: DenyReason::InUse };
+            return QuorumOutput::Event { generation: self.lease.generation(), event };
         }
         if let Some(generation) = self.try_to_close() {
             return QuorumOutput::Event { generation, event: Event::Closed };
@@ -223,6 +228,7 @@ impl<const N: usize> Quorum<N> {
         if let Some(request) = self.next_request() {
             return request;
         }
+
         let timer =
             self.nodes.iter().fold(lease_timer, |timer, node| timer.min(node.next_timer(self.now)));
         debug_assert!(timer > self.now || self.now == Instant::NEVER, "Wait must be later");
@@ -272,16 +278,21 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
+    /// Resets every node's vote, and makes the round's requests due.
     fn start_round(&mut self, round: Round) {
         let probe_node = usize::from(self.probe_node);
         let renews = matches!(round.goal, Goal::Renew { .. });
         let responsive = self.nodes.iter().filter(|node| !node.unresponsive).count();
+        let awaits_every_node = renews || responsive < Self::MAJORITY;
+
         for (index, node) in self.nodes.iter_mut().enumerate() {
             node.abandon_request();
             node.abandoned = 0;
             node.skipped = false;
             node.rejoining = renews && node.vote == Vote::Gone;
-            node.unresponsive &= !renews && responsive >= Self::MAJORITY;
+            if awaits_every_node {
+                node.unresponsive = false;
+            }
             node.vote = Vote::Pending;
             node.request = if round.probing && index != probe_node {
                 RequestState::Idle
@@ -321,12 +332,13 @@ impl<const N: usize> Quorum<N> {
         // The sequence number modulo `N` is the node's index, so a reply identifies its node.
         self.sequence = self.sequence.wrapping_add(1) & Self::SEQUENCE_MASK;
         let sequence = self.sequence.wrapping_mul(Self::NODES).wrapping_add(u32::from(node));
-        let (instance, generation) = (self.lease.instance(), self.lease.generation());
-        let op = OpId { instance, generation, sequence };
+        let op =
+            OpId { instance: self.lease.instance(), generation: self.lease.generation(), sequence };
         let pending = SentRequest { sequence, sent: self.now, respond_by };
         (op, pending)
     }
 
+    /// Handles a node's reply: a vote, the result of a release, or a reply that comes too late.
     fn reply(&mut self, op: OpId, reply: NodeReply) {
         if op.instance != self.lease.instance() {
             return;
@@ -334,6 +346,7 @@ impl<const N: usize> Quorum<N> {
         if let NodeReply::Locked { counter, .. } | NodeReply::Busy { counter, .. } = reply {
             self.counter = self.counter.max(counter);
         }
+
         let index = Self::node_of(op);
         let Some(node) = self.nodes.get_mut(index) else { return };
         node.mark_alive();
@@ -341,6 +354,7 @@ impl<const N: usize> Quorum<N> {
             // A skipped node's reply is treated like any that comes after its round.
             node.abandoned = op.sequence;
         }
+
         if node.request.complete(op).is_some() {
             self.voted(index, reply);
         } else if node.release.complete(op).is_some() {
@@ -371,6 +385,7 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
+    /// Returns the index of the node that `op` was sent to. See [`Self::allocate_op`].
     const fn node_of(op: OpId) -> usize {
         match op.sequence.checked_rem(Self::NODES) {
             Some(index) => index as usize,
@@ -394,6 +409,7 @@ impl<const N: usize> Quorum<N> {
             // The inner lease's request has timed out, or was abandoned.
             self.end_round();
         }
+
         for index in 0..N {
             let Some(node) = self.nodes.get_mut(index) else { return };
             let dropped = node.cleanups.expire(now, false);
@@ -403,6 +419,7 @@ impl<const N: usize> Quorum<N> {
             if let Some(request) = node.release.expire(now) {
                 self.release_unanswered(index, request, Failure::Unknown);
             }
+
             let Some(node) = self.nodes.get_mut(index) else { return };
             if let Some(request) = node.request.expire(now) {
                 node.unresponsive = true;

@@ -29,14 +29,14 @@ pub(super) struct Node {
     /// Whether a request timed out, and the node has not replied since. An acquire does not wait
     /// for such a node, provided that a majority is responsive.
     pub(super) unresponsive: bool,
-    /// How long a blocking driver last waited in vain for this node, in 32nds of the attempt
-    /// timeout. It is 0 again after any reply.
+    /// How long a blocking driver last waited for this node without a reply, in 32nds of the
+    /// attempt timeout. Any reply resets it to 0.
     pub(super) stall: u8,
     /// Whether the round ended before the driver had polled this node's request.
     pub(super) skipped: bool,
     /// The sequence number of the request that the last round did not wait for, or 0.
     pub(super) abandoned: u32,
-    /// Separate from `request`, so that a release never waits for a round.
+    /// This node's release. It is separate from `request`, so that it never waits for a round.
     pub(super) release: RequestState,
     /// Whether a release has failed, and the node has not replied since. `Closed` does not wait for
     /// such a node's reply.
@@ -109,13 +109,17 @@ impl Node {
             self.mark_unresolved();
             self.abandoned = sequence;
         }
-        self.skipped |= matches!(self.request, RequestState::Due);
+        if matches!(self.request, RequestState::Due) {
+            self.skipped = true;
+        }
         self.request = RequestState::Idle;
     }
 
     /// Records that the node has replied to any request.
     pub(super) const fn mark_alive(&mut self) {
-        (self.unresponsive, self.stall, self.release_failed) = (false, 0, false);
+        self.unresponsive = false;
+        self.stall = 0;
+        self.release_failed = false;
     }
 
     pub(super) const fn has_stalled(&self) -> bool {
@@ -137,7 +141,7 @@ impl Node {
     /// Returns whether the round waits for this node's vote. Even an unresponsive node is asked
     /// first, because only a reply shows that it has recovered (L18).
     pub(super) fn is_awaited(&self) -> bool {
-        self.request == RequestState::Due || self.request.is_in_flight() && !self.unresponsive
+        self.request == RequestState::Due || (self.request.is_in_flight() && !self.unresponsive)
     }
 
     pub(super) fn is_clean(&self) -> bool {

@@ -12,7 +12,7 @@ pub(super) struct Releasing<const N: usize> {
     pub(super) parent: OpId,
     pub(super) nonce: Nonce,
     acknowledged: [bool; N],
-    /// How many of those did not have the lock.
+    /// How many of the nodes that have acknowledged did not have the lock.
     gone: u8,
 }
 
@@ -29,11 +29,14 @@ impl<const N: usize> Quorum<N> {
             }
             return;
         }
+
         let targets = self.release_nonce(nonce);
-        if self.releasing.is_some_and(|it| self.lease.is_releasing(it.nonce)) {
+        if self.releasing.is_some_and(|releasing| self.lease.is_releasing(releasing.nonce)) {
             // Keep counting for the application's release. The inner lease retries this one later.
             return;
         }
+
+        // A node that cannot have the lock needs no request, and counts as `Gone`.
         let acknowledged = targets.map(|is_target| !is_target);
         let gone = acknowledged.iter().filter(|&&done| done).count() as u8;
         self.releasing = Some(Releasing { parent, nonce, acknowledged, gone });
@@ -50,6 +53,7 @@ impl<const N: usize> Quorum<N> {
         if current {
             self.current = None;
         }
+
         let is_requested = current && self.lease.is_releasing(nonce);
         let mut targets = [true; N];
         for (node, is_target) in self.nodes.iter_mut().zip(&mut targets) {
@@ -57,9 +61,12 @@ impl<const N: usize> Quorum<N> {
                 *is_target = node.may_own;
                 node.reset_ownership();
             }
-            if *is_target && is_requested {
+            if !*is_target {
+                continue;
+            }
+            if is_requested {
                 node.cleanups.add_requested(nonce, &mut node.release);
-            } else if *is_target {
+            } else {
                 node.schedule_cleanup(nonce);
             }
         }
@@ -70,14 +77,18 @@ impl<const N: usize> Quorum<N> {
         if !matches!(reply, NodeReply::Released | NodeReply::Gone) {
             return self.release_failed(index, Failure::Unknown);
         }
+
         let Some(node) = self.nodes.get_mut(index) else { return };
         let gone = reply == NodeReply::Gone && node.cleanups.sent_once().is_some();
         let Some(cleanup) = node.cleanups.acknowledged() else { return };
-        if let Some(releasing) = self.releasing.as_mut().filter(|all| all.nonce == cleanup.nonce)
+        if let Some(releasing) = &mut self.releasing
+            && releasing.nonce == cleanup.nonce
             && let Some(acknowledged) = releasing.acknowledged.get_mut(index)
         {
             // Count each node once, even if a late grant caused a second release.
-            releasing.gone = releasing.gone.saturating_add(u8::from(gone && !*acknowledged));
+            if gone && !*acknowledged {
+                releasing.gone = releasing.gone.saturating_add(1);
+            }
             *acknowledged = true;
             self.release_acknowledged();
         }
@@ -85,26 +96,29 @@ impl<const N: usize> Quorum<N> {
 
     /// Answers the inner lease's release once a majority has acknowledged it.
     fn release_acknowledged(&mut self) {
-        let acknowledged = |releasing: &mut Releasing<N>| {
-            releasing.acknowledged.iter().filter(|&&done| done).count() >= Self::MAJORITY
-        };
-        if let Some(Releasing { parent: op, nonce, gone, .. }) =
-            self.releasing.take_if(acknowledged)
-        {
-            let had_no_majority = usize::from(gone) > N.saturating_sub(Self::MAJORITY);
-            let reply = if had_no_majority { Reply::Gone } else { Reply::Released };
-            self.lease.handle(self.now, Input::Reply { op, reply, as_of: None });
-            self.lease.release_confirmed(nonce);
+        let Some(releasing) = self.releasing else { return };
+        let has_majority =
+            releasing.acknowledged.iter().filter(|&&done| done).count() >= Self::MAJORITY;
+        if !has_majority {
+            return;
         }
+        self.releasing = None;
+
+        let Releasing { parent: op, nonce, gone, .. } = releasing;
+        let was_lost = usize::from(gone) > N.saturating_sub(Self::MAJORITY);
+        let reply = if was_lost { Reply::Gone } else { Reply::Released };
+        self.lease.handle(self.now, Input::Reply { op, reply, as_of: None });
+        self.lease.release_confirmed(nonce);
     }
 
     /// Returns the generation that is closing, once a majority is clean and every release that
     /// remains has been tried (L18).
     pub(super) fn try_to_close(&mut self) -> Option<u32> {
-        self.closing?;
+        let generation = self.closing?;
         if self.nodes.iter().filter(|node| node.is_clean()).count() < Self::MAJORITY {
             return None;
         }
+
         for index in 0..N {
             // A node that keeps failing is sent each release, but its reply is not awaited.
             let Node { release, release_failed, cleanups, .. } = self.nodes.get_mut(index)?;
@@ -113,7 +127,13 @@ impl<const N: usize> Quorum<N> {
                 self.release_failed(index, Failure::Unknown);
             }
         }
-        self.closing.take_if(|_| self.nodes.iter().all(|node| node.cleanups.all_failed()))
+
+        let all_tried = self.nodes.iter().all(|node| node.cleanups.all_failed());
+        if !all_tried {
+            return None;
+        }
+        self.closing = None;
+        Some(generation)
     }
 
     /// Handles a release that failed or timed out.
@@ -135,8 +155,9 @@ impl<const N: usize> Quorum<N> {
     }
 
     fn release_failed(&mut self, index: usize, failure: Failure) {
-        let (now, config) = (self.now, *self.lease.config());
+        let config = *self.lease.config();
         if let Some(node) = self.nodes.get_mut(index) {
+            let now = self.now;
             node.release_failed = true;
             node.cleanups.failed(config.effective_failure(failure), false, now, |failures| {
                 config.retry_pause(failures)

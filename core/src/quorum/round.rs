@@ -43,8 +43,11 @@ struct Tally {
 }
 
 impl<const N: usize> Quorum<N> {
+    /// Converts the reply of node `index` into a vote, and counts it.
     pub(super) fn voted(&mut self, index: usize, reply: NodeReply) {
-        let (Some(round), Some(node)) = (self.round, self.nodes.get(index)) else { return };
+        let Some(round) = self.round else { return };
+        let Some(node) = self.nodes.get(index) else { return };
+
         let vote = match (round.request(node.rejoining), reply) {
             (NodeRequest::Lock { .. }, NodeReply::Locked { nonce, term: ttl, accepted, .. })
                 if nonce == round.nonce =>
@@ -80,8 +83,11 @@ impl<const N: usize> Quorum<N> {
         self.vote(index, Vote::Failed(failure));
     }
 
+    /// Records the vote of node `index`, and decides the round if that is now possible.
     fn vote(&mut self, index: usize, vote: Vote) {
-        let (Some(round), Some(node)) = (self.round, self.nodes.get_mut(index)) else { return };
+        let Some(round) = self.round else { return };
+        let Some(node) = self.nodes.get_mut(index) else { return };
+
         node.vote = vote;
         match vote {
             Vote::Failed(Failure::Unknown) => node.mark_unresolved(),
@@ -98,9 +104,11 @@ impl<const N: usize> Quorum<N> {
             | Vote::Renewed { .. }
             | Vote::Higher => {}
         }
+
         if round.probing && !matches!(vote, Vote::Busy { .. }) {
             return self.end_probe(round, matches!(vote, Vote::Failed(_)));
         }
+
         let tally = self.tally();
         if matches!(round.goal, Goal::Lock { .. })
             && tally.locked.saturating_add(tally.busy) >= Self::MAJORITY
@@ -143,12 +151,12 @@ impl<const N: usize> Quorum<N> {
     fn tally(&self) -> Tally {
         let mut tally = Tally::default();
         for node in &self.nodes {
-            let kind = match node.vote {
+            let count = match node.vote {
                 // A rejoining node did not have the lock before this renewal.
                 Vote::Locked { .. } | Vote::Busy { .. } if node.rejoining => &mut tally.gone,
                 Vote::Locked { accepted, .. } => {
                     if accepted {
-                        add(&mut tally.accepted);
+                        increment(&mut tally.accepted);
                     }
                     &mut tally.locked
                 }
@@ -160,22 +168,25 @@ impl<const N: usize> Quorum<N> {
                 Vote::Pending if node.is_awaited() => &mut tally.pending,
                 Vote::Pending | Vote::Failed(_) => continue,
             };
-            add(kind);
+            increment(count);
         }
         tally
     }
 
+    /// Decides phase one of an acquire: grants, gives up, starts phase two, or waits for votes.
     fn decide_lock(&mut self, round: Round, guess: Token, mut tally: Tally) {
         if tally.busy > 0 && self.should_probe() {
             // Contenders that each held some nodes while they waited for a stalled one would keep
             // blocking each other. A full round still asks it.
             tally.pending =
-                self.nodes.iter().filter(|it| it.is_awaited() && !it.has_stalled()).count();
+                self.nodes.iter().filter(|node| node.is_awaited() && !node.has_stalled()).count();
         }
+
         let min_ttl = self.min_granted_ttl();
         if tally.accepted >= Self::MAJORITY {
             return self.granted(round, guess, min_ttl);
         }
+
         if tally.locked.saturating_add(tally.pending) < Self::MAJORITY {
             // No majority is possible. A caller that tries only once still waits briefly for the
             // other nodes: a grant from one would suggest a split, which is worth a retry.
@@ -185,6 +196,8 @@ impl<const N: usize> Quorum<N> {
             }
             return self.not_granted(round, tally);
         }
+
+        // A majority has granted the lock, but none can accept the guessed token.
         let accepted_at_most = tally.accepted.saturating_add(tally.pending);
         if tally.locked >= Self::MAJORITY && accepted_at_most < Self::MAJORITY {
             self.raise(round, min_ttl);
@@ -205,6 +218,8 @@ impl<const N: usize> Quorum<N> {
         }
     }
 
+    /// Decides phase two of an acquire: grants, offers a higher token, fails, or waits for more
+    /// votes.
     fn decide_raise(&mut self, round: Round, token: Token, min_ttl: Duration, tally: Tally) {
         if tally.raised >= Self::MAJORITY {
             return self.granted(round, token, min_ttl);
@@ -212,6 +227,8 @@ impl<const N: usize> Quorum<N> {
         if tally.raised.saturating_add(tally.pending) >= Self::MAJORITY {
             return;
         }
+
+        // No majority can accept this token. Offer a higher one if a majority has the lock.
         let answered = tally.raised.saturating_add(tally.higher);
         if answered >= Self::MAJORITY {
             return self.raise(round, min_ttl);
@@ -222,6 +239,7 @@ impl<const N: usize> Quorum<N> {
         self.fail_round(round, Failure::Unknown);
     }
 
+    /// Decides a renewal: it succeeds, finds the lease gone, fails, or waits for more votes.
     fn decide_renewal(&mut self, round: Round, tally: Tally) {
         if tally.renewed >= Self::MAJORITY {
             let ttl = self.min_granted_ttl();
@@ -232,6 +250,8 @@ impl<const N: usize> Quorum<N> {
             self.release_nonce(round.nonce);
             return self.answer(round, Reply::Gone);
         }
+
+        // Do not fail yet if the remaining votes can still show that the lease is gone.
         let may_be_gone = tally.gone > 0
             && tally.gone.saturating_add(tally.pending) > N.saturating_sub(Self::MAJORITY);
         if tally.renewed.saturating_add(tally.pending) < Self::MAJORITY && !may_be_gone {
@@ -258,6 +278,7 @@ impl<const N: usize> Quorum<N> {
         if tally.busy == 0 && failure == Failure::Unknown {
             return self.fail_round(round, failure);
         }
+
         let retry_after = self.nodes.iter().filter_map(Node::holder_ttl).min();
         self.release_nonce(round.nonce);
         self.lease.attempt_released(tally.locked > 0 && self.busy_rounds < Self::MAX_SPLIT_RETRIES);
@@ -278,6 +299,7 @@ impl<const N: usize> Quorum<N> {
         self.lease.handle(self.now, Input::Reply { op: round.parent, reply, as_of: None });
     }
 
+    /// Returns the shortest TTL that a node granted in this round. Rejoining nodes do not count.
     fn min_granted_ttl(&self) -> Duration {
         let voters = self.nodes.iter().filter(|node| !node.rejoining);
         let granted = voters.filter_map(|node| match node.vote {
@@ -298,23 +320,16 @@ impl<const N: usize> Quorum<N> {
     /// If so many nodes have certainly not executed a `Lock` that no majority remains, the others'
     /// outcomes make no difference, and do not count (L19).
     fn worst_failure(&self) -> Failure {
-        let failures = self.nodes.iter().filter_map(|node| match node.vote {
-            Vote::Failed(failure) => Some(failure),
-            Vote::Pending if node.request.is_in_flight() => Some(Failure::Unknown),
-            Vote::Pending
-            | Vote::Locked { .. }
-            | Vote::Raised
-            | Vote::Renewed { .. }
-            | Vote::Busy { .. }
-            | Vote::Higher
-            | Vote::Gone => None,
-        });
+        let failures = self.nodes.iter().filter_map(Node::failure);
+
         let is_permanent =
             |failure: &Failure| matches!(failure, Failure::Refused { permanent: true, .. });
         let mut refusals = failures.clone().filter(is_permanent);
+        // `nth` finds a refusal only if there are more of them than a majority can do without.
         if let Some(refused) = refusals.nth(N.saturating_sub(Self::MAJORITY)) {
             return refused;
         }
+
         let certainty = |failure: &Failure| match failure {
             Failure::Unknown => 0,
             Failure::Refused { permanent: false, .. } => 1,
@@ -325,6 +340,7 @@ impl<const N: usize> Quorum<N> {
         let is_decided = matches!(self.round, Some(Round { goal: Goal::Lock { .. }, .. }))
             && failures.clone().filter(is_certain).count() > N.saturating_sub(Self::MAJORITY);
         let failures = failures.filter(|failure| !is_decided || is_certain(failure));
+
         let mut worst = failures.min_by_key(certainty).unwrap_or(Failure::Unknown);
         if let Failure::Refused { permanent, .. } = &mut worst {
             // The other nodes may form a majority on a retry.
@@ -335,6 +351,22 @@ impl<const N: usize> Quorum<N> {
 }
 
 impl Node {
+    /// Returns how this node's request failed. One that is still in flight counts as `Unknown`.
+    const fn failure(&self) -> Option<Failure> {
+        match self.vote {
+            Vote::Failed(failure) => Some(failure),
+            Vote::Pending if self.request.is_in_flight() => Some(Failure::Unknown),
+            Vote::Pending
+            | Vote::Locked { .. }
+            | Vote::Raised
+            | Vote::Renewed { .. }
+            | Vote::Busy { .. }
+            | Vote::Higher
+            | Vote::Gone => None,
+        }
+    }
+
+    /// Returns the remaining TTL of another client's lock, if this node reported one.
     fn holder_ttl(&self) -> Option<Duration> {
         match self.vote {
             Vote::Busy { retry_after } => retry_after,
@@ -349,6 +381,6 @@ impl Node {
     }
 }
 
-const fn add(tally: &mut usize) {
-    *tally = tally.saturating_add(1);
+const fn increment(count: &mut usize) {
+    *count = count.saturating_add(1);
 }

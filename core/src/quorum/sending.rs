@@ -3,10 +3,11 @@
 //! Most drivers poll all requests at once, and then the order makes no difference. A *blocking*
 //! driver waits for each result before it polls again (C7). Two rules exist for it:
 //!
-//! - A silent node holds up every other request. After it has [stalled](super::Node::stall) the driver
-//!   once, it is asked last, and its releases get a short timeout unless the majority needs them.
-//! - A round is decided before every node has been asked. The [skipped](super::Node::skipped) nodes are
-//!   asked afterwards, so that the lease does not depend on a bare majority.
+//! - An unresponsive node holds up every other request. After it has [stalled](super::Node::stall)
+//!   the driver once, it is asked last, and its releases get a short timeout unless the majority
+//!   needs them.
+//! - A round is decided before every node has been asked. The [skipped](super::Node::skipped) nodes
+//!   are asked afterwards, so that the lease does not depend on a bare majority.
 
 use super::{NodeRequest, Quorum, QuorumOutput, node::Goal};
 use crate::{
@@ -17,7 +18,11 @@ use crate::{
 /// A request that the outcome is unlikely to depend on gets an eighth of the time.
 pub(super) const SHORT_TIMEOUT_DIVISOR: u64 = 8;
 
+/// A stall is measured in this many parts of the attempt timeout.
+const STALL_UNITS: u64 = 32;
+
 impl<const N: usize> Quorum<N> {
+    /// Returns the next request that is due. Nodes that have stalled the driver come last.
     pub(super) fn next_request(&mut self) -> Option<QuorumOutput> {
         for index in 0..N {
             if !self.nodes.get(index)?.has_stalled()
@@ -29,17 +34,20 @@ impl<const N: usize> Quorum<N> {
         self.send_to_stalled(Self::send_vote).or_else(|| self.send_to_stalled(Self::send_release))
     }
 
-    /// Tries the stalled nodes, starting with the shortest stall. That node may be healthy, and have
-    /// timed out only because silent ones had used up the round.
+    /// Tries the stalled nodes, starting with the shortest stall. That node may be healthy, and
+    /// have timed out only because unresponsive ones had used up the round.
     fn send_to_stalled(
         &mut self,
         send: fn(&mut Self, usize) -> Option<QuorumOutput>,
     ) -> Option<QuorumOutput> {
+        // Visits the keys `(stall, index)` in ascending order. The first key is above `(0, N)`,
+        // which skips the nodes without a stall.
         let mut last = (0, N);
         loop {
             let keys = self.nodes.iter().map(|node| node.stall).zip(0..N);
             last = keys.filter(|key| *key > last).min()?;
-            if let Some(request) = send(self, last.1) {
+            let (_, index) = last;
+            if let Some(request) = send(self, index) {
                 return Some(request);
             }
         }
@@ -49,21 +57,26 @@ impl<const N: usize> Quorum<N> {
     /// since that request. Returns whether it had stalled the driver before as well.
     pub(super) fn note_stall(&mut self, index: usize, request: SentRequest) -> bool {
         let timeout = self.config().timing().attempt_timeout;
-        let stall =
-            self.now.since(request.sent).min(timeout).times(32).divided_by(timeout.0).0 as u8;
-        self.last_polled == Some(request.sequence)
-            && stall > 0
-            && self
-                .nodes
-                .get_mut(index)
-                .is_some_and(|node| core::mem::replace(&mut node.stall, stall) > 0)
+        let waited = self.now.since(request.sent).min(timeout);
+        let stall = waited.times(STALL_UNITS).divided_by(timeout.0).0 as u8;
+        let driver_was_blocked = self.last_polled == Some(request.sequence);
+        if !driver_was_blocked || stall == 0 {
+            return false;
+        }
+
+        let Some(node) = self.nodes.get_mut(index) else { return false };
+        let had_stalled = node.has_stalled();
+        node.stall = stall;
+        had_stalled
     }
 
+    /// Sends the node's next release that is due, unless one is in flight.
     fn send_release(&mut self, index: usize) -> Option<QuorumOutput> {
         let config = self.lease.config();
         let node = self.nodes.get_mut(index).filter(|node| !node.release.is_in_flight())?;
         let cleanup = node.cleanups.start_next(self.now, || config.max_lifetime())?;
-        let is_needed = self.releasing.is_some_and(|it| it.nonce == cleanup.nonce);
+
+        let is_needed = self.releasing.is_some_and(|releasing| releasing.nonce == cleanup.nonce);
         let divisor = if node.has_stalled() && !is_needed { SHORT_TIMEOUT_DIVISOR } else { 1 };
         let timeout = config.timing().attempt_timeout.divided_by(divisor);
         let (request, pending) =
@@ -84,6 +97,7 @@ impl<const N: usize> Quorum<N> {
         Some(request)
     }
 
+    /// Returns the node's request in the current round and its timeout, if the request is due.
     fn due_request(&self, index: usize) -> Option<(NodeRequest, Micros)> {
         let node = self.nodes.get(index).filter(|node| node.request == RequestState::Due)?;
         let round = self.round?;
@@ -94,10 +108,15 @@ impl<const N: usize> Quorum<N> {
         Some((round.request(node.rejoining), round.until.since(self.now).divided_by(divisor)))
     }
 
+    /// Returns a renewal or a lock, and its timeout, for a node that the last round skipped.
     fn skipped_request(&mut self, index: usize) -> Option<(NodeRequest, Micros)> {
-        let node = self.nodes.get_mut(index).filter(|node| node.skipped && self.round.is_none())?;
+        let node = self.nodes.get_mut(index)?;
+        if !node.skipped || self.round.is_some() {
+            return None;
+        }
         node.skipped = false;
         let (nonce, token) = self.lease.renewable_grant()?;
+
         // No round counts the reply.
         node.mark_unresolved();
         let timing = self.lease.config().timing();
