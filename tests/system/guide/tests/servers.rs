@@ -109,9 +109,7 @@ async fn each_kind_of_guard_chooses_its_fences() -> Result<()> {
 }
 
 mod readme {
-    use tenure::Fences as _;
-
-    use super::{FenceError, Token, redis, url};
+    use super::{Lock, redis, url};
 
     /// Replaces the program's address.
     static URL: std::sync::OnceLock<String> = std::sync::OnceLock::new();
@@ -119,21 +117,19 @@ mod readme {
     include!(concat!(env!("OUT_DIR"), "/readme.rs"));
 
     #[test]
-    fn the_first_program_writes_with_the_current_token_only() -> anyhow::Result<()> {
+    fn the_first_program_acquires_and_releases() -> anyhow::Result<()> {
         let server = redis::start(&[])?;
         let url = URL.get_or_init(|| url("redis", &[server.port()]));
-        // With a constant token, the second run would be stale.
+
         main()?;
         main()?;
-        assert_eq!(redis::cli(&server, &["GETSET", "report", "newer"])?, "your work");
 
         tokio::runtime::Runtime::new()?.block_on(async {
-            let store = super::RedisStore::connect(url).await?;
-            anyhow::Ok(store.install(b"nightly", Token::MAX).await?)
-        })?;
-        assert!(matches!(main().unwrap_err().downcast_ref(), Some(FenceError::Stale(_))));
-        assert_eq!(redis::cli(&server, &["GET", "report"])?, "newer");
-        Ok(())
+            let lock = Lock::new(tenure::connect(url).await?, "nightly")?;
+            let guard = lock.try_acquire().await?;
+            assert_eq!(guard.token().get(), 3);
+            Ok(())
+        })
     }
 }
 
