@@ -21,12 +21,14 @@ pub(crate) struct Backoff {
 impl Backoff {
     pub(crate) const NONE: Self = Self { failures: 0, jitter: 0, until: Instant::ZERO };
 
+    /// Mixes `nonce` into the jitter, so that each device gets its own.
     pub(crate) fn seed(&mut self, nonce: Nonce) {
         for byte in nonce.to_bytes() {
             self.jitter = self.jitter.wrapping_add(byte);
         }
     }
 
+    /// Counts a failure, and starts a pause once the free failures are used up.
     pub(crate) fn connect_failed(&mut self) {
         if let Some(doublings) = self.failures.checked_sub(FREE_FAILURES) {
             let full_pause = FIRST_PAUSE_MICROS << doublings;

@@ -1,3 +1,5 @@
+//! Converts between embassy's time and the core's.
+
 use core::{pin::pin, task::Context};
 
 use embassy_time::{Duration, Timer};
@@ -9,8 +11,8 @@ pub(crate) fn now() -> Instant {
     Instant::from_micros(embassy_time::Instant::now().as_micros())
 }
 
-/// Returns a timer that fires at `due`, or up to a tick later. One that fired early would be set again
-/// in a busy loop.
+/// Returns a timer that fires at `due`, or up to a tick later. One that fired early would be set
+/// again in a busy loop.
 pub(crate) fn alarm(due: Instant) -> Timer {
     let left = due.as_micros().saturating_sub(now().as_micros());
     Timer::after(Duration::from_micros(left))

@@ -2,8 +2,8 @@ use embedded_io_async::{Read, Write};
 
 /// Opens connections to the Redis server.
 ///
-/// `Tcp` (feature `embedded-nal-async`) implements it for a fixed address. Implement it yourself to add
-/// DNS or TLS:
+/// `Tcp` (feature `embedded-nal-async`) implements it for a fixed address. Implement it yourself to
+/// add DNS or TLS:
 ///
 /// ```
 /// use embassy_net::{Stack, dns::DnsQueryType, tcp::TcpSocket};
@@ -45,8 +45,8 @@ use embedded_io_async::{Read, Write};
 /// takes 2 s at 9600 baud, so set the timeout to 2.5 s there. A TTL of 10 s leaves room for it, but
 /// with `run_with` use 30 s, so that a lease survives a reconnect.
 pub trait Connect {
-    /// A connection to the server. It is read only while a reply is due, and it is dropped after any
-    /// operation on it has failed or was cancelled.
+    /// A connection to the server. It is read only while a reply is due, and it is dropped after
+    /// any operation on it has failed or was cancelled.
     type Connection<'c>: Read + Write
     where
         Self: 'c;

@@ -1,3 +1,5 @@
+//! Connects the locks' machines to the sans-IO Redis session.
+
 use core::{
     cell::RefCell,
     future::poll_fn,
@@ -29,8 +31,10 @@ pub(crate) struct Dispatcher<'a, S> {
     /// Where to look first for a request, so that a busy lock cannot starve another.
     first: usize,
     session: Session<Marked<S>>,
+    /// The request in flight, and its lock.
     current: Option<(&'a Slot<'a>, Request)>,
-    /// Why the last connection never became ready. After a slow connect, no request is left to get it.
+    /// Why the last connection never became ready. After a slow connect, no request is left to get
+    /// it.
     setup_error: Option<Error>,
     /// The cause of the session's next report, if the socket has failed.
     socket_error: Option<embedded_io_async::ErrorKind>,
@@ -65,6 +69,7 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         &mut self.session
     }
 
+    /// Applies the session's timeouts.
     fn advance(&mut self) {
         self.session.advance(clock::now());
         self.settle(&mut []);
@@ -73,14 +78,15 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
     /// Waits until the session needs something.
     pub(crate) fn need(&mut self) -> impl Future<Output = Need> {
         poll_fn(|cx| {
-            // A reply may have waited for a blocked executor, so it is read before the timeouts apply.
+            // A reply may have waited for a blocked executor, so it is read before the timeouts
+            // apply.
             let need = if self.session.need() == Need::Read { Need::Read } else { self.poll(cx) };
             if need == Need::Nothing { Poll::Pending } else { Poll::Ready(need) }
         })
     }
 
-    /// Serves the locks until `io` completes, or the session gives up its socket. So I/O is cancelled
-    /// only on a connection that is then dropped, and need not be cancel-safe.
+    /// Serves the locks until `io` completes, or the session gives up its socket. So I/O is
+    /// cancelled only on a connection that is then dropped, and need not be cancel-safe.
     pub(crate) fn during<T>(
         &mut self,
         mut io: Pin<&mut impl Future<Output = T>>,
@@ -96,6 +102,7 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         })
     }
 
+    /// Begins a connection, whose marker is seeded by the request or caller that needs it.
     pub(crate) fn connect(&mut self) {
         let seed = match &self.current {
             Some((_, request)) => Some((request.nonce(), request.op.sequence)),
@@ -135,6 +142,7 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         Some((buffer.get(..length)?, is_last))
     }
 
+    /// Passes bytes from the socket to the session, and a complete reply to its lock.
     pub(crate) fn received(&mut self, bytes: &[u8], buffer: &mut [u8]) {
         let was_ready = self.session.setup.is_done();
         // The lease itself decides whether a request's reply is too late.
@@ -164,6 +172,7 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         self.advance();
     }
 
+    /// Advances every lock, takes the next request, and returns what the session needs.
     fn poll(&mut self, cx: &mut Context<'_>) -> Need {
         self.advance();
         for index in (self.first..self.slots.len()).chain(0..self.first) {
@@ -210,6 +219,7 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         false
     }
 
+    /// Checks that the request can be encoded, before anything is sent.
     fn check(&self, slot: &Slot<'_>, request: &Request) -> Result<(), UsageError> {
         // Without a prefix, the name is sent from where it is, and may have any length.
         if let Some(namespace) = self.session.setup.namespace()

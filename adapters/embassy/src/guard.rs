@@ -49,7 +49,8 @@ impl<'a> Guard<'a> {
         self.attempt.0.state().machine.held()
     }
 
-    /// Returns why the last renewal failed, if it did. See [`Lock::last_error`](crate::Lock::last_error).
+    /// Returns why the last renewal failed, if it did. See
+    /// [`Lock::last_error`](crate::Lock::last_error).
     #[must_use]
     pub fn last_error(&self) -> Option<Error> {
         self.attempt.0.state().last_error

@@ -40,7 +40,8 @@ struct ConnectRequest<'a>(&'a RefCell<LinkState>);
 
 impl<const N: usize> Link<'_, N> {
     /// Connects, and waits until the login and the check of the server have passed. It keeps trying
-    /// while the server is unreachable, busy or a replica. A connection that is ready is not tested.
+    /// while the server is unreachable, busy or a replica. A connection that is ready is not
+    /// tested.
     ///
     /// `entropy` must be unique, as for [`Lock::acquire`](crate::Lock::acquire). It tells this
     /// connection's replies from older ones.
@@ -58,9 +59,9 @@ impl<const N: usize> Link<'_, N> {
         }
     }
 
-    /// Waits until nothing is left to send: no lock is held or being acquired, and every release has
-    /// ended, including those of dropped guards and cancelled acquires. If the server is unreachable,
-    /// a release is retried for about one TTL.
+    /// Waits until nothing is left to send: no lock is held or being acquired, and every release
+    /// has ended, including those of dropped guards and cancelled acquires. If the server is
+    /// unreachable, a release is retried for about one TTL.
     pub async fn idle(&self) {
         let closed = |state: &State| state.is_closed.then_some(());
         poll_fn(|cx| {
@@ -70,6 +71,7 @@ impl<const N: usize> Link<'_, N> {
         .await;
     }
 
+    /// Asks the runner for a connection, and waits for the result of one attempt.
     async fn connect_once(&self, nonce: Nonce) -> Result<(), Error> {
         let wanted = ConnectRequest(self.state);
         wanted.0.borrow_mut().result = None;
@@ -102,6 +104,7 @@ impl LinkState {
         })
     }
 
+    /// Passes the result of a connect to the callers that wait for one.
     pub(crate) fn finish(&mut self, result: Result<(), Error>) {
         self.wanted = None;
         self.result = Some(result);

@@ -34,8 +34,8 @@ impl<'a> Lock<'a> {
     ///
     /// # Errors
     ///
-    /// [`Denied`] if `entropy` is all zeros, the server refuses permanently, or the grant arrives too
-    /// late to be used.
+    /// [`Denied`] if `entropy` is all zeros, the server refuses permanently, or the grant arrives
+    /// too late to be used.
     pub async fn acquire(&mut self, entropy: [u8; 16]) -> Result<Guard<'_>, Denied> {
         acquire(self.slot, entropy, Wait::Forever).await
     }
@@ -50,8 +50,8 @@ impl<'a> Lock<'a> {
         acquire(self.slot, entropy, Wait::Once).await
     }
 
-    /// Returns the lock's last error, until the server answers a request other than a release. After a
-    /// wait that timed out, it tells an outage from a busy lock.
+    /// Returns the lock's last error, until the server answers a request other than a release.
+    /// After a wait that timed out, it tells an outage from a busy lock.
     #[must_use]
     pub fn last_error(&self) -> Option<Error> {
         self.slot.state().last_error

@@ -1,3 +1,5 @@
+//! The interface between the runner and the core's state machines.
+
 use tenure_core::{
     Assurance, ConfigError, Event, Failure, Held, Input, Instant, Leader, Lease, LeaseConfig,
     LeaseConfigBuilder, Nonce, OpId, Output, RequestKind, Waiting,
@@ -36,6 +38,7 @@ pub(crate) trait Machine {
 
 pub(crate) type Sender<'a> = &'a mut dyn FnMut(&mut Command<'_>);
 
+/// A machine's next output.
 pub(crate) enum Next {
     Event(Event),
     Request(Request),
@@ -57,7 +60,8 @@ pub(crate) enum Kind {
 }
 
 impl Request {
-    /// Returns what makes a new connection's marker unique. An observer has no entropy, only the time.
+    /// Returns what makes a new connection's marker unique. An observer has no entropy, only the
+    /// time.
     pub(crate) fn nonce(&self) -> Nonce {
         match self.kind {
             Kind::Lease(kind) => kind.nonce(),
@@ -68,7 +72,7 @@ impl Request {
         }
     }
 
-    /// [`Machine::command`] for a lease's request.
+    /// Implements [`Machine::command`] for a lease's request.
     pub(crate) fn lease_command(&self, name: &str, send: Sender<'_>) -> Result<(), UsageError> {
         let Kind::Lease(kind) = self.kind else { return Err(UsageError::Unsupported) };
         match &mut command(Layout::Standalone, name.as_bytes(), kind) {
@@ -79,7 +83,7 @@ impl Request {
         Ok(())
     }
 
-    /// [`Machine::read`] for a lease's request.
+    /// Implements [`Machine::read`] for a lease's request.
     pub(crate) fn read_lease(
         &self,
         text: &[u8],
@@ -109,7 +113,8 @@ impl From<Output> for Next {
     }
 }
 
-/// Returns when the machine needs the time again if its next output is a request, and otherwise `None`.
+/// Returns when the machine needs the time again if its next output is a request, and otherwise
+/// `None`.
 ///
 /// A request counts as sent once it is polled, so this polls a copy of the machine.
 pub(crate) fn postponed(mut poll_copy: impl FnMut() -> Next) -> Option<Instant> {
@@ -121,6 +126,7 @@ pub(crate) fn postponed(mut poll_copy: impl FnMut() -> Next) -> Option<Instant> 
     }
 }
 
+/// Builds the configuration with the settings that this client always uses.
 pub(crate) fn configure(config: LeaseConfigBuilder) -> Result<LeaseConfig, ConfigError> {
     config.waiting(Waiting::Poll).assurance(Assurance::Term).retry_refusals(true).build()
 }

@@ -29,8 +29,8 @@ impl<'a> Options<'a> {
         Self { redis: self.redis.database(database), ..self }
     }
 
-    /// Sets the key prefix, like `?prefix=` in an address. The prefix and a lock's name may have 192
-    /// bytes together.
+    /// Sets the key prefix, like `?prefix=` in an address. The prefix and a lock's name may have
+    /// 192 bytes together.
     ///
     /// # Errors
     ///

@@ -43,8 +43,8 @@ impl<'a, const N: usize> Runner<'a, N> {
     /// Like [`run_with`](Self::run_with), but takes less flash, and sends no `AUTH`, `SELECT` or
     /// self-check. Check the server with `tenure doctor` instead.
     ///
-    /// [`Connect::connect`] may send commands of its own. The runner skips their replies, including most
-    /// errors: after the `SELECT` of a database that does not exist, it locks in database 0.
+    /// [`Connect::connect`] may send commands of its own. The runner skips their replies, including
+    /// most errors: after the `SELECT` of a database that does not exist, it locks in database 0.
     pub async fn run(&mut self, mut server: impl Connect) -> ! {
         self.drive(&mut server, Bare, CONNECT_TIMEOUT).await
     }
@@ -67,7 +67,8 @@ impl<'a, const N: usize> Runner<'a, N> {
     }
 }
 
-/// Moves bytes until the socket ends, or the session gives it up. Returns the socket's error, if any.
+/// Moves bytes until the socket ends, or the session gives it up. Returns the socket's error, if
+/// any.
 async fn transfer<S: Read + Write>(
     dispatcher: &mut Dispatcher<'_, impl Setup>,
     socket: &mut S,

@@ -95,6 +95,7 @@ impl Slot<'_> {
         poll_fn(move |cx| self.poll_until(cx, &check))
     }
 
+    /// Advances the machine, and returns `Ready` if `check` finds something.
     pub(crate) fn poll_until<T>(
         &self,
         cx: &mut Context<'_>,
@@ -129,6 +130,7 @@ impl Slot<'_> {
         state.machine.read(request, text, is_whole)
     }
 
+    /// Records the error of a failed request, and passes the failure to the machine.
     pub(crate) fn fail(&self, request: &Request, failure: Failure, error: Error) {
         let mut state = self.change();
         state.last_error = match request.kind {
@@ -166,6 +168,7 @@ impl State {
         self.machine.held().is_none().then_some(LossReason::Expired)
     }
 
+    /// Updates the status after an event, and wakes the waiters.
     fn record(&mut self, name: &str, event: Event) {
         let log_loss = |reason| emit!(warn, "lock {}: lost: {}", name, loss_text(reason));
         match event {

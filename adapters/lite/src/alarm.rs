@@ -1,3 +1,5 @@
+//! Wakes a task at a given time, with the host's timers.
+
 use alloc::boxed::Box;
 use core::{pin::Pin, task::Context, time::Duration};
 
@@ -44,6 +46,7 @@ impl<H: Host> Alarm<H> {
     }
 }
 
+/// Adds `duration` to `now`. The result is `NEVER` if that overflows.
 pub(crate) fn after(now: Instant, duration: Duration) -> Instant {
     now.checked_add(duration).unwrap_or(Instant::NEVER)
 }

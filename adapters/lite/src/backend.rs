@@ -12,9 +12,9 @@ use crate::{error::Error, host::Host};
 
 /// Executes the requests of a [`Client`](crate::Client), which clones it for each call.
 ///
-/// A backend joins one of the crate `tenure-dialects`' modules to a client library. The `Client` does
-/// all waiting, retrying and timing. `examples/src/bin/etcd_backend.rs` in Tenure's repository is a
-/// complete one.
+/// A backend joins one of the crate `tenure-dialects`' modules to a client library. The `Client`
+/// does all waiting, retrying and timing. `examples/src/bin/etcd_backend.rs` in Tenure's repository
+/// is a complete one.
 pub trait Backend {
     /// Whether the store has reservations. It then also gets `Unwatch`, which cancels one.
     #[doc(hidden)]
@@ -24,8 +24,8 @@ pub trait Backend {
     #[doc(hidden)]
     const HAS_PROOFS: bool = false;
 
-    /// A request in flight. It owns what it needs, because it can outlive its call. It is dropped when
-    /// it times out.
+    /// A request in flight. It owns what it needs, because it can outlive its call. It is dropped
+    /// when it times out.
     type Future: Future<Output = Result<Reply, BackendError>>;
 
     /// Sends an acquire, a renewal or a release. Requests can overlap.
@@ -76,13 +76,14 @@ pub struct BackendError {
 }
 
 impl BackendError {
-    /// Creates an error after which the store may have executed the request. That is right for every
-    /// error of a client library, unless it proves otherwise.
+    /// Creates an error after which the store may have executed the request. That is right for
+    /// every error of a client library, unless it proves otherwise.
     pub fn unknown(message: impl fmt::Display) -> Self {
         Self::new(Failure::Unknown, message)
     }
 
-    /// Creates an error that ends the wait, because the request was not executed and a retry cannot help.
+    /// Creates an error that ends the wait, because the request was not executed and a retry cannot
+    /// help.
     pub fn refused(message: impl fmt::Display) -> Self {
         Self::new(Failure::Refused { permanent: true, retry_after: None }, message)
     }

@@ -36,7 +36,8 @@ impl Observer for () {}
 pub(crate) struct Driver<H, S> {
     pub(crate) host: H,
     pub(crate) store: S,
-    /// Whether an acquire has not reached [`Event::Closed`], so that it may have left a lease behind.
+    /// Whether an acquire has not reached [`Event::Closed`], so that it may have left a lease
+    /// behind.
     is_active: bool,
     /// The name of the last acquire.
     name: String,
@@ -58,6 +59,7 @@ impl<H: Host, S: Machine> Driver<H, S> {
         self.is_active = false;
     }
 
+    /// Tells the guards that the lease is no longer held.
     fn stop_guards(&mut self) {
         if let Some(grant) = self.grant.take() {
             grant.set_deadline(Instant::ZERO);
@@ -65,6 +67,7 @@ impl<H: Host, S: Machine> Driver<H, S> {
     }
 }
 
+/// One call of `with`, from the acquire to the release.
 pub(crate) struct Call<'a, H: Host, S: Machine, O> {
     driver: &'a mut Driver<H, S>,
     config: LeaseConfig,
@@ -150,7 +153,8 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         Ok(())
     }
 
-    /// Waits for the grant, and polls the work while the lease is valid. The work is dropped on return.
+    /// Waits for the grant, and polls the work while the lease is valid. The work is dropped on
+    /// return.
     async fn work<F: Future>(
         &mut self,
         work: impl FnOnce(Guard<H>) -> F,
@@ -200,7 +204,8 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         Some(grant)
     }
 
-    /// Returns until when the work waits for a renewal after a late poll. It gets its whole grace period.
+    /// Returns until when the work waits for a renewal after a late poll. It gets its whole grace
+    /// period.
     fn renewal_head_start(&self) -> Option<Instant> {
         if !self.driver.store.is_renewing() {
             return None;
@@ -259,6 +264,7 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         Instant::ZERO
     }
 
+    /// Logs a failure, unless it repeats the last one. If a late poll explains it, that is logged.
     fn request_failed(&mut self, message: String) {
         if self.late_polls.explains_failures()
             && let Some(cause) = self.late_polls.cause(None)

@@ -3,7 +3,8 @@ use core::{error, fmt};
 
 use tenure_core::{DenyReason, Failure, LossReason};
 
-/// Why a call did not return its work's value. Only with [`Lost`](Self::Lost) may the work have run.
+/// Why a call did not return its work's value. Only with [`Lost`](Self::Lost) may the work have
+/// run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Error {

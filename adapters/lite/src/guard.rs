@@ -7,7 +7,8 @@ use crate::{alarm::Alarm, grant::Grant, host::Host};
 
 /// The work's view of its lease. Give a clone to each task that the work starts.
 ///
-/// The lease belongs to the call: dropping a guard does not end it, and keeping one does not extend it.
+/// The lease belongs to the call: dropping a guard does not end it, and keeping one does not extend
+/// it.
 #[derive(Clone)]
 pub struct Guard<H> {
     pub(crate) host: H,

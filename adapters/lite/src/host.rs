@@ -11,8 +11,9 @@ pub trait Host: Clone {
     /// A timer. Its output is ignored.
     type Sleep: Future;
 
-    /// Reads a clock that never goes back, is not cached, and counts while the machine is suspended.
-    /// Any other clock can give two holders. All clones of a host must read the same one.
+    /// Reads a clock that never goes back, is not cached, and counts while the machine is
+    /// suspended. Any other clock can give two holders. All clones of a host must read the same
+    /// one.
     fn now(&self) -> Instant;
 
     /// Starts a timer, which may stop during a suspend. Locks ask for at most a second.

@@ -57,8 +57,8 @@ impl LatePolls {
         self.longest_gap = self.gap;
     }
 
-    /// Returns until when a renewal goes before the work. A client library needs several polls for one
-    /// request, and work that has just blocked would delay each of them.
+    /// Returns until when a renewal goes before the work. A client library needs several polls for
+    /// one request, and work that has just blocked would delay each of them.
     pub(crate) const fn head_start_end(&self) -> Instant {
         self.head_start_end
     }

@@ -19,8 +19,8 @@ use crate::{
 
 /// A client of one store, which holds one lock at a time. Creating it does no I/O.
 ///
-/// It spawns nothing, so a dropped call keeps its lock until the next call or the end of the TTL. That
-/// suits one job. Request handlers share a [`Client`](crate::Client) instead.
+/// It spawns nothing, so a dropped call keeps its lock until the next call or the end of the TTL.
+/// That suits one job. Request handlers share a [`Client`](crate::Client) instead.
 ///
 /// Its futures are `Send` if the host, the store and the work are.
 pub struct Locks<H, S> {
@@ -83,8 +83,8 @@ impl<H: Host, S: Store> Locks<H, S> {
     /// Work that ends before the deadline gives its value, even if the release is not confirmed
     /// within one attempt timeout (at most 5 s by default).
     ///
-    /// If an earlier call was dropped or could not release its lock, this one first releases that. For
-    /// another name, it gives up after one attempt timeout or half of its own timeout.
+    /// If an earlier call was dropped or could not release its lock, this one first releases that.
+    /// For another name, it gives up after one attempt timeout or half of its own timeout.
     ///
     /// # Errors
     ///
@@ -98,8 +98,8 @@ impl<H: Host, S: Store> Locks<H, S> {
         self.run(name, Wait::Forever, work).await
     }
 
-    /// Like [`with`](Self::with), but waits for the lock for at most `timeout`. It does not limit the
-    /// work. Withdrawing an unanswered request can take one attempt timeout more.
+    /// Like [`with`](Self::with), but waits for the lock for at most `timeout`. It does not limit
+    /// the work. Withdrawing an unanswered request can take one attempt timeout more.
     ///
     /// # Errors
     ///
@@ -115,8 +115,8 @@ impl<H: Host, S: Store> Locks<H, S> {
         self.run(name, wait, work).await
     }
 
-    /// Like [`with`](Self::with), but does not wait for another holder. A request without a reply is
-    /// repeated for about half of the TTL, because the store may have granted it. Without
+    /// Like [`with`](Self::with), but does not wait for another holder. A request without a reply
+    /// is repeated for about half of the TTL, because the store may have granted it. Without
     /// replies, the call can therefore take most of a TTL.
     ///
     /// # Errors

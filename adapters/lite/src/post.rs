@@ -1,7 +1,8 @@
 use alloc::{string::String, vec::Vec};
 use core::fmt;
 
-/// Sends requests to a lock endpoint. A function `|body| async move { Ok(response) }` implements it.
+/// Sends requests to a lock endpoint. A function `|body| async move { Ok(response) }` implements
+/// it.
 ///
 /// Requests can overlap, so the future cannot borrow from the function. Clone what it needs:
 ///

@@ -58,8 +58,8 @@ pub(crate) fn not_sent(mut error: BackendError) -> BackendError {
     error
 }
 
-/// Waits for a connection of a pool. It gives up just before the request's `timeout`, after which the lease
-/// would assume that the request was sent.
+/// Waits for a connection of a pool. It gives up just before the request's `timeout`, after which
+/// the lease would assume that the request was sent.
 pub(crate) async fn borrow<C>(
     timeout: Duration,
     connection: impl Future<Output = Result<C, BackendError>>,

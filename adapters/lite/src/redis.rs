@@ -1,3 +1,5 @@
+//! Drives the dialect's sans-IO Redis lock on the application's stream.
+
 use alloc::{boxed::Box, format, string::String};
 use core::{
     fmt,
@@ -31,7 +33,8 @@ pub struct Redis<C: Connect> {
     socket: Option<(u32, Socket<C>)>,
     /// Why the socket failed, for the lock's next error.
     socket_error: Option<String>,
-    /// Whether the socket has not been polled since the previous call, or since the lock last waited.
+    /// Whether the socket has not been polled since the previous call, or since the lock last
+    /// waited.
     was_idle: bool,
 }
 
@@ -56,7 +59,8 @@ impl<C: Connect> Redis<C> {
         self.password = Some(password);
     }
 
-    /// Creates the sans-IO lock, with the password and the highest token that have outlasted the last.
+    /// Creates the sans-IO lock, with the password and the highest token that have outlasted the
+    /// last.
     fn new_lock(&self, name: &str, config: LeaseConfig) -> Result<Box<Lock<String>>, Error> {
         let lock = Lock::new(name.into(), config.into(), self.options.clone());
         let mut lock = Box::new(lock.map_err(Error::invalid)?);
@@ -133,8 +137,8 @@ impl<C: Connect> Machine for Redis<C> {
     }
 
     fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step {
-        // A reply that has arrived goes before its timeout. And if the server has closed the idle socket, a
-        // request on it would fail and wait for a retry.
+        // A reply that has arrived goes before its timeout. And if the server has closed the idle
+        // socket, a request on it would fail and wait for a retry.
         if self.was_idle {
             self.was_idle = false;
             self.poll_socket(host, cx);

@@ -89,7 +89,7 @@ impl<B: Backend> Requests<B> {
         }
     }
 
-    /// Takes over what the name's earlier callers have learned.
+    /// Takes the start of the wait and the last token from the name's earlier callers.
     pub(crate) fn inherit(&mut self, waiting_since: Instant, last_token: Option<Token>) {
         self.waiting_since = waiting_since;
         if let Some(token) = last_token {
@@ -134,6 +134,7 @@ impl<B: Backend> Requests<B> {
         });
     }
 
+    /// Removes the first request that has a reply, has failed or has timed out.
     fn take_finished(
         &mut self,
         now: Instant,

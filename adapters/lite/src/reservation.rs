@@ -1,7 +1,7 @@
 //! The reservation of a waiter that no release wakes (L20).
 //!
-//! A reserved lock stays idle until its waiter polls. So this waiter polls often while the lock changes
-//! hands, and backs off only behind one long holder.
+//! A reserved lock stays idle until its waiter polls. So this waiter polls often while the lock
+//! changes hands, and backs off only behind one long holder.
 
 use core::time::Duration;
 

@@ -27,6 +27,7 @@ impl<C: Connect> Socket<C> {
         }
     }
 
+    /// Completes the connect, or else writes the queued bytes and reads into `buffer`.
     pub(crate) fn poll(
         &mut self,
         cx: &mut Context<'_>,

@@ -39,7 +39,7 @@ pub trait Machine {
     /// Drops the connection and the requests in flight, but remembers what is left to release.
     fn disconnect(&mut self, now: Instant);
 
-    /// Forgets that too.
+    /// Like `disconnect`, but also forgets what is left to release.
     fn reset(&mut self);
 }
 

@@ -15,11 +15,11 @@ use tenure_store::{
 
 use crate::{client::Client, registry, sharing::derived_name};
 
-/// Like [`connect`](crate::connect), for a client that only calls this module's functions or observes
-/// an election.
+/// Like [`connect`](crate::connect), for a client that only calls this module's functions or
+/// observes an election.
 ///
-/// It does not create a file store or an SQLite database: a missing one has no holders. Root may ask
-/// about the file store of any user.
+/// It does not create a file store or an SQLite database: a missing one has no holders. Root may
+/// ask about the file store of any user.
 ///
 /// # Errors
 ///
@@ -130,16 +130,16 @@ pub async fn period_record(store: &dyn Store, name: &LockName) -> Result<Option<
     }
 }
 
-/// Overwrites the record of the lock `name` with `until`, in Unix seconds, if it is still `expected`,
-/// the result of [`period_record`]. Returns whether the record is now `until`. A time of 0 or 1 means
-/// that there is no record.
+/// Overwrites the record of the lock `name` with `until`, in Unix seconds, if it is still
+/// `expected`, the result of [`period_record`]. Returns whether the record is now `until`. A time
+/// of 0 or 1 means that there is no record.
 ///
 /// Hold the lock from before the read until this returns, so that the job does not run meanwhile.
 ///
 /// # Errors
 ///
-/// As for [`period_record`], or `until` is above [`i64::MAX`]. If the outcome is unknown, call it again
-/// with the same arguments.
+/// As for [`period_record`], or `until` is above [`i64::MAX`]. If the outcome is unknown, call it
+/// again with the same arguments.
 pub async fn reset_period(
     store: &dyn Store,
     name: &LockName,
@@ -172,8 +172,8 @@ impl Listing<'_> {
     ///
     /// # Errors
     ///
-    /// The kind is [`Unsupported`](crate::ErrorKind::Unsupported) if the store cannot list its locks.
-    /// After any other error, calling again repeats the request.
+    /// The kind is [`Unsupported`](crate::ErrorKind::Unsupported) if the store cannot list its
+    /// locks. After any other error, calling again repeats the request.
     pub async fn next_page(&mut self) -> Result<Option<Vec<LockStatus>>, StoreError> {
         let refusal = "this store cannot list its locks: ask for the status of each name instead";
         let admin = admin(self.store, refusal)?;

@@ -92,8 +92,8 @@ pub fn schema(address: impl AsRef<str>) -> Result<String, ConnectError> {
 ///
 /// # Errors
 ///
-/// [`ConnectError`] as for [`connect`], or [`ConnectError::Invalid`] if the store keeps a record for
-/// each name and cannot remove it.
+/// [`ConnectError`] as for [`connect`], or [`ConnectError::Invalid`] if the store keeps a record
+/// for each name and cannot remove it.
 pub async fn prune(
     address: impl AsRef<str>,
     _confirmed: AllClientsUpgraded,

@@ -1,4 +1,4 @@
-//! What all acquires of one lock share.
+//! The store, name and settings that all acquires of one lock share.
 
 use std::{
     any::TypeId,
@@ -99,8 +99,9 @@ impl LockContext {
         self.options.as_ref()?.parent.as_deref()
     }
 
-    /// Returns whether a lease of `other`, which has the same name, can serve as one of this lock (S46).
-    /// Two wrappers of one store may treat a request differently, so they do not count as equal.
+    /// Returns whether a lease of `other`, which has the same name, can serve as one of this lock
+    /// (S46). Two wrappers of one store may treat a request differently, so they do not count as
+    /// equal.
     pub(crate) fn has_settings_of(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.store, &other.store)
             && self.config == other.config
@@ -136,7 +137,7 @@ impl LockContext {
         self.options.as_ref()?.slot.get()
     }
 
-    /// The context must be a derived one, and belong to one acquire.
+    /// Records a permit's slot. The context must be a derived one, and belong to one acquire.
     pub(crate) fn set_slot(&self, name: LockName, token: Token) {
         if let Some(options) = &self.options {
             options.slot.get_or_init(|| (name, token));

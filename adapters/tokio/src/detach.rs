@@ -16,8 +16,8 @@ use crate::{
 };
 
 impl Guard {
-    /// Stops holding and renewing the lease, and leaves it in the store for the process that gets the
-    /// [`Ticket`]. Nothing releases it afterwards, at a drop or at exit.
+    /// Stops holding and renewing the lease, and leaves it in the store for the process that gets
+    /// the [`Ticket`]. Nothing releases it afterwards, at a drop or at exit.
     ///
     /// The lease lasts until one TTL after its grant or its last renewal, unless it is
     /// [extended](crate::ticket::extend). This method waits for a renewal in flight. To a
@@ -25,8 +25,8 @@ impl Guard {
     ///
     /// # Errors
     ///
-    /// After an error, or if the future is dropped, there is no ticket and the lease is released, as
-    /// when the guard is dropped. The error's kind is:
+    /// After an error, or if the future is dropped, there is no ticket and the lease is released,
+    /// as when the guard is dropped. The error's kind is:
     ///
     /// - [`Unsupported`](ErrorKind::Unsupported) if the store has no tickets, or the lease has
     ///   [a time limit](crate::LockBuilder::at_most) or a period;
@@ -61,8 +61,9 @@ impl MultiGuard {
         async move { detach(lease?).await }
     }
 
-    /// Like [`detach_in_place`](Self::detach_in_place), for a caller that may be cancelled before it
-    /// has the result. That is a function that returns the ticket. Dropping it releases the lease.
+    /// Like [`detach_in_place`](Self::detach_in_place), for a caller that may be cancelled before
+    /// it has the result. That is a function that returns the ticket. Dropping it releases the
+    /// lease.
     #[doc(hidden)]
     pub fn detach_provisionally(
         &self,

@@ -16,8 +16,8 @@ use crate::{
 };
 
 impl Guard {
-    /// Runs `block` in a transaction that commits only if no later holder has written. The lock can be
-    /// in any store; `client`'s database needs the tables of [`init`](crate::init).
+    /// Runs `block` in a transaction that commits only if no later holder has written. The lock can
+    /// be in any store; `client`'s database needs the tables of [`init`](crate::init).
     ///
     /// ```
     /// # use tenure::{Guard, postgres::{FencedError, tokio_postgres::Client}};

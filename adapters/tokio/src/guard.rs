@@ -15,8 +15,8 @@ use crate::{
 /// An acquired lease, which is renewed in the background until it is released, dropped or lost.
 ///
 /// With a store from [`connect`](crate::connect), renewals run on Tenure's own thread, so work that
-/// blocks keeps its lease. With any other store they run on the runtime that acquired the lease, and
-/// stop while that runtime is blocked or not driven.
+/// blocks keeps its lease. With any other store they run on the runtime that acquired the lease,
+/// and stop while that runtime is blocked or not driven.
 ///
 /// Having a guard does not prove that the lease is still held: check [`held`](Self::held), or pass
 /// the work to [`run`](Self::run). Even then, the process may be paused right after the check and
@@ -189,8 +189,8 @@ impl Guard {
     /// Raises this lock's fence in the lock's own store to this guard's token, so that the fence
     /// rejects every earlier holder. Call it once, before reading the protected data.
     ///
-    /// **It protects only data in that store.** A fence of the same name in another database does not
-    /// see it.
+    /// **It protects only data in that store.** A fence of the same name in another database does
+    /// not see it.
     ///
     /// The fence is named after the lock, because tokens of different locks are not comparable.
     ///

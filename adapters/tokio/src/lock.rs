@@ -21,8 +21,8 @@ use crate::{
 ///
 /// A `Lock` is cheap to clone, and many tasks can use it at once. It is not re-entrant: two
 /// acquires in one process exclude each other just as two processes do. With a store from
-/// [`connect`](crate::connect) that has no queue, the waiters of a process queue locally, in FIFO order
-/// among those with equal settings, and share one attempt at a time.
+/// [`connect`](crate::connect) that has no queue, the waiters of a process queue locally, in FIFO
+/// order among those with equal settings, and share one attempt at a time.
 ///
 /// [`with`](Self::with) runs work under the lock and then releases it. [`acquire`](Self::acquire)
 /// returns a guard instead, for a lease that outlives a scope.
@@ -145,13 +145,14 @@ impl Lock {
         &self.context.store
     }
 
-    /// Returns a function that says what has been in the way of this lock since this call, in any mode:
+    /// Returns a function that reports this lock's obstacle since this call, in any mode:
     /// a holder, a failure, or `None` if the store has not answered. It explains a cancelled wait.
     #[doc(hidden)]
     pub fn track_obstacle(
         &self,
     ) -> impl Fn() -> Option<Result<Contended, StoreError>> + Send + Sync + use<> {
-        let (outcomes, since) = (Outcomes::of(&self.context), Epoch::begin());
+        let outcomes = Outcomes::of(&self.context);
+        let since = Epoch::begin();
         move || outcomes.last_obstacle(since)
     }
 
@@ -266,13 +267,13 @@ impl LockBuilder {
         self
     }
 
-    /// Limits how long each lease is held, counted from its grant, or in a multi-lock from that of the
-    /// last member. By default, there is no limit.
+    /// Limits how long each lease is held, counted from its grant, or in a multi-lock from that of
+    /// the last member. By default, there is no limit.
     ///
     /// A lease is renewed for as long as its process lives, even if the work hangs. With a limit,
     /// the holder is warned one grace period before it. At the limit, the lease is lost with
-    /// [`LossReason::TimeLimit`](crate::LossReason::TimeLimit) and released, whether or not the work
-    /// has stopped. Work that blocks is not interrupted, so fence its writes.
+    /// [`LossReason::TimeLimit`](crate::LossReason::TimeLimit) and released, whether or not the
+    /// work has stopped. Work that blocks is not interrupted, so fence its writes.
     ///
     /// The limit must be longer than the grace period. A default grace period is shortened to half
     /// of the limit if necessary.
@@ -371,9 +372,9 @@ impl LockBuilder {
     /// store, where `tenure status` shows them. By default, nothing is recorded.
     ///
     /// It costs one more request after each grant, which is awaited for at most the
-    /// [`attempt_timeout`](Self::attempt_timeout). If that request fails, or the store cannot keep the
-    /// record, the lock is acquired all the same. Once a waiter was cancelled during that request, the
-    /// next ones in the local queue do not wait for theirs.
+    /// [`attempt_timeout`](Self::attempt_timeout). If that request fails, or the store cannot keep
+    /// the record, the lock is acquired all the same. Once a waiter was cancelled during that
+    /// request, the next ones in the local queue do not wait for theirs.
     #[doc(alias("label", "owner", "holder"))]
     pub fn identify(mut self, label: Option<&str>) -> Self {
         let label = label.map(str::to_owned);

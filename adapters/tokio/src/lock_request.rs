@@ -61,8 +61,8 @@ impl Request {
     ///
     /// # Errors
     ///
-    /// Those of [`MultiLock::new`], [`RwLock::from_lock`](crate::RwLock::from_lock) for a reader, and
-    /// [`Semaphore::from_lock`](crate::Semaphore::from_lock) for a permit.
+    /// Those of [`MultiLock::new`], [`RwLock::from_lock`](crate::RwLock::from_lock) for a reader,
+    /// and [`Semaphore::from_lock`](crate::Semaphore::from_lock) for a permit.
     pub fn new(locks: impl IntoIterator<Item = (Lock, Access)>) -> Result<Self, LockError> {
         let members = locks.into_iter().map(|(lock, access)| Member::new(lock, access));
         Ok(Self { locks: MultiLock::new(members.collect::<Result<Vec<_>, _>>()?)?, period: None })
@@ -138,8 +138,8 @@ impl Request {
         }
     }
 
-    /// Like [`acquire`](Self::acquire), but leaves [`Due::check`] to a caller that reports the grant
-    /// and the release by itself.
+    /// Like [`acquire`](Self::acquire), but leaves [`Due::check`] to a caller that reports the
+    /// grant and the release by itself.
     ///
     /// # Errors
     ///

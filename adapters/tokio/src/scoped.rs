@@ -23,8 +23,8 @@ impl Lock {
     /// The release is awaited whatever the work returns, and also if it panics. If the store does
     /// not answer, that wait ends when the lease expires.
     ///
-    /// If the lease is lost while the work waits, the work is dropped, as in [`Guard::run`]. To stop
-    /// cleanly before that, watch [`Guard::stopping`] or [`Guard::cancellation_token`].
+    /// If the lease is lost while the work waits, the work is dropped, as in [`Guard::run`]. To
+    /// stop cleanly before that, watch [`Guard::stopping`] or [`Guard::cancellation_token`].
     ///
     /// ```
     /// # async fn save(_: tenure::Token) -> std::io::Result<u64> { Ok(1) }
@@ -42,9 +42,9 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// [`WithError::Acquire`] as for [`acquire`](Self::acquire). [`WithError::Lost`] if the lease was
-    /// lost before the work ended, or the release [found it gone](Released::found_gone). It contains
-    /// the output if the work completed nevertheless.
+    /// [`WithError::Acquire`] as for [`acquire`](Self::acquire). [`WithError::Lost`] if the lease
+    /// was lost before the work ended, or the release [found it gone](Released::found_gone). It
+    /// contains the output if the work completed nevertheless.
     #[doc(alias("using", "run", "synchronized"))]
     pub async fn with<T>(&self, work: impl AsyncFnOnce(&Guard) -> T) -> Result<T, WithError<T>> {
         run_and_release(self.acquire().await?, work).await
@@ -54,7 +54,8 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// As for [`with`](Self::with). The kind is [`Busy`](crate::ErrorKind::Busy) if the lock is held.
+    /// As for [`with`](Self::with). The kind is [`Busy`](crate::ErrorKind::Busy) if the lock is
+    /// held.
     pub async fn try_with<T>(
         &self,
         work: impl AsyncFnOnce(&Guard) -> T,

@@ -10,8 +10,8 @@ use tenure_core::Instant;
 /// spans a suspend therefore ends late, by at most its own length.
 pub(crate) const MAX_SLEEP: Duration = Duration::from_secs(1);
 
-/// Returns the longest sleep for a lease with `remaining` time left, if that is under [`MAX_SLEEP`].
-/// Half of the remaining time still reaches to the next renewal.
+/// Returns the longest sleep for a lease with `remaining` time left, if that is under
+/// [`MAX_SLEEP`]. Half of the remaining time still reaches to the next renewal.
 pub(crate) fn near_deadline(remaining: Option<Duration>) -> Option<Duration> {
     const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
     let half = (remaining? / 2).max(TIMER_RESOLUTION);
@@ -23,8 +23,8 @@ pub(crate) fn capped(wait: Duration, remaining: Option<Duration>) -> Duration {
     wait.min(near_deadline(remaining).unwrap_or(MAX_SLEEP))
 }
 
-/// Delays `alarm` to the next multiple of 60 ms if there is plenty of `slack` before the holder must
-/// be warned. Leases then fall due together, and share a batch of renewals.
+/// Delays `alarm` to the next multiple of 60 ms if there is plenty of `slack` before the holder
+/// must be warned. Leases then fall due together, and share a batch of renewals.
 pub(crate) fn coalesce(alarm: Instant, slack: Duration) -> Instant {
     const STEP_MICROS: u64 = 60_000;
     const PLENTY: Duration = Duration::from_millis(1_500);

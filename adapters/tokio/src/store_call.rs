@@ -163,7 +163,7 @@ impl Response {
         }
     }
 
-    /// Returns what it says about another holder, if there is one.
+    /// Returns the other holder that the response reports, if there is one.
     pub(crate) fn contended(&self) -> Option<Contended> {
         match *self {
             Self::Store(Answer { reply: Reply::Busy { retry_after, holder }, .. }) => {
@@ -186,8 +186,8 @@ pub(crate) fn timed_out() -> StoreError {
     StoreError::unknown("it did not answer in time")
 }
 
-/// Returns the error of a wait that timed out in the store's admission queue. Like any timeout it is
-/// `Unknown`, because the request may leave that queue a moment later.
+/// Returns the error of a wait that timed out in the store's admission queue. Like any timeout it
+/// is `Unknown`, because the request may leave that queue a moment later.
 pub(crate) fn held_back() -> StoreError {
     let text = "overloaded: requests arrive faster than the server answers them; send fewer at \
                 once, use a longer timeout, or check that the server still answers";

@@ -15,8 +15,8 @@
 //! # }
 //! ```
 //!
-//! Both functions retry a failed request for 5 s, and at least once. They are cancel-safe, and may be
-//! called again after an error. They need a tokio runtime, unless the store is from
+//! Both functions retry a failed request for 5 s, and at least once. They are cancel-safe, and may
+//! be called again after an error. They need a tokio runtime, unless the store is from
 //! [`connect`](crate::connect).
 
 use std::{fmt, str::FromStr, sync::Arc, time::Duration};
@@ -32,11 +32,12 @@ use tenure_store::{
 pub use crate::retries::Retries;
 use crate::{process::thread, store_call};
 
-/// The right to extend or release one grant of a lock, from [`Guard::detach`](crate::Guard::detach).
+/// The right to extend or release one grant of a lock, from
+/// [`Guard::detach`](crate::Guard::detach).
 ///
 /// A ticket is not a guard. Nothing renews its lease or signals a loss, and two processes with one
-/// ticket would be two holders with one token, so fence every write. It is a secret: `Debug` shows only
-/// the name and the token.
+/// ticket would be two holders with one token, so fence every write. It is a secret: `Debug` shows
+/// only the name and the token.
 #[derive(Clone)]
 pub struct Ticket {
     text: Secret,
@@ -44,18 +45,18 @@ pub struct Ticket {
     token: Token,
 }
 
-/// Makes the lease last for at least `ttl` from now, or with `None` for its own TTL. It never shortens
-/// the lease, and never revives one that has ended.
+/// Makes the lease last for at least `ttl` from now, or with `None` for its own TTL. It never
+/// shortens the lease, and never revives one that has ended.
 ///
-/// Returns how long the caller can rely on the lease. That counts from when the request was sent, and
-/// allows for clock drift.
+/// Returns how long the caller can rely on the lease. That counts from when the request was sent,
+/// and allows for clock drift.
 ///
 /// # Errors
 ///
 /// The error's kind is [`LeaseLost`](ErrorKind::LeaseLost) if the lease has ended,
-/// [`InvalidArgument`](ErrorKind::InvalidArgument) if the ticket is from another store or `ttl` is not
-/// between 1 ms and 365 days, and [`Unsupported`](ErrorKind::Unsupported) if the store has no tickets.
-/// After any other error the lease may or may not have been extended.
+/// [`InvalidArgument`](ErrorKind::InvalidArgument) if the ticket is from another store or `ttl` is
+/// not between 1 ms and 365 days, and [`Unsupported`](ErrorKind::Unsupported) if the store has no
+/// tickets. After any other error the lease may or may not have been extended.
 pub async fn extend(
     store: &(impl Store + Clone),
     ticket: &Ticket,
@@ -130,14 +131,14 @@ impl Ticket {
     ///
     /// # Errors
     ///
-    /// The error's kind is [`InvalidArgument`](ErrorKind::InvalidArgument), and its message does not
-    /// quote the text.
+    /// The error's kind is [`InvalidArgument`](ErrorKind::InvalidArgument), and its message does
+    /// not quote the text.
     pub fn parse(text: impl AsRef<[u8]>) -> Result<Self, StoreError> {
         Self::of(&format::Ticket::parse(&mut text.as_ref().to_vec()).map_err(invalid)?)
     }
 
-    /// Returns the text to pass to another process: ASCII letters, digits, `-` and `_`. Keep it out of
-    /// logs and command lines.
+    /// Returns the text to pass to another process: ASCII letters, digits, `-` and `_`. Keep it out
+    /// of logs and command lines.
     #[must_use]
     pub fn expose(&self) -> &str {
         self.text.expose()

@@ -24,9 +24,9 @@ impl Lock {
     /// Acquires the lock, and returns a [`Turn`] unless the job is done for the current period.
     ///
     /// Any number of machines can call this for the same schedule, however their clocks differ. One
-    /// runs the job while the others wait. They take over if it fails or dies, and get `None` once it
-    /// has succeeded. A holder that dies between the job's end and [`Turn::done`] causes a second
-    /// run; [`Period::no_retry`] rules that out, at the price of the retries.
+    /// runs the job while the others wait. They take over if it fails or dies, and get `None` once
+    /// it has succeeded. A holder that dies between the job's end and [`Turn::done`] causes a
+    /// second run; [`Period::no_retry`] rules that out, at the price of the retries.
     ///
     /// If the record does not show that this period has run, for example after the schedule was
     /// changed, `None` comes with a warning in the log. [`Request`] returns that reason.
@@ -45,8 +45,8 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// [`TurnError::Acquire`] as for [`acquire`](Self::acquire), and the errors of [`Period::current`]
-    /// and [`Due::check`].
+    /// [`TurnError::Acquire`] as for [`acquire`](Self::acquire), and the errors of
+    /// [`Period::current`] and [`Due::check`].
     #[doc(alias("cron", "at_least"))]
     pub async fn once_per(&self, period: Period) -> Result<Option<Turn>, TurnError> {
         self.take_turn(period, None).await
@@ -56,8 +56,8 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// As for [`once_per`](Self::once_per). The kind is [`Busy`](crate::ErrorKind::Busy) if the lock
-    /// is held.
+    /// As for [`once_per`](Self::once_per). The kind is [`Busy`](crate::ErrorKind::Busy) if the
+    /// lock is held.
     pub async fn try_once_per(&self, period: Period) -> Result<Option<Turn>, TurnError> {
         self.take_turn(period, Some(Duration::ZERO)).await
     }
@@ -66,8 +66,8 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// As for [`once_per`](Self::once_per). The kind is [`Busy`](crate::ErrorKind::Busy) if the lock
-    /// stays held.
+    /// As for [`once_per`](Self::once_per). The kind is [`Busy`](crate::ErrorKind::Busy) if the
+    /// lock stays held.
     pub async fn once_per_timeout(
         &self,
         period: Period,

@@ -5,8 +5,8 @@ use tenure_core::LossReason;
 use crate::{driver::GroupView, error::Lost, status::Stopping};
 
 /// Follows a guard's leases without borrowing or keeping them. It is created by
-/// [`Guard::watch`](crate::Guard::watch) or [`MultiGuard::watch`](crate::MultiGuard::watch), and can
-/// be cloned and sent to other tasks and threads.
+/// [`Guard::watch`](crate::Guard::watch) or [`MultiGuard::watch`](crate::MultiGuard::watch), and
+/// can be cloned and sent to other tasks and threads.
 #[derive(Clone)]
 pub struct Watch(pub(crate) GroupView);
 
@@ -39,7 +39,8 @@ impl Watch {
         self.0.should_stop() || !self.is_held()
     }
 
-    /// For the bindings: reports that the job has returned, and returns whether it was told to stop.
+    /// For the bindings: reports that the job has returned, and returns whether it was told to
+    /// stop.
     #[doc(hidden)]
     #[must_use]
     pub fn end_job(&self) -> bool {

@@ -4,8 +4,8 @@ use tenure_core::Token;
 
 use crate::{Error, error::Cause};
 
-/// The leader of an election at the time of a read. It may have resigned since, so send its token with
-/// every message to it.
+/// The leader of an election at the time of a read. It may have resigned since, so send its token
+/// with every message to it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Leader<const V: usize> {
     pub(super) token: Token,

@@ -24,8 +24,8 @@ const LONGEST_LEADER_KEY: usize = LONGEST_NAME + 32;
 pub(super) struct ElectionMachine<const V: usize> {
     election: Election,
     value: Option<Value<V>>,
-    /// Whether the value is still that of the last request to publish it. A command is encoded again
-    /// for each of its parts.
+    /// Whether the value is still that of the last request to publish it. A command is encoded
+    /// again for each of its parts.
     is_value_current: bool,
     read: Read<V>,
 }

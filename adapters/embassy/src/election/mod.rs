@@ -19,16 +19,16 @@ use crate::{
 
 /// The state of `N` elections that share one connection, like [`Leases`](crate::Leases) for locks.
 ///
-/// `V` is the capacity for a value in bytes, at most 384. Each election has room for two values: its
-/// own and the leader's.
+/// `V` is the capacity for a value in bytes, at most 384. Each election has room for two values:
+/// its own and the leader's.
 pub struct Elections<'a, const N: usize, const V: usize> {
     slots: [Slot<'a, ElectionMachine<V>>; N],
     link: RefCell<LinkState>,
 }
 
 impl<'a, const N: usize, const V: usize> Elections<'a, N, V> {
-    /// Creates one election for each name, as [`Leases::new`](crate::Leases::new) does. A name and the
-    /// prefix may have 192 bytes together.
+    /// Creates one election for each name, as [`Leases::new`](crate::Leases::new) does. A name and
+    /// the prefix may have 192 bytes together.
     ///
     /// # Errors
     ///
@@ -56,8 +56,9 @@ pub struct Candidate<'a, const V: usize> {
 }
 
 impl<'a, const V: usize> Candidate<'a, V> {
-    /// Waits until this device is elected, like [`Lock::acquire`]. The runner then publishes `value`,
-    /// which observers see for as long as the guard's lease lasts. Release the guard to resign.
+    /// Waits until this device is elected, like [`Lock::acquire`]. The runner then publishes
+    /// `value`, which observers see for as long as the guard's lease lasts. Release the guard to
+    /// resign.
     ///
     /// # Errors
     ///
@@ -74,8 +75,8 @@ impl<'a, const V: usize> Candidate<'a, V> {
         self.slot.state().last_error
     }
 
-    /// Returns an ordinary lock of this name, which publishes nothing. This lets locks and elections
-    /// share a connection.
+    /// Returns an ordinary lock of this name, which publishes nothing. This lets locks and
+    /// elections share a connection.
     #[must_use]
     pub fn into_lock(self) -> Lock<'a> {
         self.slot.change().machine.set_value(None);

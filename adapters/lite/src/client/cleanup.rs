@@ -19,7 +19,8 @@ use crate::{
     requests::Requests,
 };
 
-/// How long a cleanup holds up the name's next caller, which would find the lock taken before it ends.
+/// How long a cleanup holds up the name's next caller, which would find the lock taken before it
+/// ends.
 const LONGEST_HOLD_UP: Duration = Duration::from_secs(1);
 
 pub(super) type Spawn<H, B> = dyn Fn(Cleanup<H, B>) + Send + Sync;
@@ -54,7 +55,8 @@ impl<H: Host, B: Backend> Drop for SpawnOnDrop<'_, H, B> {
     }
 }
 
-/// Releases the lock of a call that was dropped, or that returned before the store confirmed its release.
+/// Releases the lock of a call that was dropped, or that returned before the store confirmed its
+/// release.
 ///
 /// A [`Client`](crate::Client) passes it to its spawn function, after the work has been dropped. It
 /// gives up after about one TTL. If it is dropped instead, the lease expires.

@@ -23,8 +23,8 @@ use crate::{
 const SHORTEST_ALLOWANCE: Duration = Duration::from_millis(100);
 const LONGEST_ALLOWANCE: Duration = Duration::from_secs(1);
 
-/// A client of one store for any number of concurrent calls. Creating it does no I/O, and its clones
-/// share their queues.
+/// A client of one store for any number of concurrent calls. Creating it does no I/O, and its
+/// clones share their queues.
 ///
 /// Its calls are `Send` if the host, the backend and the work are, and the first two are `Sync`.
 #[derive(Clone)]
@@ -51,14 +51,16 @@ impl<H: Host, P: Post + Clone> Client<H, EndpointBackend<P>> {
 impl<H: Host, B: Backend + Clone> Client<H, B> {
     /// Creates a client of any backend.
     ///
-    /// `spawn` runs the release of a dropped call in the background. Pass `Tokio::spawn`, `Js::spawn`, or
-    /// a function for your executor, which must neither block nor panic. With [`drop`], such a lease expires.
+    /// `spawn` runs the release of a dropped call in the background. Pass `Tokio::spawn`,
+    /// `Js::spawn`, or a function for your executor, which must neither block nor panic. With
+    /// [`drop`], such a lease expires.
     pub fn new(host: H, backend: B, spawn: impl Fn(Cleanup<H, B>) + Send + Sync + 'static) -> Self {
         let settings = LeaseConfig::builder().retry_refusals(true);
         Self { host, backend, spawn: Arc::new(spawn), queues: Arc::default(), settings }
     }
 
-    /// Changes the leases' timings, such as the TTL, whose default is 30 s. Earlier clones keep theirs.
+    /// Changes the leases' timings, such as the TTL, whose default is 30 s. Earlier clones keep
+    /// theirs.
     ///
     /// # Errors
     ///
@@ -78,13 +80,13 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
     /// The callers of a name get it in the order in which their calls were first polled. It is not
     /// reentrant: work that waits for its own lock waits forever.
     ///
-    /// Work that ends before the deadline gives its value, even if the release is not confirmed within one
-    /// attempt timeout (at most 5 s by default).
+    /// Work that ends before the deadline gives its value, even if the release is not confirmed
+    /// within one attempt timeout (at most 5 s by default).
     ///
     /// # Errors
     ///
-    /// [`Error::Lost`] if the lease ended before the work, which is then dropped. After any other error,
-    /// the work has not started.
+    /// [`Error::Lost`] if the lease ended before the work, which is then dropped. After any other
+    /// error, the work has not started.
     ///
     /// # Cancel safety
     ///
@@ -98,9 +100,9 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
         self.with_timeout(name, Duration::MAX, work)
     }
 
-    /// Like [`with`](Self::with), but does not wait for another holder, or behind another call of this
-    /// client. A request without a reply is repeated for about half of the TTL, because the store may have
-    /// granted it.
+    /// Like [`with`](Self::with), but does not wait for another holder, or behind another call of
+    /// this client. A request without a reply is repeated for about half of the TTL, because the
+    /// store may have granted it.
     ///
     /// # Errors
     ///
@@ -113,9 +115,10 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
         self.with_timeout(name, Duration::ZERO, work)
     }
 
-    /// Like [`with`](Self::with), but waits for the lock for at most `timeout`, which includes the time
-    /// behind this client's other calls. It does not limit the work. Outstanding replies can add up to
-    /// 0.2 s, and with a slow store up to 1.1 s. With zero, this is [`try_with`](Self::try_with).
+    /// Like [`with`](Self::with), but waits for the lock for at most `timeout`, which includes the
+    /// time behind this client's other calls. It does not limit the work. Outstanding replies can
+    /// add up to 0.2 s, and with a slow store up to 1.1 s. With zero, this is
+    /// [`try_with`](Self::try_with).
     ///
     /// # Errors
     ///
@@ -157,8 +160,8 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
 
 /// Returns how long a caller waits for its first reply, even if its time is up.
 ///
-/// Under overload, a caller is about to leave when it reaches the front. Without this, each grant would
-/// come too late, and nobody would be served.
+/// Under overload, a caller is about to leave when it reaches the front. Without this, each grant
+/// would come too late, and nobody would be served.
 fn reply_allowance(round_trip: Duration) -> Duration {
     round_trip.saturating_mul(2).clamp(SHORTEST_ALLOWANCE, LONGEST_ALLOWANCE)
 }

@@ -17,7 +17,7 @@ pub(super) struct Queues {
     last_grant: Option<(Arc<str>, Token)>,
 }
 
-/// Dropping it leaves the queue.
+/// A caller's place in a queue. Dropping it leaves the queue.
 pub(super) struct Place<H: Host> {
     host: H,
     queues: Arc<Mutex<Queues>>,
@@ -25,7 +25,7 @@ pub(super) struct Place<H: Host> {
     number: u64,
 }
 
-/// What a caller takes over from those before it.
+/// The state that an admitted caller inherits from the earlier callers.
 pub(super) struct Admission {
     pub(super) waiting_since: Instant,
     pub(super) last_token: Option<Token>,
@@ -96,6 +96,7 @@ impl<H: Host> Place<H> {
         }
     }
 
+    /// Records a grant or a renewal.
     fn holds(&self, config: LeaseConfig) {
         let now = self.host.now();
         self.update(|queue| queue.holds(now, config));

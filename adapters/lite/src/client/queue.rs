@@ -8,14 +8,16 @@ use tenure_core::{DenyReason, Failure, Instant, LeaseConfig};
 use crate::{alarm::after, error::Error};
 
 pub(super) struct Queue {
-    /// By their numbers, which rise in the order of arrival.
+    /// Each caller's waker by its number. The numbers rise in the order of arrival.
     callers: BTreeMap<u64, Option<Waker>>,
-    /// When the first caller loses its place, so that a future that nobody polls cannot block the others.
+    /// When the first caller loses its place, so that a future that is never polled cannot block
+    /// the others.
     first_expires_at: Instant,
     store: StoreState,
     /// How long the last acquire took.
     round_trip: Duration,
-    /// The end of this client's last lease, or the first arrival. It outlasts callers that time out.
+    /// The end of this client's last lease, or the first arrival. It outlasts callers that time
+    /// out.
     waiting_since: Instant,
     streak: Option<Streak>,
     /// The end of the pause that lets other processes acquire the lock (L13).
@@ -75,7 +77,8 @@ impl Queue {
         self.callers.get_mut(&caller)?.take()
     }
 
-    /// Returns when the caller may ask the store. Only the second caller removes an overdue first one.
+    /// Returns when the caller may ask the store. Only the second caller removes an overdue first
+    /// one.
     pub(super) fn admission_time(&mut self, caller: u64, now: Instant) -> Instant {
         if self.callers.keys().nth(1) == Some(&caller) {
             if now < self.first_expires_at {
@@ -98,6 +101,7 @@ impl Queue {
         self.callers.values_mut().next()?.take()
     }
 
+    /// Removes the first caller, and begins a pause if this client has had the lock for too long.
     fn remove_first(&mut self, now: Instant) {
         self.callers.pop_first();
         self.first_expires_at = Instant::NEVER;
@@ -114,8 +118,8 @@ impl Queue {
         }
     }
 
-    /// Makes the first caller lose its place after `remaining`. The second one is polled at least once
-    /// a second.
+    /// Makes the first caller lose its place after `remaining`. The second one is polled at least
+    /// once a second.
     pub(super) fn expire_first_after(&mut self, now: Instant, remaining: Duration) {
         self.first_expires_at = after(now, remaining);
     }
@@ -146,7 +150,8 @@ impl Queue {
         }
     }
 
-    /// Returns the error of a caller that was never admitted. An outage must not look like a holder.
+    /// Returns the error of a caller that was never admitted. An outage must not look like a
+    /// holder.
     pub(super) fn refusal(&self, has_waited: bool) -> Error {
         let reason = DenyReason::Failed(Failure::NotSent);
         match &self.store {

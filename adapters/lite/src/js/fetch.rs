@@ -52,8 +52,8 @@ extern "C" {
 
 type AddHeaders = dyn Fn(&Headers) -> Result<(), JsValue> + Send + Sync;
 
-/// Sends requests to a lock endpoint with the global `fetch`. If its URL, a header or the credentials are
-/// invalid, each call fails with [`Invalid`](crate::Error::Invalid).
+/// Sends requests to a lock endpoint with the global `fetch`. If its URL, a header or the
+/// credentials are invalid, each call fails with [`Invalid`](crate::Error::Invalid).
 #[derive(Clone)]
 pub struct Fetch {
     /// The URL, or what is invalid.
@@ -75,8 +75,8 @@ impl Fetch {
         Self { url, add_headers: None, credentials: None }
     }
 
-    /// Sets a function that returns the names and values of further headers. It runs for every request, so
-    /// a bearer token can change during a lease.
+    /// Sets a function that returns the names and values of further headers. It runs for every
+    /// request, so a bearer token can change during a lease.
     #[must_use]
     pub fn headers<I, N, V>(self, pairs: impl Fn() -> I + Send + Sync + 'static) -> Self
     where
@@ -175,8 +175,8 @@ fn object(fields: &[(&str, JsValue)]) -> Result<JsValue, JsValue> {
     Ok(object.into())
 }
 
-/// Aborts a request when dropped, so that one that timed out does not keep one of the few connections
-/// of a page or a Worker.
+/// Aborts a request when dropped, so that one that timed out does not keep one of the few
+/// connections of a page or a Worker.
 struct AbortOnDrop(AbortController);
 
 impl Drop for AbortOnDrop {

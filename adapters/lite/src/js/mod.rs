@@ -32,7 +32,8 @@ extern "C" {
 }
 
 /// Creates a client of the lock endpoint at `url`. In a page the URL can be relative, and requests
-/// carry the page's cookies. If it is invalid, each call fails with [`Invalid`](crate::Error::Invalid).
+/// carry the page's cookies. If it is invalid, each call fails with
+/// [`Invalid`](crate::Error::Invalid).
 pub fn endpoint(url: &str) -> Locks<Js, Endpoint<Fetch>> {
     Locks::endpoint(Js, Fetch::new(url))
 }
@@ -46,8 +47,8 @@ pub fn endpoint(url: &str) -> Locks<Js, Endpoint<Fetch>> {
 pub struct Js;
 
 impl Js {
-    /// The spawn function for a [`Client`](crate::Client). A Worker stops such a task when its request
-    /// ends, so pass a function that calls the context's `wait_until` there.
+    /// The spawn function for a [`Client`](crate::Client). A Worker stops such a task when its
+    /// request ends, so pass a function that calls the context's `wait_until` there.
     pub fn spawn(future: impl Future<Output = ()> + 'static) {
         js_sys::futures::spawn_local(future);
     }

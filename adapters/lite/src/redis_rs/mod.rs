@@ -42,7 +42,8 @@ where
     Ok(client(move |request| Box::pin(Arc::clone(&server).execute(connection.clone(), request))))
 }
 
-/// Like [`redis_rs()`], but gets a connection for each request from a pool, such as deadpool's or bb8's.
+/// Like [`redis_rs()`], but gets a connection for each request from a pool, such as deadpool's or
+/// bb8's.
 ///
 /// ```
 /// # #[derive(Clone)] struct Pool(redis::aio::ConnectionManager);

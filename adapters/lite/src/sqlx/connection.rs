@@ -20,8 +20,8 @@ use tenure_support::server_text;
 
 use crate::backend::BackendError;
 
-/// sqlx knows only the transactions that it began. In a simple query, these times are equal only if the
-/// query began its own.
+/// sqlx knows only the transactions that it began. In a simple query, these times are equal only if
+/// the query began its own.
 const IS_OUTSIDE_TRANSACTION: &str = "SELECT transaction_timestamp() = statement_timestamp()";
 
 const IN_FAILED_TRANSACTION: &str = "25P02";
@@ -39,8 +39,8 @@ const OPEN_TRANSACTION: &str = "the pool gave a connection with an open transact
 pub(super) struct Connection {
     /// `None` only during the drop.
     inner: Option<PoolConnection<Postgres>>,
-    /// False while a reply is outstanding. After a timeout, sqlx would wait for that reply without a limit,
-    /// and a dead link would take up the pool.
+    /// False while a reply is outstanding. After a timeout, sqlx would wait for that reply without
+    /// a limit, and a dead link would take up the pool.
     is_reusable: bool,
 }
 
@@ -58,7 +58,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns the first row. It reads the whole response, because the commit can fail after the rows.
+    /// Returns the first row. It reads the whole response, because the commit can fail after the
+    /// rows.
     pub(super) async fn query(
         &mut self,
         query: Query<'_, Postgres, PgArguments>,

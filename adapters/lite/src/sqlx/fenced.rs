@@ -24,12 +24,13 @@ tokio::task_local! {
 }
 
 impl<H: Host> Guard<H> {
-    /// Runs `block` in a transaction that commits only if no later holder has written, and returns `Ok`
-    /// only if it has committed. The lock can be in any store; the pool's database needs Tenure's tables.
+    /// Runs `block` in a transaction that commits only if no later holder has written, and returns
+    /// `Ok` only if it has committed. The lock can be in any store; the pool's database needs
+    /// Tenure's tables.
     ///
-    /// The block runs at most once, at the session's isolation level. Only its own connection is fenced, so
-    /// read the data again on it. The transactions of one lease run one at a time, and each waits behind
-    /// another transaction for at most two TTLs.
+    /// The block runs at most once, at the session's isolation level. Only its own connection is
+    /// fenced, so read the data again on it. The transactions of one lease run one at a time, and
+    /// each waits behind another transaction for at most two TTLs.
     ///
     /// # Errors
     ///
@@ -37,8 +38,8 @@ impl<H: Host> Guard<H> {
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future rolls the transaction back, unless it has sent the commit. In both cases, the
-    /// next holder's block starts only after this transaction has ended.
+    /// Dropping the future rolls the transaction back, unless it has sent the commit. In both
+    /// cases, the next holder's block starts only after this transaction has ended.
     pub async fn fenced<T, E: From<FencedError>>(
         &self,
         pool: &PgPool,
@@ -86,7 +87,8 @@ impl<H: Host> Guard<H> {
         }
     }
 
-    /// Runs transactions until the fence admits one. Between them, the connection can serve a renewal.
+    /// Runs transactions until the fence admits one. Between them, the connection can serve a
+    /// renewal.
     async fn admit(
         &self,
         pool: &PgPool,

@@ -28,8 +28,8 @@ use crate::{
     tokio::Tokio,
 };
 
-/// Creates a client on a PostgreSQL pool. It takes a connection for each request, and none while a lock is
-/// held or awaited. The pool's `search_path` selects the schema of Tenure's tables.
+/// Creates a client on a PostgreSQL pool. It takes a connection for each request, and none while a
+/// lock is held or awaited. The pool's `search_path` selects the schema of Tenure's tables.
 ///
 /// # Errors
 ///

@@ -33,7 +33,8 @@ async fn drop_after<T>(mut polls: u32, future: impl Future<Output = T>) -> Optio
     .await
 }
 
-/// The call connects, waits for a rival, renews and releases. The call that cleans up is dropped too.
+/// The call connects, waits for a rival, renews and releases. The call that cleans up is dropped
+/// too.
 async fn a_call_can_be_dropped_at_every_await<S: Store>(_: &World, open: Open<S>) {
     for polls in 1.. {
         for next_polls in 0..15 {

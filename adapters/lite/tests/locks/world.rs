@@ -131,8 +131,8 @@ impl World {
         self.state().locks.get(name).filter(|holder| now < holder.until).map(|holder| holder.token)
     }
 
-    /// Carries a request to the store and its reply back, in 10 ms each. `counter` names the source of
-    /// its token.
+    /// Carries a request to the store and its reply back, in 10 ms each. `counter` names the source
+    /// of its token.
     pub(crate) async fn request(&self, kind: Kind, names: [&str; 3], ttl: u64) -> Option<Verdict> {
         self.request_as(None, kind, names, ttl).await
     }

@@ -58,7 +58,8 @@ impl Guard {
         self.as_async().token_went_back()
     }
 
-    /// Raises this lock's fence, like [`tenure::Guard::install_fence`](crate::Guard::install_fence).
+    /// Raises this lock's fence, like
+    /// [`tenure::Guard::install_fence`](crate::Guard::install_fence).
     ///
     /// # Errors
     ///

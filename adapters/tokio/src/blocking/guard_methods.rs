@@ -132,8 +132,8 @@ pub(super) fn call_after<T: Send + 'static>(
                 spawn_blocking(move || event.map(callback));
             });
         }
-        // Tenure's thread runs wherever a guard was acquired, so this is a forked child. The lease is
-        // already lost there, and the wait ends at once.
+        // Tenure's thread runs wherever a guard was acquired, so this is a forked child. The lease
+        // is already lost there, and the wait ends at once.
         Err(_) => {
             if let Ok(Some(event)) = pending::wait(event) {
                 callback(event);

@@ -55,7 +55,8 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// As for [`with`](Self::with). The kind is [`Busy`](crate::ErrorKind::Busy) if the lock is held.
+    /// As for [`with`](Self::with). The kind is [`Busy`](crate::ErrorKind::Busy) if the lock is
+    /// held.
     pub fn try_with<T>(&self, work: impl FnOnce(&Guard) -> T) -> Result<T, WithError<T>> {
         run_and_release(self.try_acquire()?, work)
     }
@@ -106,7 +107,8 @@ impl Lock {
 
     /// Returns an acquire that can be cancelled. It starts with the first wait for it.
     ///
-    /// With a `timeout`, counted from this call, it is like [`acquire_timeout`](Self::acquire_timeout).
+    /// With a `timeout`, counted from this call, it is like
+    /// [`acquire_timeout`](Self::acquire_timeout).
     pub fn begin_acquire(
         &self,
         timeout: Option<Duration>,

@@ -19,8 +19,8 @@
 //! computes or blocks. Nothing interrupts the caller when a lease is lost: call [`Guard::check`]
 //! between steps, or use [`Guard::on_stopping`].
 //!
-//! The methods named `begin_…` return a [`Pending`], whose wait can be cancelled from another thread
-//! or taken in slices.
+//! The methods named `begin_…` return a [`Pending`], whose wait can be cancelled from another
+//! thread or taken in slices.
 //!
 //! These calls also work inside an async runtime, where they block the calling thread like any
 //! synchronous I/O. They cannot wait in a callback that runs on Tenure's thread, such as

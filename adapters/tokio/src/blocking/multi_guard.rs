@@ -22,8 +22,8 @@ use crate::{
 /// Leases that are valid only together: the blocking form of
 /// [`tenure::MultiGuard`](crate::MultiGuard).
 ///
-/// Its methods are those of [`Guard`], for the earliest deadline, the worst status and the first loss.
-/// A release frees all leases at once. Every other blocking guard converts into this type.
+/// Its methods are those of [`Guard`], for the earliest deadline, the worst status and the first
+/// loss. A release frees all leases at once. Every other blocking guard converts into this type.
 #[must_use = "a guard that is dropped at once releases its leases"]
 pub struct MultiGuard {
     /// `None` only while the guard is being released.
@@ -121,7 +121,8 @@ impl Drop for MultiGuard {
     }
 }
 
-/// For the guard of a [`Request`](crate::Request), whose acquire a thread waits for as a [`Pending`].
+/// For the guard of a [`Request`](crate::Request), whose acquire a thread waits for as a
+/// [`Pending`].
 impl From<sharing::MultiGuard> for MultiGuard {
     fn from(guard: sharing::MultiGuard) -> Self {
         Self::new(guard)

@@ -185,8 +185,8 @@ impl Semaphore {
         sharing::Semaphore::from_lock(lock.inner, limit).map(Self)
     }
 
-    /// Creates a semaphore whose permits are [only slots](crate::Semaphore::slots_only). They and an
-    /// exclusive lock of the same name do **not** exclude each other.
+    /// Creates a semaphore whose permits are [only slots](crate::Semaphore::slots_only). They and
+    /// an exclusive lock of the same name do **not** exclude each other.
     ///
     /// # Errors
     ///

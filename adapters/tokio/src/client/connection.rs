@@ -1,3 +1,5 @@
+//! A client's handle to its store, with the properties that it can report without a request.
+
 use std::{
     sync::{Arc, Weak},
     time::Duration,

@@ -1,7 +1,7 @@
 //! Forwards each call of a store to Tenure's thread.
 //!
-//! The driver's requests are made on that thread and go straight to the store. Any other call copies
-//! its arguments into a task there.
+//! The driver's requests are made on that thread and go straight to the store. Any other call
+//! copies its arguments into a task there.
 
 #[cfg(unix)]
 use std::os::fd::OwnedFd;

@@ -173,7 +173,8 @@ impl Link {
     }
 }
 
-/// Converts a forked child's failure to connect into a request's error, with the same kind and code.
+/// Converts a forked child's failure to connect into a request's error, with the same kind and
+/// code.
 fn reconnect_error(cause: &ConnectError) -> StoreError {
     let text = format!("cannot connect again after a fork: {cause}");
     let error =

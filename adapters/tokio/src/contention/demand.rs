@@ -7,6 +7,7 @@ pub(crate) enum Demand {
     #[default]
     Alone,
     OthersWait,
-    /// The first waiter is always about to give up, so another round trip would waste the grant (L15).
+    /// The first waiter is always about to give up, so another round trip would waste the grant
+    /// (L15).
     Overload,
 }

@@ -1,7 +1,7 @@
 //! The exclusive locks that this process holds.
 //!
-//! A process may hold a million, so each is known only by a hash. A collision would delay a waiter by
-//! one poll pause.
+//! A process may hold a million, so each is known only by a hash. A collision would delay a waiter
+//! by one poll pause.
 
 use std::{
     collections::HashMap,
@@ -54,6 +54,7 @@ impl Releases {
     }
 }
 
+/// Tells the lock's local queue, if it has one, of a release.
 pub(crate) fn report(lock: &LockContext, release: Release) {
     if let Some(listener) = LISTENERS.find(&Key::new(lock, Access::Exclusive)) {
         let mut listener = locked(&listener);
@@ -82,10 +83,12 @@ pub(crate) fn remove(lock: &LockContext, token: Token) {
     });
 }
 
+/// Returns the token of this process's holder of the lock, if there is one.
 pub(crate) fn find(lock: &LockContext) -> Option<Token> {
     with_key(lock, |holders, key| holders.get(&key).copied())
 }
 
+/// Calls `access` with the locked table and the lock's hash.
 fn with_key<T>(lock: &LockContext, access: impl FnOnce(&mut Holders, u64) -> T) -> T {
     let mut holders = locked(HOLDERS.get());
     let key = holders.hasher().hash_one((lock.store.instance(), &lock.name));

@@ -1,4 +1,5 @@
-//! What the waiters of one process share, in any queue: what their requests have met, and the local holders.
+//! The state that the waiters of one process share in any queue: the outcomes of their requests,
+//! and the local holders.
 //!
 //! It decides only who asks, so a mistake here can cost time, but never exclusion.
 

@@ -13,7 +13,8 @@ pub(crate) enum Mode {
 }
 
 impl Mode {
-    /// Returns whether the waiters for `lock` share one attempt, and its holders are announced to them.
+    /// Returns whether the waiters for `lock` share one attempt, and its holders are announced to
+    /// them.
     pub(crate) fn uses_local_queue(self, lock: &LockContext) -> bool {
         matches!(lock.config.waiting(), Waiting::Poll | Waiting::PollAndWatch | Waiting::Block)
             && self != Self::Reader

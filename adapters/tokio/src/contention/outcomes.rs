@@ -22,7 +22,8 @@ static CALLS: AtomicU64 = AtomicU64::new(0);
 /// Another holder, or a failure.
 pub(crate) type Obstacle = Result<Contended, StoreError>;
 
-/// Orders events relative to the start of calls. A time could not, because locks have their own clocks.
+/// Orders events relative to the start of calls. A time could not, because locks have their own
+/// clocks.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Epoch(u64);
 
@@ -37,7 +38,7 @@ impl Epoch {
     }
 }
 
-/// What this process's requests for one name have met, in any mode.
+/// The outcomes of this process's requests for one name, in any mode.
 #[derive(Clone)]
 pub(crate) struct Outcomes(Arc<Registered<Mutex<State>>>);
 
@@ -50,15 +51,16 @@ struct State {
     queued_at: Epoch,
     /// When the newest request that has a reply was sent.
     answered_at: Epoch,
-    /// It is set while no majority of the servers answers.
+    /// The latest failure, while no majority of the servers answers.
     failure: Option<StoreError>,
     /// A bit for each server whose latest request failed.
     failing_nodes: u16,
-    /// Rises at each failure.
+    /// How many times `failure` has been set.
     failures: u64,
     /// When the latest acquire was passed to the store.
     asked_at: Epoch,
-    /// Whether the store has held that request back. Admission is FIFO, so it stands for the earlier ones.
+    /// Whether the store has held that request back. Admission is FIFO, so it stands for the
+    /// earlier ones.
     admission: Admission,
 }
 
@@ -103,8 +105,8 @@ impl Outcomes {
         }
     }
 
-    /// Records a request that has failed by itself, and not because its caller ran out of time. Returns
-    /// whether the store is down, which a quorum is only without a majority.
+    /// Records a request that has failed by itself, and not because its caller ran out of time.
+    /// Returns whether the store is down, which a quorum is only without a majority.
     pub(crate) fn failed(&self, lock: &LockContext, request: &Request, error: &StoreError) -> bool {
         let state = &mut *locked(&self.0);
         state.failing_nodes |= node_bit(request);
@@ -127,7 +129,8 @@ impl Outcomes {
         state.held_at = Epoch::current();
     }
 
-    /// Records a permit's or a reader's grant, which is in the way only of those who queue behind it.
+    /// Records a permit's or a reader's grant, which is in the way only of those who queue behind
+    /// it.
     pub(crate) fn shared(&self) {
         let state = &mut *locked(&self.0);
         state.holder = Some(Contended::default());
@@ -145,7 +148,8 @@ impl Outcomes {
         locked(&self.0).failures
     }
 
-    /// Returns the current failure, or else a holder that the lock is known to have had `since` a call.
+    /// Returns the current failure, or else a holder that the lock is known to have had `since` a
+    /// call.
     pub(crate) fn obstacle(&self, since: Epoch) -> Option<Obstacle> {
         let state = locked(&self.0);
         if let Some(failure) = &state.failure {
@@ -157,7 +161,8 @@ impl Outcomes {
     }
 
     /// Returns an overload if the latest acquire has not left the store's admission queue.
-    /// A short wait there is normal, so this only explains a wait that has ended without another obstacle.
+    /// A short wait there is normal, so this only explains a wait that has ended without another
+    /// obstacle.
     pub(crate) fn held_back(&self, since: Epoch) -> Option<Obstacle> {
         let state = locked(&self.0);
         // A request from before the call counts only while it is still waiting.
@@ -166,8 +171,8 @@ impl Outcomes {
         is_held_back.then(|| Err(store_call::held_back()))
     }
 
-    /// Like [`obstacle`](Self::obstacle), for a cancelled call, which had no deadline by which to ask. If it has
-    /// queued, an answer from before the call counts too.
+    /// Like [`obstacle`](Self::obstacle), for a cancelled call, which had no deadline by which to
+    /// ask. If it has queued, an answer from before the call counts too.
     pub(crate) fn last_obstacle(&self, since: Epoch) -> Option<Obstacle> {
         if self.0.generation.is_inherited() {
             return None;
@@ -195,7 +200,8 @@ pub(crate) fn timeout_error(obstacle: Option<Obstacle>) -> AcquireError {
     }
 }
 
-/// Corrects the `error` of a machine whose wait has timed out, and which knew only its own requests.
+/// Corrects the `error` of a machine whose wait has timed out, and which knew only its own
+/// requests.
 pub(crate) fn correct(error: AcquireError, obstacle: Option<Obstacle>) -> AcquireError {
     match (error, obstacle) {
         (AcquireError::Failed(error), Some(Ok(holder))) if !store_call::is_permanent(&error) => {
@@ -205,7 +211,7 @@ pub(crate) fn correct(error: AcquireError, obstacle: Option<Obstacle>) -> Acquir
     }
 }
 
-/// A single server counts as the only node.
+/// Returns the bit of the request's server. A single server counts as the only node.
 const fn node_bit(request: &Request) -> u16 {
     if let Request::Node { node, .. } = request { 1 << *node } else { 1 }
 }

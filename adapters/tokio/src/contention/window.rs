@@ -1,4 +1,4 @@
-//! Which of a process's callers may ask the store.
+//! Decides which of a process's callers may send requests to the store.
 
 use std::{
     collections::VecDeque,
@@ -7,9 +7,9 @@ use std::{
 
 /// The callers that want a slot, in the order of their admission. The first few may ask for one.
 ///
-/// After a refusal that is one caller for each slot that the process has freed since, and at least the
-/// first. Each further slot that is found without a wait lets one more ask, so their number doubles
-/// with each round trip while other slots are free.
+/// After a refusal that is one caller for each slot that the process has freed since, and at least
+/// the first. Each further slot that is found without a wait lets one more ask, so their number
+/// doubles with each round trip while other slots are free.
 pub(crate) struct Window {
     callers: VecDeque<Caller>,
     next_id: u64,
@@ -123,6 +123,7 @@ impl Window {
         self.callers.binary_search_by_key(&id, |caller| caller.id).ok()
     }
 
+    /// Returns how many callers may ask at once.
     fn size(&self) -> usize {
         self.freed.max(self.min_size).saturating_add(self.extra)
     }

@@ -1,3 +1,5 @@
+//! Collects the renewals that are due, and sends them to each store in batches.
+
 use std::{mem, sync::Arc, time::Duration};
 
 use tenure_core::{OpId, Reply};
@@ -29,6 +31,7 @@ impl<L: Renewable> Batches<L> {
         Self(Vec::new())
     }
 
+    /// Adds a renewal to the batch for its store and timeout.
     pub(super) fn add(&mut self, lease: Arc<L>, due: DueRenewal) {
         let Some(renewals) = lease.context().store.renewals() else { return };
         let time_left = due.time_left;

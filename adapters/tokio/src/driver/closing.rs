@@ -32,8 +32,8 @@ impl DelayClose {
     }
 }
 
-/// Ends every lease and wait on Tenure's thread whose store is closed. It waits, for a bounded time,
-/// until the waits have been undone and the releases and records that had begun are complete.
+/// Ends every lease and wait on Tenure's thread whose store is closed. It waits, for a bounded
+/// time, until the waits have been undone and the releases and records that had begun are complete.
 ///
 /// It must run on that thread, so that no step is in progress.
 pub(crate) async fn end_leases_of_closed_stores() {
@@ -62,6 +62,7 @@ pub(crate) async fn end_leases_of_closed_stores() {
     }
 }
 
+/// Returns whether a closed store still has a [`DelayClose`].
 fn is_delayed() -> bool {
     locked(DELAYS.get()).iter().filter_map(Weak::upgrade).any(|store| store.is_closed())
 }

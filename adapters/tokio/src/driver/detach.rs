@@ -1,3 +1,5 @@
+//! The driver's part in turning a lease into a ticket.
+
 use std::task::Poll;
 
 use tenure_core::{DetachError, Detached};

@@ -18,11 +18,13 @@ use crate::{
 pub(crate) struct GroupView(pub(crate) Vec<LeaseView>);
 
 impl GroupView {
+    /// Returns the validity that ends first, or `None` if any lease is not held.
     pub(crate) fn held(&self) -> Option<Basis> {
         let bases = self.0.iter().map(|lease| lease.held().map(|held| held.basis));
         bases.reduce(|one, other| Some(earlier(one?, other?)))?
     }
 
+    /// Returns the time until the earliest deadline, unless a lease is lost.
     pub(crate) fn remaining(&self) -> Option<Duration> {
         let shortest = self.0.iter().filter_map(LeaseView::remaining).min()?;
         if self.loss().is_some() { None } else { Some(shortest) }
@@ -32,6 +34,7 @@ impl GroupView {
         self.0.iter().find_map(LeaseView::loss)
     }
 
+    /// Returns the shortest time left, once any lease has been warned or lost.
     pub(crate) fn stopping(&self) -> Option<Stopping> {
         let warnings = self.0.iter().filter_map(LeaseView::stopping);
         let warned = warnings.map(|warning| warning.remaining).min()?;

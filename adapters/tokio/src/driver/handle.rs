@@ -1,3 +1,5 @@
+//! The handle through which a caller starts, awaits and ends a lease.
+
 use std::{
     future::poll_fn,
     sync::Arc,
@@ -20,8 +22,8 @@ use crate::{
 /// The owner of one lease. Dropping it at any time releases whatever it has, in the background.
 ///
 /// A lease on Tenure's thread is always stepped there, so no request depends on its caller being
-/// polled. Any other lease is stepped in the caller's task while the caller waits for it, which puts
-/// no task between the caller and the socket, and by the scheduler of its runtime in between.
+/// polled. Any other lease is stepped in the caller's task while the caller waits for it, which
+/// puts no task between the caller and the socket, and by the scheduler of its runtime in between.
 pub(crate) struct Driver {
     view: LeaseView,
 }
@@ -80,8 +82,8 @@ impl Driver {
         Ok(driver)
     }
 
-    /// Returns the new reports of a local queue's attempt, and its outcome if it is decided. Until then,
-    /// `cx` is woken at the next report.
+    /// Returns the new reports of a local queue's attempt, and its outcome if it is decided. Until
+    /// then, `cx` is woken at the next report.
     pub(crate) fn poll_attempt(
         &self,
         cx: &Context<'_>,
@@ -158,6 +160,7 @@ impl Driver {
         &self.view.task
     }
 
+    /// Returns `Ready` once the engine has reached `goal`.
     fn poll(&self, cx: &Context<'_>, goal: Milestone) -> Poll<()> {
         let task = self.task();
         if task.is_inherited() {

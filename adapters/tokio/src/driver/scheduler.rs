@@ -1,3 +1,5 @@
+//! Steps all leases of one runtime in a single task.
+
 use std::{
     collections::VecDeque,
     mem,
@@ -38,7 +40,8 @@ pub(super) trait Job: Renewable + Sized {
 pub(super) struct Scheduler<J> {
     runtime: Handle,
     queue: Mutex<Queue<J>>,
-    /// Starts the task for the first timer. It has its own mutex because it can fire when it is set.
+    /// Starts the task for the first timer. It has its own mutex because it can fire when it is
+    /// set.
     alarm: Mutex<Option<Pin<Box<Sleep>>>>,
 }
 
@@ -91,8 +94,8 @@ impl<J: Job> Scheduler<J> {
         self.start();
     }
 
-    /// Makes `job` run within `delay`, or cancels its timer if there is no `delay`. `timer` is where
-    /// the job remembers its timer.
+    /// Makes `job` run within `delay`, or cancels its timer if there is no `delay`. `timer` is
+    /// where the job remembers its timer.
     pub(super) fn set_timer(
         self: &Arc<Self>,
         job: &Arc<J>,
@@ -102,7 +105,8 @@ impl<J: Job> Scheduler<J> {
         let mut queue = locked(&self.queue);
         let new = delay.map(|delay| queue.timers.after(delay));
 
-        // An earlier timer stays. It costs one needless run, and most leases are released before it.
+        // An earlier timer stays. It costs one needless run, and most leases are released before
+        // it.
         if matches!((*timer, new), (Some(old), Some(new)) if old <= new) {
             return;
         }
@@ -149,6 +153,7 @@ impl<J: Job> Scheduler<J> {
         }
     }
 
+    /// Spawns the scheduler's task, unless it is running or the runtime has shut down.
     fn start(self: &Arc<Self>) {
         let mut queue = locked(&self.queue);
         if queue.task != TaskState::Idle {

@@ -24,8 +24,9 @@ impl LeaseView {
         self.with_engine(|engine| engine.publisher().also_cancel(token));
     }
 
-    /// Makes Tenure's thread wait for the warning too, because the work can block or drop the runtime
-    /// that renews its lease. A custom clock may be virtual, and is left to its own runtime.
+    /// Makes Tenure's thread wait for the warning too, because the work can block or drop the
+    /// runtime that renews its lease. A custom clock may be virtual, and is left to its own
+    /// runtime.
     fn prepare_cancellation(&self) {
         let context = self.context();
         if self.should_stop()

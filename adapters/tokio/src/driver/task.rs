@@ -1,3 +1,5 @@
+//! A lease as a job of the scheduler.
+
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{Arc, Mutex, MutexGuard},
@@ -62,8 +64,8 @@ impl LeaseTask {
         self.generation.is_some_and(Generation::is_inherited)
     }
 
-    /// Locks the state. A panic of the store, the clock or a callback poisons the mutex, but it never
-    /// interrupts the machine, which must go on to end the lease in time.
+    /// Locks the state. A panic of the store, the clock or a callback poisons the mutex, but it
+    /// never interrupts the machine, which must go on to end the lease in time.
     pub(super) fn lock(&self) -> MutexGuard<'_, State> {
         locked(&self.state)
     }
@@ -142,8 +144,8 @@ impl Job for LeaseTask {
     fn run(self: Arc<Self>, fired: Option<Tick>, batches: &mut Batches<Self>) {
         /// The pause before the next step after a panic.
         const RETRY: Duration = Duration::from_millis(1);
-        /// The timer of a background lease that needs none. Closing a store finds its leases by their
-        /// timers, including those that block in the store.
+        /// The timer of a background lease that needs none. Closing a store finds its leases by
+        /// their timers, including those that block in the store.
         const IDLE: Duration = Duration::from_secs(3_600);
 
         let mut guard = self.lock();

@@ -1,3 +1,5 @@
+//! The scheduler's timers, which also count the time that the machine was suspended.
+
 use std::{cmp::Ordering, collections::BTreeSet, mem, num::NonZeroU64, sync::Arc, time::Duration};
 
 use tenure_store::{Clock as _, SystemClock};
@@ -51,8 +53,8 @@ impl<J> Timers<J> {
         Some(Duration::from_micros(first.saturating_sub(self.after(Duration::ZERO).get())))
     }
 
-    /// Removes up to `limit` timers that are due, earliest first. Simultaneous ones come in the order
-    /// in which they were set, so that a simulation does not depend on addresses.
+    /// Removes up to `limit` timers that are due, earliest first. Simultaneous ones come in the
+    /// order in which they were set, so that a simulation does not depend on addresses.
     pub(super) fn take_due(&mut self, limit: usize) -> Vec<(Tick, Arc<J>)> {
         self.detect_suspend();
         let now = self.after(Duration::ZERO);
@@ -91,8 +93,9 @@ impl<J> Timers<J> {
 
 /// The clock that counts a suspend, between two readings of the one that tokio's timers use.
 ///
-/// Those two ignore a pause of tokio's time, and they enclose any delay between the readings. A thread
-/// that only waits for the processor therefore never looks suspended, and a simulation repeats.
+/// Those two ignore a pause of tokio's time, and they enclose any delay between the readings. A
+/// thread that only waits for the processor therefore never looks suspended, and a simulation
+/// repeats.
 struct ClockReadings {
     before: std::time::Instant,
     system: tenure_core::Instant,

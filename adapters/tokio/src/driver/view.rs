@@ -1,3 +1,5 @@
+//! Queries and waits on a lease, which any thread can make.
+
 use std::{
     future::pending,
     mem,
@@ -58,8 +60,8 @@ impl LeaseView {
         self.with_engine(|engine| engine.token_went_back())?
     }
 
-    /// Returns the grant's nonce and token, and the `now` of the first call, if the holder identifies
-    /// itself.
+    /// Returns the grant's nonce and token, and the `now` of the first call, if the holder
+    /// identifies itself.
     pub(crate) fn grant(&self, now: SystemTime) -> Option<(Nonce, Token, SystemTime)> {
         self.with_engine(|engine| engine.grant(now))?
     }

@@ -1,3 +1,5 @@
+//! Routes a lease's wake-ups to the task that currently steps it.
+
 use std::{
     mem,
     sync::{Arc, Mutex, Weak},
@@ -13,9 +15,9 @@ use crate::engine::Inbox;
 
 /// The waker that a store sees for one lease, and the inbox for its notices.
 ///
-/// It passes a wake-up to whichever task steps the lease at that time, so the lease can move between
-/// the caller and a scheduler while requests are in flight. A store may keep it for any time, so it
-/// does not keep the lease alive. It may be called during a step.
+/// It passes a wake-up to whichever task steps the lease at that time, so the lease can move
+/// between the caller and a scheduler while requests are in flight. A store may keep it for any
+/// time, so it does not keep the lease alive. It may be called during a step.
 pub(super) struct LeaseWaker<J> {
     job: Weak<J>,
     state: Mutex<State<J>>,
@@ -60,7 +62,8 @@ impl<J: Job> LeaseWaker<J> {
         }
     }
 
-    /// Begins a step by the scheduler. If a caller steps the lease, this wakes it and returns `false`.
+    /// Begins a step by the scheduler. If a caller steps the lease, this wakes it and returns
+    /// `false`.
     pub(super) fn begin_scheduled_step(&self) -> bool {
         let mut state = locked(&self.state);
         state.woken = state.caller.is_some();

@@ -32,7 +32,8 @@ impl Engine {
         self.publisher.publish(Status::Released);
     }
 
-    /// Returns `false`, and changes nothing, if closing the store has already cancelled the acquire.
+    /// Returns `false`, and changes nothing, if closing the store has already cancelled the
+    /// acquire.
     pub(crate) fn set_usage(&mut self, usage: Usage) -> bool {
         if self.usage != Usage::Cancelled {
             self.usage = usage;
@@ -40,7 +41,7 @@ impl Engine {
         self.usage == usage
     }
 
-    /// Leaves whatever the store has to expire.
+    /// Stops sending requests. Any lease or queue entry in the store is left to expire.
     pub(super) fn stop_machine(&mut self) {
         self.machine = Box::new(Stopped { release_found_gone: self.machine.release_found_gone() });
         self.phase = Phase::Closed;

@@ -1,3 +1,5 @@
+//! Detaches a lease, once no renewal is in flight.
+
 use std::task::Poll;
 
 use tenure_core::{DetachError, Detached};
@@ -6,8 +8,8 @@ use super::{Engine, Phase};
 use crate::status::Status;
 
 impl Engine {
-    /// Tries to detach the lease. A step must follow. If the result is pending, call this again after
-    /// the publisher's next notification.
+    /// Tries to detach the lease. A step must follow. If the result is pending, call this again
+    /// after the publisher's next notification.
     pub(crate) fn detach(&mut self) -> Poll<Result<Detached, DetachError>> {
         let polled = self.machine.detach(self.context.now());
         self.detaching = polled.is_pending();

@@ -1,3 +1,5 @@
+//! The failures and refusals that an acquire has met, and the error that they add up to.
+
 use std::time::{Duration, SystemTime};
 
 use tenure_core::{DenyReason, Instant, Nonce, Token};
@@ -17,7 +19,8 @@ use crate::{
 pub(super) struct History {
     pub(super) last_error: Option<StoreError>,
     pub(super) contended: Option<Contended>,
-    /// Whether `contended` has come from the store, or a writer in the local queue must act as if it had.
+    /// Whether `contended` has come from the store, or a writer in the local queue must act as if
+    /// it had.
     pub(super) was_refused: bool,
     /// What the process's requests have met. An acquire that does not queue
     /// gets it at its first refusal or failure.
@@ -78,7 +81,7 @@ impl History {
             (other, _) => AcquireError::Failed(StoreError::not_sent(format!("denied: {other:?}"))),
         };
 
-        // Only a wait with a timeout has a start, since which other requests can have met a holder.
+        // `began` is set only for a wait with a timeout.
         let obstacle = match &self.outcomes {
             Some(outcomes) if self.until.is_some() => outcomes.obstacle(self.began),
             Some(_) | None => None,

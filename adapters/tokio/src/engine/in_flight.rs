@@ -1,3 +1,5 @@
+//! The requests that an engine has sent, and their timeouts.
+
 use std::{
     mem,
     task::{Context, Poll},
@@ -94,9 +96,9 @@ impl InFlight {
 
     /// Drops the requests whose responses no longer matter.
     ///
-    /// Once the lease has `ended`, a renewal changes nothing and may delay the release. A late grant
-    /// must still be released, so its request stays, unless it blocks in the store without a timeout
-    /// and the machine has `closed`.
+    /// Once the lease has `ended`, a renewal changes nothing and may delay the release. A late
+    /// grant must still be released, so its request stays, unless it blocks in the store without a
+    /// timeout and the machine has `closed`.
     pub(super) fn drop_useless(&mut self, ended: bool, closed: bool) {
         self.retain(|Entry { request, respond_by, .. }| {
             let is_pointless = ended && request.grants_nothing();
@@ -109,6 +111,7 @@ impl InFlight {
         self.edit(|entries| entries.retain(keep));
     }
 
+    /// Changes the entries as a vector, and stores them again without spare capacity.
     fn edit<T>(&mut self, change: impl FnOnce(&mut Vec<Entry>) -> T) -> T {
         let mut entries = mem::take(&mut self.0).into_vec();
         let result = change(&mut entries);

@@ -125,7 +125,8 @@ pub(crate) struct DueRenewal {
 
 /// The caller's commands.
 impl Engine {
-    /// Starts an acquire, or a campaign if there is a `value`. Nothing is sent before the first step.
+    /// Starts an acquire, or a campaign if there is a `value`. Nothing is sent before the first
+    /// step.
     pub(crate) fn new(
         context: Arc<LockContext>,
         entropy: [u8; 16],

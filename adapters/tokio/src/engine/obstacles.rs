@@ -1,4 +1,4 @@
-//! Records and reports what is in an acquire's way: failed requests, and other holders.
+//! Records and reports the obstacles to an acquire: failed requests, and other holders.
 
 use std::mem;
 
@@ -71,8 +71,8 @@ impl Engine {
         }
     }
 
-    /// Lets the process's waiters see whether the acquire in flight has been sent. Their timeouts can
-    /// end before the request's.
+    /// Lets the process's waiters see whether the acquire in flight has been sent. Their timeouts
+    /// can end before the request's.
     pub(super) fn share_admission(&mut self) {
         if self.has_ended() {
             return;
@@ -108,8 +108,8 @@ impl Engine {
         }
     }
 
-    /// Tells the other waiters of a failure. One that comes after its wait has ended counts too, or a
-    /// silent store would go unnoticed among callers with short timeouts.
+    /// Tells the other waiters of a failure. One that comes after its wait has ended counts too, or
+    /// a silent store would go unnoticed among callers with short timeouts.
     fn share_failure(&mut self, now: Instant, entry: &Entry, error: &StoreError) {
         if !self.asks_store(entry) {
             return;

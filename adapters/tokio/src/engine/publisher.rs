@@ -1,3 +1,5 @@
+//! Publishes a lease's status, and signals its work to stop.
+
 use std::sync::Arc;
 
 use tenure_core::{Basis, JobInput, JobProgress};
@@ -106,7 +108,7 @@ impl StatusPublisher {
         }
     }
 
-    /// Like [`end_work`](Self::end_work), but wakes nobody a second time.
+    /// Like [`end_work`](Self::end_work), but does nothing if the work was already told to stop.
     pub(super) fn signal_stop(&mut self) {
         if !self.work_ended {
             self.end_work();

@@ -17,7 +17,7 @@ use crate::{
 /// What the local waiters know of an engine's lease.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Announced {
-    /// They are told nothing, or nothing more.
+    /// The lease is not announced, or its end has been announced.
     Never,
     NotYet,
     Held,
@@ -25,8 +25,8 @@ pub(super) enum Announced {
 }
 
 impl Engine {
-    /// Coordinates the acquire with the others of its process, if the store's kind of waiting allows it.
-    /// A caller that cannot wait always asks the store. Call it before the first step.
+    /// Coordinates the acquire with the others of its process, if the store's kind of waiting
+    /// allows it. A caller that cannot wait always asks the store. Call it before the first step.
     pub(crate) fn queue_locally(&mut self, mode: Mode, wait: Wait) {
         if mode.uses_local_queue(&self.context) {
             self.announced = Announced::NotYet;
@@ -38,8 +38,8 @@ impl Engine {
         }
     }
 
-    /// Returns the whole step if this waiter may not ask the store yet. The machine is then not polled,
-    /// so it sends nothing.
+    /// Returns the whole step if this waiter may not ask the store yet. The machine is then not
+    /// polled, so it sends nothing.
     pub(super) fn wait_in_queue(&mut self, cx: &Context<'_>) -> Option<Step> {
         // Only now, so that one thread creates, uses and frees the queue.
         if let Some(mode) = self.joins_as.take() {
@@ -111,7 +111,7 @@ impl Engine {
         }
     }
 
-    /// Takes what the store has told another waiter as this one's answer.
+    /// Uses the refusal or failure that another waiter got as this waiter's answer.
     fn adopt_obstacle(&mut self) {
         let Some(waiter) = self.waiter() else { return };
         let Some(Observation { obstacle, has_new_failure }) = waiter.observe() else { return };

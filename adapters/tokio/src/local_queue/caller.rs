@@ -1,4 +1,4 @@
-//! What passes between the callers, on any thread, and their queue.
+//! The messages and replies between the callers, on any thread, and their queue.
 
 use std::{
     future::poll_fn,
@@ -110,7 +110,7 @@ impl Call {
         decision.unwrap_or_else(|| Err(AcquireError::Failed(thread::forked())))
     }
 
-    /// Returns `None` in a forked child.
+    /// Waits until `find` finds something in the reply. Returns `None` in a forked child.
     fn wait_for<T>(&self, find: fn(&mut Reply) -> Option<T>) -> impl Future<Output = Option<T>> {
         poll_fn(move |cx| {
             if self.generation.is_inherited() {
@@ -166,7 +166,7 @@ impl Caller {
         }
     }
 
-    /// Has a writer hold off readers.
+    /// Tells a writer to take the turnstile, which holds off readers.
     pub(super) fn take_turnstile(&self) {
         if let Some(mut reply) = self.pending_reply() {
             reply.needs_turnstile = true;

@@ -1,4 +1,5 @@
-//! The exclusive waiters of one process for a lock whose store is polled, wakes its waiters, or blocks.
+//! The exclusive waiters of one process for a lock whose store is polled, wakes its waiters, or
+//! blocks.
 //!
 //! Each name that has waiters has a queue on Tenure's thread. It runs one attempt at a time, which
 //! belongs to no caller, and hands the running lease to the first waiter with equal settings (S46).

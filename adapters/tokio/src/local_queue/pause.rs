@@ -1,4 +1,5 @@
-//! When a process that passes a lock among its own waiters leaves it to other processes (L13).
+//! Decides when a process that passes a lock among its own waiters pauses, so that other processes
+//! can acquire it (L13).
 
 use std::time::Duration;
 

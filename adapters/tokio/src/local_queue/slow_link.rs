@@ -1,4 +1,4 @@
-//! Which attempt timeouts are too short for the link to the store (L14).
+//! Tracks which attempt timeouts are too short for the link to the store (L14).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The waiters in the order of their calls, with their timeouts and what they have been told.
+//! A local queue's waiters in the order of their calls, with their timeouts and notifications.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,9 +21,9 @@ pub(super) struct Waiters {
     writers: BTreeSet<Epoch>,
     /// When to look at the timeout of each waiter that has one.
     alarms: BTreeSet<(Instant, Epoch)>,
-    /// No waiter has a longer attempt timeout.
+    /// An upper bound on the waiters' attempt timeouts.
     longest_timeout: Duration,
-    /// What all were told last.
+    /// The last obstacle that was reported to all waiters.
     obstacle: Option<Obstacle>,
 }
 
@@ -53,7 +53,8 @@ impl Waiters {
         }
         self.longest_timeout = self.longest_timeout.max(caller.lock.config.attempt_timeout());
 
-        // The first alarm is due at once. `next_due` then reads the lock's own clock, and sets the next.
+        // The first alarm is due at once. `next_due` then reads the lock's own clock, and sets the
+        // next.
         let alarm = caller.timeout.is_some().then(Instant::now);
         if let Some(alarm) = alarm {
             self.alarms.insert((alarm, id));
@@ -104,8 +105,9 @@ impl Waiters {
         self.iter().find(|caller| caller.lock.has_settings_of(lock))
     }
 
-    /// Like [`receiver`](Self::receiver), but passes over the multi-locks that have used half of their
-    /// timeouts. Under overload, the first one never has time left for its other members (L15).
+    /// Like [`receiver`](Self::receiver), but passes over the multi-locks that have used half of
+    /// their timeouts. Under overload, the first one never has time left for its other members
+    /// (L15).
     pub(super) fn receiver_with_time(&self, lock: &LockContext) -> Option<&Arc<Caller>> {
         for LocalWaiter { caller, is_past_half, .. } in self.by_call.values() {
             let is_late = caller.needs_more && *is_past_half;

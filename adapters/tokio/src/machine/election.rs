@@ -1,3 +1,5 @@
+//! Adapts the core's election machines, for one server and for a quorum.
+
 use std::sync::Arc;
 
 use tenure_core::{

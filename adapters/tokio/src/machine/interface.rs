@@ -1,3 +1,5 @@
+//! The trait through which the engine drives any of the core's machines.
+
 use std::{sync::Arc, task::Poll};
 
 use tenure_core::{

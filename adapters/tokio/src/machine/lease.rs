@@ -1,3 +1,5 @@
+//! Adapts the core's machine for a lease on one server.
+
 use std::task::Poll;
 
 use tenure_core::{DetachError, Detached, Held, Input, Instant, Lease, LossReason, OpId, Token};

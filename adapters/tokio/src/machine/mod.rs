@@ -21,7 +21,8 @@ pub(crate) use self::{
 };
 use crate::context::LockContext;
 
-/// Creates the machine for one acquire. With a `value` to publish, it is a candidate in an election.
+/// Creates the machine for one acquire. With a `value` to publish, it is a candidate in an
+/// election.
 pub(crate) fn new(context: &LockContext, value: Option<Arc<[u8]>>) -> Box<dyn Machine> {
     let config = context.config;
     let instance = next_instance();

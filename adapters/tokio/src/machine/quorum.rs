@@ -1,3 +1,5 @@
+//! Adapts the core's machine for a lease on a quorum of servers.
+
 use tenure_core::{
     Held, Input, Instant, LossReason, OpId, Quorum, QuorumInput, QuorumOutput, Token,
 };

@@ -1,3 +1,5 @@
+//! Checks whether a job is due in a period, and records its success.
+
 use std::time::{Duration, SystemTime};
 
 use futures_util::future::Either;
@@ -70,9 +72,9 @@ impl Due {
     /// Asks the record whether the job has to run, and returns the reason if not. Call it while
     /// holding the lock, and after `None` check that the lease is still held.
     ///
-    /// A failed request is retried for the longer of 30 s and one TTL. If the lock was requested with
-    /// a timeout, the check ends with that timeout, but gets at least a second. With a timeout of
-    /// zero it gets half the TTL, like the acquire.
+    /// A failed request is retried for the longer of 30 s and one TTL. If the lock was requested
+    /// with a timeout, the check ends with that timeout, but gets at least a second. With a timeout
+    /// of zero it gets half the TTL, like the acquire.
     ///
     /// # Errors
     ///
@@ -105,33 +107,36 @@ impl Due {
         }
     }
 
-    /// Records that the job has succeeded in this period. Call it before releasing the lock, and not
-    /// for a job that was told to stop. It does nothing if the run was recorded before it began.
+    /// Records that the job has succeeded in this period. Call it before releasing the lock, and
+    /// not for a job that was told to stop. It does nothing if the run was recorded before it
+    /// began.
     ///
-    /// A failed request is retried for the longer of 30 s and one TTL, even if the lease is lost, or
-    /// if the future is dropped after its first poll. Each failure is logged, and passed to the
+    /// A failed request is retried for the longer of 30 s and one TTL, even if the lease is lost,
+    /// or if the future is dropped after its first poll. Each failure is logged, and passed to the
     /// lock's [`on_failure`](crate::LockBuilder::on_failure).
     ///
     /// # Errors
     ///
-    /// [`TurnError::Store`] if the store refuses, or does not answer in that time. A refused login or
-    /// a missing permission is retried too. The job may then run again in this period.
+    /// [`TurnError::Store`] if the store refuses, or does not answer in that time. A refused login
+    /// or a missing permission is retried too. The job may then run again in this period.
     pub fn finish(&self) -> impl Future<Output = Result<(), TurnError>> + Send + use<> {
         let record = self.record_success();
         let background = self.record.background;
         async move { Ok(detached(background, record).await??) }
     }
 
-    /// Like [`finish`](Self::finish), and then releases `guard`. Both begin with this call, and go on
-    /// whether or not the result is awaited, so the lock is never freed before the record is tried.
-    /// It waits at most one attempt's timeout for the release, which then goes on in the background.
+    /// Like [`finish`](Self::finish), and then releases `guard`. Both begin with this call, and go
+    /// on whether or not the result is awaited, so the lock is never freed before the record is
+    /// tried. It waits at most one attempt's timeout for the release, which then goes on in the
+    /// background.
     ///
     /// # Errors
     ///
-    /// The same as [`finish`](Self::finish), and [`TurnError::Stopped`] without a record if the grace
-    /// period began, or the lease was lost, before the job ended. The job ends when its last
+    /// The same as [`finish`](Self::finish), and [`TurnError::Stopped`] without a record if the
+    /// grace period began, or the lease was lost, before the job ended. The job ends when its last
     /// [`run`](MultiGuard::run) returns, or with this call if it does not use `run`, or has since
-    /// called `should_stop` or `cancellation_token` before any signal. The lock is released in any case.
+    /// called `should_stop` or `cancellation_token` before any signal. The lock is released in any
+    /// case.
     ///
     /// # Panics
     ///
@@ -164,7 +169,8 @@ impl Due {
         async move { both.await? }
     }
 
-    /// Releases the locks of a job that does not run, and waits for that within the caller's timeout.
+    /// Releases the locks of a job that does not run, and waits for that within the caller's
+    /// timeout.
     pub(crate) async fn decline(&self, guard: MultiGuard) {
         let limit = self.record.time_for_release(self.wait);
         let release = guard.clean_up();
@@ -215,7 +221,8 @@ impl Due {
     }
 }
 
-/// Starts `work` on the runtime that drives the store's leases. Dropping the result does not stop it.
+/// Starts `work` on the runtime that drives the store's leases. Dropping the result does not stop
+/// it.
 fn detached<T: Send + 'static>(
     background: bool,
     work: impl Future<Output = T> + Send + 'static,

@@ -32,30 +32,30 @@ impl Period {
         Self { schedule: Schedule::every(length), due: None }
     }
 
-    /// Returns one period of your own calendar, such as a month or a local day. The run is scheduled
-    /// for `start`, and `end` should be the start of the next period. Fractions of a second are
-    /// dropped.
+    /// Returns one period of your own calendar, such as a month or a local day. The run is
+    /// scheduled for `start`, and `end` should be the start of the next period. Fractions of a
+    /// second are dropped.
     #[doc(alias("calendar", "cron"))]
     pub fn between(start: SystemTime, end: SystemTime) -> Self {
         Self { schedule: Schedule::between(since_epoch(start), since_epoch(end)), due: None }
     }
 
-    /// Returns a minimum time between the starts of two runs, for a schedule without a fixed period.
-    /// A run that fails counts too. The record has whole seconds, so the next run may be held off for
-    /// up to a second longer.
+    /// Returns a minimum time between the starts of two runs, for a schedule without a fixed
+    /// period. A run that fails counts too. The record has whole seconds, so the next run may be
+    /// held off for up to a second longer.
     #[doc(alias = "lockAtLeastFor")]
     pub const fn at_least(interval: Duration) -> Self {
         Self { schedule: Schedule::at_least(interval), due: None }
     }
 
-    /// Moves the boundaries between periods later by `offset`, a whole number of seconds. Use it if the
-    /// job is scheduled close to a boundary.
+    /// Moves the boundaries between periods later by `offset`, a whole number of seconds. Use it if
+    /// the job is scheduled close to a boundary.
     pub const fn offset(self, offset: Duration) -> Self {
         Self { schedule: self.schedule.offset(offset), ..self }
     }
 
-    /// Selects the period by the time for which the job was scheduled instead of by the clock. Use it
-    /// if a start can be delayed past a boundary.
+    /// Selects the period by the time for which the job was scheduled instead of by the clock. Use
+    /// it if a start can be delayed past a boundary.
     pub const fn due(self, time: SystemTime) -> Self {
         Self { due: Some(time), ..self }
     }

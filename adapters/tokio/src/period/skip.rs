@@ -14,8 +14,8 @@ pub struct Skip {
     pub until: SystemTime,
     /// The end of the period that was skipped.
     pub end: SystemTime,
-    /// Whether the record fails to show that this period has run. It then comes from a later period,
-    /// another schedule or an operator. Tenure logs such a skip as a warning.
+    /// Whether the record fails to show that this period has run. It then comes from a later
+    /// period, another schedule or an operator. Tenure logs such a skip as a warning.
     pub unexpected: bool,
 }
 

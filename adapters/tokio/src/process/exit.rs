@@ -23,8 +23,9 @@ struct Releases {
     last_begun: AtomicU64,
 }
 
-/// Waits for the releases that have begun on Tenure's thread, such as those of dropped guards, for at
-/// most 2 s. Returns whether all of them have completed. It does not release any lease that is held.
+/// Waits for the releases that have begun on Tenure's thread, such as those of dropped guards, for
+/// at most 2 s. Returns whether all of them have completed. It does not release any lease that is
+/// held.
 ///
 /// This happens automatically when `main` returns, and on Unix in [`std::process::exit`]. Call it
 /// before an exit that skips C's `atexit` handlers: `_exit`, `exec`, or `std::process::exit` on

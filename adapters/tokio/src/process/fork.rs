@@ -1,8 +1,8 @@
 //! Tells a forked child from its parent.
 //!
-//! A child has a copy of its parent's memory and descriptors, but none of its other threads. A mutex
-//! may stay locked forever, and closing a connection properly would close it for the parent too. So a
-//! child never uses or drops what its parent created.
+//! A child has a copy of its parent's memory and descriptors, but none of its other threads. A
+//! mutex may stay locked forever, and closing a connection properly would close it for the parent
+//! too. So a child never uses or drops what its parent created.
 
 use std::{
     marker::PhantomData,

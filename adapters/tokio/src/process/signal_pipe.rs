@@ -5,8 +5,9 @@
 //! descriptor's number. In a child it is the parent's pipe or, once a daemon has closed its
 //! descriptors, nothing or a file of the application.
 //!
-//! So a child builds its runtime on a thread with a private descriptor table, in which that number is
-//! a silent socket. The runtime's descriptors are then copied to the same numbers in the real table.
+//! So a child builds its runtime on a thread with a private descriptor table, in which that number
+//! is a silent socket. The runtime's descriptors are then copied to the same numbers in the real
+//! table.
 
 use std::{
     fs,
@@ -90,7 +91,8 @@ fn build_apart(builder: &mut Builder, first: RawFd) -> io::Result<Option<Runtime
         mem::forget(place);
     }
 
-    // The silent socket's peer stays open. On gVisor tokio would otherwise read an end of file, and panic.
+    // The silent socket's peer stays open. On gVisor tokio would otherwise read an end of file, and
+    // panic.
     mem::forget(receiver);
     Ok(Some(mem::ManuallyDrop::into_inner(runtime)))
 }
@@ -110,7 +112,8 @@ fn receive_descriptors(receiver: &UnixDatagram) -> io::Result<Vec<OwnedFd>> {
 }
 
 /// Builds a runtime whose descriptors have the first of `numbers`, sends them through `sender`, and
-/// returns how many they are. The runtime must not be dropped before it owns them in the real table.
+/// returns how many they are. The runtime must not be dropped before it owns them in the real
+/// table.
 fn build_in_private_table(
     builder: &mut Builder,
     sender: &UnixDatagram,

@@ -61,8 +61,8 @@ pub(crate) fn runtime() -> Result<&'static Handle, StoreError> {
     Ok(thread.runtime.get_or_init(|| runtime))
 }
 
-/// Makes the caller's single-threaded runtime stand in for Tenure's thread, for every later call from
-/// this thread, so that a simulation can pause its time. Each call leaks a handle.
+/// Makes the caller's single-threaded runtime stand in for Tenure's thread, for every later call
+/// from this thread, so that a simulation can pause its time. Each call leaks a handle.
 #[doc(hidden)]
 pub fn simulate_thread() {
     SIMULATED.set(Some(Box::leak(Box::new(Handle::current()))));
@@ -90,8 +90,8 @@ where
     Spawned::new(work, true)?.await
 }
 
-/// Starts `work` on Tenure's thread. It goes on if the result is dropped, and an exit waits for it as
-/// for a release.
+/// Starts `work` on Tenure's thread. It goes on if the result is dropped, and an exit waits for it
+/// as for a release.
 pub(crate) fn run_to_end<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> impl Future<Output = Result<T, StoreError>> + Send {
@@ -112,8 +112,8 @@ pub(crate) fn joined<T>(result: Result<T, JoinError>) -> Result<T, StoreError> {
     })
 }
 
-/// Like [`run`], for `work` that owns leases. If the result is dropped, an exit waits until Tenure's
-/// thread has dropped `work`, and so for the releases that this begins.
+/// Like [`run`], for `work` that owns leases. If the result is dropped, an exit waits until
+/// Tenure's thread has dropped `work`, and so for the releases that this begins.
 pub(crate) async fn run_with_leases<T, E>(
     work: impl Future<Output = Result<T, E>> + Send + 'static,
 ) -> Result<Result<T, E>, StoreError>
@@ -161,7 +161,8 @@ fn start() -> io::Result<Handle> {
     thread::Builder::new().name("tenure".to_owned()).spawn(move || {
         IS_CURRENT.set(true);
         let mut builder = Builder::new_current_thread();
-        // Some client libraries use tokio's pool. Its idle threads stay, like those of `blocking_pool`.
+        // Some client libraries use tokio's pool. Its idle threads stay, like those of
+        // `blocking_pool`.
         builder.enable_all().thread_name("tenure-tokio").thread_keep_alive(Duration::MAX);
         #[cfg(target_os = "linux")]
         let build = || super::signal_pipe::build_runtime(&mut builder);

@@ -1,5 +1,5 @@
-/// Defines the six ways to acquire `$what`, which are those of a plain lock. `$begin` names a method
-/// that takes an optional timeout, and returns a future for the guard.
+/// Defines the six ways to acquire `$what`, which are those of a plain lock. `$begin` names a
+/// method that takes an optional timeout, and returns a future for the guard.
 macro_rules! acquire_forms {
     (
         $what:literal, $guard:ty, $begin:ident,

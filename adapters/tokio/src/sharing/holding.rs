@@ -95,8 +95,8 @@ impl Holding {
     /// Installs the tokens at their fences in the store, so that earlier holders that conflict with
     /// this one are rejected. Call it once, before reading the protected data.
     ///
-    /// A permit uses the fence of its slot. If the store has fences for readers, it uses that of the
-    /// name as well.
+    /// A permit uses the fence of its slot. If the store has fences for readers, it uses that of
+    /// the name as well.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! What every part of a composed lock does with an ordinary one.
+//! Helpers with which composed locks derive and acquire ordinary leases.
 
 use std::{sync::Arc, time::Duration};
 

@@ -49,9 +49,9 @@ impl Member {
         Self::exclusive(lock, Access::Writer)
     }
 
-    /// Like [`writer`](Self::writer), for a lock that may never have readers. It holds off new readers
-    /// only once it has seen one hold the lock, which it checks at least once a second while it
-    /// waits. Until then it writes nothing to the store that the plain lock would not.
+    /// Like [`writer`](Self::writer), for a lock that may never have readers. It holds off new
+    /// readers only once it has seen one hold the lock, which it checks at least once a second
+    /// while it waits. Until then it writes nothing to the store that the plain lock would not.
     #[must_use]
     pub fn lazy_writer(lock: Lock) -> Self {
         Self::exclusive(lock, Access::Exclusive)
@@ -66,8 +66,8 @@ impl Member {
         let context = lock.context();
         let sharing = context.store.guarantees().sharing;
 
-        // A store's own queue holds off the readers, but cannot show who the writer is. A writer that
-        // identifies itself therefore takes the turnstile as a label.
+        // A store's own queue holds off the readers, but cannot show who the writer is. A writer
+        // that identifies itself therefore takes the turnstile as a label.
         let turnstile_is_label = sharing == Sharing::Queued
             && context.identity().is_some()
             && matches!(access, Access::Exclusive | Access::Writer);

@@ -1,3 +1,5 @@
+//! The guards of multi-locks, readers and permits.
+
 #[cfg(unix)]
 use std::os::fd::OwnedFd;
 use std::{fmt, ops::Deref, sync::OnceLock, time::Duration};
@@ -23,8 +25,9 @@ use crate::{
 /// The leases of a [`MultiLock`](crate::MultiLock), which are valid only together.
 ///
 /// It works like a [`Guard`] whose deadline is the earliest of them. When one lease is lost, the
-/// others are still renewed until the guard is released or dropped, so that the work can stop first.
-/// Deadlines are compared as they are, so all members should have the same [`Clock`](crate::Clock).
+/// others are still renewed until the guard is released or dropped, so that the work can stop
+/// first. Deadlines are compared as they are, so all members should have the same
+/// [`Clock`](crate::Clock).
 ///
 /// Every other guard converts into this type, for code that treats them all alike.
 #[must_use = "a guard that is dropped at once releases its leases"]
@@ -295,8 +298,8 @@ impl Permit {
         self.0.holdings[0].slot().unwrap_or_else(|| unreachable!("the member is a permit"))
     }
 
-    /// Returns the slot's fencing token. Tokens of different slots are not comparable, so a resource
-    /// keeps one fence for each slot.
+    /// Returns the slot's fencing token. Tokens of different slots are not comparable, so a
+    /// resource keeps one fence for each slot.
     #[must_use]
     pub fn token(&self) -> Token {
         self.slot_lease().token()

@@ -72,8 +72,8 @@ impl PermitQueue {
         Self { key: Key::new(lock, access), places }
     }
 
-    /// Waits for a place. A caller with no time left asks the store even if there is none, because a
-    /// holder may have lost its grant without knowing yet.
+    /// Waits for a place. A caller with no time left asks the store even if there is none, because
+    /// a holder may have lost its grant without knowing yet.
     pub(super) async fn enter(
         &self,
         lock: &LockContext,
@@ -156,8 +156,9 @@ impl Place {
         self.outcomes.held(Contended::default());
     }
 
-    /// Returns the slot to ask for first: one that no other local caller has or is asking for. It is
-    /// the caller's previous choice, the one that was freed last, or else `preferred`, if possible.
+    /// Returns the slot to ask for first: one that no other local caller has or is asking for. It
+    /// is the caller's previous choice, the one that was freed last, or else `preferred`, if
+    /// possible.
     pub(super) fn choose_slot(&self, limit: u32, preferred: u32) -> u32 {
         let mut state = locked(&self.queue.state);
         let mut chosen = locked(&self.slot);
@@ -238,7 +239,8 @@ impl SlotWaiter<'_> {
         locked(&self.place.queue.state).window.grant(false);
     }
 
-    /// Records that the caller got no slot. Returns whether it is the first, who now waits at the store.
+    /// Records that the caller got no slot. Returns whether it is the first, who now waits at the
+    /// store.
     pub(super) fn refused(&self) -> bool {
         let window = &mut locked(&self.place.queue.state).window;
         window.refuse();

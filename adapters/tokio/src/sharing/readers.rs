@@ -20,7 +20,8 @@ use crate::{
     store_call::is_permanent,
 };
 
-/// Returns the lock whose leases are shared grants of `lock`, or `None` if the store has no readers.
+/// Returns the lock whose leases are shared grants of `lock`, or `None` if the store has no
+/// readers.
 pub(super) fn shared(
     lock: &LockContext,
     behind_turnstile: bool,
@@ -52,7 +53,8 @@ pub(super) fn permit_queue(lock: &LockContext) -> Option<PermitQueue> {
     Some(PermitQueue::new(lock, Access::Shared, limit))
 }
 
-/// Acquires `shared`, once fewer readers of this process than the store's limit hold it or ask for it.
+/// Acquires `shared`, once fewer readers of this process than the store's limit hold it or ask for
+/// it.
 pub(super) async fn acquire(
     lock: &LockContext,
     shared: &Arc<LockContext>,

@@ -19,11 +19,11 @@ use crate::{
 /// The limit is not stored. A client uses the slots below its own limit, so if clients disagree,
 /// the largest limit is the bound.
 ///
-/// Waiters with the same name and limit, whose stores are clones of one, queue locally in FIFO order.
-/// Only as many ask the store as it can grant. A broken permit keeps its place until its next
-/// renewal. Other processes get permits too, but not in proportion to their waiters, and a forked
-/// child starts with an empty queue. Unless the store is from [`connect`](crate::connect), an
-/// acquire that is first in line and is not polled blocks the others.
+/// Waiters with the same name and limit, whose stores are clones of one, queue locally in FIFO
+/// order. Only as many ask the store as it can grant. A broken permit keeps its place until its
+/// next renewal. Other processes get permits too, but not in proportion to their waiters, and a
+/// forked child starts with an empty queue. Unless the store is from [`connect`](crate::connect),
+/// an acquire that is first in line and is not polled blocks the others.
 ///
 /// ```
 /// # async fn export(_: u32, _: tenure::Token) {}

@@ -125,8 +125,8 @@ impl Slots {
         found
     }
 
-    /// Asks for one slot after another, and goes on waiting for those that are taken. Returns `None`
-    /// a moment after all have refused. This spares a short wait the requests of the queue.
+    /// Asks for one slot after another, and goes on waiting for those that are taken. Returns
+    /// `None` a moment after all have refused. This spares a short wait the requests of the queue.
     async fn wait_briefly(&self, first: u32, wait: Wait) -> Option<Found> {
         let answered = &AtomicU32::new(0);
         let full = &Notify::new();
@@ -185,8 +185,8 @@ impl Slots {
         Err(busy())
     }
 
-    /// Waits for the queue, and then for a slot. Without the queue others would overtake the caller, so
-    /// it starts again if it loses that (L13).
+    /// Waits for the queue, and then for a slot. Without the queue others would overtake the
+    /// caller, so it starts again if it loses that (L13).
     pub(super) async fn wait_in_queue(&self, first: u32, wait: Wait) -> Found {
         loop {
             let queue_guard = tokio::select! {
@@ -206,7 +206,8 @@ impl Slots {
                 _ = lost => continue,
             };
 
-            // Awaited, or the next caller of this process would find the queue taken and join it too.
+            // Awaited, or the next caller of this process would find the queue taken and join it
+            // too.
             let _ = timeout(self.queue.config.attempt_timeout(), queue_guard.clean_up()).await;
             return Ok(found);
         }
@@ -249,7 +250,8 @@ impl Slots {
         found
     }
 
-    /// Tries the slots once in each TTL. A suspended waiter keeps the queue if it is a session lock.
+    /// Tries the slots once in each TTL. A suspended waiter keeps the queue if it is a session
+    /// lock.
     async fn try_once_per_ttl(&self, first: u32) -> HeldSlot {
         loop {
             sleep(self.lock.config.term()).await;

@@ -49,8 +49,8 @@ impl WholePermits {
         Some(Self { lock: Arc::clone(lock), shared: Arc::clone(shared), limit })
     }
 
-    /// Asks once, for a caller that cannot wait. It takes any free slot, so that a dead waiter never
-    /// makes it report a free semaphore as busy.
+    /// Asks once, for a caller that cannot wait. It takes any free slot, so that a dead waiter
+    /// never makes it report a free semaphore as busy.
     pub(super) async fn try_once(&self, first: u32) -> Result<Part, AcquireError> {
         self.acquire(first, LastSlot::Take, Wait::Once).await
     }
@@ -60,8 +60,8 @@ impl WholePermits {
         self.acquire(first, LastSlot::Leave, Wait::Once).await
     }
 
-    /// Waits without a limit. A caller that has not won a slot after a moment also waits for the queue,
-    /// whose holder gets the next one (L13).
+    /// Waits without a limit. A caller that has not won a slot after a moment also waits for the
+    /// queue, whose holder gets the next one (L13).
     pub(super) async fn wait(&self, first: u32) -> Result<Part, AcquireError> {
         loop {
             let join_queue = async {
@@ -124,7 +124,8 @@ impl WholePermits {
         let report = options.on_failure.take();
         let asked = Arc::clone(&store);
         options.on_failure = Some(Arc::new(move |error| {
-            // After such a refusal the parts are acquired separately, which reports its own failures.
+            // After such a refusal the parts are acquired separately, which reports its own
+            // failures.
             let falls_back = is_permanent(error) && locked(&asked.permit).slot().is_none();
             if !falls_back && let Some(report) = &report {
                 report(error);

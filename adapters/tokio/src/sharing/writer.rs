@@ -19,7 +19,8 @@ use crate::{
 /// The pauses between a writer's checks for readers.
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
-/// In a store's own queue the check only serves `status`, and many waiters must not cause much load.
+/// In a store's own queue the check only serves `status`, and many waiters must not cause much
+/// load.
 const LONGEST_PAUSE_IN_QUEUE: Duration = Duration::from_secs(30);
 
 /// Acquires `lock` exclusively, and holds `turnstile` from the time `when` until the grant (L10).

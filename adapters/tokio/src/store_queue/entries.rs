@@ -1,21 +1,21 @@
-//! Which of a process's entries in a store's queue need to watch and poll.
+//! Decides which of a process's entries in a store's queue need to watch and poll.
 
 use std::{collections::BTreeMap, mem, task::Waker};
 
 /// How many entries are active. With several, the next ones set up their watches during a hand-off.
 const ACTIVE: usize = 4;
 
-/// The entries of one lock and mode. One that is behind several others cannot be granted next, and is
-/// dormant until they leave.
+/// The entries of one lock and mode. One that is behind several others cannot be granted next, and
+/// is dormant until they leave.
 ///
 /// Only the store knows the order. But an entry is behind those that were confirmed before it
 /// was requested, as long as the store keeps them, so both events are numbered.
 #[derive(Default)]
 pub(super) struct Entries {
     events: u64,
-    /// When each entry was requested, by when it was confirmed.
+    /// Maps each entry's ID, which is the event of its confirmation, to the event of its request.
     confirmed: BTreeMap<u64, u64>,
-    /// By when they were requested.
+    /// The wakers of the dormant entries, by the event of their request.
     dormant: BTreeMap<u64, Waker>,
     /// Readers are granted together, so each grant activates one more.
     pub(super) granted_readers: usize,

@@ -1,7 +1,7 @@
 //! One acquire among the others of its process, on a store that has a queue.
 //!
-//! Every waiter needs an entry there, to keep the order among processes. They enqueue a few at a time,
-//! and [`Entries`] decides which of them watch and poll.
+//! Every waiter needs an entry there, to keep the order among processes. They enqueue a few at a
+//! time, and [`Entries`] decides which of them watch and poll.
 
 use std::{
     future::poll_fn,
@@ -28,7 +28,8 @@ use crate::{
 /// How many waiters enqueue in the store at the same time.
 const ENQUEUING: usize = 8;
 
-/// How many dormant entries are renewed at the same time. Holders and active entries never wait for them.
+/// How many dormant entries are renewed at the same time. Holders and active entries never wait for
+/// them.
 const RENEWING: usize = 32;
 
 static QUEUES: Registry<Mutex<Queue>> = Registry::new();
@@ -39,8 +40,8 @@ struct Queue {
     /// Whether the latest outcome was a refusal.
     was_refused: bool,
     renewing: Option<Arc<Semaphore>>,
-    /// Until when the others rely on those in the window, and on the active entries. A waiter that is
-    /// stepped by its caller may never be polled again.
+    /// Until when the others rely on those in the window, and on the active entries. A waiter that
+    /// is stepped by its caller may never be polled again.
     window_deadline: Instant,
     entries_deadline: Instant,
     /// When a dormant entry was last activated as a precaution.
@@ -142,7 +143,8 @@ impl StoreWaiter {
         matches!(self.stage, Stage::Asking { .. } | Stage::Enqueued { is_dormant: false, .. })
     }
 
-    /// Returns whether it is a writer that cannot leave it to the first waiter to hold off readers (L10).
+    /// Returns whether it is a writer that cannot leave it to the first waiter to hold off readers
+    /// (L10).
     pub(crate) fn needs_turnstile(&self) -> bool {
         self.mode.is_eager_writer()
     }
@@ -174,7 +176,8 @@ impl StoreWaiter {
         }
     }
 
-    /// Limits how many dormant entries are renewed at once. A renewal that times out first is never sent.
+    /// Limits how many dormant entries are renewed at once. A renewal that times out first is never
+    /// sent.
     pub(crate) fn pace(&self, request: &Request, send: ResponseFuture) -> ResponseFuture {
         let renews = matches!(request, Request::Store(RequestKind::Renew { .. }));
         let Stage::Enqueued { id, is_dormant: true } = self.stage else { return send };
@@ -332,8 +335,9 @@ impl StoreWaiter {
         self.stage = Stage::Enqueued { id, is_dormant };
     }
 
-    /// The store may have lost or moved the active entries. A dormant one at the head of its queue would
-    /// then block every process, so none stays dormant indefinitely.
+    /// Activates the oldest dormant entry once per TTL. The store may have lost or moved the active
+    /// entries. A dormant one at the head of its queue would then block every process, so none
+    /// stays dormant indefinitely.
     fn activate_one_per_ttl(&self) {
         let mut queue = locked(&self.queue);
         if queue.activated_at.elapsed() >= self.lock.config.term() {
@@ -362,7 +366,8 @@ impl StoreWaiter {
         if left.is_zero() { None } else { Some(left) }
     }
 
-    /// Wakes the waiters that do not ask the store: at each failure, and at the first of many refusals.
+    /// Wakes the waiters that do not ask the store: at each failure, and at the first of many
+    /// refusals.
     fn share(&self, is_refusal: bool) {
         let mut queue = locked(&self.queue);
         let is_known = queue.was_refused && is_refusal;

@@ -19,8 +19,8 @@ tokio::task_local! {
 
 /// Marks a point at which [`explore_pauses`](super::explore_pauses) pauses the calling function.
 ///
-/// `label` names the point in a failure's timeline. Outside of an exploration, and in a task that the
-/// function has spawned, this does nothing.
+/// `label` names the point in a failure's timeline. Outside of an exploration, and in a task that
+/// the function has spawned, this does nothing.
 pub async fn checkpoint(label: &str) {
     if let Ok(Some(resumed)) = CURRENT.try_with(|gate| gate.reach(label)) {
         // The sender is dropped to resume.
@@ -59,7 +59,8 @@ impl Gate {
     }
 }
 
-/// Runs `work` with a checkpoint after each of its waits. The caller must poll only when it is woken.
+/// Runs `work` with a checkpoint after each of its waits. The caller must poll only when it is
+/// woken.
 ///
 /// The point is at the wake-up, so that a paused side has no statement in flight.
 pub(super) async fn at_every_await<F: Future>(work: F) -> F::Output {

@@ -31,18 +31,18 @@ type Work<'a, T> = Callback<'a, Arc<dyn Store>, Ended<T>>;
 
 /// Tests `work` under every schedule of one expiry. Await the result in a tokio runtime.
 ///
-/// For each schedule, this calls `setup`, runs `work` up to a [`checkpoint`](super::checkpoint), and
-/// expires its lease. A rival then runs up to one of its own points. Both finish, and `check` gets
-/// their outcomes, that of the paused side first. It fails by panicking, as `assert!` does. Each
-/// schedule runs twice: the paused side learns of its loss when it resumes, or never does.
+/// For each schedule, this calls `setup`, runs `work` up to a [`checkpoint`](super::checkpoint),
+/// and expires its lease. A rival then runs up to one of its own points. Both finish, and `check`
+/// gets their outcomes, that of the paused side first. It fails by panicking, as `assert!` does.
+/// Each schedule runs twice: the paused side learns of its loss when it resumes, or never does.
 ///
-/// `work` must take its locks in the store that it is given. That is new in each schedule, so tokens
-/// start at 1, and `setup` must reset the fences with the data.
+/// `work` must take its locks in the store that it is given. That is new in each schedule, so
+/// tokens start at 1, and `setup` must reset the fences with the data.
 ///
 /// # Errors
 ///
-/// The result is an [`ExplorationError`] if a check fails, if a side panics or returns an error that
-/// is no [`Outcome`], or if not everything was tested.
+/// The result is an [`ExplorationError`] if a check fails, if a side panics or returns an error
+/// that is no [`Outcome`], or if not everything was tested.
 pub fn explore_pauses<'a, T: 'a, E: fmt::Debug + fmt::Display>(
     setup: impl AsyncFn() + 'a,
     work: impl AsyncFn(Arc<dyn Store>) -> Result<T, E> + 'a,
@@ -82,22 +82,23 @@ impl<'a, T: 'a> ExplorePauses<'a, T> {
 
     /// Adds a point after each await that has to wait, so that the work needs no checkpoints.
     ///
-    /// The number of waits on a socket can vary, and then so does the point that a replay pauses at.
+    /// The number of waits on a socket can vary, and then so does the point that a replay pauses
+    /// at.
     pub const fn every_await(mut self) -> Self {
         self.options.points_may_vary = true;
         self
     }
 
-    /// Sets a function that returns whether any statement in the database is waiting for a lock. The
-    /// paused side then resumes, because its transaction may be what the other side waits for.
+    /// Sets a function that returns whether any statement in the database is waiting for a lock.
+    /// The paused side then resumes, because its transaction may be what the other side waits for.
     pub fn is_blocked(mut self, is_blocked: impl AsyncFn() -> bool + 'a) -> Self {
         self.is_blocked = Some(to_callback(async move |()| is_blocked().await));
         self.options.can_ask = true;
         self
     }
 
-    /// Sets how much longer than its slowest step a side must take to count as blocked. The default is
-    /// 500 ms, or never with [`is_blocked`](Self::is_blocked).
+    /// Sets how much longer than its slowest step a side must take to count as blocked. The default
+    /// is 500 ms, or never with [`is_blocked`](Self::is_blocked).
     pub const fn blocked_after(mut self, time: Duration) -> Self {
         self.options.blocked_after = Some(time);
         self

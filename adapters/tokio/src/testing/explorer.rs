@@ -93,7 +93,8 @@ pub async fn memory_store(address: &str) -> Result<Option<MemoryStore>, ConnectE
     registry::open_memory(address.expose()).await.map(Some)
 }
 
-/// Waits until the leases on Tenure's thread have passed on a loss that was reported before this call.
+/// Waits until the leases on Tenure's thread have passed on a loss that was reported before this
+/// call.
 ///
 /// # Errors
 ///

@@ -1,7 +1,8 @@
 //! Tests your own code under every pause of a lock holder.
 //!
-//! [`explore_pauses`] pauses a function at each of its points, expires its lease, lets a rival take the
-//! lock over, and checks your data afterwards. Enable the feature `testing` in `[dev-dependencies]`.
+//! [`explore_pauses`] pauses a function at each of its points, expires its lease, lets a rival take
+//! the lock over, and checks your data afterwards. Enable the feature `testing` in
+//! `[dev-dependencies]`.
 //!
 //! ```
 //! use std::{cell::Cell, sync::Arc};

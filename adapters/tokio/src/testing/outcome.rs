@@ -75,8 +75,8 @@ pub struct ExplorationError {
 }
 
 impl ExplorationError {
-    /// Returns the schedule that failed, for [`replay`](super::ExplorePauses::replay), if the failure
-    /// belongs to one.
+    /// Returns the schedule that failed, for [`replay`](super::ExplorePauses::replay), if the
+    /// failure belongs to one.
     #[must_use]
     pub fn replay(&self) -> Option<&str> {
         self.replay.as_deref()

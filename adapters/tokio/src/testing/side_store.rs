@@ -12,7 +12,8 @@ use super::participant::Participant;
 
 /// A view of the run's memory store that reports the side's grants, and hides their expiry from it.
 ///
-/// Each side has its own, as two processes have, so the rival does not queue behind the paused holder.
+/// Each side has its own, as two processes have, so the rival does not queue behind the paused
+/// holder.
 #[derive(Debug)]
 pub(super) struct SideStore {
     participant: Arc<Participant>,

@@ -134,7 +134,8 @@ impl Store for Scheduled {
     }
 }
 
-/// The store's view for readers. They are not batched, so each waits for the mutex in its own future.
+/// The store's view for readers. They are not batched, so each waits for the mutex in its own
+/// future.
 #[derive(Debug)]
 struct Readers {
     store: Arc<dyn Store>,

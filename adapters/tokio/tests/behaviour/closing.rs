@@ -127,7 +127,8 @@ async fn until(condition: impl Fn() -> bool) {
     panic!("the condition was not met within a minute");
 }
 
-/// A store whose batches of renewals never end. Each has a receiver of `renewing` until it is dropped.
+/// A store whose batches of renewals never end. Each has a receiver of `renewing` until it is
+/// dropped.
 #[derive(Clone, Debug)]
 struct Stalling {
     store: MemoryStore,

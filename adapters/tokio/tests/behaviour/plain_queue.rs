@@ -160,7 +160,8 @@ async fn closing_the_store_ends_every_local_wait() {
 #[tokio::test]
 async fn a_crowd_does_not_starve_another_process() {
     for (kind, hold) in RACING.into_iter().flat_map(|kind| [(kind, 50 * MS), (kind, 600 * MS)]) {
-        let (world, done) = (World::new(kind), Cell::new(false));
+        let world = World::new(kind);
+        let done = Cell::new(false);
         let lock = builder(&client(&world.store)).poll_pause(20 * MS, 500 * MS).build().unwrap();
         let distant = Wrapped::new(&world).with_delay(20 * MS).builder(&world, "a");
         let distant = distant.poll_pause(80 * MS, 80 * MS).build().unwrap();

@@ -227,7 +227,8 @@ impl Store for TestStore {
         Box::pin(future::ready(Ok(Inspection::Free)))
     }
 
-    /// Only leases with a TTL are renewed in batches, so that the tests cover both ways of renewing.
+    /// Only leases with a TTL are renewed in batches, so that the tests cover both ways of
+    /// renewing.
     fn renewals(&self) -> Option<Arc<dyn Renewals>> {
         (self.guarantees.tenancy == Tenancy::Term).then(|| Arc::new(self.clone()) as _)
     }

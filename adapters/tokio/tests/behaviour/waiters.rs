@@ -116,7 +116,8 @@ async fn a_timeout_after_a_taken_slot_means_busy_and_not_a_failure() {
     let world = World::new(Waiting::Poll);
     let semaphore = world.semaphore(2);
     let _permits = (semaphore.acquire().await.unwrap(), semaphore.acquire().await.unwrap());
-    let (slow, silent) = (Gate::new(), Gate::new());
+    let slow = Gate::new();
+    let silent = Gate::new();
     world.store.fail_next_of(Kind::Acquire, Fault::HoldAnswer(slow.clone()));
     world.store.fail_next_of(Kind::Acquire, Fault::HoldAnswer(silent));
     let waiter = elsewhere(&world, 2);

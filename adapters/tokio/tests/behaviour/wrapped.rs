@@ -17,8 +17,8 @@ use tokio::time::sleep;
 
 use crate::world::{TTL, World};
 
-/// A wrapper whose inspections are counted and can fail. It has no fences for readers, and its locks
-/// have descriptors.
+/// A wrapper whose inspections are counted and can fail. It has no fences for readers, and its
+/// locks have descriptors.
 #[derive(Clone, Debug)]
 pub(crate) struct Wrapped {
     store: Arc<dyn Store>,

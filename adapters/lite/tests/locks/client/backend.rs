@@ -12,7 +12,8 @@ pub(super) struct Simulated {
     pub(super) world: World,
     /// Each request is delayed by this many ms.
     pub(super) delay: u64,
-    /// A further random delay of up to this many ms lets requests overtake each other, as in a pool.
+    /// A further random delay of up to this many ms lets requests overtake each other, as in a
+    /// pool.
     pub(super) jitter: u64,
 }
 
@@ -34,7 +35,8 @@ impl Backend for Simulated {
         let delay = self.delay + self.world.below(self.jitter + 1);
 
         Box::pin(async move {
-            // Getting a connection takes a poll. Once a request is sent, it arrives even if it is dropped.
+            // Getting a connection takes a poll. Once a request is sent, it arrives even if it is
+            // dropped.
             tokio::task::yield_now().await;
             let reply = tokio::spawn(answer(open.0.clone(), delay, request)).await;
             drop(open);

@@ -1,4 +1,4 @@
-//! When the queue asks the store, and with whose settings.
+//! Decides when the queue sends a request to the store, and with which waiter's settings.
 
 use std::{sync::Arc, task::Context};
 
@@ -118,8 +118,8 @@ impl LocalQueue {
         is_down.then(|| self.probe.next_at(longest_poll_pause, now))
     }
 
-    /// Returns the waiter whose settings the next attempt has. That is the first, or while requests time
-    /// out, the first that allows them more time.
+    /// Returns the waiter whose settings the next attempt has. That is the first, or while requests
+    /// time out, the first that allows them more time.
     fn next_to_ask(&self) -> Option<&Arc<Caller>> {
         if let Some(too_short) = self.slow_link.too_short()
             && let Some(caller) = self.waiters.first_with_more_than(too_short)

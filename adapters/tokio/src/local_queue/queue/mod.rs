@@ -29,8 +29,9 @@ use crate::{
     store_call,
 };
 
-/// How many grants are rushed after a caller has given up between its grant and its guard (L15). The
-/// rush must end, because it passes over multi-locks. A lasting overload wastes one more each time.
+/// How many grants are rushed after a caller has given up between its grant and its guard (L15).
+/// The rush must end, because it passes over multi-locks. A lasting overload wastes one more each
+/// time.
 const RUSHED_GRANTS: u8 = 20;
 
 pub(super) struct LocalQueue {
@@ -253,8 +254,8 @@ impl LocalQueue {
         self.rushed_grants = self.rushed_grants.saturating_sub(1);
     }
 
-    /// Fails the waiter that would have got the grant. A try, or an attempt that has run out of time, fails
-    /// nobody: the next attempt meets the same error if that lasts.
+    /// Fails the waiter that would have got the grant. A try, or an attempt that has run out of
+    /// time, fails nobody: the next attempt meets the same error if that lasts.
     fn denied(&mut self, attempt: Attempt, error: AcquireError) {
         if !attempt.lock().can_wait(attempt.wait) {
             return;
@@ -266,7 +267,8 @@ impl LocalQueue {
         }
     }
 
-    /// Gives the lease to the first waiter with its settings that has not been cancelled, or releases it.
+    /// Gives the lease to the first waiter with its settings that has not been cancelled, or
+    /// releases it.
     fn hand_over(&mut self, mut driver: Driver, token: Token) {
         loop {
             let lock = driver.view().context();
@@ -317,8 +319,8 @@ impl LocalQueue {
         }
     }
 
-    /// Ends the waits that have timed out. Returns whether the queue must ask at once, because a waiter
-    /// has used half of its timeout and still needs an answer.
+    /// Ends the waits that have timed out. Returns whether the queue must ask at once, because a
+    /// waiter has used half of its timeout and still needs an answer.
     fn apply_timeouts(&mut self, now: Instant) -> bool {
         let mut is_urgent = false;
         while let Some((caller, used)) = self.waiters.next_due(now) {
@@ -331,10 +333,12 @@ impl LocalQueue {
         is_urgent
     }
 
-    /// Returns whether the store must be asked before the caller can be told that the lock is busy (L16).
+    /// Returns whether the store must be asked before the caller can be told that the lock is busy
+    /// (L16).
     fn needs_answer(&self, caller: &Caller) -> bool {
         let has_met_holder = matches!(self.outcomes.obstacle(caller.since), Some(Ok(_)));
-        // A local holder's lease may have been broken, and the first waiter could then have the lock.
+        // A local holder's lease may have been broken, and the first waiter could then have the
+        // lock.
         let doubts_holder = self.holder.is_some() && self.waiters.is_first(caller);
         !has_met_holder || doubts_holder
     }
