@@ -1,6 +1,6 @@
 use crate::sql::{ErrorCode, ErrorReply, Meaning, Rule, rule};
 
-/// What an error means that the server answered a statement of ours with.
+/// Classifies an error that the server returned.
 pub(super) fn read(code: ErrorCode) -> ErrorReply {
     ErrorReply::read(RULES, code)
 }
@@ -15,9 +15,9 @@ static PINNED: [Rule; 2] = [
     rule("", Meaning::Never, "the holder of this lock counts its tokens in another database, but GET_LOCK names are server-wide: give all clients of the lock the same database, or use another lock name or the lease table (mysql://)"),
 ];
 
-/// That an error means "not executed" rests on this: a statement outside of a transaction is one, and
-/// an error undoes it whole (1205 undoes the statement, 1213 the transaction). It does not hold where
-/// the connection itself ends (1053, 1927), since the server may have committed before. See
+/// A statement outside a transaction is atomic, and an error rolls it back (1205 the statement,
+/// 1213 the transaction), so most errors mean "not executed". That does not hold if the connection
+/// itself ends (1053, 1927), because the server may have committed first. See
 /// <https://mariadb.com/kb/en/mariadb-error-code-reference/> and
 /// <https://dev.mysql.com/doc/mysql-errors/en/server-error-reference.html>.
 #[rustfmt::skip]
@@ -25,10 +25,10 @@ const RULES: &[Rule] = &[
     rule("1205", Meaning::Later, "another transaction has locked the row or its table: find it with SHOW ENGINE INNODB STATUS or SHOW PROCESSLIST; if it is mysqldump, add --single-transaction, or give Tenure a database of its own"),
     rule("1213", Meaning::Later, "the statement was rolled back after a deadlock or a conflict in the cluster: try again"),
     rule("3058", Meaning::Later, "waiting for this lock would be a deadlock"),
-    rule("1290", Meaning::Later, "this server takes no writes (read_only): connect to the primary, or wait for the failover to end"),
-    rule("1836", Meaning::Later, "this server takes no writes (read_only): connect to the primary, or wait for the failover to end"),
-    rule("1048", Meaning::Later, "this server takes no writes (read_only): connect to the primary, or wait for the failover to end"),
-    rule("1792", Meaning::Later, "this server takes no writes (transaction_read_only): set it to OFF"),
+    rule("1290", Meaning::Later, "this server is read-only (read_only): connect to the primary, or wait for the failover to end"),
+    rule("1836", Meaning::Later, "this server is read-only (read_only): connect to the primary, or wait for the failover to end"),
+    rule("1048", Meaning::Later, "this server is read-only (read_only): connect to the primary, or wait for the failover to end"),
+    rule("1792", Meaning::Later, "this server is read-only (transaction_read_only): set it to OFF"),
     rule("1047", Meaning::Later, "this node is not part of the cluster's majority: see wsrep_cluster_status"),
     rule("3101", Meaning::Later, "the statement conflicted with one on another cluster member: try again"),
     rule("1317", Meaning::Later, "the statement was cancelled with KILL QUERY"),
@@ -50,26 +50,26 @@ const RULES: &[Rule] = &[
     rule("1698", Meaning::Never, "the server does not accept this user and password: the account may log in only through the Unix socket (socket=PATH)"),
     rule("1130", Meaning::Never, "the server accepts no connections from this host: see the host part of the user"),
     rule("1129", Meaning::Never, "the server has blocked this host after many errors: FLUSH HOSTS"),
-    rule("3159", Meaning::Never, "the server takes only connections with TLS: add ?ssl-mode=verify-identity to the address"),
+    rule("3159", Meaning::Never, "the server requires TLS: add ?ssl-mode=verify-identity to the address"),
     rule("3118", Meaning::Never, "this user is locked: ALTER USER ... ACCOUNT UNLOCK"),
     rule("4151", Meaning::Never, "this user is locked: ALTER USER ... ACCOUNT UNLOCK"),
     rule("1820", Meaning::Never, "this user must change its password first"),
     rule("1862", Meaning::Never, "this user must change its password first"),
-    rule("1044", Meaning::Never, "this user has no right to the database: grant it SELECT, INSERT and UPDATE on Tenure's tables (and LOCK TABLES for the first `tenure store prune`)"),
+    rule("1044", Meaning::Never, "this user has no access to the database: grant it SELECT, INSERT and UPDATE on Tenure's tables (and LOCK TABLES for the first `tenure store prune`)"),
     rule("1049", Meaning::Never, "the server has no database of this name: correct the address, or create the database"),
     rule("1046", Meaning::Never, "the address names no database: write mysql://user:password@host/database"),
-    rule("1142", Meaning::Never, "this user lacks a right: it needs SELECT, INSERT and UPDATE on tenure_v1_lease, tenure_v1_counter, tenure_v1_fence and tenure_v1_leader (and CREATE for `tenure store init URL`, DELETE for `tenure store prune`); recording holders needs SELECT, INSERT and DELETE on tenure_v1_holder"),
-    rule("1143", Meaning::Never, "this user lacks a right: it needs SELECT, INSERT and UPDATE on tenure_v1_lease, tenure_v1_counter, tenure_v1_fence and tenure_v1_leader"),
-    rule("1227", Meaning::Never, "this user lacks a right: see SHOW GRANTS"),
+    rule("1142", Meaning::Never, "this user lacks a privilege: it needs SELECT, INSERT and UPDATE on tenure_v1_lease, tenure_v1_counter, tenure_v1_fence and tenure_v1_leader (and CREATE for `tenure store init URL`, DELETE for `tenure store prune`); recording holders needs SELECT, INSERT and DELETE on tenure_v1_holder"),
+    rule("1143", Meaning::Never, "this user lacks a privilege: it needs SELECT, INSERT and UPDATE on tenure_v1_lease, tenure_v1_counter, tenure_v1_fence and tenure_v1_leader"),
+    rule("1227", Meaning::Never, "this user lacks a privilege: see SHOW GRANTS"),
     rule("1146", Meaning::Never, "Tenure's tables are missing from this database: create them with `tenure store init URL`"),
     rule("1054", Meaning::Never, "one of Tenure's tables lacks a column: add it with `tenure store init URL`"),
     rule("1064", Meaning::Never, "the server does not understand a statement: MariaDB 10.3 or MySQL 5.7 or later is needed"),
     rule("1305", Meaning::Never, "the server lacks a function: MariaDB 10.3 or MySQL 5.7 or later is needed"),
-    rule("1665", Meaning::Never, "the binary log takes no changes of InnoDB: set binlog_format to ROW or MIXED"),
-    rule("1690", Meaning::Never, "a token has reached 9223372036854775807: find out who changed it"),
-    rule("1264", Meaning::Never, "a token has reached 9223372036854775807: find out who changed it"),
-    rule("3819", Meaning::Never, "a token is not a number from 1 to 9223372036854775807: find out who changed it, and set it above every token ever granted"),
-    rule("4025", Meaning::Never, "a token is not a number from 1 to 9223372036854775807: find out who changed it, and set it above every token ever granted"),
+    rule("1665", Meaning::Never, "the binary log cannot record InnoDB changes: set binlog_format to ROW or MIXED"),
+    rule("1690", Meaning::Never, "a token has reached 9223372036854775807: find out what changed it"),
+    rule("1264", Meaning::Never, "a token has reached 9223372036854775807: find out what changed it"),
+    rule("3819", Meaning::Never, "a token is not a number from 1 to 9223372036854775807: find out what changed it, and set it above every token ever granted"),
+    rule("4025", Meaning::Never, "a token is not a number from 1 to 9223372036854775807: find out what changed it, and set it above every token ever granted"),
 ];
 
 #[cfg(test)]
@@ -84,13 +84,13 @@ mod tests {
     const NEVER: Failure = Failure::Refused { permanent: true, retry_after: None };
 
     #[test]
-    fn every_error_has_its_class() {
+    fn errors_are_classified() {
         for (number, failure) in [
             (1205, LATER),            // lock wait timeout
             (1213, LATER),            // deadlock
             (3058, LATER),            // deadlock of user-level locks
             (1290, LATER),            // --read-only
-            (1048, LATER),            // --read-only, and we may write nevertheless
+            (1048, LATER),            // --read-only, for a user who may still write
             (1047, LATER),            // WSREP not ready
             (1317, LATER),            // query interrupted
             (1040, LATER),            // too many connections
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_table_says_how_to_make_it() {
+    fn missing_table_error_names_the_init_command() {
         let text = read(ErrorCode::number(1146)).to_string();
         assert!(text.contains("`tenure store init URL`"), "{text}");
     }

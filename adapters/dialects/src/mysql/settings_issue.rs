@@ -90,7 +90,7 @@ impl SettingsIssue {
                  to the primary only. If this server has been promoted, run RESET REPLICA ALL on \
                  it (older versions: RESET SLAVE ALL)"
             }
-            Self::ReadOnly => "this server takes no writes (read_only): connect to the primary",
+            Self::ReadOnly => "this server is read-only (read_only): connect to the primary",
             Self::LeaseTableEngine => not_innodb!("tenure_v1_lease"),
             Self::CounterTableEngine => not_innodb!("tenure_v1_counter"),
             Self::FenceTableEngine => not_innodb!("tenure_v1_fence"),

@@ -1,11 +1,11 @@
 use crate::sql::{ErrorCode, ErrorReply, Meaning, Rule, rule};
 
-/// What an error means that the server answered a statement of ours with.
+/// Classifies an error that the server returned.
 pub(super) fn read(code: ErrorCode) -> ErrorReply {
     ErrorReply::read(RULES, code)
 }
 
-/// What `sp_getapplock` says by its return value.
+/// The failures that `sp_getapplock` reports through its return value.
 pub(super) const CANCELLED: ErrorReply = ErrorReply::of(&APPLOCK[0]);
 pub(super) const DEADLOCK: ErrorReply = ErrorReply::of(&APPLOCK[1]);
 pub(super) const NOT_TAKEN: ErrorReply = ErrorReply::of(&APPLOCK[2]);
@@ -14,13 +14,13 @@ pub(super) const NOT_TAKEN: ErrorReply = ErrorReply::of(&APPLOCK[2]);
 static APPLOCK: [Rule; 3] = [
     rule("sp_getapplock: -2", Meaning::Later, "the request for the lock was cancelled"),
     rule("sp_getapplock: -3", Meaning::Later, "waiting for this lock would be a deadlock"),
-    rule("sp_getapplock: -999", Meaning::Never, "the server takes no such lock: is there a transaction, where it is to end with one?"),
+    rule("sp_getapplock: -999", Meaning::Never, "the server rejected the lock request: a lock owned by a transaction needs an open one"),
 ];
 
-/// That an error means "not executed" rests on what our batches are: the change that grants something is
-/// the last that can fail, and an error undoes the statement that it is of, and ends the batch
-/// (`XACT_ABORT`). It does not hold where the session itself ends (596, and whatever has a severity from
-/// 20), since the server may have committed before. See
+/// Most errors mean "not executed", because of how the batches are written: the write that grants
+/// something is the last step that can fail, and an error rolls back its statement and ends the
+/// batch (`XACT_ABORT`). That does not hold if the session itself ends (596, or a severity of 20 or
+/// more), because the server may have committed first. See
 /// <https://learn.microsoft.com/sql/relational-databases/errors-events/database-engine-events-and-errors>.
 #[rustfmt::skip]
 const RULES: &[Rule] = &[
@@ -29,13 +29,13 @@ const RULES: &[Rule] = &[
     rule("2627", Meaning::Later, "another client inserted the same row: try again"),
     rule("2601", Meaning::Later, "another client inserted the same row: try again"),
     rule("3960", Meaning::Later, "the snapshot transaction conflicted with another one: use READ COMMITTED with fences"),
-    rule("3906", Meaning::Later, "this database takes no writes: connect to the primary replica, or wait for the failover to end"),
+    rule("3906", Meaning::Later, "this database is read-only: connect to the primary replica, or wait for the failover to end"),
     rule("3908", Meaning::Later, "this database is in emergency mode, or being recovered"),
-    rule("976", Meaning::Later, "this replica answers no queries: connect to the primary one, or wait for the failover to end"),
-    rule("978", Meaning::Later, "this replica only reads: connect to the primary one"),
-    rule("979", Meaning::Later, "this replica only reads: connect to the primary one"),
-    rule("983", Meaning::Later, "the availability group is between two primary replicas"),
-    rule("4060", Meaning::Later, "the server does not open this database: there is none of this name, or this login has no user in it, or a failover has not ended"),
+    rule("976", Meaning::Later, "this replica accepts no queries: connect to the primary replica, or wait for the failover to end"),
+    rule("978", Meaning::Later, "this replica is read-only: connect to the primary replica"),
+    rule("979", Meaning::Later, "this replica is read-only: connect to the primary replica"),
+    rule("983", Meaning::Later, "the availability group is changing its primary replica"),
+    rule("4060", Meaning::Later, "the server cannot open this database: it does not exist, this login has no user in it, or a failover is in progress"),
     rule("922", Meaning::Later, "the database is being recovered"),
     rule("927", Meaning::Later, "the database is being restored"),
     rule("942", Meaning::Later, "the database is offline"),
@@ -66,17 +66,17 @@ const RULES: &[Rule] = &[
     rule("50019", Meaning::Never, "a proxy shares or resets this session, which breaks application locks: connect to the server directly, or use the lease table (sqlserver://)"),
     rule("911", Meaning::Never, "the server has no database of this name: correct the address, or create the database"),
     rule("916", Meaning::Never, "this login has no user in the database: add one with CREATE USER"),
-    rule("229", Meaning::Never, "this user lacks a right: it needs SELECT, INSERT and UPDATE on dbo.tenure_v1_lease, dbo.tenure_v1_counter, dbo.tenure_v1_fence and dbo.tenure_v1_leader (and DELETE for `tenure store prune`); recording holders needs all four on dbo.tenure_v1_holder"),
-    rule("230", Meaning::Never, "this user lacks a right: it needs SELECT, INSERT and UPDATE on dbo.tenure_v1_lease, dbo.tenure_v1_counter, dbo.tenure_v1_fence and dbo.tenure_v1_leader"),
-    rule("262", Meaning::Never, "this user lacks a right: `tenure store init URL` needs CREATE TABLE, CREATE PROCEDURE, and ALTER on the schema"),
+    rule("229", Meaning::Never, "this user lacks a permission: it needs SELECT, INSERT and UPDATE on dbo.tenure_v1_lease, dbo.tenure_v1_counter, dbo.tenure_v1_fence and dbo.tenure_v1_leader (and DELETE for `tenure store prune`); recording holders needs all four on dbo.tenure_v1_holder"),
+    rule("230", Meaning::Never, "this user lacks a permission: it needs SELECT, INSERT and UPDATE on dbo.tenure_v1_lease, dbo.tenure_v1_counter, dbo.tenure_v1_fence and dbo.tenure_v1_leader"),
+    rule("262", Meaning::Never, "this user lacks a permission: `tenure store init URL` needs CREATE TABLE, CREATE PROCEDURE, and ALTER on the schema"),
     rule("2760", Meaning::Never, "this user may not create tables in the schema dbo"),
-    rule("208", Meaning::Never, "Tenure's tables are missing, or this user has no right to them: create them with `tenure store init URL`, and grant SELECT, INSERT and UPDATE on them"),
+    rule("208", Meaning::Never, "Tenure's tables are missing, or this user has no permission on them: create them with `tenure store init URL`, and grant SELECT, INSERT and UPDATE on them"),
     rule("207", Meaning::Never, "one of Tenure's tables lacks a column: add it with `tenure store init URL`"),
     rule("102", Meaning::Never, "the server does not understand a statement: SQL Server 2016 SP1 or later is needed"),
     rule("156", Meaning::Never, "the server does not understand a statement: SQL Server 2016 SP1 or later is needed"),
     rule("195", Meaning::Never, "the server lacks a function: SQL Server 2016 SP1 or later is needed"),
-    rule("8115", Meaning::Never, "a token has reached 9223372036854775807: find out who changed it"),
-    rule("547", Meaning::Never, "a token is not a number from 1 to 9223372036854775807: find out who changed it, and set it above every token ever granted"),
+    rule("8115", Meaning::Never, "a token has reached 9223372036854775807: find out what changed it"),
+    rule("547", Meaning::Never, "a token is not a number from 1 to 9223372036854775807: find out what changed it, and set it above every token ever granted"),
     rule("50018", Meaning::Later, "another client is creating Tenure's tables: try again"),
 ];
 
@@ -92,7 +92,7 @@ mod tests {
     const NEVER: Failure = Failure::Refused { permanent: true, retry_after: None };
 
     #[test]
-    fn every_error_has_its_class() {
+    fn errors_are_classified() {
         for (number, failure) in [
             (1222, LATER),            // lock request time out period exceeded
             (1205, LATER),            // chosen as the deadlock victim
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_table_says_how_to_make_it() {
+    fn missing_table_error_names_the_init_command() {
         let text = read(ErrorCode::number(208)).to_string();
         assert!(text.contains("`tenure store init URL`"), "{text}");
     }
