@@ -134,7 +134,7 @@ fn is_named_after_lease(found: &KeyValue<'_>) -> bool {
 }
 
 fn record_key(lock: &[u8], token: Token) -> Bytes<'_> {
-    Bytes::made(lock, format_args!(":holder:1:{token}"))
+    Bytes::formatted(lock, format_args!(":holder:1:{token}"))
 }
 
 #[cfg(test)]

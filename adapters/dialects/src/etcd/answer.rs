@@ -24,7 +24,7 @@ pub enum Answer<'v> {
     KeptAlive {
         /// The lease's id.
         id: i64,
-        /// The new time to live, in seconds; 0 if there is no such lease.
+        /// The new time to live in seconds, or 0 if the lease does not exist.
         ttl: i64,
     },
     /// The response to `Revoke`.
@@ -33,7 +33,7 @@ pub enum Answer<'v> {
     Txn {
         /// Whether the comparison held.
         succeeded: bool,
-        /// The revision of the store after it (`header.revision`).
+        /// The store's revision after the operation (`header.revision`).
         revision: i64,
         /// The keys that each read in the executed branch found, in order.
         found: &'v [&'v [KeyValue<'v>]],
@@ -42,26 +42,26 @@ pub enum Answer<'v> {
     Watching,
     /// An error in response to any operation.
     Error {
-        /// The gRPC status code; over the JSON gateway the field `code`.
+        /// The gRPC status code, which is the field `code` in the JSON gateway.
         code: u32,
-        /// Its message.
+        /// The error message.
         message: &'v str,
     },
 }
 
-/// A key that was found.
+/// A key and its metadata, as a read returned them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "drivers build it")]
 pub struct KeyValue<'v> {
     /// The key.
     pub key: &'v [u8],
-    /// Its value; empty if it was not asked for.
+    /// The value, or empty if the read was keys-only.
     pub value: &'v [u8],
-    /// The revision that it was created at.
+    /// The revision at which the key was created.
     pub create_revision: i64,
-    /// The revision that it was last written at.
+    /// The revision at which the key was last written.
     pub mod_revision: i64,
-    /// The id of its lease; 0 if it has none.
+    /// The ID of the key's lease, or 0 if it has none.
     pub lease: i64,
 }
 
@@ -70,7 +70,7 @@ impl KeyValue<'_> {
         token(self.create_revision)
     }
 
-    /// Whether it was written again since it was created.
+    /// Returns whether the key was overwritten after it was created.
     pub(super) const fn is_rewritten(&self) -> bool {
         self.mod_revision > self.create_revision
     }

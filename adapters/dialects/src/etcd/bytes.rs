@@ -1,13 +1,13 @@
 use core::fmt::{self, Write as _};
 
-/// The readers' note, with two tokens, is the longest that is made here.
-const LONGEST: usize = 39;
+/// The longest generated suffix. It fits the readers' note, which holds two tokens.
+const MAX_SUFFIX_LEN: usize = 39;
 
 /// A key or value: borrowed bytes followed by a short generated suffix.
 #[derive(Clone, Copy)]
 pub struct Bytes<'a> {
-    given: &'a [u8],
-    made: [u8; LONGEST],
+    prefix: &'a [u8],
+    suffix: [u8; MAX_SUFFIX_LEN],
     len: u8,
 }
 
@@ -15,43 +15,44 @@ impl<'a> Bytes<'a> {
     /// Returns the two parts. Concatenate them to get the key or value.
     #[must_use]
     pub fn parts(&self) -> [&[u8]; 2] {
-        [self.given, self.made.get(..usize::from(self.len)).unwrap_or_default()]
+        [self.prefix, self.suffix.get(..usize::from(self.len)).unwrap_or_default()]
     }
 
-    /// `given`, and then a text of at most 39 bytes; what is longer is cut off.
-    pub(super) fn made(given: &'a [u8], text: fmt::Arguments<'_>) -> Self {
-        let mut bytes = Self::from(given);
-        let whole = bytes.write_fmt(text);
-        debug_assert!(whole.is_ok(), "longer than {LONGEST} bytes: {text}");
+    /// Returns `prefix` followed by `text`, which is truncated to 39 bytes.
+    pub(super) fn formatted(prefix: &'a [u8], text: fmt::Arguments<'_>) -> Self {
+        let mut bytes = Self::from(prefix);
+        let written = bytes.write_fmt(text);
+        debug_assert!(written.is_ok(), "longer than {MAX_SUFFIX_LEN} bytes: {text}");
         bytes
     }
 
-    /// `given`, a slash, and the name of a place.
-    pub(super) fn child(given: &'a [u8], place: &[u8]) -> Self {
-        let mut bytes = Self::from(given);
+    /// Returns `prefix/place`.
+    pub(super) fn child(prefix: &'a [u8], place: &[u8]) -> Self {
+        let mut bytes = Self::from(prefix);
         bytes.append(b"/");
         bytes.append(place);
         bytes
     }
 
     pub(super) fn is(&self, other: &[u8]) -> bool {
-        let [given, made] = self.parts();
-        other.strip_prefix(given) == Some(made)
+        let [prefix, suffix] = self.parts();
+        other.strip_prefix(prefix) == Some(suffix)
     }
 
+    /// Appends as much of `more` as fits, and returns whether all of it did.
     fn append(&mut self, more: &[u8]) -> bool {
-        more.iter().all(|&byte| {
-            let Some(place) = self.made.get_mut(usize::from(self.len)) else { return false };
-            *place = byte;
+        for &byte in more {
+            let Some(slot) = self.suffix.get_mut(usize::from(self.len)) else { return false };
+            *slot = byte;
             self.len = self.len.saturating_add(1);
-            true
-        })
+        }
+        true
     }
 }
 
 impl<'a> From<&'a [u8]> for Bytes<'a> {
-    fn from(given: &'a [u8]) -> Self {
-        Self { given, made: [0; LONGEST], len: 0 }
+    fn from(prefix: &'a [u8]) -> Self {
+        Self { prefix, suffix: [0; MAX_SUFFIX_LEN], len: 0 }
     }
 }
 
@@ -63,7 +64,7 @@ impl fmt::Write for Bytes<'_> {
 
 impl fmt::Debug for Bytes<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [given, made] = self.parts();
-        write!(f, "\"{}{}\"", given.escape_ascii(), made.escape_ascii())
+        let [prefix, suffix] = self.parts();
+        write!(f, "\"{}{}\"", prefix.escape_ascii(), suffix.escape_ascii())
     }
 }

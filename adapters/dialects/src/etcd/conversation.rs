@@ -14,46 +14,47 @@ use crate::places::{self, blocker};
 /// that drivers allow a request.
 const MAX_WITHDRAWALS: u8 = 3;
 
-/// Starts a conversation that executes `request` on `lock`, using the etcd lease in `seat`.
+/// Starts a conversation that executes `request` on `lock`, with its key attached to `reusable`.
 #[must_use]
 pub fn start(
     lock: &[u8],
     request: RequestKind,
-    seat: ReusableLease,
+    reusable: ReusableLease,
 ) -> (Conversation<'_>, Step<'_, Reply>) {
-    start_as(false, lock, request, seat)
+    start_as(false, lock, request, reusable)
 }
 
 /// Like [`start`], for a reader. Every request of the attempt must use this function.
 ///
-/// A reader holds the lock when no earlier key is exclusive, and otherwise watches the last one that
-/// is. It reads the whole queue with its values, which the [`gateway`](super::gateway) does not support.
+/// A reader holds the lock when no earlier key is exclusive, and otherwise watches the last one
+/// that is. It reads the whole queue with its values, which the [`gateway`](super::gateway) does
+/// not support.
 #[must_use]
 pub fn start_shared(
     lock: &[u8],
     request: RequestKind,
-    seat: ReusableLease,
+    reusable: ReusableLease,
 ) -> (Conversation<'_>, Step<'_, Reply>) {
-    start_as(true, lock, request, seat)
+    start_as(true, lock, request, reusable)
 }
 
 fn start_as(
     shared: bool,
     lock: &[u8],
     request: RequestKind,
-    seat: ReusableLease,
+    reusable: ReusableLease,
 ) -> (Conversation<'_>, Step<'_, Reply>) {
     let mut conversation = Conversation {
         lock,
         shared,
         nonce: request.nonce(),
-        seat,
-        stays: true,
+        reusable,
+        keeps_place: true,
         changed: false,
         entry: OwnKey::Unseen,
         withdrawals: 0,
         waits: false,
-        stage: Stage::Over,
+        stage: Stage::Finished,
     };
     let step = conversation.begin(request);
     (conversation, step)
@@ -65,7 +66,7 @@ fn start_as(
 /// the lease and one for the key. A lease left by a release can be reused for any lock, which saves
 /// the first request. It serves one attempt at a time, so that locks expire independently. Reuse it
 /// only if every request of the previous attempt was answered, because an unanswered one may still
-/// arrive, and not if [`Conversation::seat`] has cleared [`keep`](Self::keep).
+/// arrive, and not if [`Conversation::reusable_lease`] has cleared [`keep`](Self::keep).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ReusableLease {
@@ -90,7 +91,7 @@ impl ReusableLease {
         Self { keep, ..self }
     }
 
-    /// Returns a seat on an existing lease with the given TTL.
+    /// Wraps an existing lease that was granted with the TTL `term`.
     #[must_use]
     pub const fn on(lease: LeaseId, term: Duration) -> Self {
         Self { lease, term: Some(term), keep: true }
@@ -104,7 +105,7 @@ impl ReusableLease {
 pub enum Step<'a, R> {
     /// Send this operation, and pass the response to the conversation.
     Send(Operation<'a>),
-    /// The conversation has ended. A [`DialectError`] says whether etcd may have executed the request.
+    /// The conversation has ended. An error says whether etcd may have executed the request.
     Done(Result<R, DialectError>),
 }
 
@@ -114,15 +115,15 @@ pub struct Conversation<'a> {
     lock: &'a [u8],
     shared: bool,
     nonce: Nonce,
-    seat: ReusableLease,
-    /// Whether a place that is not the first is kept.
-    stays: bool,
-    /// Something was changed.
+    reusable: ReusableLease,
+    /// Whether the attempt stays in the queue if it cannot hold the lock at once.
+    keeps_place: bool,
+    /// Whether this request may have changed the store.
     changed: bool,
     entry: OwnKey,
-    /// How often it has tried to remove its key.
+    /// How often this request has tried to remove its key.
     withdrawals: u8,
-    /// Others came first when the watch stood.
+    /// Whether another key was still ahead after the watch was set up.
     waits: bool,
     stage: Stage,
 }
@@ -138,44 +139,48 @@ enum OwnKey {
     Found,
 }
 
+/// The operation whose response the conversation is waiting for. Each `Duration` is a TTL.
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    /// Reads its own key and the first one, so that an `Acquire` of a held lock writes nothing.
+    /// Reads the attempt's key and the first one, so that an `Acquire` of a held lock writes
+    /// nothing.
     Peeking(Duration),
-    /// Asks for the lease.
+    /// Creates the lease.
     Granting,
-    /// It exists, so this attempt was here before: asks for its term.
-    Recalling,
-    /// Puts the key, if it is absent, and looks who is first.
+    /// Reads the TTL of a lease that an earlier request of this attempt created.
+    ReadingTtl,
+    /// Creates the key if it is absent, and reads the first key of the queue.
     Entering(Duration),
-    /// Looks whether the key stands and who is first: by the first key alone, or by all. In the course
-    /// of an acquire with the lease's term, else for a claim.
+    /// Reads the attempt's key, and the first key of the queue or `all` of them. `acquiring` is the
+    /// lease's TTL during an acquire, and `None` during a claim.
     Ranking {
         acquiring: Option<Duration>,
         all: bool,
     },
+    /// Renews the lease.
     KeepingAlive,
-    /// The lease lives. Looks whether the key stands.
+    /// Checks that the key still exists after its lease was renewed.
     Checking(Duration),
-    /// Looks for its own key.
+    /// Reads the attempt's key, to learn its create revision.
     Locating,
-    /// Looks for the last place before this revision: by the last key alone, or by all.
+    /// Reads the last key that was created before `limit`, or `all` of them.
     Preceding {
         limit: Token,
         all: bool,
     },
-    /// Watches the place with this revision.
+    /// Sets up a watch on the predecessor, which was created at `revision`.
     Watching {
         place: Place,
         revision: Token,
     },
-    /// What happened to it until the watch stood is not told: looks, and whether its own key stands.
+    /// Reads the predecessor and the attempt's key again, because a watch does not report
+    /// deletions from before it was set up.
     Verifying {
         revision: Token,
     },
-    /// Reads its own key before a revoke, which succeeds even if the key has been deleted.
+    /// Reads the attempt's key before a revoke, which succeeds even if the key has been deleted.
     Leaving,
-    /// Revokes the lease, and then gives this reply.
+    /// Revokes the lease, and then returns this reply.
     Revoking(Reply),
     /// Deletes the key.
     Deleting,
@@ -185,14 +190,14 @@ enum Stage {
         all: bool,
         holder: Token,
     },
-    Over,
+    Finished,
 }
 
 impl<'a> Conversation<'a> {
     /// Handles etcd's response to the last operation.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, Reply> {
-        let stage = core::mem::replace(&mut self.stage, Stage::Over);
+        let stage = core::mem::replace(&mut self.stage, Stage::Finished);
         if let Answer::Error { code, message } = answer {
             return self.failed(stage, Status::read(code, message));
         }
@@ -209,7 +214,7 @@ impl<'a> Conversation<'a> {
     /// Returns the lease that the attempt currently uses.
     #[must_use]
     pub const fn reusable_lease(&self) -> ReusableLease {
-        self.seat
+        self.reusable
     }
 
     #[doc(hidden)]
@@ -228,10 +233,10 @@ impl<'a> Conversation<'a> {
     fn begin(&mut self, request: RequestKind) -> Step<'a, Reply> {
         match request {
             RequestKind::Acquire { term, .. } | RequestKind::Enqueue { term, .. } => {
-                self.stays = matches!(request, RequestKind::Enqueue { .. });
-                match self.seat.term {
+                self.keeps_place = matches!(request, RequestKind::Enqueue { .. });
+                match self.reusable.term {
                     Some(term) => self.enter(term),
-                    None if self.stays => self.grant(term),
+                    None if self.keeps_place => self.grant(term),
                     None => {
                         self.read(Stage::Peeking(term), self.own_key(), Some(self.first(false)))
                     }
@@ -239,9 +244,9 @@ impl<'a> Conversation<'a> {
             }
             RequestKind::Claim { .. } => self.rank(None, false),
             RequestKind::Renew { .. } => {
-                self.send(Stage::KeepingAlive, Operation::KeepAlive { lease: self.seat.lease })
+                self.send(Stage::KeepingAlive, Operation::KeepAlive { lease: self.reusable.lease })
             }
-            RequestKind::Release { .. } if self.seat.keep => self.delete(),
+            RequestKind::Release { .. } if self.reusable.keep => self.delete(),
             RequestKind::Release { .. } => self.read(Stage::Leaving, self.own_key(), None),
             RequestKind::Watch { .. } => self.read(Stage::Locating, self.own_key(), None),
             RequestKind::Unwatch { .. } => self.done(Reply::Released),
@@ -249,19 +254,19 @@ impl<'a> Conversation<'a> {
         }
     }
 
-    /// `None` if the answer is not one to what was sent.
+    /// Handles a successful response. Returns `None` if it does not match the operation.
     fn proceed(&mut self, stage: Stage, answer: Answer<'_>) -> Option<Step<'a, Reply>> {
         match (stage, answer) {
             (Stage::Peeking(term), Answer::Txn { found, .. }) => {
                 let [own, first] = *found else { return None };
                 self.peeked(term, own, first)
             }
-            (Stage::Granting, Answer::Granted { id, ttl }) if id == self.seat.lease.get() => {
+            (Stage::Granting, Answer::Granted { id, ttl }) if id == self.reusable.lease.get() => {
                 self.changed = true;
-                Some(self.enter(term(ttl)?))
+                Some(self.enter(positive_ttl(ttl)?))
             }
-            (Stage::Recalling, Answer::Left { granted_ttl, .. }) => {
-                Some(self.enter(term(granted_ttl)?))
+            (Stage::ReadingTtl, Answer::Left { granted_ttl, .. }) => {
+                Some(self.enter(positive_ttl(granted_ttl)?))
             }
             (Stage::Entering(term), Answer::Txn { succeeded, revision, found }) => {
                 self.changed = true;
@@ -272,54 +277,59 @@ impl<'a> Conversation<'a> {
             }
             (Stage::Withdrawing { holder, .. }, Answer::Txn { succeeded: true, .. }) => {
                 // A copy of the delete must not meet a reader that has reused the lease and key.
-                self.seat.keep = false;
+                self.reusable.keep = false;
                 Some(self.busy(holder))
             }
             (Stage::Withdrawing { term, all, .. }, Answer::Txn { succeeded: false, found, .. }) => {
                 self.read_rank(Some(term), all, found)
             }
-            (Stage::KeepingAlive, Answer::KeptAlive { id, ttl }) if id == self.seat.lease.get() => {
-                Some(match term(ttl) {
+            (Stage::KeepingAlive, Answer::KeptAlive { id, ttl })
+                if id == self.reusable.lease.get() =>
+            {
+                Some(match positive_ttl(ttl) {
                     None => self.done(Reply::Gone),
                     Some(term) => self.read(Stage::Checking(term), self.own_key(), None),
                 })
             }
             (Stage::Checking(term), Answer::Txn { found, .. }) => {
                 let [own] = *found else { return None };
-                let stands = self.ours(own).is_some();
-                Some(self.done(if stands { Reply::Renewed { term } } else { Reply::Gone }))
+                let exists = self.ours(own).is_some();
+                Some(self.done(if exists { Reply::Renewed { term } } else { Reply::Gone }))
             }
             (Stage::Locating, Answer::Txn { found, .. }) => {
                 let [own] = *found else { return None };
                 match self.ours(own) {
-                    // The claim that follows will find out.
+                    // The next claim reports that the key is gone.
                     None => Some(self.done(Reply::Watching)),
-                    Some(own) => Some(self.precede(own.token()?, false)),
+                    Some(own) => Some(self.find_predecessor(own.token()?, false)),
                 }
             }
             (Stage::Preceding { limit, all }, Answer::Txn { found, .. }) => {
                 let [before] = *found else { return None };
-                self.preceded(limit, all, before)
+                self.watch_predecessor(limit, all, before)
             }
             (Stage::Watching { place, revision }, Answer::Watching) => {
                 let key = Range::of_key(place.key(self.lock));
                 Some(self.read(Stage::Verifying { revision }, key, Some(self.own_key())))
             }
             (Stage::Verifying { revision }, Answer::Txn { found, .. }) => {
-                let [kept, own] = *found else { return None };
-                let stands = kept.iter().any(|key| key.token() == Some(revision));
-                self.waits = stands && self.ours(own).is_some();
-                Some(if stands {
+                let [predecessor, own] = *found else { return None };
+                let exists = predecessor.iter().any(|key| key.token() == Some(revision));
+                self.waits = exists && self.ours(own).is_some();
+                Some(if exists {
                     self.done(Reply::Watching)
                 } else {
-                    self.precede(revision, false)
+                    self.find_predecessor(revision, false)
                 })
             }
             (Stage::Leaving, Answer::Txn { found, .. }) => {
                 let [own] = *found else { return None };
                 let reply = if self.ours(own).is_some() { Reply::Released } else { Reply::Gone };
                 Some(
-                    self.send(Stage::Revoking(reply), Operation::Revoke { lease: self.seat.lease }),
+                    self.send(
+                        Stage::Revoking(reply),
+                        Operation::Revoke { lease: self.reusable.lease },
+                    ),
                 )
             }
             (Stage::Revoking(reply), Answer::Revoked) => Some(self.done(reply)),
@@ -335,11 +345,11 @@ impl<'a> Conversation<'a> {
         match stage {
             Stage::Granting if status.is_lease_exists() => {
                 self.changed = true;
-                self.send(Stage::Recalling, Operation::TimeToLive { lease: self.seat.lease })
+                self.send(Stage::ReadingTtl, Operation::TimeToLive { lease: self.reusable.lease })
             }
-            // A lease that was left over has ended meanwhile: nothing was put.
-            Stage::Entering(term) if self.seat.keep && status.is_no_lease() => {
-                self.seat = ReusableLease::own(self.nonce);
+            // The reused lease has expired, so nothing was written. Start over with a new one.
+            Stage::Entering(term) if self.reusable.keep && status.is_no_lease() => {
+                self.reusable = ReusableLease::own(self.nonce);
                 self.grant(term)
             }
             Stage::KeepingAlive | Stage::Revoking(_) if status.is_no_lease() => {
@@ -381,15 +391,15 @@ impl<'a> Conversation<'a> {
     }
 
     fn grant(&mut self, term: Duration) -> Step<'a, Reply> {
-        let lease = self.seat.lease;
+        let lease = self.reusable.lease;
         self.send(Stage::Granting, Operation::Grant { lease, ttl: seconds(term) })
     }
 
     fn enter(&mut self, term: Duration) -> Step<'a, Reply> {
-        self.seat.term = Some(term);
+        self.reusable.term = Some(term);
         let key = self.key();
         let absent = Compare::new(key, Relation::Equal, Property::CreateRevision(0));
-        let put = TxnOp::Put { key, value: self.value(), lease: Some(self.seat.lease) };
+        let put = TxnOp::Put { key, value: self.value(), lease: Some(self.reusable.lease) };
         let first = TxnOp::Range(self.first(false));
         let txn = Txn::when(
             absent,
@@ -402,11 +412,11 @@ impl<'a> Conversation<'a> {
     fn entered(
         &mut self,
         term: Duration,
-        put: bool,
+        was_created: bool,
         revision: i64,
         found: &[&[KeyValue<'_>]],
     ) -> Option<Step<'a, Reply>> {
-        match (put, found) {
+        match (was_created, found) {
             (true, &[first]) => {
                 self.entry = OwnKey::Created;
                 self.ranked(Some(term), false, token(revision)?, first)
@@ -419,7 +429,8 @@ impl<'a> Conversation<'a> {
         }
     }
 
-    /// Looks who is first, `all` if the first key was none of a contender.
+    /// Reads the attempt's key and the start of the queue. Set `all` if the first key under the
+    /// lock's name was not a contender's.
     fn rank(&mut self, acquiring: Option<Duration>, all: bool) -> Step<'a, Reply> {
         self.read(Stage::Ranking { acquiring, all }, self.own_key(), Some(self.first(all)))
     }
@@ -436,7 +447,7 @@ impl<'a> Conversation<'a> {
         self.ranked(acquiring, all, own.token()?, first)
     }
 
-    /// What it means for a key created at `own` that these come first.
+    /// Decides the result for a key that was created at `own`, given the start of the queue.
     fn ranked(
         &mut self,
         acquiring: Option<Duration>,
@@ -446,16 +457,20 @@ impl<'a> Conversation<'a> {
     ) -> Option<Step<'a, Reply>> {
         let contends = |key: &&KeyValue<'_>| Place::read(self.lock, key.key).is_some();
         let Some(first) = keys.iter().find(contends) else {
-            // With its own key there, only a look at one key can miss it.
-            return (!all && !keys.is_empty()).then(|| self.rank(acquiring, true));
+            // The attempt's own key exists, so only a read of a single key can miss all contenders.
+            if all || keys.is_empty() {
+                return None;
+            }
+            return Some(self.rank(acquiring, true));
         };
         let holder = first.token()?;
         let nonce = self.nonce;
         if holder > own {
             return None;
         }
+
         let holds = if self.shared {
-            // With its own key among them, the keys are the whole queue.
+            // If the attempt's key is among `keys`, they include every key ahead of it.
             keys.iter().find(|key| self.key().is(key.key))?;
             self.blocker(own, keys).is_none()
         } else {
@@ -468,7 +483,7 @@ impl<'a> Conversation<'a> {
             None if holds => {
                 self.done(Reply::Granted { nonce, token: own, promise: Promise::Place })
             }
-            Some(term) if self.stays => {
+            Some(term) if self.keeps_place => {
                 self.done(Reply::Enqueued { nonce, term, retry_after: None })
             }
             Some(term) => {
@@ -513,7 +528,7 @@ impl<'a> Conversation<'a> {
         self.done(Reply::Busy { retry_after: None, holder: Some(holder) })
     }
 
-    /// The key vanished: its lease ended, or somebody deleted it.
+    /// Reports that the attempt's key is gone: its lease expired, or another client deleted it.
     fn gone(&mut self, acquiring: Option<Duration>) -> Step<'a, Reply> {
         match acquiring {
             Some(_) => Step::Done(Err(DialectError::Disturbed)),
@@ -521,8 +536,8 @@ impl<'a> Conversation<'a> {
         }
     }
 
-    /// Looks who was created last before `limit`.
-    fn precede(&mut self, limit: Token, all: bool) -> Step<'a, Reply> {
+    /// Reads the last key that was created before `limit`, or `all` of them.
+    fn find_predecessor(&mut self, limit: Token, all: bool) -> Step<'a, Reply> {
         let Some(to) = Token::new(limit.get().saturating_sub(1)) else {
             return self.done(Reply::Watching);
         };
@@ -531,7 +546,8 @@ impl<'a> Conversation<'a> {
         self.read(Stage::Preceding { limit, all }, before, None)
     }
 
-    fn preceded(
+    /// Watches the predecessor among `before`, the keys that were created before `limit`.
+    fn watch_predecessor(
         &mut self,
         limit: Token,
         all: bool,
@@ -545,16 +561,18 @@ impl<'a> Conversation<'a> {
         };
         let Some((place, revision)) = ahead else {
             return Some(if all || before.is_empty() {
-                // The first: the claim that follows will find out.
+                // No key is ahead, so the next claim is granted.
                 self.done(Reply::Watching)
             } else {
-                self.precede(limit, true)
+                self.find_predecessor(limit, true)
             });
         };
-        (revision < limit).then(|| {
-            let watch = Operation::Watch { key: place.key(self.lock) };
-            self.send(Stage::Watching { place, revision }, watch)
-        })
+        if revision >= limit {
+            return None;
+        }
+
+        let watch = Operation::Watch { key: place.key(self.lock) };
+        Some(self.send(Stage::Watching { place, revision }, watch))
     }
 
     /// Deletes the key, if it is the attempt's own (S8).
@@ -571,13 +589,11 @@ impl<'a> Conversation<'a> {
         first: Range<'a>,
         second: Option<Range<'a>>,
     ) -> Step<'a, Reply> {
-        self.send(
-            stage,
-            match second {
-                None => Operation::Range(first),
-                Some(second) => Operation::Txn(Txn::read(first, second)),
-            },
-        )
+        let operation = match second {
+            None => Operation::Range(first),
+            Some(second) => Operation::Txn(Txn::read(first, second)),
+        };
+        self.send(stage, operation)
     }
 
     fn send(&mut self, stage: Stage, operation: Operation<'a>) -> Step<'a, Reply> {
@@ -586,12 +602,12 @@ impl<'a> Conversation<'a> {
     }
 
     fn done(&mut self, reply: Reply) -> Step<'a, Reply> {
-        self.stage = Stage::Over;
+        self.stage = Stage::Finished;
         Step::Done(Ok(reply))
     }
 
     fn key(&self) -> Bytes<'a> {
-        key(self.lock, self.seat.lease)
+        key(self.lock, self.reusable.lease)
     }
 
     fn own_key(&self) -> Range<'a> {
@@ -602,12 +618,12 @@ impl<'a> Conversation<'a> {
         if self.shared { reader_value(self.nonce) } else { value(self.nonce) }
     }
 
-    /// The first key of the queue, or all. A reader needs all, and their values.
+    /// Returns a read of the queue's first key, or of all. A reader needs all, with their values.
     fn first(&self, all: bool) -> Range<'a> {
         Range { one: !all && !self.shared, keys_only: !self.shared, ..Range::of_lock(self.lock) }
     }
 
-    /// The last key that a reader created at `revision` must wait for.
+    /// Returns the last key that a reader created at `revision` must wait for.
     fn blocker<'k, 'v>(&self, revision: Token, keys: &'k [KeyValue<'v>]) -> Option<&'k KeyValue<'v>>
     where
         'a: 'k,
@@ -616,10 +632,12 @@ impl<'a> Conversation<'a> {
         blocker(places::Place { order, shared: true }, contenders(self.lock, keys))
     }
 
-    /// The attempt's key, if it is what the attempt put, on the lease that it sits on. What a leader
-    /// shows takes the place of the mark.
+    /// Returns the attempt's key if it still has the attempt's value and lease. A rewritten value
+    /// also counts, because a leader replaces the marker with the value that it publishes.
     fn ours<'v>(&self, found: &'v [KeyValue<'v>]) -> Option<&'v KeyValue<'v>> {
-        let (key, value, lease) = (self.key(), self.value(), Some(self.seat.lease));
+        let key = self.key();
+        let value = self.value();
+        let lease = Some(self.reusable.lease);
         let ours = |found: &&KeyValue<'_>| {
             let put_by_us = value.is(found.value) || found.is_rewritten();
             key.is(found.key) && put_by_us && found.lease() == lease
@@ -628,8 +646,8 @@ impl<'a> Conversation<'a> {
     }
 }
 
-/// A time to live that is none says that there is no lease.
-fn term(ttl: i64) -> Option<Duration> {
+/// Converts a TTL in seconds. etcd reports 0 or less if the lease does not exist.
+fn positive_ttl(ttl: i64) -> Option<Duration> {
     let seconds = u64::try_from(ttl).ok()?;
     (seconds > 0).then(|| Duration::from_secs(seconds))
 }

@@ -42,9 +42,9 @@ impl DialectError {
 impl fmt::Display for DialectError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unsupported => f.write_str("etcd needs a machine with a queue and a TTL"),
+            Self::Unsupported => f.write_str("etcd supports only locks with a TTL"),
             Self::Answered(status) => status.fmt(f),
-            Self::Halfway(status) => write!(f, "it may have been executed in part: {status}"),
+            Self::Halfway(status) => write!(f, "the request may have partly run: {status}"),
             Self::Disturbed => f.write_str(
                 "another client deleted or overwrote this attempt's key: \
                  only lock clients may write under the lock's name",

@@ -21,6 +21,9 @@ use super::{
 #[doc(hidden)]
 pub use self::FenceCheck as Offer;
 
+/// The width of a stored token. It fits `i64::MAX`.
+pub(super) const TOKEN_DIGITS: usize = 19;
+
 /// Returns a comparison that holds while `key` exists and was created with `token`. Get the
 /// holder's key from [`find`].
 #[must_use]
@@ -47,7 +50,7 @@ pub fn raise(resource: &[u8], token: Token) -> TxnOp<'_> {
 /// Returns the key of the fence of `resource`.
 #[must_use]
 pub fn key(resource: &[u8]) -> Bytes<'_> {
-    Bytes::made(resource, format_args!(":fence:1"))
+    Bytes::formatted(resource, format_args!(":fence:1"))
 }
 
 /// Starts raising the fence of `resource` to `token`, which rejects all lower tokens. Any client
@@ -108,8 +111,8 @@ impl FenceCheck {
     }
 }
 
-/// Starts setting the fence of `resource` to `new` if its token is `expected`. The result is whether it
-/// was.
+/// Starts setting the fence of `resource` to `new` if its token is `expected`. The result is
+/// whether the fence was set.
 ///
 /// Use it only for a [period's record](tenure_core::Role::Done). Lowering any other fence admits
 /// former holders again.
@@ -166,7 +169,7 @@ impl Find {
     }
 }
 
-/// Whether the comparison held, and what was found.
+/// Returns whether the transaction's comparison held, and the keys that its reads found.
 pub(super) fn found(answer: Answer<'_>) -> Result<(bool, &[&[KeyValue<'_>]]), DialectError> {
     if let Answer::Txn { succeeded, found, .. } = answer {
         Ok((succeeded, found))
@@ -178,12 +181,15 @@ pub(super) fn found(answer: Answer<'_>) -> Result<(bool, &[&[KeyValue<'_>]]), Di
 }
 
 fn digits<'a>(number: u64) -> Bytes<'a> {
-    Bytes::made(&[], format_args!("{number:019}"))
+    Bytes::formatted(&[], format_args!("{number:019}"))
 }
 
+/// Parses a stored token.
 pub(super) fn read(value: &[u8]) -> Option<Token> {
-    let digits = value.len() == 19 && value.iter().all(u8::is_ascii_digit);
-    Token::new(str::from_utf8(value).ok().filter(|_| digits)?.parse().ok()?)
+    if value.len() != TOKEN_DIGITS || !value.iter().all(u8::is_ascii_digit) {
+        return None;
+    }
+    Token::new(str::from_utf8(value).ok()?.parse().ok()?)
 }
 
 #[cfg(test)]
@@ -197,7 +203,7 @@ mod tests {
     }
 
     fn verdict(offered: u64, succeeded: bool, value: &[u8]) -> Result<Verdict, DialectError> {
-        let (offer, step) = install(b"orders", token(offered));
+        let (check, step) = install(b"orders", token(offered));
         assert!(matches!(step, Step::Send(Operation::Txn(_))));
         let fence = [KeyValue {
             key: b"orders:fence:1",
@@ -206,7 +212,7 @@ mod tests {
             mod_revision: 1,
             lease: 0,
         }];
-        match offer.next(Answer::Txn { succeeded, revision: 9, found: &[&fence] }) {
+        match check.next(Answer::Txn { succeeded, revision: 9, found: &[&fence] }) {
             Step::Done(verdict) => verdict,
             Step::Send(_) => panic!("not done"),
         }
@@ -224,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reset_tells_another_token_from_other_data() {
+    fn reset_distinguishes_another_token_from_other_data() {
         let refused = |value| {
             let key = b"job~done:fence:1";
             let fence = [KeyValue { key, value, create_revision: 1, mod_revision: 1, lease: 0 }];
@@ -240,11 +246,11 @@ mod tests {
     #[test]
     fn bytes_compare_as_numbers() {
         let bytes = |number| -> Vec<u8> { digits(number).parts().concat() };
-        let most = Token::MAX.get();
-        for (less, more) in [(1, 2), (9, 10), (99, 100), (most - 1, most), (most, most + 1)] {
+        let max = Token::MAX.get();
+        for (less, more) in [(1, 2), (9, 10), (99, 100), (max - 1, max), (max, max + 1)] {
             assert!(bytes(less) < bytes(more), "{less} {more}");
             assert_eq!(bytes(less).len(), bytes(more).len());
         }
-        assert_eq!(read(&bytes(most)), Some(Token::MAX));
+        assert_eq!(read(&bytes(max)), Some(Token::MAX));
     }
 }

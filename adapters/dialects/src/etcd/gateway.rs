@@ -12,8 +12,11 @@ use super::{
 };
 use crate::json::{Decoder, Encoded, Json};
 
-/// What the keys and values of one answer may take together.
-const MOST_BYTES: usize = 8 * 1024;
+/// The limit on the total size of the decoded keys and values in one response.
+const MAX_DECODED_LEN: usize = 8 * 1024;
+
+/// The gRPC status code `UNKNOWN`.
+const UNKNOWN_CODE: u32 = 2;
 
 /// Returns the path to `POST` to.
 #[must_use]
@@ -57,72 +60,78 @@ impl Display for Body<'_, '_> {
     }
 }
 
-/// Parses the response to `operation` and passes it to `hear`. `body` is the response body,
+/// Parses the response to `operation` and passes it to `handle`. `body` is the response body,
 /// whatever the HTTP status, or the first line of a stream.
-pub fn read<R>(operation: &Operation<'_>, body: &[u8], hear: impl FnOnce(Answer<'_>) -> R) -> R {
-    let Some(json) = Json::read(body) else { return hear(GARBLED) };
+pub fn read<R>(operation: &Operation<'_>, body: &[u8], handle: impl FnOnce(Answer<'_>) -> R) -> R {
+    let Some(json) = Json::read(body) else { return handle(GARBLED) };
     if let Some((code, message)) = error(json) {
-        return hear(Answer::Error { code, message });
+        return handle(Answer::Error { code, message });
     }
-    // Of a stream.
+
+    // A stream wraps each message in `result`.
     let json = json.get("result").unwrap_or(json);
-    let Some(header) = json.get("header") else { return hear(GARBLED) };
+    let Some(header) = json.get("header") else { return handle(GARBLED) };
+
     let number = |name| json.get(name).and_then(Json::number).unwrap_or(0);
     let flag = |name| json.get(name).is_some_and(Json::is_true);
     match operation {
-        Operation::Grant { .. } => hear(Answer::Granted { id: number("ID"), ttl: number("TTL") }),
+        Operation::Grant { .. } => handle(Answer::Granted { id: number("ID"), ttl: number("TTL") }),
         Operation::TimeToLive { .. } => {
-            hear(Answer::Left { ttl: number("TTL"), granted_ttl: number("grantedTTL") })
+            handle(Answer::Left { ttl: number("TTL"), granted_ttl: number("grantedTTL") })
         }
         Operation::KeepAlive { .. } => {
-            hear(Answer::KeptAlive { id: number("ID"), ttl: number("TTL") })
+            handle(Answer::KeptAlive { id: number("ID"), ttl: number("TTL") })
         }
-        Operation::Revoke { .. } => hear(Answer::Revoked),
-        Operation::Watch { .. } if flag("created") && !flag("canceled") => hear(Answer::Watching),
+        Operation::Revoke { .. } => handle(Answer::Revoked),
+        Operation::Watch { .. } if flag("created") && !flag("canceled") => handle(Answer::Watching),
         Operation::Range(range) => {
-            let mut place = [0; MOST_BYTES];
-            let Some(found) = found(json, &range.key, &mut Decoder(&mut place)) else {
-                return hear(GARBLED);
+            let mut buffer = [0; MAX_DECODED_LEN];
+            let Some(found) = first_entry(json, &range.key, &mut Decoder(&mut buffer)) else {
+                return handle(GARBLED);
             };
-            hear(Answer::Txn { succeeded: true, revision: 0, found: &[found.as_slice()] })
+            handle(Answer::Txn { succeeded: true, revision: 0, found: &[found.as_slice()] })
         }
         Operation::Txn(txn) => {
             let Some(
                 TxnOp::Range(Range { key, .. }) | TxnOp::Put { key, .. } | TxnOp::Delete { key },
             ) = txn.success().next()
             else {
-                return hear(GARBLED);
+                return handle(GARBLED);
             };
-            let mut place = [0; MOST_BYTES];
-            let mut decoder = Decoder(&mut place);
+            let mut buffer = [0; MAX_DECODED_LEN];
+            let mut decoder = Decoder(&mut buffer);
             let mut reads = json
                 .get("responses")
                 .into_iter()
                 .flat_map(Json::items)
                 .filter_map(|response| response.get("response_range"))
-                .map(|range| found(range, key, &mut decoder));
-            let (first, second) = (reads.next(), reads.next());
+                .map(|range| first_entry(range, key, &mut decoder));
+
+            // A transaction has at most two reads. `Some(None)` is a malformed one.
+            let first = reads.next();
+            let second = reads.next();
             if matches!((first, second), (Some(None), _) | (_, Some(None))) {
-                return hear(GARBLED);
+                return handle(GARBLED);
             }
+
             let found = [first, second].map(|read| read.flatten().flatten());
             let lists = found.each_ref().map(Option::as_slice);
             let count = usize::from(first.is_some()).saturating_add(usize::from(second.is_some()));
-            hear(Answer::Txn {
+            handle(Answer::Txn {
                 succeeded: flag("succeeded"),
                 revision: header.get("revision").and_then(Json::number).unwrap_or(0),
                 found: lists.get(..count).unwrap_or_default(),
             })
         }
-        Operation::Watch { .. } => hear(GARBLED),
+        Operation::Watch { .. } => handle(GARBLED),
     }
 }
 
-/// What no rule knows, so that etcd may have executed it.
-const GARBLED: Answer<'static> = Answer::Error { code: 2, message: "" };
+/// Stands for a malformed response. No rule matches it, so the request's outcome is unknown.
+const GARBLED: Answer<'static> = Answer::Error { code: UNKNOWN_CODE, message: "" };
 
-/// The code and the message of an error. A stream nests them in `error`. Otherwise they are at the
-/// top, beside a text `error` up to etcd 3.5 and alone from 3.6.
+/// Returns the code and the message of an error. A stream nests them in `error`. Otherwise they are
+/// at the top level, beside a string `error` up to etcd 3.5 and alone from 3.6.
 pub(super) fn error(json: Json<'_>) -> Option<(u32, &str)> {
     let inner = match json.get("error") {
         Some(error) if error.text().is_none() => error,
@@ -131,21 +140,21 @@ pub(super) fn error(json: Json<'_>) -> Option<(u32, &str)> {
     };
     let code = inner.get("code").or_else(|| inner.get("grpc_code")).and_then(Json::number);
     let message = inner.get("message").and_then(Json::text).unwrap_or_default();
-    let code = code.and_then(|code| u32::try_from(code).ok()).unwrap_or(2);
+    let code = code.and_then(|code| u32::try_from(code).ok()).unwrap_or(UNKNOWN_CODE);
     Some((code, str::from_utf8(message).unwrap_or_default()))
 }
 
-/// The key that matters of those that a read found: the first place in the lock's queue, or any if there is none.
-/// Before it there may be any number of others, as the places of locks whose names go on from this one's.
+/// Decodes one key of a read: the first entry of the lock's queue, or else the first key. Any
+/// number of other keys may precede that entry, such as those of locks with longer names.
 ///
-/// The outer `None` means that the key is malformed or too long. That must not read as no key, which
-/// would mean that the lock is free.
-fn found<'s>(
+/// The outer `None` means that the key is malformed or too long. That must not read as no key,
+/// which would mean that the lock is free.
+fn first_entry<'s>(
     range: Json<'_>,
-    asked: &Bytes<'_>,
+    requested: &Bytes<'_>,
     decoder: &mut Decoder<'s>,
 ) -> Option<Option<KeyValue<'s>>> {
-    let [lock, _] = asked.parts();
+    let [lock, _] = requested.parts();
     let all = || range.get("kvs").into_iter().flat_map(Json::items);
     let is_place = |json: &Json<'_>| {
         let key = json.get("key").and_then(|key| Decoder(decoder.0).decode(key));
@@ -168,9 +177,9 @@ fn write_txn(f: &mut fmt::Formatter<'_>, txn: &Txn<'_>) -> fmt::Result {
         write_compare(f, compare)?;
     }
     f.write_str(r#"],"success":["#)?;
-    write_acts(f, txn.success())?;
+    write_ops(f, txn.success())?;
     f.write_str(r#"],"failure":["#)?;
-    write_acts(f, txn.failure())?;
+    write_ops(f, txn.failure())?;
     f.write_str("]}")
 }
 
@@ -192,21 +201,22 @@ fn write_compare(f: &mut fmt::Formatter<'_>, compare: &Compare<'_>) -> fmt::Resu
     }
 }
 
-fn write_acts<'a>(
+fn write_ops<'a>(
     f: &mut fmt::Formatter<'_>,
-    acts: impl Iterator<Item = &'a TxnOp<'a>>,
+    ops: impl Iterator<Item = &'a TxnOp<'a>>,
 ) -> fmt::Result {
-    for (at, act) in acts.enumerate() {
+    for (at, op) in ops.enumerate() {
         if at > 0 {
             f.write_str(",")?;
         }
-        match act {
+        match op {
             TxnOp::Range(range) => {
                 f.write_str(r#"{"request_range":"#)?;
                 write_range(f, range)?;
             }
             TxnOp::Put { key, value, lease } => {
-                let (key, value) = (bytes(key), bytes(value));
+                let key = bytes(key);
+                let value = bytes(value);
                 let lease = lease.map_or(0, |lease| lease.get());
                 write!(f, r#"{{"request_put":{{"key":{key},"value":{value},"lease":"{lease}"}}"#)?;
             }
@@ -235,8 +245,8 @@ fn write_range(f: &mut fmt::Formatter<'_>, range: &Range<'_>) -> fmt::Result {
 }
 
 fn bytes<'a>(bytes: &'a Bytes<'_>) -> impl Display + 'a {
-    let [given, made] = bytes.parts();
-    Encoded(given.iter().chain(made))
+    let [prefix, suffix] = bytes.parts();
+    Encoded(prefix.iter().chain(suffix))
 }
 
 #[cfg(test)]
@@ -288,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn any_number_of_other_locks_are_passed_over() {
+    fn keys_of_other_locks_are_skipped() {
         let request = RequestKind::Claim { nonce: NONCE, term: Duration::from_secs(5) };
         let claim = sent(start(b"nightly", request, ReusableLease::own(NONCE)).1);
         let key = |key: &[u8]| format!(r#"{{"key":{}}}"#, Encoded(key.iter()));
@@ -373,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_that_is_sent_panics() {
+    fn malformed_responses_do_not_panic() {
         let request = RequestKind::Claim { nonce: NONCE, term: Duration::from_secs(5) };
         let claim = sent(start(b"nightly", request, ReusableLease::own(NONCE)).1);
         let text =

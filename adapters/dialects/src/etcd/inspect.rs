@@ -7,16 +7,16 @@ use super::{Answer, DialectError, KeyValue, LeaseId, Operation, Range, Status, S
 /// Starts reading the state of `lock` without joining its queue.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Inspect<'_>, Step<'_, Observation>) {
-    let look = Inspect { lock, all: false, holder: None };
-    let step = look.ask();
-    (look, step)
+    let inspection = Inspect { lock, all: false, holder: None };
+    let step = inspection.read_queue();
+    (inspection, step)
 }
 
 /// An inspection in progress.
 #[derive(Clone, Debug)]
 pub struct Inspect<'a> {
     pub(super) lock: &'a [u8],
-    /// The first key was none of a contender, and all are looked at.
+    /// Whether to read all keys, because the first one was not a contender's.
     all: bool,
     holder: Option<Holder>,
 }
@@ -62,12 +62,12 @@ impl<'a> Inspect<'a> {
         }
     }
 
-    fn ask(&self) -> Step<'a, Observation> {
+    fn read_queue(&self) -> Step<'a, Observation> {
         let first = Range { one: !self.all, ..Range::of_lock(self.lock) };
         Step::Send(Operation::Range(first))
     }
 
-    /// Whoever has the lock, if it is among these.
+    /// Returns the holder's key, if it is among `keys`.
     pub(super) fn holder<'v>(&self, keys: &'v [KeyValue<'v>]) -> Option<&'v KeyValue<'v>> {
         keys.iter().find(|key| layout::Place::read(self.lock, key.key).is_some())
     }
@@ -78,7 +78,7 @@ impl<'a> Inspect<'a> {
                 return Step::Done(Ok(Observation::Free));
             }
             self.all = true;
-            return self.ask();
+            return self.read_queue();
         };
         let Some(token) = first.token() else { return Step::Done(Err(DialectError::Garbled)) };
         let nonce = layout::nonce_in(first.value);
@@ -103,31 +103,35 @@ mod tests {
     }
 
     #[test]
-    fn the_first_contender_holds_it() {
-        let (mut look, _) = inspect(b"a");
-        let strangers = [key(b"a/b/1", b"", 3, 1)];
-        let step = look.next(txn(&[&strangers]));
+    fn first_contender_is_the_holder() {
+        let (mut inspection, _) = inspect(b"a");
+        let foreign_keys = [key(b"a/b/1", b"", 3, 1)];
+        let step = inspection.next(txn(&[&foreign_keys]));
         assert!(matches!(step, Step::Send(Operation::Range(all)) if !all.one));
         let all = [key(b"a/b/1", b"", 3, 1), key(b"a/2", b"", 34, 2), key(b"a/3", b"", 35, 3)];
-        let Step::Send(Operation::TimeToLive { lease }) = look.next(txn(&[&all])) else {
-            panic!("its lease is not asked for")
+        let Step::Send(Operation::TimeToLive { lease }) = inspection.next(txn(&[&all])) else {
+            panic!("the lease's TTL was not requested")
         };
         assert_eq!(lease.get(), 2);
-        let Step::Done(Ok(sight)) = look.next(Answer::Left { ttl: 7, granted_ttl: 10 }) else {
+        let Step::Done(Ok(observation)) = inspection.next(Answer::Left { ttl: 7, granted_ttl: 10 })
+        else {
             panic!("not done")
         };
         let token = Token::new(34).unwrap();
         let remaining = Some(Duration::from_secs(7));
-        assert_eq!(sight, Observation::Held { token, nonce: None, remaining });
+        assert_eq!(observation, Observation::Held { token, nonce: None, remaining });
     }
 
     #[test]
-    fn nobody_holds_what_only_strangers_have() {
-        let (mut look, _) = inspect(b"a");
-        let strangers = [key(b"a/b/1", b"", 3, 1)];
-        assert!(matches!(look.next(txn(&[&strangers])), Step::Send(_)));
-        assert!(matches!(look.next(txn(&[&strangers])), Step::Done(Ok(Observation::Free))));
-        let (mut look, _) = inspect(b"a");
-        assert!(matches!(look.next(txn(&[&[]])), Step::Done(Ok(Observation::Free))));
+    fn lock_with_only_foreign_keys_is_free() {
+        let (mut inspection, _) = inspect(b"a");
+        let foreign_keys = [key(b"a/b/1", b"", 3, 1)];
+        assert!(matches!(inspection.next(txn(&[&foreign_keys])), Step::Send(_)));
+        assert!(matches!(
+            inspection.next(txn(&[&foreign_keys])),
+            Step::Done(Ok(Observation::Free))
+        ));
+        let (mut inspection, _) = inspect(b"a");
+        assert!(matches!(inspection.next(txn(&[&[]])), Step::Done(Ok(Observation::Free))));
     }
 }

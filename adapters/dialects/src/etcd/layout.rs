@@ -5,10 +5,10 @@ use tenure_core::Nonce;
 use super::{Bytes, KeyValue};
 use crate::places;
 
-/// What every value of ours begins with; the number is the version of the layout.
+/// The prefix of every value that Tenure writes. The number is the version of the layout.
 const MARK: &[u8] = b"tenure:1:";
 
-/// What a reader's value begins with.
+/// The prefix of a reader's value.
 const READER_MARK: &[u8] = b"tenure:1:shared:";
 
 /// The id of an etcd lease: from 1 to [`i64::MAX`].
@@ -38,7 +38,7 @@ impl LeaseId {
     }
 }
 
-/// Hexadecimal, as `etcdctl` shows it.
+/// Formats the ID in hexadecimal, as `etcdctl` does.
 impl fmt::Display for LeaseId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:x}", self.0)
@@ -57,28 +57,28 @@ impl fmt::Debug for LeaseId {
 /// every key that has existed since the last compaction.
 #[must_use]
 pub fn key(lock: &[u8], lease: LeaseId) -> Bytes<'_> {
-    Bytes::made(lock, format_args!("/{lease}"))
+    Bytes::formatted(lock, format_args!("/{lease}"))
 }
 
-/// The first key that may be a place in the queue of `lock`, and the first one after those.
+/// Returns the start and the exclusive end of the key range that holds the queue of `lock`.
 pub(super) fn range(lock: &[u8]) -> (Bytes<'_>, Bytes<'_>) {
     // '0' follows '/'.
-    (Bytes::made(lock, format_args!("/")), Bytes::made(lock, format_args!("0")))
+    (Bytes::formatted(lock, format_args!("/")), Bytes::formatted(lock, format_args!("0")))
 }
 
-/// What the key of an attempt holds.
+/// Returns the value of an exclusive attempt's key.
 pub(super) fn value<'a>(nonce: Nonce) -> Bytes<'a> {
-    Bytes::made(MARK, format_args!("{nonce}"))
+    Bytes::formatted(MARK, format_args!("{nonce}"))
 }
 
-/// The attempt that a value tells of; `None` if the key is not Tenure's.
+/// Returns the nonce in an exclusive attempt's value, or `None` for any other value.
 pub(super) fn nonce_in(value: &[u8]) -> Option<Nonce> {
     Nonce::from_hex(value.strip_prefix(MARK)?)
 }
 
-/// What the key of a reader holds.
+/// Returns the value of a reader's key.
 pub(super) fn reader_value<'a>(nonce: Nonce) -> Bytes<'a> {
-    Bytes::made(READER_MARK, format_args!("{nonce}"))
+    Bytes::formatted(READER_MARK, format_args!("{nonce}"))
 }
 
 /// Returns the nonce in a reader's value.
@@ -86,8 +86,8 @@ pub(super) fn reader_in(value: &[u8]) -> Option<Nonce> {
     Nonce::from_hex(value.strip_prefix(READER_MARK)?)
 }
 
-/// Returns the keys that contend for `lock`, with their places in its queue. A key that was read without
-/// its value is exclusive, and so is one that was rewritten, because it is a leader's.
+/// Returns the keys that contend for `lock`, with their places in its queue. A key that was read
+/// without its value is exclusive, and so is one that was rewritten, because it is a leader's.
 pub(super) fn contenders<'k, 'v>(
     lock: &'k [u8],
     keys: &'k [KeyValue<'v>],
@@ -98,7 +98,7 @@ pub(super) fn contenders<'k, 'v>(
     })
 }
 
-/// What tells a place in a queue from the others: what follows `lock/` in its key.
+/// Identifies a queue entry by the hexadecimal digits that follow `lock/` in its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Place {
     digits: [u8; 16],
@@ -106,10 +106,10 @@ pub(super) struct Place {
 }
 
 impl Place {
-    /// The place that `key` is in the queue of `lock`; `None` if it is none.
+    /// Parses `key` as an entry in the queue of `lock`, or returns `None` if it is not one.
     ///
-    /// Other keys may begin alike: the places of a lock whose name is `lock/more`, or what somebody
-    /// keeps there. Those are no contenders, or locks of different names would wait for each other.
+    /// Other keys can have the same prefix: the entries of a lock named `lock/more`, or an
+    /// application's data. They must not contend, or different locks would wait for each other.
     pub(super) fn read(lock: &[u8], key: &[u8]) -> Option<Self> {
         let id = key.strip_prefix(lock)?.strip_prefix(b"/")?;
         let hex = id.iter().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
@@ -125,7 +125,7 @@ impl Place {
     }
 }
 
-/// A term in etcd's whole seconds, which are never fewer than what was asked for.
+/// Rounds `term` up to whole seconds, which is etcd's unit for TTLs.
 pub(super) fn seconds(term: Duration) -> i64 {
     let whole = term.as_secs().saturating_add(u64::from(term.subsec_nanos() > 0));
     i64::try_from(whole).unwrap_or(i64::MAX).max(1)
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_named_as_etcdctl_does() {
+    fn keys_match_those_of_etcdctl() {
         let bytes = |bytes: Bytes<'_>| -> Vec<u8> { bytes.parts().concat() };
         let nonce = Nonce::from_bytes([0, 0, 0, 0, 0, 0, 0x0a, 1, 9, 9, 9, 9, 9, 9, 9, 9]);
         assert_eq!(bytes(key(b"jobs/nightly", LeaseId::of(nonce))), b"jobs/nightly/a01");
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_term_is_never_shortened() {
+    fn ttl_is_rounded_up() {
         let of = |millis| seconds(Duration::from_millis(millis));
         assert_eq!([of(0), of(1), of(1_000), of(1_001), of(30_000)], [1, 1, 1, 2, 30]);
         assert_eq!(seconds(Duration::MAX), i64::MAX);

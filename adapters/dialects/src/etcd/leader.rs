@@ -18,6 +18,10 @@ use super::{
 #[doc(hidden)]
 pub use self::ReadLeader as Look;
 
+/// The shortest suffix, `/` and a hexadecimal lease ID, that marks a key without a lease as a
+/// candidate's.
+const MIN_LEASE_SUFFIX_LEN: usize = 15;
+
 /// Starts publishing `value` for `leader`, whose key is attached to `lease`. The result is `false`
 /// if the leader does not hold `lock` with its token.
 ///
@@ -88,9 +92,9 @@ where
     K: FnMut(Leader, &[u8]) -> R,
 {
     let (holder, step) = inspect(lock);
-    let mut look = ReadLeader { holder, keep, kept: None };
-    let step = look.go_on(step);
-    (look, step)
+    let mut lookup = ReadLeader { holder, keep, kept: None };
+    let step = lookup.map_step(step);
+    (lookup, step)
 }
 
 /// The result of `keep`, and the remaining TTL of the leader's lease.
@@ -120,41 +124,54 @@ where
             self.kept = Some((self.keep)(leader, holder.value));
         }
         if let Answer::Left { ttl: ..0, .. } = answer {
-            // It has ended since.
+            // The lease expired after the key was read.
             return Step::Done(Ok(None));
         }
         let step = self.holder.next(answer);
-        self.go_on(step)
+        self.map_step(step)
     }
 
-    fn go_on(&mut self, step: Step<'a, Observation>) -> Step<'a, Option<Seen<R>>> {
+    fn map_step(&mut self, step: Step<'a, Observation>) -> Step<'a, Option<Seen<R>>> {
         match step {
             Step::Send(operation) => Step::Send(operation),
             Step::Done(Ok(Observation::Held { remaining, .. })) => {
                 Step::Done(Ok(self.kept.take().map(|kept| (kept, remaining))))
             }
             Step::Done(Ok(Observation::Free)) => Step::Done(Ok(None)),
-            Step::Done(Err(trouble)) => Step::Done(Err(trouble)),
+            Step::Done(Err(error)) => Step::Done(Err(error)),
         }
     }
 }
 
-/// Who leads by this key; `None` if it only has the lock: its value is a mark, or that of `etcdctl lock`.
-/// An application's key is no leader either.
+/// Returns the leader that the holder's key describes. Returns `None` for a plain lock holder,
+/// whose value is Tenure's marker or the empty value of `etcdctl lock`, and for an application's
+/// key.
 ///
-/// The value has no room for the leader's nonce and edition: they are made of what etcd knows the time
-/// in office and the value by.
+/// The value has no room for the leader's nonce and edition, so they are derived from the key's
+/// create revision and mod revision.
 fn leader(lock: &[u8], holder: &KeyValue<'_>) -> Option<Leader> {
     let is_candidate = match holder.lease() {
         Some(lease) => key(lock, lease).is(holder.key),
-        // An older client on etcd 3.7 rewrites its key without the lease, whose ID is a long number.
-        None => holder.is_rewritten() && holder.key.len().saturating_sub(lock.len()) > 14,
+        // An older client on etcd 3.7 rewrites its key without the lease.
+        None => {
+            let suffix_len = holder.key.len().saturating_sub(lock.len());
+            holder.is_rewritten() && suffix_len >= MIN_LEASE_SUFFIX_LEN
+        }
     };
-    let token = holder.token().filter(|_| is_candidate)?;
-    let shows = !holder.value.is_empty()
+    if !is_candidate {
+        return None;
+    }
+    let token = holder.token()?;
+
+    let has_published = !holder.value.is_empty()
         && nonce_in(holder.value).or_else(|| reader_in(holder.value)).is_none();
+    if !has_published && !holder.is_rewritten() {
+        return None;
+    }
+
+    // The edition is the low 32 bits of the mod revision.
     let [.., a, b, c, d] = holder.mod_revision.to_be_bytes();
-    (shows || holder.is_rewritten()).then(|| Leader {
+    Some(Leader {
         nonce: Nonce::from_bytes(u128::from(token.get()).to_be_bytes()),
         token,
         edition: u32::from_be_bytes([a, b, c, d]),

@@ -10,7 +10,7 @@
 //! | --- | --- |
 //! | `NAME/ID` | `tenure:1:` and the nonce in 32 hexadecimal digits, or a [`leader`]'s value |
 //! | `NAME/ID` of a reader | `tenure:1:shared:` and the nonce ([`start_shared`]) |
-//! | `NAME:holder:1:TOKEN` | What a holder says about itself ([`admin`]) |
+//! | `NAME:holder:1:TOKEN` | The holder's description of itself ([`admin`]) |
 //! | `RESOURCE:read:1` | The readers' note ([`read_fence`]) |
 //! | `RESOURCE:fence:1` | The highest installed token, in 19 digits ([`fence`]) |
 //!
@@ -19,8 +19,8 @@
 //!
 //! # Polling
 //!
-//! Use [`Waiting::Queue`](tenure_core::Waiting::Queue). Polling is as safe, but unfair, and costs one
-//! more read for each grant. An `Acquire` of a held lock writes nothing. One that loses a race
+//! Use [`Waiting::Queue`](tenure_core::Waiting::Queue). Polling is as safe, but unfair, and costs
+//! one more read for each grant. An `Acquire` of a held lock writes nothing. One that loses a race
 //! deletes its key, on condition that the key ahead still exists, and leaves its lease to expire.
 //!
 //! # Running a request
@@ -36,11 +36,11 @@
 //! let nonce = Nonce::from_bytes([7; 16]);
 //! let request = RequestKind::Enqueue { nonce, term: Duration::from_millis(1_500) };
 //! let (mut conversation, step) = start(b"nightly", request, ReusableLease::own(nonce));
-//! let Step::Send(Operation::Grant { lease, ttl: 2 }) = step else { panic!("no lease") };
+//! let Step::Send(Operation::Grant { lease, ttl: 2 }) = step else { panic!("not a grant") };
 //!
 //! // The server chose a longer time to live.
 //! let step = conversation.next(Answer::Granted { id: lease.get(), ttl: 5 });
-//! let Step::Send(Operation::Txn(_)) = step else { panic!("no key") };
+//! let Step::Send(Operation::Txn(_)) = step else { panic!("not a transaction") };
 //!
 //! let own = key(b"nightly", lease).parts().concat();
 //! let first = [KeyValue {
@@ -51,7 +51,7 @@
 //!     lease: lease.get(),
 //! }];
 //! let answer = Answer::Txn { succeeded: true, revision: 34, found: &[&first] };
-//! let Step::Done(reply) = conversation.next(answer) else { panic!("no end") };
+//! let Step::Done(reply) = conversation.next(answer) else { panic!("not done") };
 //! let token = Token::new(34).unwrap();
 //! let promise = Promise::Term(Duration::from_secs(5));
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise }));

@@ -9,37 +9,40 @@ use super::{Bytes, LeaseId};
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every operation")]
 #[expect(clippy::large_enum_variant, reason = "there is no allocator to box a transaction with")]
 pub enum Operation<'a> {
-    /// `Lease/LeaseGrant`, `/v3/lease/grant`. Answered [`Granted`](super::Answer::Granted).
+    /// `Lease/LeaseGrant`, `/v3/lease/grant`. The response is [`Granted`](super::Answer::Granted).
     Grant {
         /// The ID of the new lease.
         lease: LeaseId,
         /// Its time to live, in seconds.
         ttl: i64,
     },
-    /// `Lease/LeaseTimeToLive`, `/v3/lease/timetolive`. Answered [`Left`](super::Answer::Left).
+    /// `Lease/LeaseTimeToLive`, `/v3/lease/timetolive`. The response is
+    /// [`Left`](super::Answer::Left).
     TimeToLive {
         /// The lease.
         lease: LeaseId,
     },
-    /// `Lease/LeaseKeepAlive` with one message there and one back, `/v3/lease/keepalive`. Answered
-    /// [`KeptAlive`](super::Answer::KeptAlive). The new term counts from just before this is sent.
+    /// `Lease/LeaseKeepAlive`, `/v3/lease/keepalive`, with one message in each direction. The
+    /// response is [`KeptAlive`](super::Answer::KeptAlive). The new TTL counts from just before
+    /// the request is sent.
     KeepAlive {
         /// The lease.
         lease: LeaseId,
     },
-    /// `Lease/LeaseRevoke`, `/v3/lease/revoke`. Answered [`Revoked`](super::Answer::Revoked).
+    /// `Lease/LeaseRevoke`, `/v3/lease/revoke`. The response is
+    /// [`Revoked`](super::Answer::Revoked).
     Revoke {
         /// The lease.
         lease: LeaseId,
     },
-    /// `KV/Range`, `/v3/kv/range`. Answered [`Txn`](super::Answer::Txn), like a transaction with
-    /// one read. It is not sent as one, because some versions refuse all transactions while the
-    /// database is full.
+    /// `KV/Range`, `/v3/kv/range`. The response is [`Txn`](super::Answer::Txn), as for a
+    /// transaction with one read. It is not sent as one, because some versions refuse all
+    /// transactions while the database is full.
     Range(Range<'a>),
-    /// `KV/Txn`, `/v3/kv/txn`. Answered [`Txn`](super::Answer::Txn). Never resend it: report a
-    /// missing response through [`Conversation::interrupted`](super::Conversation::interrupted).
+    /// `KV/Txn`, `/v3/kv/txn`. The response is [`Txn`](super::Answer::Txn). Never resend it: report
+    /// a missing response through [`Conversation::interrupted`](super::Conversation::interrupted).
     Txn(Txn<'a>),
-    /// `Watch/Watch`, `/v3/watch`, for future deletions of one key. Answered
+    /// `Watch/Watch`, `/v3/watch`, for future deletions of one key. The response is
     /// [`Watching`](super::Answer::Watching) once etcd has created the watch. Later messages and
     /// the end of the stream are wake-up hints.
     Watch {
@@ -48,7 +51,7 @@ pub enum Operation<'a> {
     },
 }
 
-/// A transaction: if the comparison holds (or there is none) `success` is done, else `failure`.
+/// A transaction. It runs `success` if the comparison holds or is absent, and `failure` otherwise.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Txn<'a> {
@@ -117,9 +120,9 @@ pub enum Relation {
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every property")]
 pub enum Property<'a> {
-    /// Its create revision (`CREATE`); 0 if it does not exist.
+    /// The create revision (`CREATE`), or 0 if the key does not exist.
     CreateRevision(i64),
-    /// The revision that it was last written at (`MOD`); 0 if it does not exist.
+    /// The revision of the last write (`MOD`), or 0 if the key does not exist.
     ModRevision(i64),
     /// The value (`VALUE`), compared bytewise. No relation holds for a missing key.
     Value(Bytes<'a>),
@@ -127,7 +130,7 @@ pub enum Property<'a> {
 
 /// One action in a transaction.
 #[derive(Clone, Copy)]
-#[expect(clippy::exhaustive_enums, reason = "a driver must know every act")]
+#[expect(clippy::exhaustive_enums, reason = "a driver must know every action")]
 pub enum TxnOp<'a> {
     /// Reads a range of keys.
     Range(Range<'a>),
@@ -158,7 +161,7 @@ impl fmt::Debug for TxnOp<'_> {
     }
 }
 
-/// A read of one key, or of those from `key` to before `end`, sorted by their create revision.
+/// A read of one key, or of the keys in `key..end`, sorted by create revision.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Range<'a> {

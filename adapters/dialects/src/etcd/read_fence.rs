@@ -1,14 +1,14 @@
 //! The fence for readers (invariant S37), on the key of the [`fence`] for writers.
 //!
-//! Readers keep a note in `RESOURCE:read:1`: two tokens of 19 digits, or one if no writer came before.
-//! To fence a read, read the data first and call [`admit`] afterwards.
+//! Readers keep a note in `RESOURCE:read:1`: two tokens of 19 digits, or one if no writer came
+//! before. To fence a read, read the data first and call [`admit`] afterwards.
 
 use tenure_core::{ReadNote, ReadToken, SharedFence};
 
 use super::{
     Answer, Bytes, Compare, DialectError, KeyValue, Operation, Property, Range, Relation, Step,
     Txn, TxnOp,
-    fence::{self, Verdict, found, read},
+    fence::{self, TOKEN_DIGITS, Verdict, found, read},
 };
 
 // Released names.
@@ -27,8 +27,8 @@ pub fn admit(resource: &[u8], token: ReadToken) -> (FenceCheck<'_>, Step<'_, Ver
     FenceCheck { resource, token, installs: false, writing: false }.start()
 }
 
-/// A reader's fence check in progress. An install starts again whenever another client was faster, so
-/// the caller must limit its time.
+/// A reader's fence check in progress. An install starts again whenever another client was faster,
+/// so the caller must limit its time.
 #[derive(Clone, Copy, Debug)]
 pub struct FenceCheck<'a> {
     resource: &'a [u8],
@@ -43,10 +43,10 @@ impl<'a> FenceCheck<'a> {
     pub fn next(&mut self, answer: Answer<'_>) -> Step<'a, Verdict> {
         let step = found(answer).and_then(|(succeeded, found)| match found {
             [] if self.writing && succeeded => Ok(Step::Done(Ok(Ok(())))),
-            [highest, note] => self.judge(highest.first(), note.first()),
+            [highest, note] => self.check(highest.first(), note.first()),
             _ => Err(DialectError::Garbled),
         });
-        step.unwrap_or_else(|trouble| Step::Done(Err(trouble)))
+        step.unwrap_or_else(|error| Step::Done(Err(error)))
     }
 
     fn start(self) -> (Self, Step<'a, Verdict>) {
@@ -54,7 +54,8 @@ impl<'a> FenceCheck<'a> {
         (self, Step::Send(Operation::Txn(Txn::read(highest, note))))
     }
 
-    fn judge(
+    /// Checks the token against the stored fence, and writes the fence if an install raises it.
+    fn check(
         &mut self,
         highest: Option<&KeyValue<'_>>,
         note: Option<&KeyValue<'_>>,
@@ -65,9 +66,11 @@ impl<'a> FenceCheck<'a> {
         let mut state = SharedFence::restored(highest, note.and_then(|key| decode(key.value)));
         let verdict = state.install_read(self.token);
         let raises = self.installs && state.highest() != highest;
-        let Some(note) = state.note().filter(|_| raises) else {
-            return Ok(Step::Done(Ok(verdict)));
+        let note = match state.note() {
+            Some(note) if raises => note,
+            _ => return Ok(Step::Done(Ok(verdict))),
         };
+
         self.writing = true;
         let key = fence::key(self.resource);
         let unchanged = Compare::new(key, Relation::Equal, Property::ModRevision(revision));
@@ -82,20 +85,22 @@ impl<'a> FenceCheck<'a> {
     }
 
     fn note_key(&self) -> Bytes<'a> {
-        Bytes::made(self.resource, format_args!(":read:1"))
+        Bytes::formatted(self.resource, format_args!(":read:1"))
     }
 }
 
 fn encode<'a>(ReadNote { at, written }: ReadNote) -> Bytes<'a> {
     match written {
-        Some(written) => Bytes::made(&[], format_args!("{:019} {:019}", at.get(), written.get())),
-        None => Bytes::made(&[], format_args!("{:019}", at.get())),
+        Some(written) => {
+            Bytes::formatted(&[], format_args!("{:019} {:019}", at.get(), written.get()))
+        }
+        None => Bytes::formatted(&[], format_args!("{:019}", at.get())),
     }
 }
 
-/// A damaged note is ignored, which rejects more.
+/// Parses the readers' note. A damaged note is ignored, which only makes the fence stricter.
 fn decode(value: &[u8]) -> Option<ReadNote> {
-    let (at, rest) = value.split_at_checked(19)?;
+    let (at, rest) = value.split_at_checked(TOKEN_DIGITS)?;
     let written = if rest.is_empty() { None } else { Some(read(rest.strip_prefix(b" ")?)?) };
     Some(ReadNote { at: read(at)?, written })
 }

@@ -20,7 +20,8 @@
 //!         settings.read(query, post(query.path(), query.body()).as_bytes());
 //!     }
 //! }
-//! assert_eq!(settings.concerns().find(|concern| concern.is_unsafe()), Some(SettingsIssue::Corrupt));
+//! let refusal = settings.concerns().find(|issue| issue.is_unsafe());
+//! assert_eq!(refusal, Some(SettingsIssue::Corrupt));
 //! ```
 
 use super::{
@@ -213,7 +214,7 @@ impl Settings {
         self.voters
     }
 
-    /// Returns everything that is wrong or could not be checked, the unsafe concerns first.
+    /// Returns everything that is wrong or could not be checked, the unsafe issues first.
     pub fn concerns(&self) -> impl Iterator<Item = SettingsIssue> + use<> {
         [
             (SettingsIssue::DifferentClusters, self.has(OTHER_CLUSTER)),
@@ -231,7 +232,7 @@ impl Settings {
             (SettingsIssue::MembersUnknown, self.voters.is_none()),
         ]
         .into_iter()
-        .filter_map(|(concern, applies)| applies.then_some(concern))
+        .filter_map(|(issue, applies)| applies.then_some(issue))
     }
 
     const fn is_unchecked(&self) -> bool {
@@ -284,13 +285,13 @@ pub enum SettingsIssue {
 }
 
 impl SettingsIssue {
-    /// Returns whether a client must refuse the cluster. Other concerns are warnings.
+    /// Returns whether a client must refuse the cluster. Other issues are warnings.
     #[must_use]
     pub const fn is_unsafe(self) -> bool {
         matches!(self, Self::DifferentClusters | Self::Corrupt | Self::OnlyLearners)
     }
 
-    /// Describes the concern and its remedy.
+    /// Describes the issue and its remedy.
     #[must_use]
     pub const fn text(self) -> &'static str {
         match self {
@@ -359,7 +360,7 @@ fn lowest(one: Option<Version>, other: Option<Version>) -> Option<Version> {
     one.into_iter().chain(other).min()
 }
 
-/// Whether `version` lacks a fix that was released in two consecutive series.
+/// Returns whether `version` lacks a fix that was released in two consecutive series.
 fn predates(version: Version, [older, newer]: [Version; 2]) -> bool {
     version < older || ((newer.0, newer.1, 0)..newer).contains(&version)
 }

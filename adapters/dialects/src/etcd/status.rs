@@ -10,8 +10,8 @@ impl Status {
     /// Reads a gRPC status: its code and its message.
     #[must_use]
     pub fn read(code: u32, message: &str) -> Self {
-        let says = |text| contains(message.as_bytes(), text);
-        let known = RULES.iter().find(|rule| rule.code == code && says(rule.text));
+        let has_text = |text| contains(message.as_bytes(), text);
+        let known = RULES.iter().find(|rule| rule.code == code && has_text(rule.text));
         Self(known.unwrap_or(&UNKNOWN))
     }
 
@@ -67,12 +67,13 @@ impl fmt::Display for Status {
 
 impl error::Error for Status {}
 
-/// `str::contains` is larger, and the compiler cannot prove that it does not panic.
+/// Searches for `text` in `message`. `str::contains` compiles to more code, and the compiler cannot
+/// prove that it does not panic.
 pub(super) fn contains(message: &[u8], text: &str) -> bool {
     text.is_empty() || message.windows(text.len().max(1)).any(|part| part == text.as_bytes())
 }
 
-/// What a learner answers to nearly every request.
+/// The error that a learner returns for nearly every request.
 pub(super) const LEARNER: &str = "not supported for learner";
 const LEARNER_ADVICE: &str =
     "this member is a learner and grants no locks: name the voting members in the address";
@@ -80,7 +81,7 @@ const LEARNER_ADVICE: &str =
 #[derive(Debug, PartialEq, Eq)]
 struct Rule {
     code: u32,
-    /// What the message must contain; nothing if empty.
+    /// Text that the message must contain. Empty text matches every message.
     text: &'static str,
     meaning: Meaning,
     advice: &'static str,
@@ -88,19 +89,19 @@ struct Rule {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Meaning {
-    /// Not executed; asking again may help.
+    /// Not executed. A retry may succeed.
     Later,
-    /// Not executed; asking another member may help.
+    /// Not executed. Another member may accept the request.
     Elsewhere,
-    /// Not executed; asking again helps after a new log-in.
+    /// Not executed. A retry succeeds after a new login.
     LogIn,
-    /// Not executed; asking again cannot help.
+    /// Not executed. A retry cannot succeed.
     Never,
     /// Not executed: the lease does not exist.
     NoLease,
     /// Not executed: the lease exists.
     LeaseExists,
-    /// Perhaps executed.
+    /// Possibly executed.
     Unknown,
 }
 
@@ -126,9 +127,10 @@ const fn rule(code: u32, text: &'static str, meaning: Meaning, advice: &'static 
     Rule { code, text, meaning, advice }
 }
 
-/// The first that fits counts. "Not executed" stands only where etcd refuses before it proposes the
-/// request to its members, or when it applies it (`api/v3rpc/rpctypes/error.go` and where each is
-/// returned). Time-outs, "server stopped" and "leader changed" come after, and are unknown.
+/// The first matching rule applies. An error counts as "not executed" only if etcd returns it
+/// before it proposes the request, or rejects the request when it applies it (see
+/// `api/v3rpc/rpctypes/error.go` and its callers). Timeouts, "server stopped" and "leader changed"
+/// occur after the proposal, so their outcome is unknown.
 #[rustfmt::skip]
 const RULES: &[Rule] = &[
     rule(NOT_FOUND, "requested lease not found", Meaning::NoLease, "the etcd lease no longer exists"),
@@ -164,7 +166,7 @@ mod tests {
     const NEVER: Failure = Failure::Refused { permanent: true, retry_after: None };
 
     #[test]
-    fn every_status_has_its_class() {
+    fn statuses_are_classified() {
         for (code, message, failure) in [
             (5, "etcdserver: requested lease not found", LATER),
             (9, "etcdserver: lease already exists", LATER),
@@ -205,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_learner_is_left_whichever_code_it_uses() {
+    fn learner_error_selects_another_member_with_either_code() {
         // 14 up to etcd 3.5, and 9 from 3.6.
         for code in [14, 9] {
             let status = Status::read(code, "etcdserver: rpc not supported for learner");
@@ -215,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_never_repeats_the_server() {
+    fn message_omits_the_server_text() {
         for code in 0..=16 {
             let text = Status::read(code, "etcdserver: permission denied hunter2").to_string();
             assert!(!text.contains("hunter2"), "{text}");
@@ -223,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_stale_token_wants_a_log_in() {
+    fn only_a_stale_auth_token_needs_a_new_login() {
         assert!(Status::read(16, "etcdserver: invalid auth token").wants_log_in());
         assert!(Status::read(3, "etcdserver: revision of auth store is old").wants_log_in());
         assert!(!Status::read(7, "etcdserver: permission denied").wants_log_in());

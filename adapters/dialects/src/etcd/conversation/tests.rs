@@ -1,4 +1,4 @@
-//! Conversations with a small etcd that keeps to etcd's rules, and with one that keeps to none.
+//! Tests conversations against a small model of etcd, and against random responses.
 #![allow(clippy::arithmetic_side_effects, reason = "helpers of tests are tests")]
 
 mod late;
@@ -17,7 +17,7 @@ use crate::etcd::{fence, leader};
 const TERM: Duration = Duration::from_secs(30);
 const LOCK: &[u8] = b"jobs";
 
-/// What etcd does with an operation.
+/// An in-memory model of etcd.
 #[derive(Clone, Debug, Default)]
 struct Etcd {
     revision: i64,
@@ -35,25 +35,25 @@ struct Entry {
 }
 
 impl Etcd {
-    fn answer<R>(&mut self, operation: &Operation<'_>, hear: impl FnOnce(Answer<'_>) -> R) -> R {
+    fn answer<R>(&mut self, operation: &Operation<'_>, handle: impl FnOnce(Answer<'_>) -> R) -> R {
         let error = |code, message| Answer::Error { code, message };
         let no_lease = error(5, "etcdserver: requested lease not found");
         match operation {
-            Operation::Grant { lease, ttl } => hear(if self.leases.insert(lease.get()) {
+            Operation::Grant { lease, ttl } => handle(if self.leases.insert(lease.get()) {
                 Answer::Granted { id: lease.get(), ttl: *ttl }
             } else {
                 error(9, "etcdserver: lease already exists")
             }),
-            Operation::TimeToLive { lease } => hear(if self.leases.contains(&lease.get()) {
+            Operation::TimeToLive { lease } => handle(if self.leases.contains(&lease.get()) {
                 Answer::Left { ttl: 7, granted_ttl: 30 }
             } else {
                 Answer::Left { ttl: -1, granted_ttl: 0 }
             }),
             Operation::KeepAlive { lease } => {
                 let ttl = if self.leases.contains(&lease.get()) { 30 } else { 0 };
-                hear(Answer::KeptAlive { id: lease.get(), ttl })
+                handle(Answer::KeptAlive { id: lease.get(), ttl })
             }
-            Operation::Revoke { lease } => hear(if self.leases.remove(&lease.get()) {
+            Operation::Revoke { lease } => handle(if self.leases.remove(&lease.get()) {
                 self.revision += 1;
                 self.keys.retain(|_, entry| entry.lease != lease.get());
                 Answer::Revoked
@@ -62,35 +62,38 @@ impl Etcd {
             }),
             Operation::Watch { key } => {
                 self.watched = Some(key.parts().concat());
-                hear(Answer::Watching)
+                handle(Answer::Watching)
             }
             Operation::Range(range) => {
-                let found = self.act(&TxnOp::Range(*range)).unwrap();
+                let found = self.apply(&TxnOp::Range(*range)).unwrap();
                 let found: Vec<KeyValue<'_>> =
-                    found.iter().map(|(key, entry)| entry.shown(key)).collect();
+                    found.iter().map(|(key, entry)| entry.key_value(key)).collect();
                 let revision = self.revision;
-                hear(Answer::Txn { succeeded: true, revision, found: &[&found] })
+                handle(Answer::Txn { succeeded: true, revision, found: &[&found] })
             }
             Operation::Txn(txn) => {
                 let succeeded = txn.compare.as_ref().is_none_or(|compare| self.compare(compare));
-                let acts: Vec<&TxnOp<'_>> =
+                let ops: Vec<&TxnOp<'_>> =
                     if succeeded { txn.success().collect() } else { txn.failure().collect() };
-                let puts_on = |act: &&TxnOp<'_>| match act {
+                let has_valid_lease = |op: &&TxnOp<'_>| match op {
                     TxnOp::Put { lease: Some(lease), .. } => self.leases.contains(&lease.get()),
                     TxnOp::Put { lease: None, .. } | TxnOp::Delete { .. } | TxnOp::Range(_) => true,
                 };
-                if !acts.iter().all(puts_on) {
-                    return hear(no_lease);
+                if !ops.iter().all(has_valid_lease) {
+                    return handle(no_lease);
                 }
-                self.revision += i64::from(acts.iter().any(|act| !matches!(act, TxnOp::Range(_))));
+
+                if ops.iter().any(|op| !matches!(op, TxnOp::Range(_))) {
+                    self.revision += 1;
+                }
                 let found: Vec<Vec<(Vec<u8>, Entry)>> =
-                    acts.into_iter().filter_map(|act| self.act(act)).collect();
+                    ops.into_iter().filter_map(|op| self.apply(op)).collect();
                 let found: Vec<Vec<KeyValue<'_>>> = found
                     .iter()
-                    .map(|keys| keys.iter().map(|(key, entry)| entry.shown(key)).collect())
+                    .map(|keys| keys.iter().map(|(key, entry)| entry.key_value(key)).collect())
                     .collect();
                 let found: Vec<&[KeyValue<'_>]> = found.iter().map(Vec::as_slice).collect();
-                hear(Answer::Txn { succeeded, revision: self.revision, found: &found })
+                handle(Answer::Txn { succeeded, revision: self.revision, found: &found })
             }
         }
     }
@@ -114,10 +117,12 @@ impl Etcd {
         }
     }
 
-    fn act(&mut self, act: &TxnOp<'_>) -> Option<Vec<(Vec<u8>, Entry)>> {
-        match act {
+    /// Executes `op`. Returns the keys that it found, if it is a read.
+    fn apply(&mut self, op: &TxnOp<'_>) -> Option<Vec<(Vec<u8>, Entry)>> {
+        match op {
             TxnOp::Put { key, value, lease } => {
-                let (key, value) = (key.parts().concat(), value.parts().concat());
+                let key = key.parts().concat();
+                let value = value.parts().concat();
                 let mod_revision = self.revision;
                 let create_revision =
                     self.keys.get(&key).map_or(mod_revision, |entry| entry.create_revision);
@@ -157,15 +162,16 @@ impl Etcd {
         }
     }
 
-    /// A conversation to its end, or as far as these many answers. Gives the seat as well.
-    fn converse(
+    /// Runs a conversation for at most `answers` operations. Returns its result if it ended, its
+    /// lease, and the number of operations.
+    fn run_up_to(
         &mut self,
         lock: &[u8],
         request: RequestKind,
-        seat: ReusableLease,
+        reusable: ReusableLease,
         answers: usize,
     ) -> (Option<Result<Reply, DialectError>>, ReusableLease, usize) {
-        let (mut conversation, mut step) = start(lock, request, seat);
+        let (mut conversation, mut step) = start(lock, request, reusable);
         let mut count = 0;
         loop {
             match step {
@@ -183,17 +189,17 @@ impl Etcd {
         }
     }
 
-    fn ask(&mut self, request: RequestKind) -> Result<Reply, DialectError> {
-        self.ask_on(request, ReusableLease::own(request.nonce())).0
+    fn execute(&mut self, request: RequestKind) -> Result<Reply, DialectError> {
+        self.execute_on(request, ReusableLease::own(request.nonce())).0
     }
 
-    fn ask_on(
+    fn execute_on(
         &mut self,
         request: RequestKind,
-        seat: ReusableLease,
+        reusable: ReusableLease,
     ) -> (Result<Reply, DialectError>, ReusableLease) {
-        let (outcome, seat, _) = self.converse(LOCK, request, seat, usize::MAX);
-        (outcome.unwrap(), seat)
+        let (outcome, reusable, _) = self.run_up_to(LOCK, request, reusable, usize::MAX);
+        (outcome.unwrap(), reusable)
     }
 
     fn put(&mut self, key: &[u8]) {
@@ -206,7 +212,7 @@ impl Etcd {
 }
 
 impl Entry {
-    fn shown<'v>(&'v self, key: &'v [u8]) -> KeyValue<'v> {
+    fn key_value<'v>(&'v self, key: &'v [u8]) -> KeyValue<'v> {
         let &Self { ref value, create_revision, mod_revision, lease } = self;
         KeyValue { key, value, create_revision, mod_revision, lease }
     }
@@ -216,7 +222,7 @@ const fn nonce(byte: u8) -> Nonce {
     Nonce::from_bytes([byte; 16])
 }
 
-/// The key of an attempt on its own lease.
+/// Returns the key of an attempt that uses its own lease.
 fn place(byte: u8) -> Bytes<'static> {
     key(LOCK, LeaseId::of(nonce(byte)))
 }
@@ -254,41 +260,41 @@ fn enqueued(byte: u8) -> Result<Reply, DialectError> {
 }
 
 #[test]
-fn the_first_holds_and_the_others_wait_in_turn() {
+fn first_key_holds_and_others_wait_in_order() {
     let mut etcd = Etcd::default();
-    assert_eq!(etcd.ask(enqueue(3)), granted(3, 1, Promise::Term(TERM)));
-    assert_eq!(etcd.ask(enqueue(1)), enqueued(1));
-    assert_eq!(etcd.ask(enqueue(2)), enqueued(2));
-    assert_eq!(etcd.ask(enqueue(3)), granted(3, 1, Promise::Term(TERM)), "asked again");
-    assert_eq!(etcd.ask(enqueue(2)), enqueued(2), "asked again");
-    assert_eq!(etcd.ask(claim(1)), Ok(Reply::NotYet { retry_after: None }));
-    assert_eq!(etcd.ask(renew(1)), Ok(Reply::Renewed { term: TERM }));
-    assert_eq!(etcd.ask(watch(2)), Ok(Reply::Watching));
+    assert_eq!(etcd.execute(enqueue(3)), granted(3, 1, Promise::Term(TERM)));
+    assert_eq!(etcd.execute(enqueue(1)), enqueued(1));
+    assert_eq!(etcd.execute(enqueue(2)), enqueued(2));
+    assert_eq!(etcd.execute(enqueue(3)), granted(3, 1, Promise::Term(TERM)), "asked again");
+    assert_eq!(etcd.execute(enqueue(2)), enqueued(2), "asked again");
+    assert_eq!(etcd.execute(claim(1)), Ok(Reply::NotYet { retry_after: None }));
+    assert_eq!(etcd.execute(renew(1)), Ok(Reply::Renewed { term: TERM }));
+    assert_eq!(etcd.execute(watch(2)), Ok(Reply::Watching));
     assert_eq!(etcd.watched.take(), Some(place(1).parts().concat()));
-    assert_eq!(etcd.ask(release(3)), Ok(Reply::Released));
-    assert_eq!(etcd.ask(release(3)), Ok(Reply::Gone));
-    assert_eq!(etcd.ask(claim(2)), Ok(Reply::NotYet { retry_after: None }));
-    assert_eq!(etcd.ask(claim(1)), granted(1, 2, Promise::Place));
+    assert_eq!(etcd.execute(release(3)), Ok(Reply::Released));
+    assert_eq!(etcd.execute(release(3)), Ok(Reply::Gone));
+    assert_eq!(etcd.execute(claim(2)), Ok(Reply::NotYet { retry_after: None }));
+    assert_eq!(etcd.execute(claim(1)), granted(1, 2, Promise::Place));
     for request in [claim(3), renew(3)] {
-        assert_eq!(etcd.ask(request), Ok(Reply::Gone));
+        assert_eq!(etcd.execute(request), Ok(Reply::Gone));
     }
 }
 
 #[test]
-fn the_first_watches_nobody() {
+fn first_key_sets_no_watch() {
     let mut etcd = Etcd::default();
-    etcd.ask(enqueue(1)).unwrap();
-    assert_eq!(etcd.ask(watch(1)), Ok(Reply::Watching));
-    assert_eq!(etcd.ask(watch(2)), Ok(Reply::Watching), "it is not there any more");
+    etcd.execute(enqueue(1)).unwrap();
+    assert_eq!(etcd.execute(watch(1)), Ok(Reply::Watching));
+    assert_eq!(etcd.execute(watch(2)), Ok(Reply::Watching), "it has no key");
     assert_eq!(etcd.watched, None);
 }
 
-/// Between the look for it and the watch, whom one waits for may have gone.
+/// The predecessor may leave between the read that finds it and the start of the watch.
 #[test]
-fn a_predecessor_that_left_before_the_watch_stood_is_replaced() {
+fn watch_moves_on_if_predecessor_left_during_setup() {
     let mut etcd = Etcd::default();
     for byte in 1..=3 {
-        etcd.ask(enqueue(byte)).unwrap();
+        etcd.execute(enqueue(byte)).unwrap();
     }
     let (mut conversation, mut step) = start(LOCK, watch(3), ReusableLease::own(nonce(3)));
     let mut watched = Vec::new();
@@ -298,7 +304,7 @@ fn a_predecessor_that_left_before_the_watch_stood_is_replaced() {
             Step::Send(operation) => {
                 if let Operation::Watch { key } = &operation {
                     watched.push(key.parts().concat());
-                    etcd.ask(release(2)).unwrap();
+                    etcd.execute(release(2)).unwrap();
                 }
                 step = etcd.answer(&operation, |answer| conversation.next(answer));
             }
@@ -309,20 +315,22 @@ fn a_predecessor_that_left_before_the_watch_stood_is_replaced() {
 }
 
 #[test]
-fn strangers_under_the_name_are_no_contenders() {
-    for strangers in [&[&b"jobs/config"[..]][..], &[b"jobs/ad/1", b"jobs/x", b"jobs/1/2"]] {
+fn foreign_keys_under_the_name_are_ignored() {
+    for foreign_keys in [&[&b"jobs/config"[..]][..], &[b"jobs/ad/1", b"jobs/x", b"jobs/1/2"]] {
         let mut etcd = Etcd::default();
-        strangers.iter().for_each(|stranger| etcd.put(stranger));
+        for key in foreign_keys {
+            etcd.put(key);
+        }
         let first = etcd.revision.unsigned_abs() + 1;
-        assert_eq!(etcd.ask(enqueue(1)), granted(1, first, Promise::Term(TERM)));
+        assert_eq!(etcd.execute(enqueue(1)), granted(1, first, Promise::Term(TERM)));
         etcd.put(b"jobs/later");
-        assert_eq!(etcd.ask(enqueue(2)), enqueued(2));
-        assert_eq!(etcd.ask(claim(2)), Ok(Reply::NotYet { retry_after: None }));
-        assert_eq!(etcd.ask(watch(2)), Ok(Reply::Watching));
+        assert_eq!(etcd.execute(enqueue(2)), enqueued(2));
+        assert_eq!(etcd.execute(claim(2)), Ok(Reply::NotYet { retry_after: None }));
+        assert_eq!(etcd.execute(watch(2)), Ok(Reply::Watching));
         assert_eq!(etcd.watched, Some(place(1).parts().concat()));
-        etcd.ask(release(1)).unwrap();
-        assert_eq!(etcd.ask(claim(2)), granted(2, first + 2, Promise::Place));
-        assert_eq!(etcd.ask(watch(2)), Ok(Reply::Watching));
+        etcd.execute(release(1)).unwrap();
+        assert_eq!(etcd.execute(claim(2)), granted(2, first + 2, Promise::Place));
+        assert_eq!(etcd.execute(watch(2)), Ok(Reply::Watching));
     }
 }
 
@@ -330,67 +338,68 @@ fn strangers_under_the_name_are_no_contenders() {
 fn etcdctl_is_a_contender() {
     let mut etcd = Etcd::default();
     etcd.put(b"jobs/694d715f00000a01");
-    assert_eq!(etcd.ask(enqueue(1)), enqueued(1));
-    assert_eq!(etcd.ask(claim(1)), Ok(Reply::NotYet { retry_after: None }));
+    assert_eq!(etcd.execute(enqueue(1)), enqueued(1));
+    assert_eq!(etcd.execute(claim(1)), Ok(Reply::NotYet { retry_after: None }));
     etcd.keys.remove(&b"jobs/694d715f00000a01"[..]);
-    assert_eq!(etcd.ask(claim(1)), granted(1, 2, Promise::Place));
+    assert_eq!(etcd.execute(claim(1)), granted(1, 2, Promise::Place));
 }
 
 #[test]
-fn a_try_leaves_nothing_behind() {
+fn busy_acquire_leaves_no_key_or_lease() {
     let mut etcd = Etcd::default();
-    assert_eq!(etcd.ask(acquire(1)), granted(1, 1, Promise::Term(TERM)));
-    let (keys, leases) = (etcd.keys.len(), etcd.leases.clone());
+    assert_eq!(etcd.execute(acquire(1)), granted(1, 1, Promise::Term(TERM)));
+    let keys = etcd.keys.len();
+    let leases = etcd.leases.clone();
     let holder = Token::new(1);
     let busy = Ok(Reply::Busy { retry_after: None, holder });
-    assert_eq!(etcd.ask(acquire(2)), busy);
+    assert_eq!(etcd.execute(acquire(2)), busy);
     assert_eq!((etcd.keys.len(), etcd.leases), (keys, leases));
 }
 
 #[test]
-fn a_lease_carries_one_attempt_after_another() {
+fn lease_is_reused_by_later_attempts() {
     let mut etcd = Etcd::default();
-    let (_, seat) = etcd.ask_on(enqueue(1), ReusableLease::own(nonce(1)));
-    assert_eq!(seat, ReusableLease { term: Some(TERM), ..ReusableLease::own(nonce(1)) });
-    assert_eq!(etcd.ask_on(release(1), seat.keeping(true)).0, Ok(Reply::Released));
+    let (_, reusable) = etcd.execute_on(enqueue(1), ReusableLease::own(nonce(1)));
+    assert_eq!(reusable, ReusableLease { term: Some(TERM), ..ReusableLease::own(nonce(1)) });
+    assert_eq!(etcd.execute_on(release(1), reusable.keeping(true)).0, Ok(Reply::Released));
     assert_eq!((etcd.keys.len(), etcd.leases.len()), (0, 1));
 
-    let kept = ReusableLease::on(seat.lease, TERM);
-    let (reply, _, operations) = etcd.converse(LOCK, enqueue(2), kept, usize::MAX);
+    let kept = ReusableLease::on(reusable.lease, TERM);
+    let (reply, _, operations) = etcd.run_up_to(LOCK, enqueue(2), kept, usize::MAX);
     assert_eq!((reply.unwrap(), operations), (granted(2, 3, Promise::Term(TERM)), 1));
     assert!(etcd.keys.contains_key(&place(1).parts().concat()), "the same key again");
-    // An old release comes back, by whatever means.
-    assert_eq!(etcd.ask_on(release(1), kept).0, Ok(Reply::Gone));
-    assert_eq!(etcd.ask_on(renew(2), kept).0, Ok(Reply::Renewed { term: TERM }));
-    assert_eq!(etcd.ask_on(release(2), kept).0, Ok(Reply::Released));
+    // A late release of the earlier attempt arrives.
+    assert_eq!(etcd.execute_on(release(1), kept).0, Ok(Reply::Gone));
+    assert_eq!(etcd.execute_on(renew(2), kept).0, Ok(Reply::Renewed { term: TERM }));
+    assert_eq!(etcd.execute_on(release(2), kept).0, Ok(Reply::Released));
 
     etcd.leases.clear();
-    let (reply, seat) = etcd.ask_on(enqueue(3), kept);
+    let (reply, reusable) = etcd.execute_on(enqueue(3), kept);
     assert_eq!(reply, granted(3, 5, Promise::Term(TERM)));
     assert_eq!(
-        seat,
+        reusable,
         ReusableLease { term: Some(TERM), ..ReusableLease::own(nonce(3)) },
-        "it was given its own"
+        "an expired lease is replaced with the attempt's own"
     );
 }
 
-/// However far an attempt came, its nonce undoes it.
+/// A release by nonce undoes an attempt that was interrupted after any number of operations.
 #[test]
 fn a_release_undoes_any_part_of_an_attempt() {
     for request in [enqueue(2), acquire(2)] {
-        for other in [false, true] {
-            for strange in [false, true] {
+        for is_held in [false, true] {
+            for has_foreign_key in [false, true] {
                 let mut before = Etcd::default();
-                if strange {
+                if has_foreign_key {
                     before.put(b"jobs/config");
                 }
-                if other {
-                    before.ask(enqueue(1)).unwrap();
+                if is_held {
+                    before.execute(enqueue(1)).unwrap();
                 }
                 for answers in 0..8 {
                     let mut etcd = before.clone();
-                    let _ = etcd.converse(LOCK, request, ReusableLease::own(nonce(2)), answers);
-                    let released = etcd.ask(release(2));
+                    let _ = etcd.run_up_to(LOCK, request, ReusableLease::own(nonce(2)), answers);
+                    let released = etcd.execute(release(2));
                     assert!(matches!(released, Ok(Reply::Released | Reply::Gone)), "{released:?}");
                     assert_eq!(etcd.leases, before.leases);
                     assert!(etcd.keys.keys().eq(before.keys.keys()));
@@ -401,40 +410,40 @@ fn a_release_undoes_any_part_of_an_attempt() {
 }
 
 #[test]
-fn a_key_that_is_not_ours_is_nothing_of_ours() {
+fn key_written_by_another_client_is_not_used() {
     let mut etcd = Etcd::default();
     etcd.put(&place(1).parts().concat());
-    assert_eq!(etcd.ask(enqueue(1)), Err(DialectError::Disturbed));
+    assert_eq!(etcd.execute(enqueue(1)), Err(DialectError::Disturbed));
     for request in [claim(1), renew(1)] {
-        assert_eq!(etcd.ask(request), Ok(Reply::Gone));
+        assert_eq!(etcd.execute(request), Ok(Reply::Gone));
     }
     let kept = ReusableLease::own(nonce(1)).keeping(true);
-    assert_eq!(etcd.ask_on(release(1), kept).0, Ok(Reply::Gone));
+    assert_eq!(etcd.execute_on(release(1), kept).0, Ok(Reply::Gone));
     assert_eq!(etcd.keys.len(), 1);
 }
 
-/// The lease lives, but not the key, or not the key that the attempt put on it.
+/// The lease is alive, but its key was overwritten, moved to another lease or deleted.
 #[test]
-fn a_living_lease_is_not_enough() {
+fn claim_and_renew_need_the_key_as_well_as_the_lease() {
     let own = place(1).parts().concat();
-    let put: fn(&mut Entry) = |_| {};
-    let others: fn(&mut Entry) = |entry| entry.value = vec![];
+    let unchanged: fn(&mut Entry) = |_| {};
+    let overwritten: fn(&mut Entry) = |entry| entry.value = vec![];
     let moved: fn(&mut Entry) = |entry| entry.lease = 7;
-    for (change, stands) in [(put, true), (others, false), (moved, false)] {
+    for (change, is_ours) in [(unchanged, true), (overwritten, false), (moved, false)] {
         let mut etcd = Etcd::default();
-        etcd.ask(enqueue(1)).unwrap();
+        etcd.execute(enqueue(1)).unwrap();
         change(etcd.keys.get_mut(&own).unwrap());
-        assert_eq!(etcd.ask(claim(1)) == Ok(Reply::Gone), !stands);
-        assert_eq!(etcd.ask(renew(1)) == Ok(Reply::Gone), !stands);
+        assert_eq!(etcd.execute(claim(1)) == Ok(Reply::Gone), !is_ours);
+        assert_eq!(etcd.execute(renew(1)) == Ok(Reply::Gone), !is_ours);
         etcd.keys.clear();
-        assert_eq!(etcd.ask(claim(1)), Ok(Reply::Gone));
-        assert_eq!(etcd.ask(renew(1)), Ok(Reply::Gone));
+        assert_eq!(etcd.execute(claim(1)), Ok(Reply::Gone));
+        assert_eq!(etcd.execute(renew(1)), Ok(Reply::Gone));
     }
 }
 
 impl Etcd {
-    /// A whole conversation of another kind.
-    fn talk<'a, R>(
+    /// Runs a conversation of any kind to its end.
+    fn run<'a, R>(
         &mut self,
         mut step: Step<'a, R>,
         mut next: impl FnMut(Answer<'_>) -> Step<'a, R>,
@@ -451,34 +460,34 @@ impl Etcd {
         let token = Token::new(token).unwrap();
         let by = Leader { nonce: nonce(byte), token, edition: 1 };
         let (mut proclaim, step) = leader::proclaim(LOCK, by, LeaseId::of(by.nonce), value);
-        self.talk(step, |answer| proclaim.next(answer))
+        self.run(step, |answer| proclaim.next(answer))
     }
 
-    /// The token and the value of whoever leads.
+    /// Returns the leader's token and value.
     fn leader(&mut self) -> Option<(u64, Vec<u8>)> {
         let keep = |leader: Leader, value: &[u8]| (leader.token.get(), value.to_vec());
         let (mut look, step) = leader::look(LOCK, keep);
-        let (seen, remaining) = self.talk(step, |answer| look.next(answer)).unwrap()?;
+        let (seen, remaining) = self.run(step, |answer| look.next(answer)).unwrap()?;
         assert_eq!(remaining, Some(Duration::from_secs(7)));
         Some(seen)
     }
 }
 
 #[test]
-fn a_leader_s_value_takes_the_place_of_its_mark() {
+fn leader_value_replaces_the_marker() {
     let mut etcd = Etcd::default();
     assert_eq!(etcd.leader(), None);
-    etcd.ask(enqueue(1)).unwrap();
-    etcd.ask(enqueue(2)).unwrap();
-    assert_eq!(etcd.leader(), None, "it has shown nothing");
+    etcd.execute(enqueue(1)).unwrap();
+    etcd.execute(enqueue(2)).unwrap();
+    assert_eq!(etcd.leader(), None, "the holder has published nothing");
     for value in [&b"one"[..], b"", b"tenure:1:02020202020202020202020202020202"] {
         assert_eq!(etcd.proclaim(1, 1, value), Ok(true));
         assert_eq!(etcd.leader(), Some((1, value.to_vec())));
-        assert_eq!(etcd.ask(renew(1)), Ok(Reply::Renewed { term: TERM }));
-        assert_eq!(etcd.ask(claim(1)), granted(1, 1, Promise::Place));
+        assert_eq!(etcd.execute(renew(1)), Ok(Reply::Renewed { term: TERM }));
+        assert_eq!(etcd.execute(claim(1)), granted(1, 1, Promise::Place));
     }
-    assert_eq!(etcd.proclaim(1, 2, b"of another time in office"), Ok(false));
-    etcd.ask(release(1)).unwrap();
+    assert_eq!(etcd.proclaim(1, 2, b"wrong token"), Ok(false));
+    etcd.execute(release(1)).unwrap();
     assert_eq!(etcd.leader(), None);
     assert_eq!(etcd.proclaim(1, 1, b"late"), Ok(false));
     assert_eq!(etcd.proclaim(2, 2, b"two"), Ok(true));
@@ -486,9 +495,9 @@ fn a_leader_s_value_takes_the_place_of_its_mark() {
 }
 
 #[test]
-fn an_earlier_proclamation_that_comes_late_changes_nothing() {
+fn delayed_proclamation_changes_nothing() {
     let mut etcd = Etcd::default();
-    etcd.ask(enqueue(1)).unwrap();
+    etcd.execute(enqueue(1)).unwrap();
     let by = Leader { nonce: nonce(1), token: Token::MIN, edition: 1 };
     let (mut early, Step::Send(look)) = leader::proclaim(LOCK, by, LeaseId::of(by.nonce), b"early")
     else {
@@ -502,7 +511,7 @@ fn an_earlier_proclamation_that_comes_late_changes_nothing() {
 }
 
 #[test]
-fn a_leader_by_etcdctl_is_seen_and_a_holder_is_none() {
+fn etcdctl_elect_is_a_leader_but_etcdctl_lock_is_not() {
     let mut etcd = Etcd::default();
     let own = b"jobs/694d715f00000a01";
     etcd.leases.insert(0x694d_715f_0000_0a01);
@@ -512,18 +521,18 @@ fn a_leader_by_etcdctl_is_seen_and_a_holder_is_none() {
     etcd.keys.get_mut(&own[..]).unwrap().value = b"host 7".to_vec();
     assert_eq!(etcd.leader(), Some((1, b"host 7".to_vec())), "`etcdctl elect`");
     etcd.leases.clear();
-    assert_eq!(etcd.leader(), None, "its lease has ended since");
+    assert_eq!(etcd.leader(), None, "its lease has expired");
 }
 
-/// The parts of a transaction of the user's own.
+/// Checks the comparisons that users put into their own transactions.
 #[test]
-fn a_fence_compares_as_it_says() {
+fn fence_comparisons_reject_stale_tokens() {
     let token = |number| Token::new(number).unwrap();
     let mut etcd = Etcd::default();
     assert!(!etcd.compare(&fence::admit(b"orders", token(9))), "it was never installed");
     for (installed, below) in [(9, 8), (10, 9), (100, 99), (i64::MAX.unsigned_abs(), 100)] {
         etcd.revision += 1;
-        etcd.act(&fence::raise(b"orders", token(installed)));
+        etcd.apply(&fence::raise(b"orders", token(installed)));
         assert!(etcd.compare(&fence::admit(b"orders", token(installed))));
         assert!(etcd.compare(&fence::admit(b"orders", Token::MAX)));
         assert!(!etcd.compare(&fence::admit(b"orders", token(below))));
@@ -531,11 +540,11 @@ fn a_fence_compares_as_it_says() {
 
     let mut etcd = Etcd::default();
     etcd.put(b"before");
-    etcd.ask(enqueue(1)).unwrap();
+    etcd.execute(enqueue(1)).unwrap();
     let own = place(1).parts().concat();
     assert!(etcd.compare(&fence::held(&own, token(2))));
     assert!(!etcd.compare(&fence::held(&own, token(1))));
-    etcd.ask(release(1)).unwrap();
+    etcd.execute(release(1)).unwrap();
     assert!(!etcd.compare(&fence::held(&own, token(2))));
 }
 
@@ -563,10 +572,12 @@ fn a_refused_put_is_reported_at_once() {
 fn a_refusal_after_the_put_is_permanent_only_for_the_retry() {
     let mut etcd = Etcd::default();
     etcd.put(b"jobs/config");
-    let (_, seat) = etcd.ask_on(enqueue(1), ReusableLease::own(nonce(1)));
-    etcd.ask_on(release(1), seat.keeping(true)).0.unwrap();
+    let (_, reusable) = etcd.execute_on(enqueue(1), ReusableLease::own(nonce(1)));
+    etcd.execute_on(release(1), reusable.keeping(true)).0.unwrap();
     for expected in [Failure::Unknown, NEVER] {
-        let (mut conversation, Step::Send(put)) = start(LOCK, enqueue(2), seat) else { panic!() };
+        let (mut conversation, Step::Send(put)) = start(LOCK, enqueue(2), reusable) else {
+            panic!()
+        };
         let read = etcd.answer(&put, |answer| conversation.next(answer));
         assert!(matches!(read, Step::Send(Operation::Txn(_))));
         assert_eq!(done(conversation.next(DENIED)).unwrap_err().failure(), expected);
@@ -576,19 +587,19 @@ fn a_refusal_after_the_put_is_permanent_only_for_the_retry() {
 #[test]
 fn a_lease_is_not_kept_after_its_key_was_withdrawn() {
     let mut etcd = Etcd::default();
-    let (_, seat) = etcd.ask_on(enqueue(1), ReusableLease::own(nonce(1)));
-    etcd.ask_on(release(1), seat.keeping(true)).0.unwrap();
-    etcd.ask(enqueue(2)).unwrap();
-    let (reply, seat) = etcd.ask_on(acquire(3), seat.keeping(true));
+    let (_, reusable) = etcd.execute_on(enqueue(1), ReusableLease::own(nonce(1)));
+    etcd.execute_on(release(1), reusable.keeping(true)).0.unwrap();
+    etcd.execute(enqueue(2)).unwrap();
+    let (reply, reusable) = etcd.execute_on(acquire(3), reusable.keeping(true));
     assert!(matches!(reply, Ok(Reply::Busy { .. })), "{reply:?}");
-    assert_eq!((etcd.keys.len(), seat.keep), (1, false));
+    assert_eq!((etcd.keys.len(), reusable.keep), (1, false));
 }
 
 #[test]
-fn a_try_stops_chasing_a_queue_that_keeps_moving() {
+fn acquire_limits_its_withdrawals_from_a_moving_queue() {
     let mut etcd = Etcd::default();
     for byte in 1..=9 {
-        etcd.ask(enqueue(byte)).unwrap();
+        etcd.execute(enqueue(byte)).unwrap();
     }
     let lease = LeaseId::of(nonce(10));
     etcd.leases.insert(lease.get());
@@ -596,7 +607,7 @@ fn a_try_stops_chasing_a_queue_that_keeps_moving() {
     let mut holder = 0;
     while let Step::Send(operation) = step {
         holder += 1;
-        etcd.ask(release(holder)).unwrap();
+        etcd.execute(release(holder)).unwrap();
         step = etcd.answer(&operation, |answer| conversation.next(answer));
     }
     assert_eq!((done(step), holder), (Err(DialectError::Contended), 1 + MAX_WITHDRAWALS));
@@ -606,14 +617,14 @@ fn a_try_stops_chasing_a_queue_that_keeps_moving() {
 const NEVER: Failure = Failure::Refused { permanent: true, retry_after: None };
 
 #[test]
-fn what_changed_nothing_may_not_have_been_sent() {
+fn failure_before_any_change_is_reported_unchanged() {
     for request in [enqueue(1), claim(1), renew(1), release(1), watch(1)] {
         let (mut conversation, step) = start(LOCK, request, ReusableLease::own(nonce(1)));
         assert!(matches!(step, Step::Send(_)));
         assert_eq!(conversation.interrupted(Failure::NotSent), Failure::NotSent);
         assert_eq!(conversation.interrupted(Failure::Unknown), Failure::Unknown);
         assert_eq!(done(conversation.next(DENIED)).unwrap_err().failure(), NEVER);
-        // It is over, and says nothing more.
+        // A finished conversation accepts no further response.
         assert_eq!(done(conversation.next(Answer::Revoked)), Err(DialectError::Garbled));
     }
     let disconnect = RequestKind::Disconnect { nonce: nonce(1) };
@@ -633,9 +644,9 @@ fn an_answer_about_another_lease_is_garbled() {
     assert_eq!(done(conversation.next(kept)), Err(DialectError::Garbled));
 }
 
-/// A server that says anything: no panic, no end that is not one, and no grant without its key.
+/// Random responses cause no panic and no endless loop. Only a request for the lock is granted it.
 #[test]
-fn any_answers_come_to_an_end() {
+fn conversation_ends_on_random_responses() {
     let mut random = 0x9e37_79b9_7f4a_7c15_u64;
     let mut draw = move |below: u64| {
         random ^= random << 13;
@@ -649,16 +660,16 @@ fn any_answers_come_to_an_end() {
     for _ in 0..50_000 {
         let request =
             [enqueue, acquire, claim, renew, release, watch][usize::try_from(draw(6)).unwrap()](1);
-        let seat = match draw(3) {
+        let reusable = match draw(3) {
             0 => ReusableLease::own(nonce(1)),
             1 => ReusableLease::own(nonce(1)).keeping(true),
             _ => ReusableLease::on(LeaseId::new(7).unwrap(), TERM),
         };
-        let (mut conversation, mut step) = start(LOCK, request, seat);
+        let (mut conversation, mut step) = start(LOCK, request, reusable);
         let mut answers = 0;
         while let Step::Send(_) = step {
             answers += 1;
-            assert!(answers < 10_000, "{conversation:?} goes on and on");
+            assert!(answers < 10_000, "{conversation:?} does not end");
             let number = |draw: &mut dyn FnMut(u64) -> u64| match draw(6) {
                 0 => 0,
                 1 => -1,
@@ -700,8 +711,8 @@ fn any_answers_come_to_an_end() {
             };
             step = conversation.next(answer);
         }
-        if let Step::Done(Ok(Reply::Granted { nonce: whose, .. })) = step {
-            assert_eq!(whose, nonce(1));
+        if let Step::Done(Ok(Reply::Granted { nonce: granted_nonce, .. })) = step {
+            assert_eq!(granted_nonce, nonce(1));
             assert!(matches!(
                 request,
                 RequestKind::Enqueue { .. }

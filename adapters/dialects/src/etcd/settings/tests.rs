@@ -69,8 +69,8 @@ fn alarms_and_clusters_are_checked_when_the_status_is_for_root() {
 
     let healthy = member([DENIED, &members, r#"{"header":{}}"#]);
     assert_eq!(concerns(healthy), [StatusDenied]);
-    let stranger = member([DENIED, &reply(7, THREE_VOTERS), r#"{"header":{}}"#]);
-    assert_eq!(concerns(healthy.merge(stranger)), [DifferentClusters, StatusDenied]);
+    let other_cluster = member([DENIED, &reply(7, THREE_VOTERS), r#"{"header":{}}"#]);
+    assert_eq!(concerns(healthy.merge(other_cluster)), [DifferentClusters, StatusDenied]);
 
     assert_eq!(concerns(member([DENIED; 3])), [StatusDenied, AlarmsUnknown, MembersUnknown]);
 }
@@ -86,9 +86,9 @@ fn a_learner_is_unsafe_only_without_a_voter() {
     let refused = r#"{"code":9,"message":"etcdserver: rpc not supported for learner"}"#;
     for status in [&status("3.6.5", r#","isLearner":true"#), DENIED] {
         let learner = member([status, refused, refused]);
-        assert_eq!(learner.concerns().find(|concern| concern.is_unsafe()), Some(OnlyLearners));
+        assert_eq!(learner.concerns().find(|issue| issue.is_unsafe()), Some(OnlyLearners));
         let both = learner.merge(with_status(&self::status("3.6.5", "")));
-        assert!(both.concerns().any(|concern| concern == Learner));
+        assert!(both.concerns().any(|issue| issue == Learner));
         assert!(!both.concerns().any(SettingsIssue::is_unsafe));
     }
 }

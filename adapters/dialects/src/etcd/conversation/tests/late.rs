@@ -49,8 +49,8 @@ impl Server for Client {
         request: RequestKind,
         network: &mut dyn FnMut(&mut Self, Self::Operation) -> Fate,
     ) -> Result<Reply, Failure> {
-        let seat = ReusableLease::own(request.nonce());
-        let (mut conversation, mut step) = start_as(self.shared, LOCK, request, seat);
+        let reusable = ReusableLease::own(request.nonce());
+        let (mut conversation, mut step) = start_as(self.shared, LOCK, request, reusable);
         loop {
             let operation = match step {
                 Step::Send(operation) => operation,
@@ -82,11 +82,11 @@ impl Server for Client {
     }
 
     fn rival_joins(&mut self, nonce: Nonce) {
-        self.etcd.ask(RequestKind::Enqueue { nonce, term: TERM }).unwrap();
+        self.etcd.execute(RequestKind::Enqueue { nonce, term: TERM }).unwrap();
     }
 
     fn rival_leaves(&mut self, nonce: Nonce) {
-        assert_eq!(self.etcd.ask(RequestKind::Release { nonce }), Ok(Reply::Released));
+        assert_eq!(self.etcd.execute(RequestKind::Release { nonce }), Ok(Reply::Released));
     }
 
     fn is_held_by(&self, nonce: Nonce) -> bool {
