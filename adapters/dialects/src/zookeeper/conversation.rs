@@ -4,13 +4,14 @@ use tenure_core::{Failure, Promise, Reply, RequestKind, Token};
 
 use super::{
     Answer, DialectError, ErrorCode, Layout, LockPath, NodePath, Operation, Stat, Text,
+    layout::Prefix,
     operation::{folder, node},
-    queue::{Stand, newest, stand},
+    queue::{Position, newest, position},
 };
 
-/// How often a place is tried to be taken, or what is left of one to be removed, before the trouble is
-/// told: others make and remove nodes at the same time.
-const ROUNDS: u8 = 8;
+/// How often a request tries to create its entry, or to remove leftover ones, before it fails.
+/// Other clients create and delete nodes concurrently.
+const MAX_ROUNDS: u8 = 8;
 
 /// Starts a conversation that executes `request` on `lock`.
 ///
@@ -29,7 +30,8 @@ pub fn start(
 
 /// Like [`start`], for a reader. Every request of the attempt must use this function.
 ///
-/// A reader holds the lock when no earlier entry is exclusive, and otherwise watches the last one that is.
+/// A reader holds the lock when no earlier entry is exclusive, and otherwise watches the last one
+/// that is.
 #[must_use]
 pub fn start_shared(
     layout: Layout,
@@ -42,7 +44,7 @@ pub fn start_shared(
 }
 
 fn start_named(
-    prefix: Text<56>,
+    prefix: Prefix,
     lock: &LockPath,
     session: Session,
     attempt: Attempt,
@@ -54,7 +56,7 @@ fn start_named(
         request,
         prefix,
         attempt,
-        doing: Doing::Nothing,
+        stage: Stage::Idle,
         rounds: 0,
         removed: false,
         woken: false,
@@ -69,7 +71,7 @@ fn start_named(
 pub struct Session {
     /// The session ID.
     pub id: i64,
-    /// Its timeout, as the server granted it.
+    /// The session timeout that the server granted.
     pub term: Duration,
 }
 
@@ -109,36 +111,43 @@ pub struct Conversation {
     lock: LockPath,
     session: Session,
     request: RequestKind,
-    prefix: Text<56>,
+    prefix: Prefix,
     attempt: Attempt,
-    doing: Doing,
+    stage: Stage,
     rounds: u8,
     removed: bool,
     woken: bool,
 }
 
-/// What the next answer is to.
+/// The operation whose response the conversation is waiting for.
 #[derive(Clone, Copy, Debug)]
-enum Doing {
-    Nothing,
+enum Stage {
+    Idle,
+    /// Creates the attempt's entry.
     Creating,
+    /// Creates the lock's container.
     MakingFolder,
-    /// For what a `create` without an answer may have left.
+    /// Lists the entries, to find one that an unanswered `create` left.
     Searching,
-    /// Whether it lives in this session.
+    /// Checks whether the entry that was found belongs to this session.
     Identifying {
         number: i32,
     },
-    /// That a place which was taken earlier is still there. What is found by reading proves no term.
+    /// Checks with a write that an earlier entry still exists. A read would not prove the TTL.
     Confirming,
-    Standing,
+    /// Lists the entries, to find the attempt's position in the queue.
+    Ranking,
+    /// Sets a watch on the entry ahead.
     Watching,
+    /// Checks the entry, for a renewal.
     Checking,
+    /// Deletes the entry, for a release.
     Deleting,
-    /// For what to remove.
+    /// Lists the entries, to find any that an unresolved attempt left.
     Sweeping,
+    /// Deletes an entry that the sweep found.
     Removing,
-    /// The place has a number that must not be used.
+    /// Deletes an entry whose sequence number has overflowed.
     Withdrawing,
 }
 
@@ -167,70 +176,74 @@ impl Conversation {
     pub fn next(&mut self, answer: Answer<'_>) -> Step {
         use Answer::{Children, Created, Done, Error, Exists};
         use ErrorCode as Code;
-        let doing = core::mem::replace(&mut self.doing, Doing::Nothing);
-        match (doing, answer) {
-            (Doing::Creating, Created { number, stat }) if self.owns(stat) => {
-                self.placed(number, stat, |own, _| own.list(Doing::Standing))
+        let stage = core::mem::replace(&mut self.stage, Stage::Idle);
+        match (stage, answer) {
+            (Stage::Creating, Created { number, stat }) if self.owns(stat) => {
+                self.placed(number, stat, |this, _| this.list(Stage::Ranking))
             }
-            (Doing::Creating, Error(Code::NO_NODE)) => {
+            (Stage::Creating, Error(Code::NO_NODE)) => {
                 self.attempt = Attempt::Fresh;
-                self.doing = Doing::MakingFolder;
+                self.stage = Stage::MakingFolder;
                 Step::Send(Operation::MakeFolder(folder(&self.lock)))
             }
-            (Doing::MakingFolder, Done) => self.create(),
-            (Doing::Withdrawing, Done | Error(Code::NO_NODE)) => {
+            (Stage::MakingFolder, Done) => self.create(),
+            (Stage::Withdrawing, Done | Error(Code::NO_NODE)) => {
                 self.attempt = Attempt::Fresh;
                 done(Err(DialectError::NumbersUsedUp))
             }
 
-            (Doing::Searching, Children(children)) => match newest(children, &self.prefix) {
+            (Stage::Searching, Children(children)) => match newest(children, &self.prefix) {
                 Some((name, number)) => {
-                    self.ask(Doing::Identifying { number }, Operation::Look, name)
+                    self.send(Stage::Identifying { number }, Operation::Look, name)
                 }
                 None => self.create(),
             },
-            (Doing::Identifying { number }, Exists(Some(stat))) if self.owns(stat) => {
+            (Stage::Identifying { number }, Exists(Some(stat))) if self.owns(stat) => {
                 self.placed(number, stat, Self::confirm)
             }
-            // What an older session left goes with that session.
-            (Doing::Identifying { .. }, Exists(_)) | (Doing::Searching, Error(Code::NO_NODE)) => {
+            // An older session's entry is not reused, because it disappears with that session.
+            (Stage::Identifying { .. }, Exists(_)) | (Stage::Searching, Error(Code::NO_NODE)) => {
                 self.create()
             }
 
-            (Doing::Confirming, Done) => self.list(Doing::Standing),
-            (Doing::Confirming, Error(Code::NO_NODE)) => self.create(),
+            (Stage::Confirming, Done) => self.list(Stage::Ranking),
+            (Stage::Confirming, Error(Code::NO_NODE)) => self.create(),
 
-            (Doing::Standing, Children(children)) => self.stands(children),
-            (Doing::Standing, Error(Code::NO_NODE)) => self.stands(&[]),
-            (Doing::Watching, Exists(stat)) => {
+            (Stage::Ranking, Children(children)) => self.ranked(children),
+            (Stage::Ranking, Error(Code::NO_NODE)) => self.ranked(&[]),
+            (Stage::Watching, Exists(stat)) => {
                 self.woken = stat.is_none();
                 done(Ok(Reply::Watching))
             }
 
-            (Doing::Checking, Done) => done(Ok(Reply::Renewed { term: self.session.term })),
-            (Doing::Deleting, Done) => self.nothing_left(Reply::Released),
-            (Doing::Checking | Doing::Deleting, Error(Code::NO_NODE)) => {
-                self.nothing_left(Reply::Gone)
+            (Stage::Checking, Done) => done(Ok(Reply::Renewed { term: self.session.term })),
+            (Stage::Deleting, Done) => self.finish_without_entry(Reply::Released),
+            (Stage::Checking | Stage::Deleting, Error(Code::NO_NODE)) => {
+                self.finish_without_entry(Reply::Gone)
             }
 
-            (Doing::Sweeping, Children(children)) => match newest(children, &self.prefix) {
-                Some((name, _)) => self.ask(Doing::Removing, Operation::Delete, name),
+            (Stage::Sweeping, Children(children)) => match newest(children, &self.prefix) {
+                Some((name, _)) => self.send(Stage::Removing, Operation::Delete, name),
                 None => self.swept(),
             },
-            (Doing::Sweeping, Error(Code::NO_NODE)) => self.swept(),
-            (Doing::Removing, Done | Error(Code::NO_NODE)) => {
+            (Stage::Sweeping, Error(Code::NO_NODE)) => self.swept(),
+            (Stage::Removing, Done | Error(Code::NO_NODE)) => {
                 self.removed = true;
                 self.sweep()
             }
 
-            // All that lived in the session is gone.
+            // The session's ephemeral nodes have all been deleted.
             (_, Error(code @ Code::SESSION_EXPIRED)) => {
                 self.attempt = Attempt::Fresh;
-                let takes =
+                let needs_session =
                     matches!(self.request, RequestKind::Enqueue { .. } | RequestKind::Watch { .. });
-                done(if takes { Err(DialectError::Answered(code)) } else { Ok(Reply::Gone) })
+                done(if needs_session {
+                    Err(DialectError::Answered(code))
+                } else {
+                    Ok(Reply::Gone)
+                })
             }
-            (Doing::Creating, Error(code)) if code.failure() != Failure::Unknown => {
+            (Stage::Creating, Error(code)) if code.failure() != Failure::Unknown => {
                 self.attempt = Attempt::Fresh;
                 done(Err(DialectError::Answered(code)))
             }
@@ -243,16 +256,18 @@ impl Conversation {
     fn begin(&mut self) -> Step {
         match (self.request, self.attempt) {
             (RequestKind::Enqueue { .. }, Attempt::Fresh) => self.create(),
-            (RequestKind::Enqueue { .. }, Attempt::Unresolved) => self.look_for(Doing::Searching),
+            (RequestKind::Enqueue { .. }, Attempt::Unresolved) => {
+                self.sync_and_list(Stage::Searching)
+            }
             (RequestKind::Enqueue { .. }, Attempt::Placed { number, .. }) => self.confirm(number),
             (RequestKind::Claim { .. } | RequestKind::Watch { .. }, Attempt::Placed { .. }) => {
-                self.list(Doing::Standing)
+                self.list(Stage::Ranking)
             }
             (RequestKind::Renew { .. }, Attempt::Placed { number, .. }) => {
-                self.ask_own(Doing::Checking, Operation::Check, number)
+                self.send_own(Stage::Checking, Operation::Check, number)
             }
             (RequestKind::Release { .. }, Attempt::Placed { number, .. }) => {
-                self.ask_own(Doing::Deleting, Operation::Delete, number)
+                self.send_own(Stage::Deleting, Operation::Delete, number)
             }
             (RequestKind::Release { .. }, Attempt::Unresolved) => self.sweep(),
             (
@@ -271,19 +286,20 @@ impl Conversation {
     }
 
     fn create(&mut self) -> Step {
-        if self.exhausted() {
+        if !self.start_round() {
             return done(Err(DialectError::Vanishing));
         }
         self.attempt = Attempt::Unresolved;
         let prefix = self.prefix;
-        self.ask(Doing::Creating, Operation::Create, &prefix)
+        self.send(Stage::Creating, Operation::Create, &prefix)
     }
 
+    /// Records the attempt's entry, and continues with `then`.
     fn placed(&mut self, number: i32, stat: Stat, then: fn(&mut Self, i32) -> Step) -> Step {
-        // The server gives the last number again and again, or goes on with negative ones: who came first
-        // is not seen any more.
+        // After an overflow the server repeats the last number or continues with negative ones,
+        // so the numbers no longer give the order of arrival.
         if number < 0 || number == i32::MAX {
-            return self.ask_own(Doing::Withdrawing, Operation::Delete, number);
+            return self.send_own(Stage::Withdrawing, Operation::Delete, number);
         }
         let Some(token) = u64::try_from(stat.czxid).ok().and_then(Token::new) else {
             return done(Err(DialectError::Garbled));
@@ -293,75 +309,83 @@ impl Conversation {
     }
 
     fn confirm(&mut self, number: i32) -> Step {
-        self.ask_own(Doing::Confirming, Operation::Check, number)
+        self.send_own(Stage::Confirming, Operation::Check, number)
     }
 
-    fn stands(&mut self, children: &[&str]) -> Step {
+    /// Replies according to the attempt's position among `children`.
+    fn ranked(&mut self, children: &[&str]) -> Step {
         let Attempt::Placed { number, token } = self.attempt else {
             return done(Err(DialectError::Garbled));
         };
         let nonce = self.request.nonce();
         let term = self.session.term;
         let grant = |promise| done(Ok(Reply::Granted { nonce, token, promise }));
-        match (self.request, stand(children, &self.name(number))) {
-            (RequestKind::Enqueue { .. }, Stand::First) => grant(Promise::Term(term)),
-            (RequestKind::Enqueue { .. }, Stand::Behind(_)) => {
+        match (self.request, position(children, &self.name(number))) {
+            (RequestKind::Enqueue { .. }, Position::First) => grant(Promise::Term(term)),
+            (RequestKind::Enqueue { .. }, Position::Behind(_)) => {
                 done(Ok(Reply::Enqueued { nonce, term, retry_after: None }))
             }
-            (RequestKind::Enqueue { .. }, Stand::Gone) => self.create(),
-            (RequestKind::Watch { .. }, Stand::Behind(before))
+            (RequestKind::Enqueue { .. }, Position::Gone) => self.create(),
+            (RequestKind::Watch { .. }, Position::Behind(before))
                 if node(&self.lock, before).is_some() =>
             {
-                self.ask(Doing::Watching, Operation::Watch, before)
+                self.send(Stage::Watching, Operation::Watch, before)
             }
-            // Whoever names a node so long is polled for.
-            (RequestKind::Watch { .. }, Stand::Behind(_)) => done(Ok(Reply::Watching)),
-            (RequestKind::Watch { .. }, Stand::First | Stand::Gone) => {
+            // A predecessor whose name is too long to watch is polled instead.
+            (RequestKind::Watch { .. }, Position::Behind(_)) => done(Ok(Reply::Watching)),
+            (RequestKind::Watch { .. }, Position::First | Position::Gone) => {
                 self.woken = true;
                 done(Ok(Reply::Watching))
             }
-            (_, Stand::First) => grant(Promise::Place),
-            (_, Stand::Behind(_)) => done(Ok(Reply::NotYet { retry_after: None })),
-            (_, Stand::Gone) => self.nothing_left(Reply::Gone),
+            (_, Position::First) => grant(Promise::Place),
+            (_, Position::Behind(_)) => done(Ok(Reply::NotYet { retry_after: None })),
+            (_, Position::Gone) => self.finish_without_entry(Reply::Gone),
         }
     }
 
     fn sweep(&mut self) -> Step {
-        if self.exhausted() {
+        if !self.start_round() {
             return done(Err(DialectError::Garbled));
         }
-        self.look_for(Doing::Sweeping)
+        self.sync_and_list(Stage::Sweeping)
     }
 
     fn swept(&mut self) -> Step {
-        self.nothing_left(if self.removed { Reply::Released } else { Reply::Gone })
+        self.finish_without_entry(if self.removed { Reply::Released } else { Reply::Gone })
     }
 
-    const fn nothing_left(&mut self, reply: Reply) -> Step {
+    const fn finish_without_entry(&mut self, reply: Reply) -> Step {
         self.attempt = Attempt::Fresh;
         done(Ok(reply))
     }
 
-    fn list(&mut self, doing: Doing) -> Step {
-        self.doing = doing;
+    fn list(&mut self, stage: Stage) -> Step {
+        self.stage = stage;
         Step::Send(Operation::List(folder(&self.lock)))
     }
 
-    /// For what a `create` without an answer may have left: a server that lags behind does not know
-    /// of it yet (CURATOR-264).
-    fn look_for(&mut self, doing: Doing) -> Step {
-        self.doing = doing;
+    /// Lists the entries after a `sync`, because a lagging server may not yet know the entry of an
+    /// unanswered `create` (CURATOR-264).
+    fn sync_and_list(&mut self, stage: Stage) -> Step {
+        self.stage = stage;
         Step::Send(Operation::SyncAndList(folder(&self.lock)))
     }
 
-    fn ask_own(&mut self, doing: Doing, operation: fn(NodePath) -> Operation, number: i32) -> Step {
+    /// Sends `operation` for the attempt's entry with this `number`.
+    fn send_own(
+        &mut self,
+        stage: Stage,
+        operation: fn(NodePath) -> Operation,
+        number: i32,
+    ) -> Step {
         let name = self.name(number);
-        self.ask(doing, operation, &name)
+        self.send(stage, operation, &name)
     }
 
-    fn ask(&mut self, doing: Doing, operation: fn(NodePath) -> Operation, name: &str) -> Step {
+    /// Sends `operation` for the lock's child `name`.
+    fn send(&mut self, stage: Stage, operation: fn(NodePath) -> Operation, name: &str) -> Step {
         let Some(path) = node(&self.lock, name) else { return done(Err(DialectError::Garbled)) };
-        self.doing = doing;
+        self.stage = stage;
         Step::Send(operation(path))
     }
 
@@ -373,15 +397,16 @@ impl Conversation {
         stat.ephemeral_owner == self.session.id
     }
 
-    /// Whether a place may have been taken on behalf of a request that then failed.
+    /// Returns whether a failed request may have created an entry.
     const fn is_halfway(&self) -> bool {
         matches!(self.request, RequestKind::Enqueue { .. })
             && !matches!(self.attempt, Attempt::Fresh)
     }
 
-    const fn exhausted(&mut self) -> bool {
+    /// Counts a round, and returns whether it is within the limit.
+    const fn start_round(&mut self) -> bool {
         self.rounds = self.rounds.saturating_add(1);
-        self.rounds > ROUNDS
+        self.rounds <= MAX_ROUNDS
     }
 }
 

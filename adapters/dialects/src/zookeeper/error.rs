@@ -40,7 +40,7 @@ impl DialectError {
 impl fmt::Display for DialectError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unsupported => f.write_str("ZooKeeper needs a machine with a queue and a TTL"),
+            Self::Unsupported => f.write_str("ZooKeeper supports only queued locks with a TTL"),
             Self::Answered(code) | Self::Halfway(code) => code.fmt(f),
             Self::NumbersUsedUp => f.write_str(
                 "the sequence numbers under this lock's node are exhausted: delete the node while \

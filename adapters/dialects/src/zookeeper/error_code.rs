@@ -10,7 +10,7 @@ pub struct ErrorCode(pub i32);
 impl ErrorCode {
     /// There is no such node.
     pub const NO_NODE: Self = Self(-101);
-    /// The node has another version than the one given.
+    /// The node's version differs from the expected one.
     pub const BAD_VERSION: Self = Self(-103);
     /// The node already exists.
     pub const NODE_EXISTS: Self = Self(-110);
@@ -71,11 +71,11 @@ struct Rule {
 }
 
 enum Meaning {
-    /// Not executed; it may be later.
+    /// Not executed. A retry may succeed.
     Later,
-    /// Not executed, and it never will be.
+    /// Not executed. A retry cannot succeed.
     Never,
-    /// Perhaps executed.
+    /// Possibly executed.
     Unknown,
 }
 
@@ -84,13 +84,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_error_says_whether_it_was_executed() {
+    fn errors_are_classified() {
         let never = Failure::Refused { permanent: true, retry_after: None };
         let later = Failure::Refused { permanent: false, retry_after: None };
         for (codes, failure) in [
             (&[-6, -8, -102, -108, -114, -115, -124][..], never),
             (&[-5, -101, -103, -110, -111, -112, -118, -119, -125, -127], later),
-            // A lost connection, a server's time-out or fault, and what is not known.
+            // A lost connection, a server's timeout or fault, and unknown codes.
             (&[-4, -1, -2, -3, -7, -122, 0, 7, i32::MIN], Failure::Unknown),
         ] {
             for &code in codes {

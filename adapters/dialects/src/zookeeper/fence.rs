@@ -14,11 +14,11 @@ use super::Text;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Entry {
-    /// `create` it, with these data.
+    /// `create` the node with this data.
     Create(Text<20>),
-    /// `setData` with these data, if it still has the version that was read.
+    /// `setData` with this data, if the node still has the version that was read.
     Raise(Text<20>),
-    /// `check` that it still has the version that was read.
+    /// `check` that the node still has the version that was read.
     Keep,
 }
 
@@ -39,13 +39,13 @@ pub fn judge(data: Option<&[u8]>, token: Token) -> Result<Entry, Refusal> {
 /// Checks a reader's `token` against the data of the fence and of its
 /// [note](super::LockPath::read_note), which is `at written` or only `at` (invariant S37).
 ///
-/// Returns the new data of both, or `None` if the token is installed already. To install it, write both
-/// in one `multi`, with the versions that were read.
+/// Returns the new data of both, or `None` if the token is installed already. To install it, write
+/// both in one `multi`, with the versions that were read.
 ///
 /// # Errors
 ///
-/// [`Refusal::Stale`] if a later writer was installed, or [`Refusal::NoFence`] if the fence holds no
-/// token.
+/// [`Refusal::Stale`] if a later writer was installed, or [`Refusal::NoFence`] if the fence holds
+/// no token.
 pub fn judge_read(
     fence: Option<&[u8]>,
     note: Option<&[u8]>,
@@ -54,22 +54,34 @@ pub fn judge_read(
     let highest = fence.map(|data| read(data).ok_or(Refusal::NoFence)).transpose()?;
     let mut state = SharedFence::restored(highest, note.and_then(read_note));
     state.install_read(token).map_err(Refusal::Stale)?;
-    Ok(state.note().filter(|note| Some(note.at) != highest).map(|ReadNote { at, written }| {
-        let fence = Text::of(format_args!("{at}"));
-        [fence, written.map_or(fence, |written| Text::of(format_args!("{at} {written}")))]
-    }))
+
+    let Some(ReadNote { at, written }) = state.note() else { return Ok(None) };
+    if Some(at) == highest {
+        return Ok(None);
+    }
+
+    let fence = Text::of(format_args!("{at}"));
+    let note = written.map_or(fence, |written| Text::of(format_args!("{at} {written}")));
+    Ok(Some([fence, note]))
 }
 
+/// Parses a token in decimal.
 fn read(data: &[u8]) -> Option<Token> {
-    let digits = !data.is_empty() && data.iter().all(u8::is_ascii_digit);
-    Token::new(str::from_utf8(data).ok().filter(|_| digits)?.parse().ok()?)
+    if data.is_empty() || !data.iter().all(u8::is_ascii_digit) {
+        return None;
+    }
+    Token::new(str::from_utf8(data).ok()?.parse().ok()?)
 }
 
-/// A damaged note is ignored, which rejects more.
+/// Parses the readers' note. A damaged note is ignored, which only makes the fence stricter.
 fn read_note(data: &[u8]) -> Option<ReadNote> {
-    let mut words = data.splitn(2, |&byte| byte == b' ').map(read);
-    let (at, written) = (words.next()??, words.next());
-    (written != Some(None)).then_some(ReadNote { at, written: written.flatten() })
+    let mut fields = data.splitn(2, |&byte| byte == b' ');
+    let at = read(fields.next()?)?;
+    let written = match fields.next() {
+        Some(field) => Some(read(field)?),
+        None => None,
+    };
+    Some(ReadNote { at, written })
 }
 
 /// The reason why a fence rejects a token.
@@ -97,7 +109,7 @@ mod tests {
         assert_eq!(judge(Some(b"33"), token(33)), Ok(Entry::Keep));
         assert_eq!(judge(Some(b"33"), token(34)), Ok(Entry::Raise(text("34"))));
         let Err(Refusal::Stale(stale)) = judge(Some(b"33"), token(32)) else {
-            panic!("let through")
+            panic!("a stale token was admitted")
         };
         assert_eq!((stale.offered, stale.highest), (token(32), token(33)));
         let highest = judge(Some(b"1"), Token::MAX);
@@ -105,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn another_node_is_not_taken_for_a_fence() {
+    fn node_without_a_token_is_rejected() {
         for data in
             [&b""[..], b"0", b"-1", b"+1", b" 1", b"1\n", b"9223372036854775808", b"\xff", b"{}"]
         {

@@ -24,16 +24,16 @@ use tenure_core::Instant;
 pub struct HeartbeatTracker {
     tick: Option<Duration>,
     opened: Instant,
-    /// The latest requests that were answered, as far apart as matters.
-    heard: [Heard; KEPT],
+    /// A ring buffer of the latest answered requests, at least an eighth of a tick apart.
+    history: [RoundTrip; HISTORY_LEN],
     oldest: usize,
 }
 
-/// Apart by an eighth of a tick at least, they reach back further than a tick.
-const KEPT: usize = 16;
+/// With entries at least an eighth of a tick apart, this many span more than a tick.
+const HISTORY_LEN: usize = 16;
 
 #[derive(Clone, Copy, Debug)]
-struct Heard {
+struct RoundTrip {
     sent: Instant,
     answered: Instant,
 }
@@ -43,16 +43,16 @@ impl HeartbeatTracker {
     /// or `None` for a standalone server.
     #[must_use]
     pub const fn new(opened: Instant, tick: Option<Duration>) -> Self {
-        let opening = Heard { sent: opened, answered: opened };
-        Self { tick, opened, heard: [opening; KEPT], oldest: 0 }
+        let opening = RoundTrip { sent: opened, answered: opened };
+        Self { tick, opened, history: [opening; HISTORY_LEN], oldest: 0 }
     }
 
     /// Returns the part of a TTL that is not relied on, which is the store's quantum.
     #[must_use]
     pub const fn allowance(tick: Option<Duration>) -> Duration {
         match tick {
-            // A tick, a beat, and another quarter of a tick for what delays them.
-            Some(tick) => tick.saturating_add(part(tick, 2)),
+            // One tick, one beat (a quarter of a tick), and another quarter for delays.
+            Some(tick) => tick.saturating_add(divide(tick, 2)),
             // The server counts in milliseconds.
             None => Duration::from_millis(1),
         }
@@ -61,20 +61,21 @@ impl HeartbeatTracker {
     /// Returns the heartbeat interval, or `None` if no heartbeat is needed.
     #[must_use]
     pub fn beat(tick: Option<Duration>) -> Option<Duration> {
-        tick.map(|tick| part(tick, 4))
+        tick.map(|tick| divide(tick, 4))
     }
 
     /// Records an answered request of any kind.
     pub fn answered(&mut self, sent: Instant, answered: Instant) {
         let Some(tick) = self.tick else { return };
-        let last = self.heard.iter().map(|heard| heard.answered).max().unwrap_or(self.opened);
-        if answered.saturating_since(last) < part(tick, 8) {
+        let last = self.history.iter().map(|trip| trip.answered).max().unwrap_or(self.opened);
+        if answered.saturating_since(last) < divide(tick, 8) {
             return;
         }
-        if let Some(heard) = self.heard.get_mut(self.oldest) {
-            *heard = Heard { sent, answered };
+
+        if let Some(slot) = self.history.get_mut(self.oldest) {
+            *slot = RoundTrip { sent, answered };
         }
-        self.oldest = self.oldest.wrapping_add(1) % KEPT;
+        self.oldest = self.oldest.wrapping_add(1) % HISTORY_LEN;
     }
 
     /// Returns the instant from which the TTL counts for a write sent at `sent`, if it must count
@@ -82,17 +83,17 @@ impl HeartbeatTracker {
     #[must_use]
     pub fn as_of(&self, sent: Instant) -> Option<Instant> {
         let tick = self.tick?;
-        let proven = |heard: &&Heard| sent.saturating_since(heard.answered) >= tick;
-        let from = self.heard.iter().filter(proven).map(|heard| heard.sent).max();
-        // The opening is a write that the leader executes itself.
+        let proven = |trip: &&RoundTrip| sent.saturating_since(trip.answered) >= tick;
+        let from = self.history.iter().filter(proven).map(|trip| trip.sent).max();
+        // Opening the session is a write that the leader executes itself.
         let from = from.unwrap_or(self.opened);
         from.checked_add(Self::allowance(self.tick)).filter(|&counted| counted < sent)
     }
 }
 
-const fn part(span: Duration, parts: u32) -> Duration {
+const fn divide(span: Duration, parts: u32) -> Duration {
     match span.checked_div(parts) {
-        Some(part) => part,
+        Some(quotient) => quotient,
         None => Duration::ZERO,
     }
 }
@@ -107,62 +108,62 @@ mod tests {
         Instant::ZERO.checked_add(Duration::from_millis(millis)).unwrap()
     }
 
-    /// What the acknowledgement of a write sent at `sent` proves, less the allowance.
-    fn proven(pulse: &HeartbeatTracker, sent: u64) -> u64 {
-        let counted = pulse.as_of(at(sent)).unwrap_or_else(|| at(sent));
+    /// Returns the time in ms from which the TTL counts for a write sent at `sent`.
+    fn proven(tracker: &HeartbeatTracker, sent: u64) -> u64 {
+        let counted = tracker.as_of(at(sent)).unwrap_or_else(|| at(sent));
         counted.as_micros() / 1_000
     }
 
     #[test]
-    fn alone_a_write_counts_from_its_own_send() {
-        let mut pulse = HeartbeatTracker::new(at(0), None);
-        assert_eq!(pulse.as_of(at(1_000_000)), None);
-        pulse.answered(at(5), at(6));
-        assert_eq!(pulse.as_of(at(1_000_000)), None);
+    fn standalone_write_counts_from_its_send() {
+        let mut tracker = HeartbeatTracker::new(at(0), None);
+        assert_eq!(tracker.as_of(at(1_000_000)), None);
+        tracker.answered(at(5), at(6));
+        assert_eq!(tracker.as_of(at(1_000_000)), None);
         assert_eq!(HeartbeatTracker::allowance(None), Duration::from_millis(1));
         assert_eq!(HeartbeatTracker::beat(None), None);
     }
 
     #[test]
-    fn with_a_steady_beat_nothing_is_taken_off_but_the_allowance() {
-        let mut pulse = HeartbeatTracker::new(at(0), Some(TICK));
+    fn steady_heartbeat_costs_only_the_allowance() {
+        let mut tracker = HeartbeatTracker::new(at(0), Some(TICK));
         let beat = u64::try_from(HeartbeatTracker::beat(Some(TICK)).unwrap().as_millis()).unwrap();
         assert_eq!(beat, 250);
         for sent in (0..20_000).step_by(250) {
             for write in sent..sent + 250 {
-                assert_eq!(pulse.as_of(at(write)), None, "{write}");
+                assert_eq!(tracker.as_of(at(write)), None, "{write}");
             }
-            // An answer takes 200 ms here.
-            pulse.answered(at(sent), at(sent + 200));
+            // Each response takes 200 ms.
+            tracker.answered(at(sent), at(sent + 200));
         }
     }
 
     #[test]
-    fn only_what_was_answered_a_tick_before_is_proven() {
-        let mut pulse = HeartbeatTracker::new(at(0), Some(TICK));
-        pulse.answered(at(10_000), at(10_300));
-        // Its answer is not a tick old: all that is proven is the opening.
-        assert_eq!(proven(&pulse, 11_299), 1_500);
-        assert_eq!(proven(&pulse, 11_300), 11_300);
-        assert_eq!(proven(&pulse, 11_500), 11_500);
-        assert_eq!(proven(&pulse, 11_501), 11_500);
-        assert_eq!(proven(&pulse, 50_000), 11_500);
+    fn only_responses_a_tick_old_count() {
+        let mut tracker = HeartbeatTracker::new(at(0), Some(TICK));
+        tracker.answered(at(10_000), at(10_300));
+        // The response is less than a tick old, so only the session's opening is proven.
+        assert_eq!(proven(&tracker, 11_299), 1_500);
+        assert_eq!(proven(&tracker, 11_300), 11_300);
+        assert_eq!(proven(&tracker, 11_500), 11_500);
+        assert_eq!(proven(&tracker, 11_501), 11_500);
+        assert_eq!(proven(&tracker, 50_000), 11_500);
     }
 
     #[test]
-    fn a_flood_of_answers_does_not_push_out_what_is_needed() {
-        let mut pulse = HeartbeatTracker::new(at(0), Some(TICK));
+    fn frequent_responses_do_not_evict_needed_history() {
+        let mut tracker = HeartbeatTracker::new(at(0), Some(TICK));
         for sent in 0..10_000 {
-            pulse.answered(at(sent), at(sent));
-            assert_eq!(pulse.as_of(at(sent)), None, "{sent}");
+            tracker.answered(at(sent), at(sent));
+            assert_eq!(tracker.as_of(at(sent)), None, "{sent}");
         }
     }
 
     #[test]
-    fn at_the_end_of_time_nothing_wraps() {
-        let mut pulse = HeartbeatTracker::new(Instant::NEVER, Some(Duration::MAX));
-        pulse.answered(Instant::NEVER, Instant::NEVER);
-        assert_eq!(pulse.as_of(Instant::NEVER), None);
+    fn maximum_times_do_not_overflow() {
+        let mut tracker = HeartbeatTracker::new(Instant::NEVER, Some(Duration::MAX));
+        tracker.answered(Instant::NEVER, Instant::NEVER);
+        assert_eq!(tracker.as_of(Instant::NEVER), None);
         assert_eq!(HeartbeatTracker::allowance(Some(Duration::MAX)), Duration::MAX);
     }
 }

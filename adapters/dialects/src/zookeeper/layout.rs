@@ -4,6 +4,9 @@ use tenure_core::Nonce;
 
 use super::Text;
 
+/// The name of a queue entry without its sequence number.
+pub(super) type Prefix = Text<56>;
+
 /// The naming scheme of queue entries: the nonce, a marker, and the server's sequence number.
 ///
 /// Tenure respects entries of every layout, and the server numbers all children of a node in one
@@ -11,8 +14,8 @@ use super::Text;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Layout {
-    /// `_c_<UUID>-lock-<number>`, as Apache Curator's `InterProcessMutex` names them, and go-zk's `Lock`
-    /// except that it writes no hyphens.
+    /// `_c_<UUID>-lock-<number>`, as Apache Curator's `InterProcessMutex` names them. go-zk's
+    /// `Lock` does the same, but writes no hyphens in the UUID.
     #[default]
     Curator,
     /// `<32 hexadecimal digits>__lock__<number>`, as kazoo's `Lock` names them.
@@ -20,13 +23,14 @@ pub enum Layout {
     /// `_c_<UUID>-latch-<number>`, as Curator's `LeaderLatch` names them.
     Latch,
     /// `_c_<UUID>-__WRIT__<number>` and `_c_<UUID>-__READ__<number>`, as Curator's
-    /// `InterProcessReadWriteLock` names them. Releases without a shared mode do not see these entries.
+    /// `InterProcessReadWriteLock` names them. Releases without a shared mode do not see these
+    /// entries.
     CuratorReadWrite,
 }
 
 impl Layout {
-    /// The name of an exclusive node of `nonce`, without its number.
-    pub(super) fn prefix(self, nonce: Nonce) -> Text<56> {
+    /// Returns the prefix of an exclusive entry.
+    pub(super) fn prefix(self, nonce: Nonce) -> Prefix {
         let mark = match self {
             Self::Curator => "-lock-",
             Self::Kazoo => "__lock__",
@@ -36,9 +40,9 @@ impl Layout {
         self.name(nonce, mark)
     }
 
-    /// The name of a reader's node. It ends like an exclusive one wherever a client that knows no
-    /// readers must wait for it.
-    pub(super) fn reader_prefix(self, nonce: Nonce) -> Text<56> {
+    /// Returns the prefix of a reader's entry. It ends like an exclusive one in the layouts whose
+    /// other clients have no shared mode, so that they wait for it.
+    pub(super) fn reader_prefix(self, nonce: Nonce) -> Prefix {
         let mark = match self {
             Self::Curator => "-read-lock-",
             Self::Kazoo => "__rlock____lock__",
@@ -48,18 +52,20 @@ impl Layout {
         self.name(nonce, mark)
     }
 
-    fn name(self, nonce: Nonce, mark: &str) -> Text<56> {
+    fn name(self, nonce: Nonce, mark: &str) -> Prefix {
         if self == Self::Kazoo {
             return Text::of(format_args!("{nonce}{mark}"));
         }
+
+        // Curator writes the nonce as a UUID.
         let mut name = Text::of(format_args!("_c_"));
         for (at, byte) in nonce.to_bytes().into_iter().enumerate() {
             let hyphen = if matches!(at, 4 | 6 | 8 | 10) { "-" } else { "" };
-            let whole = write!(name, "{hyphen}{byte:02x}");
-            debug_assert!(whole.is_ok(), "a UUID has 36 characters");
+            let written = write!(name, "{hyphen}{byte:02x}");
+            debug_assert!(written.is_ok(), "a UUID has 36 characters");
         }
-        let whole = name.write_str(mark);
-        debug_assert!(whole.is_ok(), "it has room");
+        let written = name.write_str(mark);
+        debug_assert!(written.is_ok(), "the marker fits");
         name
     }
 }
@@ -71,30 +77,31 @@ pub fn is_reader(child: &str) -> bool {
     number_after(&marks, child).is_some()
 }
 
-/// What comes before the number of a `LeaderLatch`.
+/// The marker before the sequence number in a `LeaderLatch` entry.
 const LATCH: &str = "latch-";
 
-/// Whether `child` is the name of a `LeaderLatch`'s node, or of one that is named alike.
+/// Returns whether `child` is named like a `LeaderLatch` entry.
 pub(super) fn is_latch(child: &str) -> bool {
     child.trim_end_matches(|c: char| c.is_ascii_digit()).ends_with(LATCH)
 }
 
-/// The digits of a number; a negative one has a sign for the first.
-const NUMBER: usize = 10;
+/// The width of a sequence number, including the sign of a negative one.
+const NUMBER_WIDTH: usize = 10;
 
-/// The number of a place in the queue, if `child` is the name of one.
+/// Returns the sequence number of `child`, or `None` if it is not a queue entry.
 ///
-/// It is counted in a signed 32-bit number, and wraps to negative ones.
+/// The server's counter is a signed 32-bit integer, which wraps to negative numbers.
 pub(super) fn number(child: &str) -> Option<i32> {
     mutex_number(child).or_else(|| number_after(&["__rlock__", "__READ__", "__WRIT__"], child))
 }
 
-/// The same, without the entries of kazoo's and Curator's read-write locks. The paths of locks depend on
-/// it, so it must not change.
+/// Like [`number`], but ignores the entries of kazoo's and Curator's read-write locks. The paths of
+/// locks depend on this function, so it must not change.
 pub(super) fn mutex_number(child: &str) -> Option<i32> {
     number_after(&["lock-", "__lock__", LATCH], child)
 }
 
+/// Parses the sequence number at the end of `child`, if one of `marks` precedes it.
 fn number_after(marks: &[&str], child: &str) -> Option<i32> {
     let head = child.trim_end_matches(|c: char| c.is_ascii_digit());
     let marked = |head: &str| marks.iter().any(|mark| head.ends_with(mark));
@@ -104,7 +111,7 @@ fn number_after(marks: &[&str], child: &str) -> Option<i32> {
         Some(_) | None => return None,
     };
     let number = child.get(start..)?;
-    if number.len() < NUMBER { None } else { number.parse().ok() }
+    if number.len() < NUMBER_WIDTH { None } else { number.parse().ok() }
 }
 
 #[cfg(test)]
@@ -119,7 +126,7 @@ mod tests {
     ]);
 
     #[test]
-    fn nodes_are_named_as_others_name_them() {
+    fn entry_names_match_curator_and_kazoo() {
         assert_eq!(
             Layout::Curator.prefix(NONCE).as_str(),
             "_c_00112233-4455-6677-8899-aabbccddeeff-lock-"
@@ -147,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_known_by_its_number() {
+    fn sequence_number_is_parsed_from_entry_names() {
         for (child, expected) in [
             ("_c_00112233-4455-6677-8899-aabbccddeeff-lock-0000000007", Some(7)),
             ("_c_00112233445566778899aabbccddeeff-lock-0000000007", Some(7)),
@@ -160,7 +167,7 @@ mod tests {
             ("00112233445566778899aabbccddeeff__rlock__0000000001", Some(1)),
             ("_c_a-__READ__0000000002", Some(2)),
             ("_c_a-__WRIT__0000000003", Some(3)),
-            // What else may be there: another lock below this one, a leaf of somebody's.
+            // Other children: a nested lock, or an application's node.
             ("nightly", None),
             ("lock-", None),
             ("lock-7", None),

@@ -33,11 +33,12 @@ pub fn heading(Leader { nonce, token, edition }: Leader) -> Text<64> {
 /// Parses the node's data into the leader and its value.
 #[must_use]
 pub fn read(data: &[u8]) -> Option<(Leader, &[u8])> {
-    let mut words = data.splitn(4, |&byte| byte == b' ');
-    let [Some(token), Some(nonce), Some(edition), Some(value)] = [(); 4].map(|()| words.next())
-    else {
-        return None;
-    };
+    let mut fields = data.splitn(4, |&byte| byte == b' ');
+    let token = fields.next()?;
+    let nonce = fields.next()?;
+    let edition = fields.next()?;
+    let value = fields.next()?;
+
     let leader = Leader {
         nonce: Nonce::from_hex(nonce)?,
         token: Token::new(str::from_utf8(token).ok()?.parse().ok()?)?,
@@ -51,7 +52,7 @@ pub fn read(data: &[u8]) -> Option<(Leader, &[u8])> {
 #[must_use]
 pub fn replaces(data: &[u8], leader: Leader) -> bool {
     read(data)
-        .is_none_or(|(shown, _)| (shown.token, shown.edition) <= (leader.token, leader.edition))
+        .is_none_or(|(stored, _)| (stored.token, stored.edition) <= (leader.token, leader.edition))
 }
 
 /// Returns the leader if the [`first`](super::first) entry, created by `czxid`, belongs to a
@@ -82,37 +83,37 @@ mod tests {
 
     #[test]
     fn no_earlier_value_replaces_a_later_one() {
-        let shown = data(leader(34, 5), b"10.0.0.7 port 80");
-        for (offered, may) in [
+        let stored = data(leader(34, 5), b"10.0.0.7 port 80");
+        for (offered, expected) in [
             (leader(34, 5), true),
             (leader(34, 6), true),
             (leader(35, 1), true),
             (leader(34, 4), false),
             (leader(33, 9), false),
         ] {
-            assert_eq!(replaces(&shown, offered), may, "{offered:?}");
+            assert_eq!(replaces(&stored, offered), expected, "{offered:?}");
         }
-        assert!(replaces(b"somebody else's", leader(1, 1)));
+        assert!(replaces(b"other data", leader(1, 1)));
     }
 
     #[test]
-    fn a_latch_shows_its_id() {
+    fn latch_entry_with_an_id_is_a_leader() {
         let found = latch("_c_a-latch-0000000003", b"host 7", 34).unwrap();
         assert_eq!(found.token, leader(34, 0).token);
         assert_eq!(latch("_c_a-latch-0000000003", b"", 34), None);
-        assert_eq!(latch("_c_a-lock-0000000003", b"10.0.0.7", 34), None, "whose lock it is");
+        assert_eq!(latch("_c_a-lock-0000000003", b"10.0.0.7", 34), None, "a mutex's entry");
         assert_eq!(latch("_c_a-latch-0000000003", b"x", -1), None);
     }
 
     #[test]
-    fn a_place_is_named_as_its_holder_named_it() {
+    fn place_returns_the_entry_path() {
         let node = place(Layout::Latch, &LockPath::of(b"a"), Nonce::from_bytes([0xab; 16]), 5);
         assert_eq!(&*node, "/a/_c_abababab-abab-abab-abab-abababababab-latch-0000000005");
     }
 
     proptest! {
         #[test]
-        fn what_is_shown_is_read(
+        fn leader_value_round_trips(
             token in 1..=Token::MAX.get(),
             edition in any::<u32>(),
             value in proptest::collection::vec(any::<u8>(), 0..100),

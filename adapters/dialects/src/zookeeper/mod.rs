@@ -5,7 +5,7 @@
 //! | Node | Content |
 //! | --- | --- |
 //! | [`LockPath`], such as `/jobs/nightly` | A container, which the server removes when empty |
-//! | Its children, named by [`Layout`] | Ephemeral sequential queue entries; the lowest holds it |
+//! | Its children, named by [`Layout`] | Ephemeral sequential entries; the lowest is the holder |
 //! | Its children `fence%` and `read%` | The [`fence`] and the readers' note, if any |
 //! | Its sibling `/jobs/nightly%leader` | The last [`leader`]'s value, if any |
 //!
@@ -33,17 +33,18 @@
 //! let lock = LockPath::of(b"jobs/nightly");
 //!
 //! let (mut conversation, step) = start(Layout::Curator, &lock, session, Attempt::Fresh, request);
-//! let Step::Send(Operation::Create(path)) = step else { panic!("no create") };
+//! let Step::Send(Operation::Create(path)) = step else { panic!("not a create") };
 //! assert_eq!(&*path, "/jobs/nightly/_c_07070707-0707-0707-0707-070707070707-lock-");
 //! assert_eq!(conversation.attempt(), Attempt::Unresolved);
 //!
 //! let stat = Stat { czxid: 34, ephemeral_owner: session.id };
 //! let step = conversation.next(Answer::created(5, stat));
-//! let Step::Send(Operation::List(path)) = step else { panic!("no list") };
+//! let Step::Send(Operation::List(path)) = step else { panic!("not a list") };
 //! assert_eq!(&*path, "/jobs/nightly");
 //!
 //! let children = ["_c_07070707-0707-0707-0707-070707070707-lock-0000000005"];
-//! let Step::Done(reply) = conversation.next(Answer::Children(&children)) else { panic!("no end") };
+//! let step = conversation.next(Answer::Children(&children));
+//! let Step::Done(reply) = step else { panic!("not done") };
 //! let token = Token::new(34).unwrap();
 //! let promise = Promise::Term(session.term);
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise }));

@@ -3,31 +3,34 @@ use super::{
     path::{LockPath, NodePath},
 };
 
+/// The longest name of a child for which a [`NodePath`] has room.
+const MAX_CHILD_LEN: usize = 64;
+
 /// One ZooKeeper operation on the node at [`path`](Self::path).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every operation")]
 pub enum Operation {
-    /// `create2` of an ephemeral sequential node. The server puts its number behind the path. Answered
-    /// [`Answer::Created`].
+    /// `create2` of an ephemeral sequential node. The server appends a sequence number to the path.
+    /// The response is [`Answer::Created`].
     Create(NodePath),
-    /// Creates the node and its parents as containers, which the server removes when empty.
-    /// Answered [`Answer::Done`], also if they exist.
+    /// Creates the node and its parents as containers, which the server removes when empty. The
+    /// response is [`Answer::Done`], even if they already exist.
     MakeFolder(NodePath),
-    /// `getChildren`, without a watch. Answered [`Answer::Children`].
+    /// `getChildren`, without a watch. The response is [`Answer::Children`].
     List(NodePath),
-    /// `sync` followed by `getChildren`, so the list is as recent as the leader's. Answered
+    /// `sync` followed by `getChildren`, so the list is as recent as the leader's. The response is
     /// [`Answer::Children`].
     SyncAndList(NodePath),
-    /// `exists`, without a watch. Answered [`Answer::Exists`].
+    /// `exists`, without a watch. The response is [`Answer::Exists`].
     Look(NodePath),
-    /// `exists` with a watch that wakes the waiter when the node is deleted. Answered
+    /// `exists` with a watch that wakes the waiter when the node is deleted. The response is
     /// [`Answer::Exists`]. The watch is useless if the node is missing.
     Watch(NodePath),
-    /// A transaction (`multi`) with a `check` of the node, of any version. Many may share one
-    /// transaction. It must be a transaction, since only that goes through the majority. Answered
-    /// [`Answer::Done`].
+    /// A transaction (`multi`) with a `check` of the node, of any version. Many checks may share
+    /// one transaction. It must be a transaction, since only that goes through the majority. The
+    /// response is [`Answer::Done`].
     Check(NodePath),
-    /// `delete` of any version. Answered [`Answer::Done`].
+    /// `delete` of any version. The response is [`Answer::Done`].
     Delete(NodePath),
 }
 
@@ -52,9 +55,10 @@ pub(super) fn folder(lock: &LockPath) -> NodePath {
     Text::of(format_args!("{}", lock.as_str()))
 }
 
-/// `None` if it is a stranger's, and too long.
+/// Returns the path of the lock's child `name`, or `None` if the name is too long. Only another
+/// client's names can be.
 pub(super) fn node(lock: &LockPath, name: &str) -> Option<NodePath> {
-    (name.len() <= 64).then(|| Text::of(format_args!("{}/{name}", lock.as_str())))
+    (name.len() <= MAX_CHILD_LEN).then(|| Text::of(format_args!("{}/{name}", lock.as_str())))
 }
 
 /// A response from the server.
@@ -71,7 +75,7 @@ pub enum Answer<'v> {
     },
     /// The names of the children, in any order.
     Children(&'v [&'v str]),
-    /// Whether there is such a node.
+    /// The node's metadata, or `None` if it does not exist.
     Exists(Option<Stat>),
     /// The operation succeeded.
     Done,

@@ -4,7 +4,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::{Text, layout::mutex_number};
 
-/// A node's path, from the chroot.
+/// A node's path relative to the chroot. It has room for a lock's path, `/` and a child's name.
 pub type NodePath = Text<{ 512 + 1 + 64 }>;
 
 /// The path of a lock's container node, relative to the chroot.
@@ -23,16 +23,16 @@ pub type NodePath = Text<{ 512 + 1 + 64 }>;
 ///
 /// Different names get different paths, unless SHA-256 collides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LockPath(Text<LONGEST>);
+pub struct LockPath(Text<MAX_PATH_LEN>);
 
-const LONGEST: usize = 512;
-const DEEPEST: usize = 16;
+const MAX_PATH_LEN: usize = 512;
+const MAX_DEPTH: usize = 16;
 
 impl LockPath {
     /// Returns the path of the lock `name`.
     #[must_use]
     pub fn of(name: &[u8]) -> Self {
-        Self(spelt(name).unwrap_or_else(|| hashed(name)))
+        Self(escaped_path(name).unwrap_or_else(|| hashed(name)))
     }
 
     /// Returns the lock at `path`, or `None` if no lock has that path.
@@ -40,18 +40,24 @@ impl LockPath {
     pub fn parse(path: &str) -> Option<Self> {
         let mut parsed = Self(Text::EMPTY);
         parsed.0.write_str(path).ok()?;
-        let mut name = [0; LONGEST];
-        let len = name.iter_mut().zip(parsed.name()).map(|(place, byte)| *place = byte).count();
+        let mut name = [0; MAX_PATH_LEN];
+        let mut len = 0_usize;
+        for (slot, byte) in name.iter_mut().zip(parsed.name()) {
+            *slot = byte;
+            len = len.saturating_add(1);
+        }
+
+        // The path is a lock's only if encoding its name gives the same path.
         (parsed.is_hashed() || Self::of(name.get(..len)?) == parsed).then_some(parsed)
     }
 
-    /// Returns the bytes of the lock's name. A name that was hashed is lost, and its node's name stands
-    /// in for it.
+    /// Returns the bytes of the lock's name. A hashed name cannot be recovered, so the node's name
+    /// is returned instead.
     pub fn name(&self) -> impl Iterator<Item = u8> {
-        let (mut rest, is_hashed) =
-            (self.0.as_bytes().get(1..).unwrap_or_default(), self.is_hashed());
+        let mut rest = self.0.as_bytes().get(1..).unwrap_or_default();
+        let is_hashed = self.is_hashed();
         core::iter::from_fn(move || {
-            // An empty part.
+            // A lone `%` stands for an empty part.
             if let [b'%'] | [b'%', b'/', ..] = rest {
                 rest = rest.get(1..)?;
             }
@@ -99,11 +105,11 @@ impl LockPath {
     }
 }
 
-/// `None` if it has no room.
-fn spelt(name: &[u8]) -> Option<Text<LONGEST>> {
+/// Returns the escaped path of `name`, or `None` if it is too long or too deep.
+fn escaped_path(name: &[u8]) -> Option<Text<MAX_PATH_LEN>> {
     let mut path = Text::EMPTY;
     for (depth, part) in name.split(|&byte| byte == b'/').enumerate() {
-        if depth == DEEPEST {
+        if depth == MAX_DEPTH {
             return None;
         }
         path.write_char('/').ok()?;
@@ -112,27 +118,29 @@ fn spelt(name: &[u8]) -> Option<Text<LONGEST>> {
             b"." | b".." => part.iter().try_for_each(|&byte| escape(&mut path, byte)).ok()?,
             [b'z', rest @ ..] if depth == 0 && rest == b"ookeeper" => {
                 escape(&mut path, b'z').ok()?;
-                spell(&mut path, rest).ok()?;
+                write_part(&mut path, rest).ok()?;
             }
             [rest @ .., last] if is_numbered(part) => {
-                spell(&mut path, rest).ok()?;
+                write_part(&mut path, rest).ok()?;
                 escape(&mut path, *last).ok()?;
             }
-            _ => spell(&mut path, part).ok()?,
+            _ => write_part(&mut path, part).ok()?,
         }
     }
     Some(path)
 }
 
+/// Returns whether `part` could be mistaken for a queue entry.
 fn is_numbered(part: &[u8]) -> bool {
     let tail = part.utf8_chunks().last().filter(|chunk| chunk.invalid().is_empty());
     tail.is_some_and(|tail| mutex_number(tail.valid()).is_some())
 }
 
-fn spell(path: &mut Text<LONGEST>, part: &[u8]) -> core::fmt::Result {
+/// Appends `part`, and escapes the characters that are not allowed.
+fn write_part(path: &mut Text<MAX_PATH_LEN>, part: &[u8]) -> core::fmt::Result {
     for chunk in part.utf8_chunks() {
         for character in chunk.valid().chars() {
-            if is_taken(character) {
+            if is_allowed(character) {
                 path.write_char(character)?;
             } else {
                 let mut bytes = [0; 4];
@@ -147,24 +155,25 @@ fn spell(path: &mut Text<LONGEST>, part: &[u8]) -> core::fmt::Result {
     Ok(())
 }
 
-/// Whether ZooKeeper takes it in a path, and we do not use it ourselves. See
-/// <https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkDataModel>; its server
-/// looks at the two halves of what is beyond `U+FFFF` one by one, and takes neither.
-const fn is_taken(character: char) -> bool {
+/// Returns whether `character` needs no escape: ZooKeeper accepts it in a path, and it is not `%`.
+/// The server checks UTF-16 code units, so it rejects the surrogates of everything above `U+FFFF`.
+///
+/// See <https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkDataModel>.
+const fn is_allowed(character: char) -> bool {
     !matches!(
         character,
         '%' | '\0'..='\u{1f}' | '\u{7f}'..='\u{9f}' | '\u{e000}'..='\u{f8ff}' | '\u{fff0}'..
     )
 }
 
-fn escape(path: &mut Text<LONGEST>, byte: u8) -> core::fmt::Result {
+fn escape(path: &mut Text<MAX_PATH_LEN>, byte: u8) -> core::fmt::Result {
     write!(path, "%{byte:02X}")
 }
 
-fn hashed(name: &[u8]) -> Text<LONGEST> {
+fn hashed(name: &[u8]) -> Text<MAX_PATH_LEN> {
     let mut path = Text::of(format_args!("/%sha256-"));
-    let whole = Sha256::digest(name).iter().try_for_each(|byte| write!(path, "{byte:02x}"));
-    debug_assert!(whole.is_ok(), "it has room");
+    let written = Sha256::digest(name).iter().try_for_each(|byte| write!(path, "{byte:02x}"));
+    debug_assert!(written.is_ok(), "the hash fits");
     path
 }
 
@@ -180,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn the_published_vectors() {
+    fn paths_match_the_published_vectors() {
         let numbered = b"_c_00112233-4455-6677-8899-aabbccddeeff-lock-0000000007";
         for (name, expected) in [
             (&b"nightly"[..], "/nightly"),
@@ -217,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_leads_back_to_its_name() {
+    fn name_is_recovered_from_its_path() {
         for name in
             [&b"jobs/nightly"[..], b"/a//%/", b"../\xff%25", b"zookeeper", b"x-lock-0000000007"]
         {
@@ -233,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_too_long_is_hashed() {
+    fn long_names_are_hashed() {
         let fits = vec![b'x'; 511];
         assert_eq!(path(&fits).len(), 512);
         let longer = vec![b'x'; 512];
@@ -244,7 +253,7 @@ mod tests {
         assert!(path(&[0xff; 4096]).starts_with("/%sha256-"));
     }
 
-    /// All names of a few bytes from those that matter, and none has another's path.
+    /// Checks all names of up to five bytes from an alphabet of special cases.
     #[test]
     fn no_two_names_share_a_path() {
         let alphabet = [b'a', b'/', b'.', b'%', b'2', b'E', 0, 0xff, 0xc3, 0xa9];
@@ -263,9 +272,9 @@ mod tests {
         }
     }
 
-    /// As the server checks it (`PathUtils.validatePath`).
+    /// Applies the server's rules (`PathUtils.validatePath`).
     #[test]
-    fn every_path_is_a_legal_one() {
+    fn every_path_is_valid() {
         let mut names: Vec<Vec<u8>> = (0..=u8::MAX).map(|byte| vec![byte, b'/', byte]).collect();
         names.extend(
             (0..=0x2_ffff).filter_map(char::from_u32).map(|c| String::from(c).into_bytes()),

@@ -11,10 +11,10 @@ pub fn first<'a>(children: &[&'a str]) -> Option<&'a str> {
         .min_by_key(|child| number(child))
 }
 
-/// Returns the entries that hold the lock, in no particular order: one writer, or the readers before the
-/// first writer.
+/// Returns the entries that hold the lock, in no particular order: one writer, or the readers
+/// before the first writer.
 pub fn holders<'a>(children: &[&'a str]) -> impl Iterator<Item = &'a str> {
-    // Only these two can be the first that another entry has to wait for.
+    // An entry that must wait is blocked by the earliest reader or by the earliest writer.
     let earliest = [true, false].map(|shared| {
         places(children)
             .filter(|(place, _)| place.shared == shared)
@@ -32,26 +32,28 @@ fn place(child: &str) -> Option<Place> {
     Some(Place { order: number(child)?.into(), shared: is_reader(child) })
 }
 
-/// Where `own` stands.
-pub(super) fn stand<'a>(children: &[&'a str], own: &str) -> Stand<'a> {
-    let Some(own) = place(own).filter(|_| children.contains(&own)) else { return Stand::Gone };
-    blocker(own, places(children)).map_or(Stand::First, Stand::Behind)
+/// Returns the position of the entry `own` among `children`.
+pub(super) fn position<'a>(children: &[&'a str], own: &str) -> Position<'a> {
+    if !children.contains(&own) {
+        return Position::Gone;
+    }
+    let Some(own) = place(own) else { return Position::Gone };
+    blocker(own, places(children)).map_or(Position::First, Position::Behind)
 }
 
-/// The newest of the children whose name begins with `prefix`.
+/// Returns the name and number of the newest child whose name starts with `prefix`.
 pub(super) fn newest<'a>(children: &[&'a str], prefix: &str) -> Option<(&'a str, i32)> {
     let own = children.iter().copied().filter(|child| child.starts_with(prefix));
     own.filter_map(|child| Some((child, number(child)?))).max_by_key(|&(_, number)| number)
 }
 
-/// Where a place in the queue is.
+/// The position of an entry in the queue.
 ///
-/// The children may be listed by a server that is behind the others. That it lists the own node is
-/// enough: it then knows of every node that was there before, since those were made earlier, and of such
-/// a node it can only be late to know the end. So nobody is first by mistake, and once first stays so
-/// for as long as the own node is there.
+/// The list of children may come from a lagging server. That is safe if the list contains the entry
+/// itself: the server then knows all earlier entries, and can only have missed their deletion. So
+/// no entry is first by mistake, and a first entry stays first for as long as it exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stand<'a> {
+pub(super) enum Position<'a> {
     First,
     Behind(&'a str),
     Gone,
@@ -73,10 +75,16 @@ mod tests {
     fn the_lowest_number_is_first_whatever_the_name() {
         assert_eq!(first(&QUEUE), Some("_c_a-lock-0000000003"));
         assert_eq!(first(&["readme"]), None);
-        assert_eq!(stand(&QUEUE, "_c_a-lock-0000000003"), Stand::First);
-        assert_eq!(stand(&QUEUE, "_c_b-lock-0000000009"), Stand::Behind("_c_a-lock-0000000003"));
-        assert_eq!(stand(&QUEUE, "a__lock__0000000010"), Stand::Behind("_c_b-lock-0000000009"));
-        assert_eq!(stand(&QUEUE, "_c_c-lock-0000000011"), Stand::Gone);
+        assert_eq!(position(&QUEUE, "_c_a-lock-0000000003"), Position::First);
+        assert_eq!(
+            position(&QUEUE, "_c_b-lock-0000000009"),
+            Position::Behind("_c_a-lock-0000000003")
+        );
+        assert_eq!(
+            position(&QUEUE, "a__lock__0000000010"),
+            Position::Behind("_c_b-lock-0000000009")
+        );
+        assert_eq!(position(&QUEUE, "_c_c-lock-0000000011"), Position::Gone);
     }
 
     #[test]
@@ -89,10 +97,10 @@ mod tests {
             "e__rlock____lock__0000000005",
             "_c_f-lock-0000000006",
         ];
-        assert_eq!(stand(&queue, queue[1]), Stand::First);
-        assert_eq!(stand(&queue, queue[2]), Stand::Behind(queue[1]));
-        assert_eq!(stand(&queue, queue[4]), Stand::Behind(queue[2]));
-        assert_eq!(stand(&queue, queue[5]), Stand::Behind(queue[4]));
+        assert_eq!(position(&queue, queue[1]), Position::First);
+        assert_eq!(position(&queue, queue[2]), Position::Behind(queue[1]));
+        assert_eq!(position(&queue, queue[4]), Position::Behind(queue[2]));
+        assert_eq!(position(&queue, queue[5]), Position::Behind(queue[4]));
         assert!(holders(&queue).eq([queue[0], queue[1]]));
         assert!(holders(&queue[2..]).eq([queue[2]]));
         assert!(holders(&["readme"]).next().is_none());
@@ -106,10 +114,13 @@ mod tests {
         assert_eq!(newest(&["_c_a-lock-"], "_c_a-lock-"), None);
     }
 
-    /// After the numbers have wrapped, who has an old one waits: too long, but never beside another.
+    /// After the numbers wrap, an older entry waits longer than it should, but exclusion holds.
     #[test]
     fn a_negative_number_comes_first() {
         let children = ["x-lock-2147483647", "y-lock--2147483648"];
-        assert_eq!(stand(&children, "x-lock-2147483647"), Stand::Behind("y-lock--2147483648"));
+        assert_eq!(
+            position(&children, "x-lock-2147483647"),
+            Position::Behind("y-lock--2147483648")
+        );
     }
 }

@@ -5,18 +5,23 @@ use core::time::Duration;
 /// The four-letter command that servers allow by default.
 pub const SRVR: &[u8] = b"srvr";
 
-/// The command that shows the configuration, where `4lw.commands.whitelist` names it.
+/// The command that shows the configuration, if `4lw.commands.whitelist` allows it.
 pub const CONF: &[u8] = b"conf";
 
 /// Returns the request that opens a session. The server grants the allowed timeout nearest to
 /// `millis`: its minimum for 1, and its maximum for [`i32::MAX`].
 #[must_use]
 pub fn open(millis: i32) -> [u8; 49] {
+    const BODY_LEN: i32 = 45;
+    const PASSWORD_LEN: i32 = 16;
+
+    // The frame holds its length, the protocol version, the last zxid seen, the timeout, the
+    // session ID, the password and the read-only flag. All but three fields are zero.
     let mut frame = [0; 49];
-    // A length, the protocol's version, the last transaction seen, the timeout, no session yet, a
-    // password of 16 bytes, and that a read-only server will not do.
-    for (at, bytes) in [(0, 45_i32), (16, millis), (28, 16)] {
-        frame.iter_mut().skip(at).zip(bytes.to_be_bytes()).for_each(|(place, byte)| *place = byte);
+    for (offset, value) in [(0, BODY_LEN), (16, millis), (28, PASSWORD_LEN)] {
+        for (slot, byte) in frame.iter_mut().skip(offset).zip(value.to_be_bytes()) {
+            *slot = byte;
+        }
     }
     frame
 }
@@ -40,6 +45,7 @@ pub fn opened(answer: &[u8]) -> Option<Duration> {
 pub const fn close() -> [u8; 12] {
     const CLOSE_SESSION: i32 = -11;
     let [a, b, c, d] = CLOSE_SESSION.to_be_bytes();
+    // The frame holds its length (8), a request ID (1) and the operation's code.
     [0, 0, 0, 8, 0, 0, 0, 1, a, b, c, d]
 }
 
@@ -70,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_session_is_opened_as_the_protocol_says() {
+    fn open_request_follows_the_protocol() {
         let frame = open(0x0102_0304);
         assert_eq!(frame[..4], [0, 0, 0, 45]);
         assert_eq!(frame[4..16], [0; 12]);
@@ -81,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_is_read_when_it_is_whole() {
+    fn only_a_complete_response_is_parsed() {
         let mut answer = [0; 41];
         answer[3] = 37;
         answer[10] = 0x0f;
@@ -91,7 +97,7 @@ mod tests {
         for cut in 0..answer.len() {
             assert_eq!(opened(&answer[..cut]), None);
         }
-        // No session: the server will not have us.
+        // A session ID of 0 means that the server refused the session.
         answer[19] = 0;
         assert_eq!(opened(&answer), None);
         for hostile in
@@ -102,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_server_says_of_itself_is_read() {
+    fn version_tick_and_voters_are_parsed() {
         let srvr = "Zookeeper version: 3.8.0-5a02a05eddb59aee6ac762f7ea82e92a68eb9c0f, built on x\n\
                     Latency min/avg/max: 0/0.0/0\nMode: standalone\n";
         assert_eq!(version(srvr), Some((3, 8, 0)));

@@ -11,12 +11,12 @@ impl<const N: usize> Text<N> {
     /// An empty text.
     pub(super) const EMPTY: Self = Self { bytes: [0; N], len: 0 };
 
-    /// What is longer than `N` bytes is left out, which no text here is.
+    /// Formats `text`, which must fit in `N` bytes. Any excess is dropped.
     pub(super) fn of(text: fmt::Arguments<'_>) -> Self {
-        let mut made = Self::EMPTY;
-        let whole = made.write_fmt(text);
-        debug_assert!(whole.is_ok(), "longer than {N} bytes: {text}");
-        made
+        let mut result = Self::EMPTY;
+        let written = result.write_fmt(text);
+        debug_assert!(written.is_ok(), "longer than {N} bytes: {text}");
+        result
     }
 
     /// Returns the string.
@@ -35,7 +35,7 @@ impl<const N: usize> Deref for Text<N> {
 }
 
 impl<const N: usize> fmt::Write for Text<N> {
-    /// All of `text` or nothing.
+    /// Appends all of `text`, or nothing if it does not fit.
     fn write_str(&mut self, text: &str) -> fmt::Result {
         let end = self.len.checked_add(text.len()).ok_or(fmt::Error)?;
         self.bytes.get_mut(self.len..end).ok_or(fmt::Error)?.copy_from_slice(text.as_bytes());
