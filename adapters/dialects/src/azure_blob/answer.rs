@@ -47,7 +47,7 @@ impl<'v> Answer<'v> {
         })
     }
 
-    /// The service's own name for what went wrong.
+    /// Returns the service's error code, or an empty string if there is none.
     pub(super) fn code(&self) -> &'v str {
         self.header("x-ms-error-code").unwrap_or_default()
     }

@@ -27,7 +27,7 @@ pub fn start(request: RequestKind) -> (Conversation, Step) {
         is_retry: false,
         has_created: false,
         prepared: None,
-        stage: Stage::Over,
+        stage: Stage::Finished,
     };
     let step = match request {
         RequestKind::Acquire { term, .. } => {
@@ -66,21 +66,23 @@ pub enum Step<R = Reply> {
 pub struct Conversation {
     nonce: Nonce,
     seconds: u64,
-    /// This request has acquired the lease.
+    /// Whether this request has acquired the lease.
     has_lease: bool,
-    /// An earlier request has acquired the lease. The machine has not learned that request's
+    /// Whether an earlier request acquired the lease. The machine has not learned that request's
     /// outcome, so it releases the nonce when it gives up.
     is_retry: bool,
-    /// This request has tried to create the blob.
+    /// Whether this request has tried to create the blob.
     has_created: bool,
     /// The next token and the version to write it on, if the first read has settled them.
     prepared: Option<(Token, Version)>,
     stage: Stage,
 }
 
+/// The operation whose response the conversation is waiting for.
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    /// Reading the blob before the lease is acquired, because a failed acquire cannot release it (S47).
+    /// Reading the blob before the lease is acquired, because a failed acquire cannot release it
+    /// (S47).
     Checking,
     /// Finding out whether the blob's lease is this attempt's. `is_locked` is false if the lease
     /// status is hidden.
@@ -88,13 +90,15 @@ enum Stage {
         is_locked: bool,
     },
     Acquiring,
-    /// `is_checked` says whether the blob was read before it vanished.
+    /// Creating the blob. `is_checked` says whether it was read before it vanished.
     Creating {
         is_checked: bool,
     },
     /// Writing the token that the first read has prepared.
     CountingEarly(Token),
+    /// Reading the counter while the lease is held.
     Looking,
+    /// Writing the token. With `verify`, it is then read back.
     Counting {
         token: Token,
         verify: bool,
@@ -103,14 +107,14 @@ enum Stage {
     Verifying(Token),
     Renewing,
     Releasing,
-    Over,
+    Finished,
 }
 
 impl Conversation {
     /// Handles the response to the last operation, and returns the next step.
     #[must_use]
     pub fn next(&mut self, answer: Answer<'_>) -> Step {
-        let stage = core::mem::replace(&mut self.stage, Stage::Over);
+        let stage = core::mem::replace(&mut self.stage, Stage::Finished);
         let term = Duration::from_secs(self.seconds);
         match (stage, answer.status, answer.code()) {
             (Stage::Checking, 200, _) => self.checked(answer),
@@ -144,7 +148,7 @@ impl Conversation {
                 let is_checked = !matches!(stage, Stage::Checking);
                 self.send(Stage::Creating { is_checked }, Operation::Create)
             }
-            // Or somebody else made it first, and may have the lease already.
+            // 409 and 412 mean that another client created the blob first, and may have its lease.
             (Stage::Creating { is_checked: true }, 201 | 409 | 412, _) => self.acquire(),
             (Stage::Creating { is_checked: false }, 201 | 409 | 412, _) => {
                 self.send(Stage::Checking, Operation::Look)
@@ -181,19 +185,20 @@ impl Conversation {
 
     /// Decides from the first read whether to acquire the lease.
     fn checked(&mut self, seen: Answer<'_>) -> Step {
-        let sight = Observation::read(seen);
-        let is_locked = matches!(sight, Ok(Observation::Held { .. }));
+        let observation = Observation::read(seen);
+        let is_locked = matches!(observation, Ok(Observation::Held { .. }));
         if !is_locked && Counter::read(seen).is_none() {
             return NO_TOKEN;
         }
-        if sight == Ok(Observation::Free) {
+        if observation == Ok(Observation::Free) {
             self.prepared = self.prepare(seen);
             return self.acquire();
         }
         self.send(Stage::Identifying { is_locked }, Operation::LookUnder { nonce: self.nonce })
     }
 
-    /// Returns the write that can follow the lease without another read, which `If-Match` makes safe.
+    /// Prepares the token's write, so that it can follow the lease without another read. `If-Match`
+    /// makes that safe.
     fn prepare(&self, seen: Answer<'_>) -> Option<(Token, Version)> {
         // Drivers copy other programs' metadata from the response just before the write.
         if seen.has_other_metadata() {
@@ -211,8 +216,8 @@ impl Conversation {
         self.send(Stage::Acquiring, Operation::Acquire { nonce: self.nonce, seconds: self.seconds })
     }
 
-    /// Counts up from what the blob shows, unless this attempt has done so already (S14). `None` if it shows no
-    /// token.
+    /// Increments the blob's counter, unless this attempt has already done so (S14). Returns `None`
+    /// if the counter is unreadable.
     fn count(&mut self, seen: Answer<'_>) -> Option<Step> {
         let (last, verify) = match Counter::read(seen)? {
             Counter::Last(nonce, token) if nonce == self.nonce => return Some(self.granted(token)),
@@ -226,7 +231,7 @@ impl Conversation {
         Some(self.send(Stage::Counting { token, verify }, count))
     }
 
-    /// The term counts from the first request, which was the one that started it.
+    /// Reports the grant. Its TTL counts from the first HTTP request of the acquire.
     fn granted(&self, token: Token) -> Step {
         let promise = Promise::Term(Duration::from_secs(self.seconds));
         Step::Done(Ok(Reply::Granted { nonce: self.nonce, token, promise }))
@@ -274,12 +279,13 @@ fn is_unmarked_and_unused(seen: Answer<'_>) -> bool {
         && (seen.has_metadata() || seen.header("x-ms-creation-time").is_some_and(unmodified))
 }
 
-/// What the service makes of a term.
+/// Rounds `term` up to whole seconds, and clamps it to the range that the service grants.
 fn seconds(term: Duration) -> u64 {
     let whole = term.as_secs().saturating_add(u64::from(term.subsec_nanos() > 0));
     whole.clamp(SHORTEST_TERM.as_secs(), LONGEST_TERM.as_secs())
 }
 
+/// Parses the metadata item `tenure1`, which is `nonce:token`.
 pub(super) fn last_grant(value: &str) -> Option<(Nonce, Token)> {
     let (nonce, token) = value.split_once(':')?;
     Some((Nonce::from_hex(nonce.as_bytes())?, Token::new(token.parse().ok()?)?))
@@ -303,10 +309,12 @@ mod tests {
     const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
     const RELEASE: RequestKind = RequestKind::Release { nonce: NONCE };
 
-    /// The heads of the requests, and how it ended, when these answers come.
-    fn converse(request: RequestKind, answers: &[&str]) -> (String, Result<Reply, Failure>) {
+    /// Runs `request` against `answers`. Returns the first line of each HTTP request, and the
+    /// result.
+    fn run(request: RequestKind, answers: &[&str]) -> (String, Result<Reply, Failure>) {
         let (mut conversation, mut step) = start(request);
-        let (mut sent, mut answers) = (String::new(), answers.iter());
+        let mut sent = String::new();
+        let mut answers = answers.iter();
         loop {
             match step {
                 Step::Send(operation) => {
@@ -316,8 +324,7 @@ mod tests {
                 }
                 Step::Done(outcome) => {
                     assert_eq!(answers.next(), None);
-                    let failed =
-                        |trouble: DialectError| conversation.interrupted(trouble.failure());
+                    let failed = |error: DialectError| conversation.interrupted(error.failure());
                     return (sent, outcome.map_err(failed));
                 }
             }
@@ -336,19 +343,19 @@ mod tests {
         Err(Failure::Refused { permanent: false, retry_after: Some(Duration::from_secs(2)) });
 
     #[test]
-    fn the_first_attempt_makes_the_blob() {
+    fn first_acquire_creates_the_blob() {
         let missing = "404\nx-ms-error-code: BlobNotFound";
-        let made = &*format!("{FREE}\netag: 1");
-        let answers = [missing, "201", made, "201", "200"];
-        let (sent, outcome) = converse(ACQUIRE, &answers);
+        let created = &*format!("{FREE}\netag: 1");
+        let answers = [missing, "201", created, "201", "200"];
+        let (sent, outcome) = run(ACQUIRE, &answers);
         assert_eq!(sent, "HEAD |PUT |HEAD |PUT comp=lease|PUT comp=metadata|");
         assert_eq!(outcome, granted(1));
     }
 
     #[test]
-    fn a_blob_that_was_written_without_its_counter_is_not_counted_anew() {
+    fn blob_that_lost_its_counter_is_refused() {
         for written in ["200\netag: \"1\"\ncontent-length: 3", "200\netag: \"1\""] {
-            let (sent, outcome) = converse(ACQUIRE, &[written]);
+            let (sent, outcome) = run(ACQUIRE, &[written]);
             assert_eq!((&*sent, outcome), ("HEAD |", NEVER));
         }
     }
@@ -366,7 +373,7 @@ mod tests {
             "x-ms-creation-time: Mon\nlast-modified: Tue",
             "x-ms-creation-time: Mon\nlast-modified: Mon\ncontent-type: application/x-tenure-lock",
         ] {
-            let (sent, outcome) = converse(ACQUIRE, &[&[EMPTY, visible].concat()]);
+            let (sent, outcome) = run(ACQUIRE, &[&[EMPTY, visible].concat()]);
             assert_eq!((&*sent, outcome), ("HEAD |", NEVER));
         }
     }
@@ -382,13 +389,10 @@ mod tests {
             "x-ms-creation-time: Mon\nlast-modified: Tue\nX-Ms-Meta-Owner: other",
         ] {
             let seen = &*[EMPTY, visible].concat();
-            assert_eq!(converse(ACQUIRE, &[FREE, "201", seen, "200", ours]).1, granted(1));
-            assert_eq!(converse(ACQUIRE, &[FREE, "201", seen, "200", theirs]).1, busy);
-            assert_eq!(
-                converse(ACQUIRE, &[FREE, "201", seen, "200", seen]).1,
-                Err(Failure::Unknown)
-            );
-            assert_eq!(converse(ACQUIRE, &[LOCKED, "200", "201", seen, "200", seen]).1, NEVER);
+            assert_eq!(run(ACQUIRE, &[FREE, "201", seen, "200", ours]).1, granted(1));
+            assert_eq!(run(ACQUIRE, &[FREE, "201", seen, "200", theirs]).1, busy);
+            assert_eq!(run(ACQUIRE, &[FREE, "201", seen, "200", seen]).1, Err(Failure::Unknown));
+            assert_eq!(run(ACQUIRE, &[LOCKED, "200", "201", seen, "200", seen]).1, NEVER);
         }
     }
 
@@ -396,19 +400,19 @@ mod tests {
     fn the_first_read_serves_for_the_token_unless_the_blob_has_changed() {
         let seen = |token| format!("200\netag: {token}\nx-ms-meta-tenure1: {:032}:{token}", 0);
         let free = seen(33) + "\nx-ms-lease-status: unlocked";
-        let (sent, outcome) = converse(ACQUIRE, &[&free, "201", "200"]);
+        let (sent, outcome) = run(ACQUIRE, &[&free, "201", "200"]);
         assert_eq!((&*sent, outcome), ("HEAD |PUT comp=lease|PUT comp=metadata|", granted(34)));
-        assert_eq!(converse(ACQUIRE, &[&free, "201", "412", &seen(35), "200"]).1, granted(36));
+        assert_eq!(run(ACQUIRE, &[&free, "201", "412", &seen(35), "200"]).1, granted(36));
     }
 
     #[test]
-    fn an_attempt_that_asks_again_is_given_the_same_token() {
+    fn repeated_acquire_gets_the_same_token() {
         let seen = "200\netag: \"1\"\nx-ms-meta-tenure1: abababababababababababababababab:34";
-        assert_eq!(converse(ACQUIRE, &[LOCKED, "200", "201", seen]).1, granted(34));
+        assert_eq!(run(ACQUIRE, &[LOCKED, "200", "201", seen]).1, granted(34));
     }
 
     #[test]
-    fn a_token_is_counted_under_the_lease_and_on_what_was_seen() {
+    fn token_write_is_conditional_on_lease_and_version() {
         let (mut conversation, _) = start(ACQUIRE);
         let _ = conversation.next(Answer::read(FREE));
         let _ = conversation.next(Answer::read("201"));
@@ -420,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn every_answer_has_its_meaning() {
+    fn responses_are_classified() {
         let busy = Ok(Reply::Busy { retry_after: None, holder: None });
         let seen = "200\netag: \"1\"\ncontent-length: 0\nx-ms-meta-tenure0: new";
         for (request, answers, outcome) in [
@@ -439,7 +443,7 @@ mod tests {
             (ACQUIRE, &[FREE, "201", "403"], Err(Failure::Unknown)),
             (ACQUIRE, &[FREE, "201", "200\nx-ms-meta-tenure1: 34"], Err(Failure::Unknown)),
             (ACQUIRE, &[FREE, "201", seen, "412"], Err(Failure::Unknown)),
-            // The retry finds that lease, and reports what is permanent.
+            // The retry finds that lease, and reports a permanent error as such.
             (ACQUIRE, &[LOCKED, "200", "201", "403"], NEVER),
             (ACQUIRE, &[LOCKED, "200", "201", "200\nx-ms-meta-tenure1: 34"], NEVER),
             (ACQUIRE, &[LOCKED, "200", "201", seen, "403"], NEVER),
@@ -450,12 +454,12 @@ mod tests {
             (RELEASE, &["200"], Ok(Reply::Released)),
             (RELEASE, &["409"], Ok(Reply::Gone)),
         ] {
-            assert_eq!(converse(request, answers).1, outcome, "{request:?} {answers:?}");
+            assert_eq!(run(request, answers).1, outcome, "{request:?} {answers:?}");
         }
     }
 
     #[test]
-    fn a_term_fits_the_service() {
+    fn ttl_is_clamped_to_the_service_limits() {
         let acquire = |seconds| {
             let term = Duration::from_secs(seconds);
             let (mut conversation, _) =

@@ -45,7 +45,7 @@ impl FenceCheck {
             (201, _) => Ok(Ok(())),
             (412, "SequenceNumberConditionNotMet") if !self.refused => {
                 self.refused = true;
-                // It stays as it is, and is told.
+                // A raise leaves the higher number unchanged, and returns it for the error.
                 return Step::Send(Operation::Raise { token: self.token });
             }
             // 412 is LeaseIdMissing: the blob is a lock's.
@@ -58,7 +58,7 @@ impl FenceCheck {
         let number = answer.header("x-ms-blob-sequence-number").and_then(|text| text.parse().ok());
         let highest = number.and_then(Token::new).ok_or(DialectError::NoSequenceNumber)?;
         let verdict = Fence::restored(highest).install(self.token);
-        // Somebody has set it back since the write was refused.
+        // Another client lowered the sequence number after the write was refused.
         if self.refused && verdict.is_ok() { Err(DialectError::Answered(412)) } else { Ok(verdict) }
     }
 }
@@ -76,12 +76,12 @@ mod tests {
     }
 
     fn verdict(
-        (mut offer, mut step): (FenceCheck, Step<Verdict>),
+        (mut check, mut step): (FenceCheck, Step<Verdict>),
         answers: &[&str],
     ) -> Result<Verdict, DialectError> {
         for answer in answers {
             assert!(matches!(step, Step::Send(_)), "{answer}");
-            step = offer.next(Answer::read(answer));
+            step = check.next(Answer::read(answer));
         }
         match step {
             Step::Done(verdict) => verdict,
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn the_service_compares() {
+    fn requests_let_the_service_compare_the_token() {
         let sent = |step| match step {
             Step::Send(operation) => Operation::to_string(&operation),
             Step::Done(verdict) => panic!("{verdict:?}"),
@@ -107,7 +107,8 @@ mod tests {
     fn a_verdict_is_read() {
         let stale = Ok(Fence::restored(token(34)).install(token(33)));
         let at = "200\nx-ms-blob-sequence-number: ";
-        let (at_33, at_34) = (&*[at, "33"].concat(), &*[at, "34"].concat());
+        let at_33 = &*[at, "33"].concat();
+        let at_34 = &*[at, "34"].concat();
         for (answers, expected) in [
             (&[at_33][..], Ok(Ok(()))),
             (&[at_34], stale),
@@ -123,8 +124,8 @@ mod tests {
             (&["403"], Err(DialectError::Denied)),
             (&["503"], Err(DialectError::Answered(503))),
         ] {
-            for offer in [install(token(33)), write(token(33), (0, 511))] {
-                assert_eq!(verdict(offer, answers), expected, "{answers:?}");
+            for check in [install(token(33)), write(token(33), (0, 511))] {
+                assert_eq!(verdict(check, answers), expected, "{answers:?}");
             }
         }
     }

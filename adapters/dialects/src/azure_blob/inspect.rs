@@ -47,11 +47,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_blob_shows_who_has_it() {
+    fn lease_status_and_holder_are_parsed() {
         let last = Token::new(34).map(|token| (Nonce::from_bytes([0; 16]), token));
         let held = "200\nx-ms-lease-status: locked\nx-ms-meta-tenure1: \
                     00000000000000000000000000000000:34";
-        for (answer, sight) in [
+        for (answer, expected) in [
             (held, Ok(Observation::Held { last })),
             ("200\nx-ms-lease-status: locked", Ok(Observation::Held { last: None })),
             ("200\nx-ms-lease-status: unlocked", Ok(Observation::Free)),
@@ -61,7 +61,7 @@ mod tests {
             ("403", Err(DialectError::Denied)),
             ("503", Err(DialectError::Answered(503))),
         ] {
-            assert_eq!(Observation::read(Answer::read(answer)), sight, "{answer}");
+            assert_eq!(Observation::read(Answer::read(answer)), expected, "{answer}");
         }
     }
 }

@@ -15,14 +15,14 @@ pub const fn look() -> Operation {
     Operation::Read
 }
 
-/// Returns the request that replaces `shown` with the request's body, or `None` if `shown` is
+/// Returns the request that replaces `stored` with the request's body, or `None` if `stored` is
 /// newer.
 #[must_use]
-pub fn show(leader: Leader, shown: Option<(Leader, Version)>) -> Option<Operation> {
+pub fn show(leader: Leader, stored: Option<(Leader, Version)>) -> Option<Operation> {
     let order = |leader: Leader| (leader.token, leader.edition);
-    match shown {
+    match stored {
         Some((newer, _)) if order(newer) > order(leader) => None,
-        _ => Some(Operation::Show { leader, version: shown.map(|(_, version)| version) }),
+        _ => Some(Operation::Show { leader, version: stored.map(|(_, version)| version) }),
     }
 }
 
@@ -108,42 +108,42 @@ mod tests {
         assert!(first.contains(&format!("x-ms-meta-tenure1: {name}\n")), "{first}");
 
         let head = format!("200\netag: \"7\"\nx-ms-meta-tenure1: {name}");
-        let shown = read(Answer::read(&head)).unwrap();
-        assert_eq!(shown.unwrap().0, leader(34, 2));
-        for (next, may) in [
+        let stored = read(Answer::read(&head)).unwrap();
+        assert_eq!(stored.unwrap().0, leader(34, 2));
+        for (next, replaces_it) in [
             (leader(34, 2), true),
             (leader(34, 3), true),
             (leader(35, 0), true),
             (leader(34, 1), false),
             (leader(33, 9), false),
         ] {
-            let operation = show(next, shown).map(|operation| operation.to_string());
+            let operation = show(next, stored).map(|operation| operation.to_string());
             assert_eq!(
                 operation.is_some_and(|text| text.contains("if-match: \"7\"")),
-                may,
+                replaces_it,
                 "{next:?}"
             );
         }
     }
 
     #[test]
-    fn every_answer_has_its_meaning() {
-        for (answer, shown) in [
+    fn responses_are_classified() {
+        for (answer, stored) in [
             ("404\nx-ms-error-code: BlobNotFound", Ok(None)),
             ("404\nx-ms-error-code: ContainerNotFound", Err(DialectError::NoContainer)),
             ("200\netag: \"7\"\nx-ms-meta-tenure1: 34", Err(DialectError::NoToken)),
             ("503", Err(DialectError::Answered(503))),
         ] {
-            assert_eq!(read(Answer::read(answer)), shown, "{answer}");
+            assert_eq!(read(Answer::read(answer)), stored, "{answer}");
         }
-        for (answer, has) in [
+        for (answer, expected) in [
             ("200", Ok(true)),
             ("412\nx-ms-error-code: LeaseIdMismatchWithBlobOperation", Ok(false)),
             ("404\nx-ms-error-code: BlobNotFound", Ok(false)),
             ("404\nx-ms-error-code: ContainerNotFound", Err(DialectError::NoContainer)),
             ("503", Err(DialectError::Answered(503))),
         ] {
-            assert_eq!(leads(Answer::read(answer)), has, "{answer}");
+            assert_eq!(leads(Answer::read(answer)), expected, "{answer}");
         }
         assert_eq!(is_shown(Answer::read("201")), Ok(true));
         assert_eq!(is_shown(Answer::read("412")), Ok(false));

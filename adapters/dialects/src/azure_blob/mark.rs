@@ -65,15 +65,15 @@ mod tests {
     fn a_mark_is_replaced_only_under_its_version() {
         let at = |number| Record { token: Token::new(number), holder: None };
         let version = Version::read("\"7\"").unwrap();
-        let (create, replace) =
-            (record::Operation::Create(at(33)), record::Operation::Replace(at(34), version));
+        let create = record::Operation::Create(at(33));
+        let replace = record::Operation::Replace(at(34), version);
         for (operation, head) in [
             (record::Operation::Read, "HEAD \n"),
             (create, "PUT \nx-ms-blob-type: BlockBlob\nif-none-match: *\nx-ms-meta-tenure1: 33\n"),
             (replace, "PUT comp=metadata\nif-match: \"7\"\nx-ms-meta-tenure1: 34\n"),
         ] {
-            let asked = ask(operation).to_string();
-            assert!(asked.starts_with(head), "{asked}");
+            let request = ask(operation).to_string();
+            assert!(request.starts_with(head), "{request}");
         }
         let no_container = record::Answer::Failed(record::DialectError::NoCollection);
         let throttled = record::DialectError::Throttled { retry_after: None };

@@ -21,8 +21,9 @@
 //! # Acquiring a lock
 //!
 //! The client checks that the counter is readable, acquires the lease, and increments the counter
-//! under the lease and with `If-Match`. It reads again if the blob has changed or has other metadata.
-//! Only the state machine releases the lease: an acquire's own release could arrive after its retry.
+//! under the lease and with `If-Match`. It reads again if the blob has changed or has other
+//! metadata. Only the state machine releases the lease: an acquire's own release could arrive after
+//! its retry.
 //!
 //! An [`Operation`] is displayed as the head of an HTTP request without its address.
 //! The driver adds the account, the container and the credentials.
@@ -35,15 +36,16 @@
 //! let nonce = Nonce::from_bytes([7; 16]);
 //! let request = RequestKind::Acquire { nonce, term: Duration::from_secs(30), block: false };
 //! let (mut conversation, step) = start(request);
-//! let Step::Send(_look) = step else { panic!("nothing to send") };
+//! let Step::Send(_read) = step else { panic!("nothing to send") };
 //! let seen = "200\netag: \"0x8D\"\nx-ms-meta-tenure1: 00000000000000000000000000000000:33\n";
 //! let free = format!("{seen}x-ms-lease-status: unlocked\n");
 //! let Step::Send(acquire) = conversation.next(Answer::read(&free)) else { panic!("no acquire") };
 //! assert!(acquire.to_string().starts_with("PUT comp=lease\n"));
 //!
-//! let Step::Send(_count) = conversation.next(Answer::read("201\n")) else { panic!("no token") };
-//! let Step::Done(reply) = conversation.next(Answer::read("200\n")) else { panic!("no end") };
-//! let (token, promise) = (Token::new(34).unwrap(), Promise::Term(Duration::from_secs(30)));
+//! let Step::Send(_write) = conversation.next(Answer::read("201\n")) else { panic!("no write") };
+//! let Step::Done(reply) = conversation.next(Answer::read("200\n")) else { panic!("not done") };
+//! let token = Token::new(34).unwrap();
+//! let promise = Promise::Term(Duration::from_secs(30));
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise }));
 //! ```
 

@@ -47,25 +47,26 @@ impl<'n> BlobName<'n> {
     }
 
     fn with(role: &'static str, name: &'n [u8]) -> Self {
-        // It counts as .NET does.
+        // The service measures a name in UTF-16 units, as .NET does.
         let fits = |name: &str| {
             let separators = role.bytes().chain(name.bytes()).filter(|byte| b"/\\".contains(byte));
-            name.encode_utf16().count() <= LONGEST.saturating_sub(role.len())
+            name.encode_utf16().count() <= MAX_NAME_LEN.saturating_sub(role.len())
                 && separators.count() < MAX_SEGMENTS
         };
-        let plain = str::from_utf8(name).ok().filter(|name| fits(name) && is_taken(name));
+        let plain = str::from_utf8(name).ok().filter(|name| fits(name) && is_allowed(name));
         let hashed = || Spelling::Hashed(Sha256::digest(name).into());
         Self { role, name: plain.map_or_else(hashed, Spelling::Plain) }
     }
 }
 
-/// The longest name of a blob, in characters.
-const LONGEST: usize = 1_024;
+/// The maximum length of a blob's name, in UTF-16 units.
+const MAX_NAME_LEN: usize = 1_024;
 
 /// The most path segments that a blob name may have.
 const MAX_SEGMENTS: usize = 254;
 
-fn is_taken(name: &str) -> bool {
+/// Returns whether `name` can be used unchanged.
+fn is_allowed(name: &str) -> bool {
     !name.chars().any(char::is_control)
         && !name.ends_with(['.', '/'])
         && !name.split(['/', '\\']).any(|part| matches!(part, "." | ".."))
@@ -99,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_service_takes_stays_as_it_is() {
+    fn valid_names_are_only_percent_encoded() {
         for (name, path) in [
             ("nightly-2.x_y", "nightly-2.x_y"),
             ("jobs/Nightly build", "jobs%2FNightly%20build"),
@@ -134,7 +135,7 @@ mod tests {
         for name in names {
             let path = BlobName::of(name).to_string();
             assert!(path.starts_with('~') && path.len() == 65, "{path}");
-            assert_ne!(BlobName::of(path.as_bytes()).to_string(), path, "another lock has it");
+            assert_ne!(BlobName::of(path.as_bytes()).to_string(), path, "two locks share a blob");
         }
     }
 }

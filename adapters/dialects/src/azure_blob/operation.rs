@@ -32,8 +32,9 @@ pub enum Operation {
         /// The lease's id.
         nonce: Nonce,
     },
-    /// Writes the token, if the lease is active and the blob is unchanged. This replaces all metadata,
-    /// so add the last response's `x-ms-meta-*` headers, except those of `tenure0` and `tenure1`.
+    /// Writes the token, if the lease is active and the blob is unchanged. This replaces all
+    /// metadata, so add the last response's `x-ms-meta-*` headers, except those of `tenure0` and
+    /// `tenure1`.
     Count {
         /// The lease's id.
         nonce: Nonce,
@@ -136,7 +137,7 @@ impl fmt::Display for Headers<'_> {
                 writeln!(f, "x-ms-lease-action: acquire\nx-ms-lease-duration: {seconds}")?;
                 writeln!(f, "x-ms-proposed-lease-id: {}", LeaseId(*nonce))?;
             }
-            // Not `tenure1` with a token of 0: clients of the first release would refuse that.
+            // The marker is not `tenure1` with a token of 0, which older clients would refuse.
             Operation::Create => {
                 f.write_str("x-ms-blob-type: BlockBlob\nif-none-match: *\n")?;
                 writeln!(f, "x-ms-blob-content-type: {LOCK_CONTENT_TYPE}\nx-ms-meta-tenure0: new")?;
@@ -185,7 +186,7 @@ impl fmt::Display for Headers<'_> {
 
 /// A lease id: the attempt's nonce, displayed as a GUID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(clippy::exhaustive_structs, reason = "it is nothing else")]
+#[expect(clippy::exhaustive_structs, reason = "it only wraps the nonce")]
 pub struct LeaseId(pub Nonce);
 
 impl fmt::Display for LeaseId {

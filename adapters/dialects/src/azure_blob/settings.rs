@@ -75,7 +75,7 @@ impl Settings {
         };
     }
 
-    /// Returns what is unsafe or worth a warning, with any unsafe concern first.
+    /// Returns what is unsafe or worth a warning, with any unsafe issue first.
     pub fn concerns(&self) -> impl Iterator<Item = SettingsIssue> + use<> {
         let redundancy = match self.single_region {
             Some(true) => None,
@@ -105,7 +105,7 @@ pub enum SettingsIssue {
 }
 
 impl SettingsIssue {
-    /// Returns whether the client must refuse the account. Other concerns are warnings.
+    /// Returns whether the client must refuse the account. Other issues are warnings.
     #[must_use]
     pub const fn is_unsafe(self) -> bool {
         matches!(self, Self::HiddenHeaders)

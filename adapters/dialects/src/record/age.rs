@@ -1,15 +1,15 @@
-//! How long a record has been as it is, by the clock of the service that keeps it.
+//! The time since a record was last written, by the clock of the service that stores it.
 
 use core::{ops::Range, time::Duration};
 
 use super::Service;
 use crate::{http::header, json::Json};
 
-/// What is subtracted from a record's age, because one machine of a service stamped the record and
-/// another one's clock gives the present time.
+/// The margin that is subtracted from a record's age, because one machine of a service stamped the
+/// record and another one's clock gives the present time.
 pub const AGE_SLACK: Duration = Duration::from_secs(60);
 
-/// For how long at least, in whole seconds. Zero if the service does not say.
+/// Returns the minimum age of the record in a response, in whole seconds, or zero if unknown.
 pub(super) fn of(service: Service, headers: &str, body: &[u8]) -> Duration {
     let age = || {
         let body = Json::read(body)?;
@@ -32,22 +32,32 @@ pub fn age_between(written: &str, now: &str) -> Duration {
     Duration::from_secs(age().unwrap_or(0)).saturating_sub(AGE_SLACK)
 }
 
-/// The seconds from 1970 to `Sun, 20 Dec 2026 08:00:00 GMT`, or to `2026-12-20T08:00:00.1234567Z`.
+/// Parses `Sun, 20 Dec 2026 08:00:00 GMT` or `2026-12-20T08:00:00.1234567Z` as Unix time.
 #[expect(clippy::arithmetic_side_effects, reason = "no number has more than four digits")]
 fn seconds(time: &str) -> Option<i64> {
     const MONTHS: [&str; 12] =
         ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let number = |text: &str, place: Range<usize>| text.get(place)?.parse::<i64>().ok();
+    /// What the count of days below gives for 1 January 1970.
+    const UNIX_EPOCH_DAY: i64 = 719_469;
+
+    let number = |text: &str, range: Range<usize>| text.get(range)?.parse::<i64>().ok();
+    // Only an HTTP date names its month.
     let named = MONTHS.iter().zip(1..).find(|(name, _)| time.get(8..11) == Some(**name));
     let (year, month, day, clock) = match named {
         Some((_, month)) => (number(time, 12..16)?, month, number(time, 5..7)?, time.get(17..)?),
         None => (number(time, 0..4)?, number(time, 5..7)?, number(time, 8..10)?, time.get(11..)?),
     };
-    // Years that begin in March have their leap day last.
+
+    // Count years from March, so that a leap day comes last. The months' lengths then repeat every
+    // five months, which have 153 days.
     let (year, month) = if month > 2 { (year, month - 3) } else { (year - 1, month + 9) };
-    let days = year * 365 + year / 4 - year / 100 + year / 400 + (month * 153 + 2) / 5 + day;
-    let hours = (days - 719_469) * 24 + number(clock, 0..2)?;
-    Some((hours * 60 + number(clock, 3..5)?) * 60 + number(clock, 6..8)?)
+    let leap_days = year / 4 - year / 100 + year / 400;
+    let days_before_month = (month * 153 + 2) / 5;
+    let days = year * 365 + leap_days + days_before_month + day - UNIX_EPOCH_DAY;
+
+    let hours = days * 24 + number(clock, 0..2)?;
+    let minutes = hours * 60 + number(clock, 3..5)?;
+    Some(minutes * 60 + number(clock, 6..8)?)
 }
 
 #[cfg(test)]
@@ -71,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_is_at_least_as_old_as_the_service_says_less_a_minute() {
+    fn age_is_the_reported_age_minus_a_minute() {
         let date = "date: Sun, 20 Dec 2026 08:01:40 GMT";
         for (service, headers, body, age) in [
             (Service::Cosmos, date, r#"{"_ts":1797753600}"#, 40),

@@ -4,27 +4,27 @@ use tenure_core::{Detached, Failure, Instant, Nonce, Promise, Reply, RequestKind
 
 use super::{DialectError, Holder, Record, Seen, Version};
 
-/// How often others may be faster, before the machine is told to ask later.
-const RACES: u8 = 8;
+/// How many write conflicts a request tolerates before it tells the machine to retry later.
+const MAX_CONFLICTS: u8 = 8;
 
 /// An operation on a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(clippy::exhaustive_enums, reason = "whoever carries records must know every operation")]
+#[expect(clippy::exhaustive_enums, reason = "a driver must know every operation")]
 pub enum Operation {
-    /// Read it.
+    /// Read the record.
     Read,
-    /// Create it, unless it exists.
+    /// Create the record, unless it exists.
     Create(Record),
-    /// Replace it, if it has this version.
+    /// Replace the record, if it has this version.
     Replace(Record, Version),
 }
 
 impl Operation {
     /// Returns the write counter that this operation stores with the record.
     ///
-    /// It makes every write differ from all earlier ones (S41). A renewal changes nothing else, so a
-    /// store that derives versions from content would keep the version, and waiters would take the
-    /// lock from a live holder.
+    /// It makes every write differ from all earlier ones (S41). A renewal changes nothing else, so
+    /// a store that derives versions from content would keep the version, and waiters would take
+    /// the lock from a live holder.
     #[must_use]
     pub fn writes(&self) -> u64 {
         match self {
@@ -37,7 +37,7 @@ impl Operation {
 
 /// The store's response to an [`Operation`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(clippy::exhaustive_enums, reason = "whoever carries records builds it")]
+#[expect(clippy::exhaustive_enums, reason = "a driver builds it")]
 pub enum Answer {
     /// The record, its version, and its minimum age, which is zero if unknown. The age must come
     /// from the store and hold for all of the store's clocks.
@@ -67,53 +67,62 @@ pub enum Step<R = Reply> {
 pub struct Conversation {
     request: RequestKind,
     seen: Option<Seen>,
-    knows: Knows,
-    races: u8,
+    freshness: Freshness,
+    conflicts: u8,
     /// The token of the grant, if the request is a ticket's extension.
     extends: Option<Token>,
     stage: Stage,
 }
 
-/// How far what was seen can be relied on.
+/// How current the conversation's copy of the record is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Knows {
-    /// Not at all: somebody else has written since.
-    Nothing,
-    /// It was so before this conversation: good enough to write on, since the store compares.
-    Remembered,
-    /// It is so.
-    Read,
+enum Freshness {
+    /// There is no copy, or another client has written since.
+    Unknown,
+    /// The copy is from an earlier request. A write may be based on it, because the store compares
+    /// versions, but a reply may not.
+    Cached,
+    /// This conversation read or wrote the record.
+    Current,
 }
 
+/// The operation whose response the conversation is waiting for.
 #[derive(Clone, Copy, Debug)]
 enum Stage {
     Reading,
-    /// And what to reply when it is done.
+    /// Writes the record, and returns the reply if that succeeds.
     Writing(Record, Reply),
-    Over,
+    Finished,
 }
 
 /// Starts executing `request`. `seen` is the result of [`Conversation::seen`] from the previous
 /// request for this lock.
 #[must_use]
 pub fn start(request: RequestKind, seen: Option<Seen>, now: Instant) -> (Conversation, Step) {
-    let knows = if seen.is_some() { Knows::Remembered } else { Knows::Nothing };
-    let mut conversation =
-        Conversation { request, seen, knows, races: 0, extends: None, stage: Stage::Over };
-    let step = conversation.go_on(now);
+    let freshness = if seen.is_some() { Freshness::Cached } else { Freshness::Unknown };
+    let mut conversation = Conversation {
+        request,
+        seen,
+        freshness,
+        conflicts: 0,
+        extends: None,
+        stage: Stage::Finished,
+    };
+    let step = conversation.advance(now);
     (conversation, step)
 }
 
-/// Starts making a [detached](crate::ticket) `grant` last for at least `ttl`. The reply is `Renewed`
-/// with its remaining TTL, or `Gone`. The store must report each record's age, or else an expired lease
-/// would be revived.
+/// Starts making a [detached](crate::ticket) `grant` last for at least `ttl`. The reply is
+/// `Renewed` with its remaining TTL, or `Gone`. The store must report each record's age, or else an
+/// expired lease would be revived.
 #[must_use]
 pub fn extend(grant: &Detached, ttl: Duration, now: Instant) -> (Conversation, Step) {
     extend_with(grant, ttl, None, now)
 }
 
-/// Like [`extend`], with `seen` as for [`start`]. The record is still read first. If it is unchanged,
-/// the earlier expiry counts, so a lease that the client has seen expire is not extended.
+/// Like [`extend`], with `seen` as for [`start`]. The record is still read first. If it is
+/// unchanged, the earlier expiry counts, so a lease that the client has seen expire is not
+/// extended.
 #[must_use]
 pub fn extend_with(
     grant: &Detached,
@@ -130,30 +139,31 @@ impl Conversation {
     /// Handles the response to the last operation. Read `now` after the response has arrived.
     #[must_use]
     pub fn next(&mut self, answer: Answer, now: Instant) -> Step {
-        if let Answer::Failed(trouble) = answer {
-            // `interrupted` is asked about the stage that failed.
-            return Step::Done(Err(trouble));
+        if let Answer::Failed(error) = answer {
+            // Keep the stage, because `interrupted` needs to know which operation failed.
+            return Step::Done(Err(error));
         }
-        match (core::mem::replace(&mut self.stage, Stage::Over), answer) {
+        match (core::mem::replace(&mut self.stage, Stage::Finished), answer) {
             (Stage::Reading, Answer::Found(record, version, age)) => {
-                self.see(Seen::at(now, record, version, age));
-                self.go_on(now)
+                self.remember(Seen::at(now, record, version, age));
+                self.advance(now)
             }
             (Stage::Reading, Answer::Missing) => {
-                (self.seen, self.knows) = (None, Knows::Read);
-                self.go_on(now)
+                self.seen = None;
+                self.freshness = Freshness::Current;
+                self.advance(now)
             }
             (Stage::Writing(record, reply), Answer::Written(version)) => {
-                self.see(Seen::at(now, record, version, Duration::ZERO));
+                self.remember(Seen::at(now, record, version, Duration::ZERO));
                 Step::Done(Ok(reply))
             }
             (Stage::Writing(..), Answer::Changed) => {
-                self.knows = Knows::Nothing;
-                self.races = self.races.saturating_add(1);
-                if self.races > RACES {
+                self.freshness = Freshness::Unknown;
+                self.conflicts = self.conflicts.saturating_add(1);
+                if self.conflicts > MAX_CONFLICTS {
                     Step::Done(Err(DialectError::Contended))
                 } else {
-                    self.go_on(now)
+                    self.advance(now)
                 }
             }
             _ => Step::Done(Err(DialectError::Nonsense)),
@@ -178,13 +188,14 @@ impl Conversation {
         }
     }
 
-    fn see(&mut self, seen: Seen) {
+    fn remember(&mut self, seen: Seen) {
         let seen = self.seen.map_or(seen, |earlier| seen.or_earlier(earlier));
-        (self.seen, self.knows) = (Some(seen), Knows::Read);
+        self.seen = Some(seen);
+        self.freshness = Freshness::Current;
     }
 
-    fn go_on(&mut self, now: Instant) -> Step {
-        if self.knows == Knows::Nothing {
+    fn advance(&mut self, now: Instant) -> Step {
+        if self.freshness == Freshness::Unknown {
             return self.read();
         }
         match self.request {
@@ -204,15 +215,15 @@ impl Conversation {
         let record = self.seen.map(|seen| seen.record).unwrap_or_default();
         let left = self.seen.and_then(|seen| seen.remaining(now));
         match (record.holder, left) {
-            // A repeat, whose TTL counts from the first send (D2). It writes the record again, because
-            // a read from one replica does not show that the first write is durable.
+            // A repeated acquire, whose TTL counts from the first send (D2). It writes the record
+            // again, because a read from one replica does not show that the first write is durable.
             (Some(holder), _) if holder.nonce == nonce => match record.token {
                 Some(token) => self.write(record, granted(nonce, token, holder.term)),
-                None => self.sure(|| Err(DialectError::NoRecord)),
+                None => self.finish_if_current(|| Err(DialectError::NoRecord)),
             },
-            (Some(_), Some(left)) => {
-                self.sure(|| Ok(Reply::Busy { retry_after: Some(left), holder: record.token }))
-            }
+            (Some(_), Some(left)) => self.finish_if_current(|| {
+                Ok(Reply::Busy { retry_after: Some(left), holder: record.token })
+            }),
             _ => {
                 let last = record.token.map_or(0, Token::get);
                 let Some(token) = Token::new(last.saturating_add(1)) else {
@@ -226,10 +237,14 @@ impl Conversation {
 
     fn renew(&mut self, nonce: Nonce, term: Duration, now: Instant) -> Step {
         let left = self.seen.and_then(|seen| seen.ttl_left(now));
-        let held = left.and_then(|_| self.seen?.record.token);
-        if self.extends.is_some() && self.extends != held {
-            return Step::Done(Ok(Reply::Gone));
+        if let Some(token) = self.extends {
+            let is_held =
+                left.is_some() && self.seen.is_some_and(|seen| seen.record.token == Some(token));
+            if !is_held {
+                return Step::Done(Ok(Reply::Gone));
+            }
         }
+
         // A ticket may have extended the lease.
         let term = term.max(left.unwrap_or_default());
         match self.seen.filter(|seen| seen.is_of(nonce)) {
@@ -237,7 +252,7 @@ impl Conversation {
                 let holder = Some(Holder { nonce, term });
                 self.write(Record { holder, ..record }, Reply::Renewed { term })
             }
-            None => self.sure(|| Ok(Reply::Gone)),
+            None => self.finish_if_current(|| Ok(Reply::Gone)),
         }
     }
 
@@ -247,16 +262,18 @@ impl Conversation {
             return self.write(free, Reply::Released);
         }
         match self.seen.and_then(|seen| seen.remaining(now)) {
-            // What this attempt may have on its way was based on another version.
-            Some(_) => self.sure(|| Ok(Reply::Gone)),
-            None if self.knows == Knows::Read => self.write(free, Reply::Gone),
+            // Another attempt holds the lock. A delayed write of this one is based on an older
+            // version, so it will fail.
+            Some(_) => self.finish_if_current(|| Ok(Reply::Gone)),
+            // Write even a free record, so that a delayed write of this attempt fails.
+            None if self.freshness == Freshness::Current => self.write(free, Reply::Gone),
             None => self.read(),
         }
     }
 
-    /// Ends with this, if it is not only remembered.
-    fn sure(&mut self, outcome: impl FnOnce() -> Result<Reply, DialectError>) -> Step {
-        if self.knows == Knows::Read { Step::Done(outcome()) } else { self.read() }
+    /// Ends with `outcome` if the copy of the record is current, and otherwise reads it first.
+    fn finish_if_current(&mut self, outcome: impl FnOnce() -> Result<Reply, DialectError>) -> Step {
+        if self.freshness == Freshness::Current { Step::Done(outcome()) } else { self.read() }
     }
 
     const fn read(&mut self) -> Step {

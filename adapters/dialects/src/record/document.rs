@@ -29,14 +29,16 @@ impl Document<'_> {
     /// write, which must then not be replaced.
     #[must_use]
     pub fn read(body: &[u8]) -> Option<(Record, u64)> {
-        Json::read(body)?.get("tenure")?.number().filter(|format| *format == 1)?;
+        if Json::read(body)?.get("tenure")?.number()? != 1 {
+            return None;
+        }
         parse(body)
     }
 
-    /// Decodes the lock's name into `place`, for which the body's length is always enough.
+    /// Decodes the lock's name into `buffer`, for which the body's length is always enough.
     #[must_use]
-    pub fn read_name<'p>(body: &[u8], place: &'p mut [u8]) -> Option<&'p [u8]> {
-        Decoder(place).decode(Json::read(body)?.get("name")?)
+    pub fn read_name<'p>(body: &[u8], buffer: &'p mut [u8]) -> Option<&'p [u8]> {
+        Decoder(buffer).decode(Json::read(body)?.get("name")?)
     }
 }
 

@@ -21,7 +21,7 @@ pub struct Exchange<'n> {
     pub value: Option<Value<'n>>,
 }
 
-/// A part of a request, which displays itself.
+/// A part of a request, with the function that formats it.
 struct Part<'a, 'n>(&'a Exchange<'n>, fn(&Exchange<'n>, &mut fmt::Formatter<'_>) -> fmt::Result);
 
 impl Display for Part<'_, '_> {
@@ -110,15 +110,15 @@ impl Exchange<'_> {
                 Answer::Failed(DialectError::Lagging)
             }
             (Operation::Read, 404, _) => Answer::Missing,
-            // Cosmos DB says 449 when two writes met, and did neither of them.
+            // Cosmos DB returns 449 when concurrent writes conflict and it did not apply this one.
             (Operation::Create(_), 409 | 449, _) => Answer::Changed,
             (Operation::Replace(..), 404 | 409 | 412 | 449, _) => Answer::Changed,
             (_, status, _) => Answer::Failed(DialectError::of(status, headers)),
         }
     }
 
-    /// An application's item may have a lock's id, so Tenure's have a marker. Its entities have a row
-    /// key of their own.
+    /// Returns the record and its write counter. In Cosmos DB an application's item may have a
+    /// lock's id, so Tenure's items carry a marker. In a table, the row key tells them apart.
     fn parse(&self, body: &[u8]) -> Option<(Record, u64)> {
         match self.service {
             Service::Cosmos => Document::read(body),
@@ -127,7 +127,7 @@ impl Exchange<'_> {
     }
 }
 
-/// Both services say 404 for a record as well.
+/// Tells a missing container or table from a missing record. Both have the status 404.
 fn is_collection_missing(headers: &str, body: &[u8]) -> bool {
     let code = Json::read(body).and_then(|body| body.get("odata.error")?.get("code")?.text());
     code == Some(b"TableNotFound") || header(headers, "x-ms-substatus") == Some("1003")
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn record_round_trips() {
         for service in SERVICES {
             for record in [held(), Record { holder: None, ..held() }, Record::default()] {
                 let body = exchange(service, Operation::Create(record)).body().to_string();
@@ -208,10 +208,10 @@ mod tests {
             for bytes in [&b""[..], b"10.0.0.7:80", b"\0\xff\"\\"] {
                 let record = Record { token: Some(leader.token), holder: None };
                 let value = Some(Value { leader, bytes });
-                let shown = Exchange { value, ..exchange(service, Operation::Create(record)) };
-                let body = shown.body().to_string();
-                let mut place = [0; 64];
-                assert_eq!(Value::read(body.as_bytes(), &mut place), value, "{body}");
+                let publish = Exchange { value, ..exchange(service, Operation::Create(record)) };
+                let body = publish.body().to_string();
+                let mut buffer = [0; 64];
+                assert_eq!(Value::read(body.as_bytes(), &mut buffer), value, "{body}");
                 let answer =
                     exchange(service, Operation::Read).read(200, "etag: 7", body.as_bytes());
                 let version = Version::read("7").unwrap();
@@ -222,10 +222,12 @@ mod tests {
     }
 
     #[test]
-    fn every_answer_has_its_meaning() {
-        let (version, record) = (Version::read("7").unwrap(), Record::default());
-        let (read, create, replace) =
-            (Operation::Read, Operation::Create(record), Operation::Replace(record, version));
+    fn responses_are_classified() {
+        let version = Version::read("7").unwrap();
+        let record = Record::default();
+        let read = Operation::Read;
+        let create = Operation::Create(record);
+        let replace = Operation::Replace(record, version);
         let later = |millis| {
             let retry_after = Some(Duration::from_millis(millis));
             Answer::Failed(DialectError::Throttled { retry_after })

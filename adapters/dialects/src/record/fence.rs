@@ -49,8 +49,8 @@ impl FenceCheck {
     /// Handles the response. If another client wrote first, the record is read again.
     ///
     /// The record is replaced even if it has this token already: a read may be stale, and only a
-    /// conditional write proves that it was not. So is a record that rejects [`Token::MIN`], because
-    /// that is how a [period's record](tenure_core::PeriodCheck) is learnt.
+    /// conditional write proves that it was not. So is a record that rejects [`Token::MIN`],
+    /// because that is how a [period's record](tenure_core::PeriodCheck) is read.
     #[must_use]
     pub fn next(&mut self, answer: Answer) -> Step<Verdict> {
         let raised = Record { token: Some(self.token), holder: None };
@@ -71,12 +71,12 @@ impl FenceCheck {
             }
             Answer::Written(_) => Step::Done(Ok(self.verdict)),
             Answer::Changed => Step::Send(Operation::Read),
-            Answer::Failed(trouble) => Step::Done(Err(trouble)),
+            Answer::Failed(error) => Step::Done(Err(error)),
         }
     }
 }
 
-/// Starts setting the fence to `new` if its token is `expected`. The result is whether it was.
+/// Starts setting the fence to `new` if its token is `expected`. The result is whether it was set.
 ///
 /// Use it only for a [period's record](tenure_core::Role::Done). Lowering any other fence admits
 /// former holders again.
@@ -104,7 +104,7 @@ impl Reset {
             Answer::Found(..) | Answer::Missing => Step::Done(Ok(false)),
             Answer::Written(_) => Step::Done(Ok(true)),
             Answer::Changed => Step::Send(Operation::Read),
-            Answer::Failed(trouble) => Step::Done(Err(trouble)),
+            Answer::Failed(error) => Step::Done(Err(error)),
         }
     }
 }
@@ -121,38 +121,39 @@ mod tests {
     }
 
     #[test]
-    fn a_fence_rises_by_comparing() {
+    fn fence_is_raised_by_a_conditional_write() {
         let version = Version::read("7").unwrap();
         let at = |number| Record { token: Some(token(number)), holder: None };
         let found = |number| Answer::Found(at(number), version, Duration::ZERO);
-        let (mut offer, step) = admit(token(34));
+        let (mut check, step) = admit(token(34));
         assert_eq!(step, Step::Send(Operation::Read));
-        assert_eq!(offer.next(Answer::Missing), Step::Send(Operation::Create(at(34))));
-        assert_eq!(offer.next(Answer::Changed), Step::Send(Operation::Read));
+        assert_eq!(check.next(Answer::Missing), Step::Send(Operation::Create(at(34))));
+        assert_eq!(check.next(Answer::Changed), Step::Send(Operation::Read));
         let raise = Step::Send(Operation::Replace(at(34), version));
         for seen in [33, 34] {
-            assert_eq!(offer.next(found(seen)), raise);
+            assert_eq!(check.next(found(seen)), raise);
         }
-        assert_eq!(offer.next(Answer::Written(version)), Step::Done(Ok(Ok(()))));
+        assert_eq!(check.next(Answer::Written(version)), Step::Done(Ok(Ok(()))));
         let stale = Fence::restored(token(35)).admit(token(34));
-        assert_eq!(offer.next(found(35)), Step::Done(Ok(stale)));
+        assert_eq!(check.next(found(35)), Step::Done(Ok(stale)));
         assert_eq!(
-            offer.next(Answer::Failed(DialectError::Denied)),
+            check.next(Answer::Failed(DialectError::Denied)),
             Step::Done(Err(DialectError::Denied))
         );
     }
 
     #[test]
     fn the_lowest_token_is_rejected_only_by_a_record_that_a_write_confirms() {
-        let (old, new) = (Version::read("7").unwrap(), Version::read("8").unwrap());
+        let old = Version::read("7").unwrap();
+        let new = Version::read("8").unwrap();
         let at = |number| Record { token: Some(token(number)), holder: None };
         let found = |number, version| Answer::Found(at(number), version, Duration::ZERO);
-        let (mut offer, _) = admit(Token::MIN);
-        assert_eq!(offer.next(found(34, old)), Step::Send(Operation::Replace(at(34), old)));
-        assert_eq!(offer.next(Answer::Changed), Step::Send(Operation::Read));
-        assert_eq!(offer.next(found(35, new)), Step::Send(Operation::Replace(at(35), new)));
+        let (mut check, _) = admit(Token::MIN);
+        assert_eq!(check.next(found(34, old)), Step::Send(Operation::Replace(at(34), old)));
+        assert_eq!(check.next(Answer::Changed), Step::Send(Operation::Read));
+        assert_eq!(check.next(found(35, new)), Step::Send(Operation::Replace(at(35), new)));
         let stale = Fence::restored(token(35)).admit(Token::MIN);
-        assert_eq!(offer.next(Answer::Written(new)), Step::Done(Ok(stale)));
+        assert_eq!(check.next(Answer::Written(new)), Step::Done(Ok(stale)));
     }
 
     #[test]

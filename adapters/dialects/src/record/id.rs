@@ -3,13 +3,14 @@ use core::fmt;
 use sha2::{Digest as _, Sha256};
 
 /// The longest name that is its own id, in bytes.
-const LONGEST: usize = 200;
+const MAX_PLAIN_LEN: usize = 200;
 
 /// The id of a record.
 ///
 /// A name of up to 200 ASCII letters, digits, `.`, `_` and `-` that starts with a letter or digit
 /// is its own id. Any other becomes `~` and its SHA-256 in hexadecimal. Fences have the suffix
-/// `~fence`, leader values `~leader` and holder descriptions `~holder`. An id needs no escaping in a path or in JSON.
+/// `~fence`, leader values `~leader` and holder descriptions `~holder`. An id needs no escaping in
+/// a path or in JSON.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Id<'n> {
     name: Spelling<'n>,
@@ -67,7 +68,7 @@ impl<'n> Id<'n> {
 
     fn of(name: &'n [u8], role: &'static str) -> Self {
         let plain = str::from_utf8(name).ok().filter(|name| {
-            name.len() <= LONGEST
+            name.len() <= MAX_PLAIN_LEN
                 && name.starts_with(|first: char| first.is_ascii_alphanumeric())
                 && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
         });
@@ -107,9 +108,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_name_makes_an_id_of_its_own(name: Vec<u8>, other: Vec<u8>) {
+        fn different_names_get_different_ids(name: Vec<u8>, other: Vec<u8>) {
             let id = Id::of_lock(&name).to_string();
-            prop_assert!(id.len() <= LONGEST);
+            prop_assert!(id.len() <= MAX_PLAIN_LEN);
             prop_assert!(id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-~".contains(&byte)));
             prop_assert_eq!(id == Id::of_lock(&other).to_string(), name == other);
             let fence = Id::of_fence(&name).to_string();

@@ -21,10 +21,10 @@ pub struct Value<'v> {
 }
 
 impl<'v> Value<'v> {
-    /// Parses a record's body. The value is decoded into `place`, for which the body's length is
+    /// Parses a record's body. The value is decoded into `buffer`, for which the body's length is
     /// always enough.
     #[must_use]
-    pub fn read(body: &[u8], place: &'v mut [u8]) -> Option<Self> {
+    pub fn read(body: &[u8], buffer: &'v mut [u8]) -> Option<Self> {
         let body = Json::read(body)?;
         let number = |name| body.get(name)?.number();
         let leader = Leader {
@@ -32,7 +32,7 @@ impl<'v> Value<'v> {
             token: Token::new(number("token")?.try_into().ok()?)?,
             edition: number("edition")?.try_into().ok()?,
         };
-        Some(Self { leader, bytes: Decoder(place).decode(body.get("value")?)? })
+        Some(Self { leader, bytes: Decoder(buffer).decode(body.get("value")?)? })
     }
 
     /// Returns whether this value is newer than the one that `leader` wants to publish.

@@ -16,12 +16,12 @@
 //!
 //! # Every write is new
 //!
-//! Some stores derive the version from the content, or skip a write that changes nothing. Each write
-//! therefore stores a counter, [`Operation::writes`], which a driver passes back with the version
-//! ([`Version::with_writes`]). The [`probe`] checks this, and that conditions are enforced.
+//! Some stores derive the version from the content, or skip a write that changes nothing. Each
+//! write therefore stores a counter, [`Operation::writes`], which a driver passes back with the
+//! version ([`Version::with_writes`]). The [`probe`] checks this, and that conditions are enforced.
 //!
-//! A grant always follows a write, also for a repeated acquire: only the reply to a write shows that
-//! the record is durable.
+//! A grant always follows a write, even for a repeated acquire: only the reply to a write shows
+//! that the record is durable.
 //!
 //! # Late requests
 //!
@@ -38,9 +38,10 @@
 //! let now = Instant::ZERO; // the host's clock, read after each answer
 //! let (mut conversation, step) = start(request, None, now);
 //! assert_eq!(step, Step::Send(Operation::Read));
-//! let Step::Send(Operation::Create(record)) = conversation.next(Answer::Missing, now) else { panic!() };
+//! let step = conversation.next(Answer::Missing, now);
+//! let Step::Send(Operation::Create(record)) = step else { panic!("not a create") };
 //! assert_eq!(record.token.map(|token| token.get()), Some(1));
-//! // With `Answer::Written` the lock is had. `Exchange` writes all this for a service over HTTP.
+//! // `Answer::Written` now grants the lock. `Exchange` encodes these operations for HTTP.
 //! ```
 
 mod age;

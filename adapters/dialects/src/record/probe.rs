@@ -1,9 +1,10 @@
 //! Checks that a store enforces the conditions of writes. Some accept them and ignore them.
 //!
-//! All clients share one scratch record, [`Id::of_probe`](super::Id::of_probe), so the probe needs no
-//! right to delete. It takes four requests, of which one writes: it reads the record, creates it again,
-//! and replaces the same version twice. If the first replacement is refused, the probe reads the record
-//! again: either another client's probe was faster, or the store refuses every replacement.
+//! All clients share one scratch record, [`Id::of_probe`](super::Id::of_probe), so the probe needs
+//! no permission to delete. It takes four requests, of which one writes: it reads the record,
+//! creates it again, and replaces the same version twice. If the first replacement is refused, the
+//! probe reads the record again: either another client's probe was faster, or the store refuses
+//! every replacement.
 
 use core::fmt;
 
@@ -23,7 +24,7 @@ pub enum Flaw {
     RejectsVersion,
 }
 
-/// How often the current version must be refused. Two writes that meet may both fail.
+/// How often the current version must be refused. Two concurrent writes may both fail.
 const MAX_REJECTIONS: u8 = 3;
 
 /// After this many writes by other clients the store passes, because it accepts theirs.
@@ -65,7 +66,7 @@ impl Probe {
     pub fn next(&mut self, answer: Answer) -> Step<Verdict> {
         let record = Record::default();
         let (stage, operation) = match (self.stage, answer) {
-            (_, Answer::Failed(trouble)) => return Step::Done(Err(trouble)),
+            (_, Answer::Failed(error)) => return Step::Done(Err(error)),
             (Stage::Reading, Answer::Missing) => (Stage::Creating, Operation::Create(record)),
             (Stage::Creating, Answer::Changed) => (Stage::Rereading, Operation::Read),
             (Stage::Rereading | Stage::Comparing(_), Answer::Missing) => {

@@ -4,12 +4,12 @@ use tenure_core::{Drift, Instant, Nonce, Token};
 
 use super::Version;
 
-/// The tick of the clocks that terms are counted by.
+/// The resolution of the clocks that measure TTLs.
 const QUANTUM: Duration = Duration::from_millis(1);
 
 /// The stored state of a lock, or of a fence, which has no holder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[expect(clippy::exhaustive_structs, reason = "whoever carries records must know all of it")]
+#[expect(clippy::exhaustive_structs, reason = "a driver must store every field")]
 pub struct Record {
     /// The highest token so far; `None` if there was none yet.
     pub token: Option<Token>,
@@ -19,7 +19,7 @@ pub struct Record {
 
 /// The holder of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(clippy::exhaustive_structs, reason = "as for the record")]
+#[expect(clippy::exhaustive_structs, reason = "a driver must store every field")]
 pub struct Holder {
     /// The nonce of the holder's attempt.
     pub nonce: Nonce,
@@ -32,7 +32,7 @@ pub struct Holder {
 pub struct Seen {
     pub(super) record: Record,
     pub(super) version: Version,
-    /// When the holder's term is over for certain.
+    /// When the holder's lease has certainly expired.
     until: Instant,
 }
 
@@ -67,7 +67,8 @@ impl Seen {
         (!left.is_zero()).then_some(left)
     }
 
-    /// Returns `other` if it has the same version and content and expires earlier, and `self` otherwise.
+    /// Returns `other` if it has the same version and content and expires earlier, and `self`
+    /// otherwise.
     #[must_use]
     pub fn or_earlier(self, other: Self) -> Self {
         let is_same = other.version == self.version && other.record == self.record;
@@ -82,8 +83,8 @@ impl Seen {
         (self.record.token == Some(token)).then_some(Record { token: Some(token), holder: None })
     }
 
-    /// Like [`remaining`](Self::remaining), without a waiter's allowance for drift, which would add up
-    /// over repeated renewals.
+    /// Like [`remaining`](Self::remaining), without a waiter's allowance for drift, which would add
+    /// up over repeated renewals.
     pub(super) fn ttl_left(&self, now: Instant) -> Option<Duration> {
         let term = self.record.holder?.term;
         let allowance = Drift::DEFAULT.of(term).saturating_add(QUANTUM);

@@ -2,8 +2,8 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Service {
-    /// Azure Cosmos DB, by its API for NoSQL: an item of a container that is partitioned by `/id`.
+    /// Azure Cosmos DB for NoSQL. A record is an item in a container that is partitioned by `/id`.
     Cosmos,
-    /// An entity of a table of Azure Storage.
+    /// Azure Table Storage. A record is an entity in a table.
     AzureTable,
 }

@@ -1,13 +1,15 @@
-//! An entity of a table of Azure. <https://learn.microsoft.com/rest/api/storageservices/table-service-rest-api>
+//! Records as entities of Azure Table Storage.
+//!
+//! See <https://learn.microsoft.com/rest/api/storageservices/table-service-rest-api>.
 
 use core::fmt;
 
 use super::{Id, Operation, Record};
 
-/// The version of the service's interface that all of this is written for: the first with Entra.
+/// The version of the REST API that the requests use. It is the first that supports Entra ID.
 const VERSION: &str = "2020-12-06";
 
-/// Each record is a partition of its own, so that none waits for another.
+/// The row key of every record. Each record has its own partition, so none waits for another.
 const ROW: &str = "tenure1";
 
 pub(super) fn path(id: Id<'_>, operation: Operation, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -25,7 +27,7 @@ pub(super) fn headers(f: &mut fmt::Formatter<'_>) -> fmt::Result {
     f.write_str("accept: application/json;odata=nometadata\nprefer: return-no-content")
 }
 
-/// All but the closing brace.
+/// Writes the entity without its closing brace.
 pub(super) fn write(id: Id<'_>, record: Record, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     const LONG: &str = "@odata.type\":\"Edm.Int64\"";
     let token = record.token.map_or(0, tenure_core::Token::get);

@@ -109,7 +109,7 @@ impl Server for Blob {
             let operation = match step {
                 Step::Send(operation) => operation,
                 Step::Done(outcome) => {
-                    return outcome.map_err(|trouble| conversation.interrupted(trouble.failure()));
+                    return outcome.map_err(|error| conversation.interrupted(error.failure()));
                 }
             };
             if self.has_owner && matches!(operation, Operation::Count { .. }) {
