@@ -1,12 +1,12 @@
-//! RESP against whole, cut, damaged and random bytes.
+//! Tests the RESP codec with complete, truncated, corrupted and random input.
 #![allow(clippy::arithmetic_side_effects)]
 
 use tenure_dialects::redis::resp::{
     BufferTooSmall, MAX_DEPTH, Value, decode, encode, encode_part, encoded_len,
 };
 
-/// One of each kind of value.
-const WHOLE: &[&[u8]] = &[
+/// One encoded value of each kind.
+const SAMPLES: &[&[u8]] = &[
     b"+OK\r\n",
     b"-ERR no\r\n",
     b":-42\r\n",
@@ -58,8 +58,8 @@ fn values_are_read() {
 }
 
 #[test]
-fn a_cut_value_wants_more_and_the_next_one_is_left_alone() {
-    for whole in WHOLE {
+fn decode_waits_for_a_whole_value_and_consumes_only_it() {
+    for whole in SAMPLES {
         for end in 0..whole.len() {
             let cut = &whole[..end];
             assert_eq!(decode(cut), Ok(None), "{}", cut.escape_ascii());
@@ -71,7 +71,7 @@ fn a_cut_value_wants_more_and_the_next_one_is_left_alone() {
 }
 
 #[test]
-fn what_is_no_resp_is_refused() {
+fn invalid_resp_is_rejected() {
     let nested = b"*1\r\n".repeat(MAX_DEPTH - 1);
     assert!(decode(&[&nested[..], b":1\r\n"].concat()).unwrap().is_some());
     let too_deep = b"*1\r\n".repeat(MAX_DEPTH);
@@ -101,12 +101,12 @@ fn what_is_no_resp_is_refused() {
 }
 
 #[test]
-fn no_bytes_make_it_panic_or_read_past_the_end() {
+fn arbitrary_bytes_cause_no_panic_or_overrun() {
     let mut random = Random(0x9e37_79b9_7f4a_7c15);
     for round in 0..200_000 {
         let mut bytes = if round % 2 == 0 {
-            let whole = WHOLE[random.below(WHOLE.len())];
-            let mut damaged = [whole, WHOLE[random.below(WHOLE.len())]].concat();
+            let whole = SAMPLES[random.below(SAMPLES.len())];
+            let mut damaged = [whole, SAMPLES[random.below(SAMPLES.len())]].concat();
             for _ in 0..=random.below(3) {
                 let place = random.below(damaged.len());
                 damaged[place] = random.byte();
@@ -144,7 +144,7 @@ fn a_command_is_an_array_of_strings() {
 }
 
 #[test]
-fn a_long_command_reads_back() {
+fn long_command_round_trips() {
     for count in [1, 9, 10, 11, 99, 100, 101] {
         let args: Vec<_> = (0..count).map(|length| vec![b'x'; length]).collect();
         let mut buffer = vec![0; encoded_len(args.iter().map(Vec::as_slice))];
@@ -163,7 +163,8 @@ fn a_command_goes_through_a_short_buffer() {
     let mut whole = [0; 64];
     let whole = encode(args.into_iter(), &mut whole).unwrap();
     for size in 1..=whole.len() + 1 {
-        let (mut sent, mut buffer) = (Vec::new(), vec![0; size]);
+        let mut sent = Vec::new();
+        let mut buffer = vec![0; size];
         loop {
             let part = encode_part(args.into_iter(), sent.len(), &mut buffer);
             if part.is_empty() {
@@ -175,7 +176,7 @@ fn a_command_goes_through_a_short_buffer() {
     }
 }
 
-/// Xorshift: the same bytes on every run.
+/// An xorshift generator, which gives the same bytes on every run.
 struct Random(u64);
 
 impl Random {

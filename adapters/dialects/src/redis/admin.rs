@@ -22,7 +22,7 @@ pub const HEAD_LEN: usize = 64;
 /// borrows it.
 #[must_use]
 pub fn status<A: Ask>(lock: &[u8], ask: A) -> (Conversation<'_, A>, Step<'_, A::Reply>) {
-    run(lock, "status", [queue::key_prefix(lock), Arg::given(lock)], ask)
+    run(lock, "status", [queue::key_prefix(lock), Arg::borrowed(lock)], ask)
 }
 
 /// Starts storing `record`, which is a token, a space and a text. The reply is `false` if `nonce` does
@@ -33,7 +33,7 @@ pub fn record<'a>(
     nonce: Nonce,
     record: &'a [u8],
 ) -> (Conversation<'a, Record>, Step<'a, bool>) {
-    run(lock, "record", [nonce.into(), Arg::given(record)], Record)
+    run(lock, "record", [nonce.into(), Arg::borrowed(record)], Record)
 }
 
 /// Starts deleting the record of `nonce`.
@@ -70,7 +70,7 @@ fn run<'a, A: Ask>(
     let args = [verb.into(), beside(lock, "holder", ":"), named, text];
     match lock_key(lock) {
         Ok(key) => Conversation::run(Command::run(Script::ADMIN, [key], args), ask),
-        Err(trouble) => Conversation::over(Err(trouble), ask),
+        Err(error) => Conversation::finished(Err(error), ask),
     }
 }
 
@@ -133,11 +133,12 @@ impl<'v> Status<'v> {
 impl<'v> Grant<'v> {
     fn read(line: &'v [u8]) -> Option<Self> {
         let mut words = line.split(|&byte| byte == b' ');
-        let [Some(nonce), Some(granted), Some(left), Some(recorded), Some(info)] =
-            [(); 5].map(|()| words.next())
-        else {
-            return None;
-        };
+        let nonce = words.next()?;
+        let granted = words.next()?;
+        let left = words.next()?;
+        let recorded = words.next()?;
+        let info = words.next()?;
+
         let token = [granted, recorded].into_iter().find_map(|word| Token::new(number(word)?));
         Some(Self { nonce: Nonce::from_hex(nonce), token, remaining: time_left(left)?, info })
     }

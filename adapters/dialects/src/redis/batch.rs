@@ -30,12 +30,14 @@ pub fn write<'a>(
     requests: impl ExactSizeIterator<Item = (&'a [u8], RequestKind)> + Clone,
     mut arg: impl FnMut(&[Arg<'_>]),
 ) {
-    let prefix = Arg::given(namespace.prefix());
+    let prefix = Arg::borrowed(namespace.prefix());
     arg(&["EVALSHA".into()]);
     arg(&[Script::BATCH.sha1.into()]);
     arg(&[Arg::number(requests.len().saturating_add(1) as u64)]);
     arg(&[prefix, COUNTER.into()]);
-    requests.clone().for_each(|(lock, _)| arg(&namespace.key_of(lock)));
+    for (lock, _) in requests.clone() {
+        arg(&namespace.key_of(lock));
+    }
     arg(&[prefix, CHANNEL.into()]);
     arg(&[if namespace.has_clock_tokens() { "clock" } else { "counter" }.into()]);
     for (_, request) in requests {
@@ -51,7 +53,7 @@ pub fn seniority_arg(seniority: Option<Seniority>) -> Arg<'static> {
     seniority.map_or_else(|| "".into(), reservation::encode)
 }
 
-/// What became of a batch.
+/// The outcome of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a driver must know every outcome")]
 pub enum Outcome<'v> {

@@ -4,27 +4,30 @@ use tenure_core::Nonce;
 
 use super::Script;
 
-/// The most keys and arguments of a script.
-const MOST: usize = 8;
+/// The maximum number of keys and arguments of a script, taken together.
+const MAX_PARAMS: usize = 8;
+
+/// The longest generated argument. It fits a nonce in hexadecimal.
+const MAX_INLINE_LEN: usize = 32;
 
 /// A Redis command: an array of byte strings, starting with the command's name.
 #[derive(Clone)]
 pub struct Command<'a> {
     verb: Verb,
-    /// The script's keys, and its arguments.
-    rest: [Arg<'a>; MOST],
+    /// The script's keys, followed by its arguments.
+    rest: [Arg<'a>; MAX_PARAMS],
     len: usize,
 }
 
-/// What comes before them, the number of keys among it.
+/// The start of a command: its name, and for a script its text or hash and the number of keys.
 #[derive(Clone, Copy)]
 enum Verb {
-    /// Runs a script that the server has; otherwise it answers `NOSCRIPT`.
+    /// `EVALSHA`, which fails with `NOSCRIPT` unless the server has cached the script.
     Run {
         script: Script,
         keys: u8,
     },
-    /// Hands the script over and runs it.
+    /// `EVAL`, which sends the script's text.
     LoadAndRun {
         script: Script,
         keys: u8,
@@ -33,8 +36,8 @@ enum Verb {
 }
 
 impl<'a> Command<'a> {
-    /// The greatest length of [`args`](Self::args).
-    pub(super) const MOST_ARGS: usize = MOST + 3;
+    /// The maximum length of [`args`](Self::args).
+    pub(super) const MAX_ARGS: usize = MAX_PARAMS + 3;
 
     /// Returns the command's name, followed by its arguments.
     pub fn args(&self) -> impl ExactSizeIterator<Item = &[u8]> + Clone {
@@ -43,17 +46,17 @@ impl<'a> Command<'a> {
             2 => "2",
             _ => "3",
         };
-        let (head, size) = match self.verb {
+        let (head, head_len) = match self.verb {
             Verb::Run { script, keys } => (["EVALSHA", script.sha1, count(keys)], 3),
             Verb::LoadAndRun { script, keys } => (["EVAL", script.source, count(keys)], 3),
             Verb::Subscribe => (["SUBSCRIBE", "", ""], 1),
         };
-        (0..self.len.saturating_add(size)).map(move |at| {
-            let word = match at.checked_sub(size) {
+        (0..self.len.saturating_add(head_len)).map(move |at| {
+            let arg = match at.checked_sub(head_len) {
                 Some(at) => self.rest.get(at).map(Arg::as_bytes),
-                None => head.get(at).map(|word| word.as_bytes()),
+                None => head.get(at).map(|arg| arg.as_bytes()),
             };
-            word.unwrap_or_default()
+            arg.unwrap_or_default()
         })
     }
 
@@ -62,22 +65,24 @@ impl<'a> Command<'a> {
         keys: [Arg<'a>; K],
         args: [Arg<'a>; A],
     ) -> Self {
-        const { assert!(0 < K && K <= 3 && K + A <= MOST, "no script takes more") };
-        Self::of_words(script, &keys, &args)
+        const { assert!(0 < K && K <= 3 && K + A <= MAX_PARAMS, "too many keys or arguments") };
+        Self::from_slices(script, &keys, &args)
     }
 
     /// The body of [`run`](Self::run), compiled once for all its sizes.
     #[inline(never)]
-    fn of_words(script: Script, keys: &[Arg<'a>], args: &[Arg<'a>]) -> Self {
-        let mut rest = [Arg::given(b""); MOST];
-        rest.iter_mut().zip(keys.iter().chain(args)).for_each(|(place, word)| *place = *word);
+    fn from_slices(script: Script, keys: &[Arg<'a>], args: &[Arg<'a>]) -> Self {
+        let mut rest = [Arg::borrowed(b""); MAX_PARAMS];
+        for (slot, arg) in rest.iter_mut().zip(keys.iter().chain(args)) {
+            *slot = *arg;
+        }
         let verb = Verb::Run { script, keys: u8::try_from(keys.len()).unwrap_or(0) };
         Self { verb, rest, len: keys.len().saturating_add(args.len()) }
     }
 
     pub(super) const fn subscribe(channel: &'static str) -> Self {
-        let mut rest = [Arg::given(b""); MOST];
-        rest[0] = Arg::given(channel.as_bytes());
+        let mut rest = [Arg::borrowed(b""); MAX_PARAMS];
+        rest[0] = Arg::borrowed(channel.as_bytes());
         Self { verb: Verb::Subscribe, rest, len: 1 }
     }
 
@@ -99,10 +104,11 @@ impl<'a> Command<'a> {
     }
 
     /// Sets an argument after the keys, counted from 0. Missing ones before it are empty.
-    pub(super) fn set_arg(&mut self, index: usize, word: Arg<'a>) {
+    pub(super) fn set_arg(&mut self, index: usize, arg: Arg<'a>) {
         let index = index.saturating_add(self.key_count());
-        if let Some(place) = self.rest.get_mut(index) {
-            (*place, self.len) = (word, self.len.max(index.saturating_add(1)));
+        if let Some(slot) = self.rest.get_mut(index) {
+            *slot = arg;
+            self.len = self.len.max(index.saturating_add(1));
         }
     }
 
@@ -113,14 +119,14 @@ impl<'a> Command<'a> {
         }
     }
 
-    /// Makes it send the script's text instead of its hash.
+    /// Makes the command send the script's text instead of its hash.
     pub(super) const fn include_script(&mut self) {
         if let Verb::Run { script, keys } = self.verb {
             self.verb = Verb::LoadAndRun { script, keys };
         }
     }
 
-    /// The same with the script's text, if it runs one.
+    /// Returns a copy that sends the script's text, or `None` if this is not an `EVALSHA`.
     pub(super) fn with_script(&self) -> Option<Self> {
         let Verb::Run { script, keys } = self.verb else { return None };
         Some(Self { verb: Verb::LoadAndRun { script, keys }, ..self.clone() })
@@ -141,14 +147,14 @@ pub struct Arg<'a>(Kind<'a>);
 
 #[derive(Clone, Copy)]
 enum Kind<'a> {
-    Given(&'a [u8]),
-    Made(Made),
+    Borrowed(&'a [u8]),
+    Inline(Inline),
 }
 
-/// A nonce in hexadecimal is the longest that is made here.
+/// A generated argument, stored without allocation.
 #[derive(Clone, Copy)]
-struct Made {
-    bytes: [u8; 32],
+struct Inline {
+    bytes: [u8; MAX_INLINE_LEN],
     len: u8,
 }
 
@@ -157,46 +163,53 @@ impl<'a> Arg<'a> {
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         match &self.0 {
-            Kind::Given(bytes) => bytes,
-            Kind::Made(Made { bytes, len }) => bytes.get(..usize::from(*len)).unwrap_or_default(),
+            Kind::Borrowed(bytes) => bytes,
+            Kind::Inline(Inline { bytes, len }) => {
+                bytes.get(..usize::from(*len)).unwrap_or_default()
+            }
         }
     }
 
-    /// Of at most 32 bytes together; what is longer is cut off. The words that are made here are made by hand, since
-    /// the formatter would take longer than all the rest of a command.
+    /// Concatenates `parts`, and truncates the result to 32 bytes.
+    ///
+    /// This and the other constructors avoid `core::fmt`, which would take longer than all the rest
+    /// of building a command.
     pub(super) fn joined(parts: &[&[u8]]) -> Self {
-        let (mut bytes, mut len) = ([0; 32], 0_u8);
+        let mut bytes = [0; MAX_INLINE_LEN];
+        let mut len = 0_u8;
         for part in parts {
             let room = bytes.get_mut(usize::from(len)..).unwrap_or_default();
             debug_assert!(part.len() <= room.len(), "longer than 32 bytes");
-            for (place, byte) in room.iter_mut().zip(*part) {
-                (*place, len) = (*byte, len.saturating_add(1));
+            for (slot, byte) in room.iter_mut().zip(*part) {
+                *slot = *byte;
+                len = len.saturating_add(1);
             }
         }
-        Self(Kind::Made(Made { bytes, len }))
+        Self(Kind::Inline(Inline { bytes, len }))
     }
 
     pub(super) fn hex<const N: usize>(number: [u8; N]) -> Self {
-        const { assert!(N <= 16, "no word is longer") };
-        let mut bytes = [0; 32];
+        const { assert!(N <= 16, "too long for an inline argument") };
+        let mut bytes = [0; MAX_INLINE_LEN];
         for ([high, low], byte) in bytes.as_chunks_mut().0.iter_mut().zip(number) {
-            (*high, *low) = (hex_digit(byte >> 4), hex_digit(byte & 0xf));
+            *high = hex_digit(byte >> 4);
+            *low = hex_digit(byte & 0xf);
         }
-        Self(Kind::Made(Made { bytes, len: u8::try_from(N.saturating_mul(2)).unwrap_or(0) }))
+        Self(Kind::Inline(Inline { bytes, len: u8::try_from(N.saturating_mul(2)).unwrap_or(0) }))
     }
 
-    pub(super) const fn given(bytes: &'a [u8]) -> Self {
-        Self(Kind::Given(bytes))
+    pub(super) const fn borrowed(bytes: &'a [u8]) -> Self {
+        Self(Kind::Borrowed(bytes))
     }
 
     pub(super) fn number(mut number: u64) -> Self {
         let len = number.checked_ilog10().unwrap_or(0).saturating_add(1);
-        let mut bytes = [0; 32];
-        for place in bytes.iter_mut().take(len as usize).rev() {
-            *place = b'0' | u8::try_from(number % 10).unwrap_or(0);
+        let mut bytes = [0; MAX_INLINE_LEN];
+        for digit in bytes.iter_mut().take(len as usize).rev() {
+            *digit = b'0' | u8::try_from(number % 10).unwrap_or(0);
             number /= 10;
         }
-        Self(Kind::Made(Made { bytes, len: u8::try_from(len).unwrap_or(0) }))
+        Self(Kind::Inline(Inline { bytes, len: u8::try_from(len).unwrap_or(0) }))
     }
 }
 
@@ -214,7 +227,7 @@ impl fmt::Debug for Arg<'_> {
 
 impl From<&'static str> for Arg<'_> {
     fn from(text: &'static str) -> Self {
-        Self::given(text.as_bytes())
+        Self::borrowed(text.as_bytes())
     }
 }
 

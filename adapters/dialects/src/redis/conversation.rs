@@ -17,25 +17,25 @@ pub fn start(
     lock: &[u8],
     request: RequestKind,
 ) -> (Conversation<'_, RequestKind>, Step<'_, Reply>) {
-    converse(command(layout, lock, request), request)
+    start_command(command(layout, lock, request), request)
 }
 
 /// Starts the conversation for the [`command`] of `request`.
-pub(super) fn converse(
+pub(super) fn start_command(
     command: Result<Option<Command<'_>>, DialectError>,
     request: RequestKind,
 ) -> (Conversation<'_, RequestKind>, Step<'_, Reply>) {
     match command {
         Ok(Some(command)) => Conversation::run(command, request),
-        Ok(None) => Conversation::over(Ok(Reply::Released), request),
-        Err(trouble) => Conversation::over(Err(trouble), request),
+        Ok(None) => Conversation::finished(Ok(Reply::Released), request),
+        Err(error) => Conversation::finished(Err(error), request),
     }
 }
 
 /// Starts reading the state of `lock`, without changing it.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Conversation<'_, Inspect>, Step<'_, Observation>) {
-    Conversation::run(Command::run(Script::INSPECT, [Arg::given(lock)], []), Inspect)
+    Conversation::run(Command::run(Script::INSPECT, [Arg::borrowed(lock)], []), Inspect)
 }
 
 /// The caller's next action in a [`Conversation`].
@@ -53,8 +53,8 @@ pub enum Step<'a, R> {
 /// has not cached the script.
 #[derive(Clone, Debug)]
 pub struct Conversation<'a, A> {
-    /// What to send if the server does not have the script.
-    again: Option<Command<'a>>,
+    /// The `EVAL` command to send if the server has not cached the script.
+    fallback: Option<Command<'a>>,
     ask: A,
 }
 
@@ -66,21 +66,22 @@ impl<'a, A: Ask> Conversation<'a, A> {
             return Step::Done(self.ask.read(answer).ok_or(DialectError::Garbled));
         };
         let error = ErrorReply::read(line);
-        match self.again.take() {
+        match self.fallback.take() {
             Some(command) if error.is_no_script() => Step::Send(command),
             Some(_) | None => Step::Done(Err(DialectError::Answered(error))),
         }
     }
 
     pub(super) fn run(command: Command<'a>, ask: A) -> (Self, Step<'a, A::Reply>) {
-        (Self { again: command.with_script(), ask }, Step::Send(command))
+        (Self { fallback: command.with_script(), ask }, Step::Send(command))
     }
 
-    pub(super) const fn over(
+    /// Returns a conversation that ends with `outcome` and sends nothing.
+    pub(super) const fn finished(
         outcome: Result<A::Reply, DialectError>,
         ask: A,
     ) -> (Self, Step<'a, A::Reply>) {
-        (Self { again: None, ask }, Step::Done(outcome))
+        (Self { fallback: None, ask }, Step::Done(outcome))
     }
 }
 
@@ -142,7 +143,7 @@ impl Ask for RequestKind {
         let verdict =
             one_of(verdict, &["granted", "busy", "queued", "wait", "renewed", "released", "gone"]);
         match (self, (verdict, first, second)) {
-            // Asked again, the server answers the same: the term is that of the first time (D2).
+            // A retry gets the same reply, and its TTL counts from the first request (D2).
             (
                 &Self::Acquire { nonce, term, .. } | &Self::Enqueue { nonce, term },
                 ("granted", Some(token), None),
@@ -153,17 +154,17 @@ impl Ask for RequestKind {
             (Self::Acquire { .. }, ("busy", Some(left), Some(holder))) => {
                 Some(Reply::Busy { retry_after: time_left(left)?, holder: token(holder)? })
             }
-            (&Self::Enqueue { nonce, term }, ("queued", Some(look), None)) => {
-                let retry_after = Some(Duration::from_millis(number(look)?));
+            (&Self::Enqueue { nonce, term }, ("queued", Some(delay), None)) => {
+                let retry_after = Some(Duration::from_millis(number(delay)?));
                 Some(Reply::Enqueued { nonce, term: whole_millis(term), retry_after })
             }
-            // A full term from now, and so more than is left of the place.
+            // The grant has a full TTL from now, which outlasts the waiter's place.
             (&Self::Claim { nonce, .. }, ("granted", Some(token), None)) => {
-                let (token, promise) = (number(token).and_then(Token::new)?, Promise::Place);
-                Some(Reply::Granted { nonce, token, promise })
+                let token = number(token).and_then(Token::new)?;
+                Some(Reply::Granted { nonce, token, promise: Promise::Place })
             }
-            (Self::Claim { .. }, ("wait", Some(look), None)) => {
-                Some(Reply::NotYet { retry_after: Some(Duration::from_millis(number(look)?)) })
+            (Self::Claim { .. }, ("wait", Some(delay), None)) => {
+                Some(Reply::NotYet { retry_after: Some(Duration::from_millis(number(delay)?)) })
             }
             (&Self::Renew { term, .. }, ("renewed", None, None)) => {
                 Some(Reply::Renewed { term: whole_millis(term) })
@@ -244,10 +245,10 @@ pub(super) fn lock_key(lock: &[u8]) -> Result<Arg<'_>, DialectError> {
     if is_reserved(lock) {
         return Err(DialectError::ReservedName);
     }
-    Ok(Arg::given(lock))
+    Ok(Arg::borrowed(lock))
 }
 
-/// `PEXPIRE` deletes a key whose time to live is not positive, so none is ever sent.
+/// Returns `term` in milliseconds. It rejects 0, with which `PEXPIRE` would delete the key.
 pub(super) fn time_to_live(term: Duration) -> Result<Arg<'static>, DialectError> {
     match u64::try_from(term.as_millis()) {
         Ok(0) | Err(_) => Err(DialectError::TermTooShort),
@@ -255,13 +256,13 @@ pub(super) fn time_to_live(term: Duration) -> Result<Arg<'static>, DialectError>
     }
 }
 
-/// What the server was asked for: never more than the term.
+/// Rounds `term` down to the whole milliseconds that the server was asked for.
 pub(super) fn whole_millis(term: Duration) -> Duration {
     Duration::from_millis(u64::try_from(term.as_millis()).unwrap_or(u64::MAX))
 }
 
-/// A script's answer: up to three words with one blank between them. What is left over makes the last
-/// word unreadable.
+/// Splits a script's reply into at most three words at single spaces. Any excess stays in the last
+/// word, which then fails to parse.
 pub(super) fn fields(text: &[u8]) -> (&str, Option<&[u8]>, Option<&[u8]>) {
     let (verdict, first, second) = raw_fields(text);
     (keyword(Some(verdict)), first, second)
@@ -282,16 +283,16 @@ pub(super) fn keyword(word: Option<&[u8]>) -> &str {
     word.and_then(|word| core::str::from_utf8(word).ok()).unwrap_or_default()
 }
 
-/// A holder's token; `-` if it has none.
+/// Parses a holder's token, which is `-` if it has none.
 pub(super) fn token(word: &[u8]) -> Option<Option<Token>> {
     match word {
         b"-" => Some(None),
-        // One that is out of range is not ours.
+        // A number that is out of range was written by another kind of client.
         digits => number(digits).map(Token::new),
     }
 }
 
-/// What `PTTL` said; -1 is a key without a time to live.
+/// Parses the result of `PTTL`, which is -1 for a key that does not expire.
 pub(super) fn time_left(word: &[u8]) -> Option<Option<Duration>> {
     match word {
         b"-1" => Some(None),
@@ -345,7 +346,7 @@ mod tests {
             let sent_then = sent(conversation.next(Answer::Error(b"NOSCRIPT No matching script.")));
             assert_eq!(sent_then[..2], ["EVAL", script.source]);
             assert_eq!(sent_then[2..], *rest);
-            // A server that has just been handed the script and lacks it is given up.
+            // A second `NOSCRIPT`, after the script was sent, ends the request.
             let end = done(conversation.next(Answer::Error(b"NOSCRIPT No matching script.")));
             let failure = Failure::Refused { permanent: false, retry_after: None };
             assert_eq!(end.unwrap_err().failure(), failure);
@@ -386,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_script_returns_is_unknown() {
+    fn malformed_reply_has_an_unknown_outcome() {
         for (request, text) in [
             (ACQUIRE, ""),
             (ACQUIRE, "granted"),
@@ -417,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_asked_is_not_sent() {
+    fn invalid_request_is_not_sent() {
         let refused = |lock, request| done(start(Layout::Standalone, lock, request).1);
         let zero = RequestKind::Renew { nonce: NONCE, term: Duration::from_micros(999) };
         assert_eq!(refused(b"nightly", zero), Err(DialectError::TermTooShort));
@@ -440,13 +441,14 @@ mod tests {
     }
 
     #[test]
-    fn a_look_is_read() {
+    fn inspection_is_parsed() {
         let seen = |text: &str| {
             let (mut conversation, step) = inspect(b"nightly");
             assert_eq!(sent(step), ["EVALSHA", Script::INSPECT.sha1, "1", "nightly"]);
             done(conversation.next(Answer::Text(text.as_bytes())))
         };
-        let (token, remaining) = (Token::new(34), Some(Duration::from_millis(900)));
+        let token = Token::new(34);
+        let remaining = Some(Duration::from_millis(900));
         assert_eq!(seen("free"), Ok(Observation::Free));
         assert_eq!(seen("held 900 34"), Ok(Observation::Held { token, remaining }));
         assert_eq!(seen("held -1 -"), Ok(Observation::Held { token: None, remaining: None }));

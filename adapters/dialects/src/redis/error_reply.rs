@@ -4,7 +4,7 @@ use tenure_core::Failure;
 
 /// An error reply from the server, classified by what it means for a lock request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ErrorReply(&'static Sign);
+pub struct ErrorReply(&'static Pattern);
 
 impl ErrorReply {
     /// Parses an error reply, given without its leading `-`.
@@ -12,17 +12,17 @@ impl ErrorReply {
     pub fn read(line: &[u8]) -> Self {
         let mut words = line.split(|&byte| byte == b' ');
         let code = match words.next() {
-            // What a script may not do, before Redis 7: `@user_script: 5: -READONLY …`, or a text
-            // without a code.
+            // Before Redis 7, an error in a script reads `@user_script: 5: -READONLY …`, or has a
+            // text without a code.
             Some(b"@user_script:") => {
                 words.nth(1).and_then(|word| word.strip_prefix(b"-")).unwrap_or(b"ERR")
             }
             code => code.unwrap_or_default(),
         };
-        let known = SIGNS.iter().find(|sign| {
-            code == sign.code.as_bytes()
-                && (sign.text.is_empty()
-                    || line.windows(sign.text.len()).any(|part| part == sign.text.as_bytes()))
+        let known = PATTERNS.iter().find(|pattern| {
+            code == pattern.code.as_bytes()
+                && (pattern.text.is_empty()
+                    || line.windows(pattern.text.len()).any(|part| part == pattern.text.as_bytes()))
         });
         Self(known.unwrap_or(&UNKNOWN))
     }
@@ -46,7 +46,7 @@ impl ErrorReply {
     /// Returns the error's meaning and remedy, or `None` for an unrecognised error.
     #[must_use]
     pub fn advice(self) -> Option<&'static str> {
-        RULES.iter().find(|(sign, _)| sign == self.0).map(|&(_, advice)| advice)
+        RULES.iter().find(|(pattern, _)| pattern == self.0).map(|&(_, advice)| advice)
     }
 
     /// Returns whether the user lacks a permission for a command, a key or a channel.
@@ -75,41 +75,42 @@ impl fmt::Display for ErrorReply {
 
 impl error::Error for ErrorReply {}
 
+/// How to recognise an error reply, and what it means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Sign {
-    /// The code of the reply.
+struct Pattern {
+    /// The reply's error code.
     code: &'static str,
-    /// What the rest must contain; nothing if empty.
+    /// Text that the reply must contain. Empty text matches every reply.
     text: &'static str,
     meaning: Meaning,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Meaning {
-    /// Not executed; asking again may help.
+    /// Not executed. A retry may succeed.
     Later,
-    /// Not executed; asking again cannot help.
+    /// Not executed. A retry cannot succeed.
     Never,
-    /// Perhaps executed.
+    /// Possibly executed.
     Unknown,
 }
 
-const UNKNOWN: Sign = Sign { code: "", text: "", meaning: Meaning::Unknown };
+const UNKNOWN: Pattern = Pattern { code: "", text: "", meaning: Meaning::Unknown };
 
-/// The signs alone: a program that prints no error has no use for the advice, nor room.
-#[expect(clippy::indexing_slicing, reason = "the compiler runs it")]
-static SIGNS: [Sign; RULES.len()] = {
-    let mut signs = [UNKNOWN; RULES.len()];
+/// The patterns without their advice, so that a program that prints no errors omits the text.
+#[expect(clippy::indexing_slicing, reason = "evaluated at compile time")]
+static PATTERNS: [Pattern; RULES.len()] = {
+    let mut patterns = [UNKNOWN; RULES.len()];
     let mut at = 0;
-    while at < signs.len() {
-        signs[at] = RULES[at].0;
+    while at < patterns.len() {
+        patterns[at] = RULES[at].0;
         at += 1;
     }
-    signs
+    patterns
 };
 
-/// A sign, and what to do about it.
-type Rule = (Sign, &'static str);
+/// A pattern, and the advice for the user.
+type Rule = (Pattern, &'static str);
 
 const fn rule(
     code: &'static str,
@@ -117,18 +118,18 @@ const fn rule(
     meaning: Meaning,
     advice: &'static str,
 ) -> Rule {
-    (Sign { code, text, meaning }, advice)
+    (Pattern { code, text, meaning }, advice)
 }
 
-/// For a refusal that reads differently in a script, and there by the server's version.
-const RIGHTS: &str =
+/// The advice for an ACL refusal. In a script, its wording depends on the server's version.
+const ACL_ADVICE: &str =
     "this user lacks a permission: see ACL LOG, and grant the command, key or channel";
 const ACL_FAILURE: &str = "ACL failure in script";
 const OLD_ACL_FAILURE: &str = "The user executing the script";
 
-/// The first that fits counts. That a reply means "not executed" rests on two facts: the server
-/// checks these before it runs a command, and our scripts pass an error on before the write that
-/// counts (see [`Script`](super::Script)).
+/// The first matching rule applies. A reply can mean "not executed" for two reasons: the server
+/// makes these checks before it runs a command, and Tenure's scripts return an error before their
+/// decisive write (see [`Script`](super::Script)).
 #[rustfmt::skip]
 const RULES: &[Rule] = &[
     rule("NOSCRIPT", "", Meaning::Later, "the server lost the script between two requests"),
@@ -150,9 +151,9 @@ const RULES: &[Rule] = &[
     rule("NOAUTH", "", Meaning::Never, "the server requires a password: put it in the address, redis://user:password@host"),
     rule("WRONGPASS", "", Meaning::Never, "the server does not accept this user and password: check both, and that the user is enabled"),
     rule("ERR", "without any password configured", Meaning::Never, "the server has no password set: leave it out of the address"),
-    rule("NOPERM", "", Meaning::Never, RIGHTS),
-    rule("ERR", ACL_FAILURE, Meaning::Never, RIGHTS),
-    rule("ERR", OLD_ACL_FAILURE, Meaning::Never, RIGHTS),
+    rule("NOPERM", "", Meaning::Never, ACL_ADVICE),
+    rule("ERR", ACL_FAILURE, Meaning::Never, ACL_ADVICE),
+    rule("ERR", OLD_ACL_FAILURE, Meaning::Never, ACL_ADVICE),
     rule("DENIED", "", Meaning::Never, "the server is in protected mode and refuses other hosts: set a password, or see protected-mode"),
     rule("WRONGTYPE", "", Meaning::Never, "the key holds a value of another type: give the lock another name"),
     rule("CROSSSLOT", "", Meaning::Never, "the keys are in different hash slots: for shards behind one endpoint, give all clients prefix={tenure}:; otherwise allow +info so that a cluster is detected, and keep fenced data in its resource's slot"),
@@ -160,7 +161,7 @@ const RULES: &[Rule] = &[
     rule("TENURECOUNTER", "", Meaning::Never, "a token counter under __tenure:1: holds no token: set it above every token ever granted"),
     rule("TENUREFENCE", "", Meaning::Never, "the fence's key holds no token: set it to the highest token ever installed"),
     rule("ERR", "accessing undeclared key", Meaning::Never, "the server refuses keys that a script does not declare: start Dragonfly with --default_lua_flags=allow-undeclared-keys"),
-    // "unknown command", and of a script "Unknown Redis command".
+    // Matches "unknown command", and "Unknown Redis command" from a script.
     rule("ERR", "nknown ", Meaning::Never, "a required command is disabled, renamed or missing: enable it, and use Redis 6.0.6 or later"),
     rule("ERR", "DB index is out of range", Meaning::Never, "the server has no database of this number: see `databases`"),
     rule("ERR", "invalid DB index", Meaning::Never, "the server has no database of this number: see `databases`"),
@@ -178,7 +179,7 @@ mod tests {
     const NEVER: Failure = Failure::Refused { permanent: true, retry_after: None };
 
     #[test]
-    fn every_error_has_its_class() {
+    fn errors_are_classified() {
         for (line, code, failure) in [
             ("READONLY You can't write against a read only replica.", "READONLY", LATER),
             ("MOVED 3999 127.0.0.1:6381", "MOVED", LATER),
@@ -217,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_script_was_refused_is_known_in_the_words_of_every_version() {
+    fn script_errors_of_every_version_are_classified() {
         for (line, code, failure) in [
             // 6.0 and 6.2
             (
@@ -282,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_never_repeats_the_server() {
+    fn message_omits_the_server_text() {
         let line = b"ERR unknown command 'HELLO', with args beginning with: 'AUTH' 'u' 'hunter2'";
         assert!(!ErrorReply::read(line).to_string().contains("hunter2"));
         assert!(!ErrorReply::read(b"WHAT hunter2").to_string().contains("hunter2"));

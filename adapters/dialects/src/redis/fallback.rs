@@ -5,8 +5,8 @@
 
 use super::{ErrorReply, layout::position};
 
-/// Lua text to put before a script. It replaces each command that the server lacks or forbids with an
-/// equivalent, such as `UNLINK` for `DEL`. The error of the original command is kept if none works.
+/// Lua text to put before a script. It replaces each command that the server lacks or forbids with
+/// an equivalent, such as `UNLINK` for `DEL`. The original command's error is kept if none works.
 pub const SUBSTITUTES: &str = include_str!("substitutes.lua");
 
 /// What a server refused to run because it is disabled, renamed or forbidden.
@@ -31,14 +31,18 @@ impl Unavailable {
         if ErrorReply::read(line).code() == "NOPROTO" {
             return Some(Self::Hello);
         }
+
         // The arguments that follow the command's name in this error are the client's own.
-        let named = line
-            .strip_prefix(b"ERR unknown command ")
-            .or_else(|| after("permissions to run the ").filter(|_| line.starts_with(b"NOPERM")));
+        let named = if line.starts_with(b"NOPERM") {
+            after("permissions to run the ")
+        } else {
+            line.strip_prefix(b"ERR unknown command ")
+        };
         let Some(named) = named else {
             let in_script = ["called from ", "can't run this command", "permissions to run the "];
             return in_script.into_iter().find_map(after).map(|_| Self::InScript);
         };
+
         let name = named.split(|byte| !byte.is_ascii_alphabetic()).find(|word| !word.is_empty())?;
         [("EVALSHA", Self::EvalSha), ("EVAL", Self::Eval), ("HELLO", Self::Hello)]
             .into_iter()

@@ -8,8 +8,8 @@
 //! A new holder calls [`install`] before its first read, and then writes with [`write`](write()).
 //! For other writes, start your own script with the check from [`Script::WRITE`].
 //!
-//! A reader calls [`install_read`] once, and then reads with [`read`]. Readers keep a note in a second
-//! key, which is [`note_prefix`] followed by the resource.
+//! A reader calls [`install_read`] once, and then reads with [`read`]. Readers keep a note in a
+//! second key, which is [`note_prefix`] followed by the resource.
 
 use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
@@ -31,7 +31,7 @@ pub fn key_prefix(resource: &[u8]) -> Arg<'static> {
 /// this can lock out all others by installing a high token.
 #[must_use]
 pub fn install(fence: &[u8], token: Token) -> (Conversation<'_, FenceCheck>, Step<'_, Verdict>) {
-    let command = Command::run(Script::INSTALL, [Arg::given(fence)], [Arg::number(token.get())]);
+    let command = Command::run(Script::INSTALL, [Arg::borrowed(fence)], [Arg::number(token.get())]);
     Conversation::run(command, FenceCheck { token, accepted: b"installed" })
 }
 
@@ -46,13 +46,13 @@ pub fn write<'a>(
 ) -> (Conversation<'a, FenceCheck>, Step<'a, Verdict>) {
     let command = Command::run(
         Script::WRITE,
-        [Arg::given(fence), Arg::given(key)],
-        [Arg::number(token.get()), Arg::given(value)],
+        [Arg::borrowed(fence), Arg::borrowed(key)],
+        [Arg::number(token.get()), Arg::borrowed(value)],
     );
     Conversation::run(command, FenceCheck { token, accepted: b"written" })
 }
 
-/// Starts setting `fence` to `new` if its token is `expected`. The result is whether it was.
+/// Starts setting `fence` to `new` if its token is `expected`. The result is whether it was set.
 ///
 /// Use it only for a [period's record](tenure_core::Role::Done). Lowering any other fence admits
 /// former holders again.
@@ -63,7 +63,7 @@ pub fn reset(
     new: Token,
 ) -> (Conversation<'_, Reset>, Step<'_, bool>) {
     let args = [expected, new].map(|token| Arg::number(token.get()));
-    Conversation::run(Command::run(Script::RESET, [Arg::given(fence)], args), Reset)
+    Conversation::run(Command::run(Script::RESET, [Arg::borrowed(fence)], args), Reset)
 }
 
 /// The request that [`reset`] starts.
@@ -94,7 +94,7 @@ pub fn install_read<'a>(
     token: ReadToken,
 ) -> (Conversation<'a, FenceCheck>, Step<'a, Verdict>) {
     let args = [Arg::number(token.get()), Arg::from("install")];
-    let command = Command::run(Script::READ, [fence, note].map(Arg::given), args);
+    let command = Command::run(Script::READ, [fence, note].map(Arg::borrowed), args);
     Conversation::run(command, FenceCheck::of_reader(token))
 }
 
@@ -105,7 +105,7 @@ pub fn admit_read<'a>(
     note: &'a [u8],
     token: ReadToken,
 ) -> (Conversation<'a, FenceCheck>, Step<'a, Verdict>) {
-    let keys = [fence, note].map(Arg::given);
+    let keys = [fence, note].map(Arg::borrowed);
     let command = Command::run(Script::READ, keys, [Arg::number(token.get())]);
     Conversation::run(command, FenceCheck::of_reader(token))
 }
@@ -123,15 +123,15 @@ pub fn read<'a, V>(
     key: &'a [u8],
     keep: fn(&[u8]) -> V,
 ) -> (Conversation<'a, Read<V>>, Step<'a, FencedValue<V>>) {
-    let keys = [fence, note, key].map(Arg::given);
+    let keys = [fence, note, key].map(Arg::borrowed);
     let command = Command::run(Script::READ, keys, [Arg::number(token.get())]);
-    Conversation::run(command, Read { offer: FenceCheck::of_reader(token), keep })
+    Conversation::run(command, Read { check: FenceCheck::of_reader(token), keep })
 }
 
 /// The request that [`read`] starts.
 #[derive(Clone, Copy, Debug)]
 pub struct Read<V> {
-    offer: FenceCheck,
+    check: FenceCheck,
     keep: fn(&[u8]) -> V,
 }
 
@@ -144,7 +144,7 @@ impl<V> Ask for Read<V> {
         {
             return Some(Ok(Some((self.keep)(value))));
         }
-        Some(self.offer.read(answer)?.map(|()| None))
+        Some(self.check.read(answer)?.map(|()| None))
     }
 }
 
@@ -187,7 +187,7 @@ mod tests {
     use crate::redis::{DialectError, slot};
 
     #[test]
-    fn a_fence_lives_beside_its_resource() {
+    fn fence_key_is_in_the_slot_of_its_resource() {
         assert_eq!(key_prefix(b"orders").as_bytes(), b"__tenure:1:fence:{a`ng}:");
         for resource in [&b"orders"[..], b"{orders}:total", b"{}", b"}{", b"a{b", b"\0\xff"] {
             let key = [key_prefix(resource).as_bytes(), resource].concat();

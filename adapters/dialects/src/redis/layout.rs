@@ -3,7 +3,7 @@ use super::Arg;
 /// The prefix of Tenure's own keys. Lock names must not start with it; see [`is_reserved`].
 pub const RESERVED: &str = "__tenure:";
 
-/// The one counter of a standalone server.
+/// The key of a standalone server's only counter.
 pub(super) const COUNTER: &str = "__tenure:1:token";
 
 /// The number of hash slots in a cluster.
@@ -48,9 +48,10 @@ pub(super) const fn has_hash_tag(prefix: &[u8]) -> bool {
     hashed_part(prefix).len() < prefix.len()
 }
 
-/// `__tenure:1:KIND:{tag}` and `end`: a key, or the beginning of one, in the slot of `key`.
+/// Returns `__tenure:1:KIND:{tag}` followed by `end`: a key or key prefix in the slot of `key`.
 pub(super) fn beside(key: &[u8], kind: &str, end: &str) -> Arg<'static> {
-    let (kind, tag) = (kind.as_bytes(), tag(slot(key)));
+    let kind = kind.as_bytes();
+    let tag = tag(slot(key));
     Arg::joined(&[RESERVED.as_bytes(), b"1:", kind, b":{", &tag, b"}", end.as_bytes()])
 }
 
@@ -68,35 +69,36 @@ pub const fn slot(key: &[u8]) -> u16 {
 /// therefore built from one pattern for each bit of the slot.
 #[must_use]
 pub const fn tag(slot: u16) -> [u8; 4] {
-    let mut wanted = (slot ^ crc16(&spell(0))) % SLOTS;
+    let mut wanted = (slot ^ crc16(&to_letters(0))) % SLOTS;
     let mut letters = 0;
     let mut flips = FLIPS.as_slice();
     while let [lower @ .., flip] = flips {
-        // From the highest bit down: the flip clears its bit if that is set, and would set it if not.
+        // Work from the highest bit down. A flip lowers `wanted` exactly if that bit is set in it.
         if wanted ^ flip.slot < wanted {
             wanted ^= flip.slot;
             letters ^= flip.letters;
         }
         flips = lower;
     }
-    spell(letters)
+    to_letters(letters)
 }
 
-/// What flipping some bits of the letters does to the slot.
+/// A set of bits to flip in a tag's letters, and the bits of the slot that change as a result.
 #[derive(Clone, Copy)]
 struct Flip {
     letters: u16,
     slot: u16,
 }
 
-/// For each bit of a slot the flip whose effect has it as the highest: Gauss's elimination.
-#[expect(clippy::indexing_slicing, reason = "the compiler runs it")]
+/// For each bit of a slot, a flip whose highest changed bit it is. Found by Gaussian elimination.
+#[expect(clippy::indexing_slicing, reason = "evaluated at compile time")]
 const FLIPS: [Flip; 14] = {
     let mut flips = [Flip { letters: 0, slot: 0 }; 14];
     let mut bit = 0;
     while bit < 16 {
         let letters = 1 << bit;
-        let mut flip = Flip { letters, slot: (crc16(&spell(letters)) ^ crc16(&spell(0))) % SLOTS };
+        let mut flip =
+            Flip { letters, slot: (crc16(&to_letters(letters)) ^ crc16(&to_letters(0))) % SLOTS };
         while flip.slot != 0 {
             let highest = 15 - flip.slot.leading_zeros();
             let known = flips[highest as usize];
@@ -111,8 +113,8 @@ const FLIPS: [Flip; 14] = {
     flips
 };
 
-/// Four bits a letter.
-const fn spell(letters: u16) -> [u8; 4] {
+/// Encodes 16 bits as four letters of four bits each.
+const fn to_letters(letters: u16) -> [u8; 4] {
     let [high, low] = letters.to_be_bytes();
     [b'`' | high >> 4, b'`' | high & 15, b'`' | low >> 4, b'`' | low & 15]
 }
@@ -138,7 +140,7 @@ const fn find(wanted: u8, mut text: &[u8]) -> Option<usize> {
     None
 }
 
-/// CRC-16/XMODEM, a byte at a time: its polynomial has the powers 12, 5 and 0.
+/// Computes CRC-16/XMODEM (polynomial x^16 + x^12 + x^5 + 1) one byte at a time, without a table.
 const fn crc16(mut text: &[u8]) -> u16 {
     let mut crc = 0_u16;
     while let [byte, rest @ ..] = text {
@@ -157,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slots_are_those_of_the_specification() {
+    fn slots_match_the_specification() {
         assert_eq!(crc16(b"123456789"), 0x31c3);
         assert_eq!(slot(b"foo"), 12182);
         assert_eq!(slot(b"{user1000}.following"), slot(b"user1000"));
@@ -169,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn every_slot_has_a_tag_of_its_own() {
+    fn every_slot_has_a_distinct_tag() {
         let tags: HashSet<_> = (0..SLOTS)
             .map(|wanted| {
                 let tag = tag(wanted);

@@ -24,16 +24,16 @@ pub fn key_prefix(lock: &[u8]) -> Arg<'static> {
     beside(lock, "leader", ":")
 }
 
-/// Writes the key of a leader's value into `room`, without allocating. Returns `None` if `room` is
+/// Writes the key of a leader's value into `buffer`, without allocating. Returns `None` if that is
 /// too short; 32 bytes more than `lock` are enough.
 #[must_use]
-pub fn key<'r>(lock: &[u8], room: &'r mut [u8]) -> Option<&'r [u8]> {
+pub fn key<'r>(lock: &[u8], buffer: &'r mut [u8]) -> Option<&'r [u8]> {
     let prefix = key_prefix(lock);
     let prefix = prefix.as_bytes();
-    let (start, rest) = room.split_at_mut_checked(prefix.len())?;
+    let (start, rest) = buffer.split_at_mut_checked(prefix.len())?;
     start.copy_from_slice(prefix);
     rest.get_mut(..lock.len())?.copy_from_slice(lock);
-    room.get(..prefix.len().checked_add(lock.len())?)
+    buffer.get(..prefix.len().checked_add(lock.len())?)
 }
 
 /// Starts publishing `value` in `key` for `leader`. The reply is `false` if the leader's nonce does
@@ -58,8 +58,8 @@ pub fn proclaim_command<'a>(
     value: &'a [u8],
 ) -> Command<'a> {
     let Leader { nonce, edition, .. } = leader;
-    let args = [nonce.into(), Arg::number(edition.into()), Arg::given(value)];
-    Command::run(Script::PROCLAIM, [Arg::given(lock), Arg::given(key)], args)
+    let args = [nonce.into(), Arg::number(edition.into()), Arg::borrowed(value)];
+    Command::run(Script::PROCLAIM, [Arg::borrowed(lock), Arg::borrowed(key)], args)
 }
 
 /// Starts reading the holder of `lock` and the value that it published in `key`. `ask` parses the
@@ -77,7 +77,7 @@ pub fn look<'a, A: Ask>(
 #[doc(hidden)]
 #[must_use]
 pub fn look_command<'a>(lock: &'a [u8], key: &'a [u8]) -> Command<'a> {
-    Command::run(Script::LOOK, [Arg::given(lock), Arg::given(key)], [])
+    Command::run(Script::LOOK, [Arg::borrowed(lock), Arg::borrowed(key)], [])
 }
 
 /// The request that publishes a leader's value.
@@ -125,6 +125,7 @@ impl<'v> Observation<'v> {
         else {
             return None;
         };
+        // On a quorum's node the lock has no token, and the value starts with it instead.
         let (token, value) = match token {
             b"-" => {
                 let end = value.iter().position(|&byte| byte == b' ')?;
@@ -150,7 +151,7 @@ mod tests {
     fn a_leader_and_its_value_are_read() {
         let read = |text: &'static str| Observation::read(Answer::Text(text.as_bytes()));
         assert_eq!(read("nobody"), Some(None));
-        let sight = read("leads 900 34 07070707070707070707070707070707 2 10.0.0.7 port 80");
+        let observation = read("leads 900 34 07070707070707070707070707070707 2 10.0.0.7 port 80");
         let leader = Leader {
             nonce: Nonce::from_bytes([7; 16]),
             token: Token::new(34).unwrap(),
@@ -158,11 +159,11 @@ mod tests {
         };
         let remaining = Some(Duration::from_millis(900));
         assert_eq!(
-            sight,
+            observation,
             Some(Some(Observation { leader, remaining, value: b"10.0.0.7 port 80" }))
         );
         let node = read("leads 900 - 07070707070707070707070707070707 2 34 10.0.0.7 port 80");
-        assert_eq!(node, sight, "of a quorum");
+        assert_eq!(node, observation, "on a quorum's node");
         for text in
             ["", "leads", "leads 900 34 07 2 x", "leads 9 0 07070707070707070707070707070707 2 x"]
         {
@@ -171,13 +172,14 @@ mod tests {
     }
 
     #[test]
-    fn the_value_lives_beside_its_lock() {
+    fn value_key_is_in_the_slot_of_its_lock() {
         for lock in [&b"nightly"[..], b"{a}b", b"{}", b"}{", b"a{b"] {
             let key = [key_prefix(lock).as_bytes(), lock].concat();
             assert_eq!(slot(&key), slot(lock), "{}", lock.escape_ascii());
-            let (mut room, length) = ([0; 64], key.len());
-            assert_eq!(super::key(lock, &mut room), Some(&*key));
-            assert_eq!(super::key(lock, &mut room[..length - 1]), None);
+            let mut buffer = [0; 64];
+            let length = key.len();
+            assert_eq!(super::key(lock, &mut buffer), Some(&*key));
+            assert_eq!(super::key(lock, &mut buffer[..length - 1]), None);
         }
     }
 }

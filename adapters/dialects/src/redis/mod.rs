@@ -1,8 +1,8 @@
 //! The dialect for Redis and compatible servers, such as Valkey.
 //!
-//! If you have a socket, use [`client`]. The rest of this module is for hosts that have their own Redis
-//! client. They must check the server with [`settings`] before taking locks on it, and close a
-//! connection after a timeout, so that a late reply cannot answer the next request.
+//! If you have a socket, use [`client`]. The rest of this module is for hosts that have their own
+//! Redis client. They must check the server with [`settings`] before taking locks on it, and close
+//! a connection after a timeout, so that a late reply cannot answer the next request.
 //!
 //! # Storage layout
 //!
@@ -12,7 +12,8 @@
 //! | `__tenure:1:token`; in a cluster `__tenure:1:token:{tag}` | the token counter, without a TTL |
 //!
 //! See [`queue`] for FIFO locks, [`shared`] for readers, [`permit`] for semaphores, [`leader`] for
-//! elections, [`quorum`] for RedLock, [`admin`] for operators, and [`Namespace`] for a key prefix and clock-based tokens.
+//! elections, [`quorum`] for RedLock, [`admin`] for operators, and [`Namespace`] for a key prefix
+//! and clock-based tokens.
 //!
 //! Tenure and a client that locks with `SET name value NX PX ms` and releases by compare-and-delete
 //! exclude each other. Lock names must not start with [`RESERVED`]. The `1` is the layout's
@@ -39,7 +40,8 @@
 //! let Step::Send(command) = conversation.next(Answer::from(value)) else { panic!("no retry") };
 //! assert_eq!(command.args().next(), Some(&b"EVAL"[..]));
 //!
-//! let Step::Done(reply) = conversation.next(Answer::Text(b"granted 34")) else { panic!("not done") };
+//! let step = conversation.next(Answer::Text(b"granted 34"));
+//! let Step::Done(reply) = step else { panic!("not done") };
 //! let token = Token::new(34).unwrap();
 //! let promise = Promise::Term(Duration::from_secs(30));
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise }));

@@ -18,12 +18,12 @@ impl<'a> Moved<'a> {
     #[must_use]
     pub fn read(line: &'a [u8]) -> Option<Self> {
         let line = core::str::from_utf8(line).ok()?;
-        let (once, place) = match line.strip_prefix("MOVED ") {
-            Some(place) => (false, place),
+        let (once, target) = match line.strip_prefix("MOVED ") {
+            Some(target) => (false, target),
             None => (true, line.strip_prefix("ASK ")?),
         };
-        let (slot, address) = place.split_once(' ')?;
-        // From the right: an IPv6 address has colons of its own.
+        let (slot, address) = target.split_once(' ')?;
+        // Split at the last colon, because an IPv6 address contains colons.
         let (host, port) = address.rsplit_once(':')?;
         let host = if matches!(host, "" | "?") { None } else { Some(host) };
         let slot = slot.parse().ok().filter(|&slot| slot < super::SLOTS)?;

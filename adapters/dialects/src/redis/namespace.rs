@@ -113,7 +113,7 @@ impl<'p> Namespace<'p> {
         'p: 'a,
     {
         let infix = if self.prefix.is_empty() { Arg::from("") } else { self.lock_infix(name) };
-        [Arg::given(self.prefix), infix, Arg::given(name)]
+        [Arg::borrowed(self.prefix), infix, Arg::borrowed(name)]
     }
 
     /// Returns a buffer size that is enough to [`apply`](Self::apply) the namespace to `command`.
@@ -148,11 +148,13 @@ impl<'p> Namespace<'p> {
         if self.prefix.is_empty() {
             return Some(applied);
         }
+
         if command.keys().is_empty() || runs(Script::RELEASE.sha1) {
             let channel = write(&mut buffer, [self.prefix, super::CHANNEL.as_bytes(), b""])?;
             // The only argument of `SUBSCRIBE`, or the second of the script.
-            applied.set_arg(command.keys().len(), Arg::given(channel));
+            applied.set_arg(command.keys().len(), Arg::borrowed(channel));
         }
+
         let is_read = runs(Script::READ.sha1);
         let is_fence = is_read
             || [Script::INSTALL.sha1, Script::WRITE.sha1, Script::RESET.sha1].into_iter().any(runs);
@@ -160,9 +162,9 @@ impl<'p> Namespace<'p> {
             [Script::CENSUS.sha1, Script::FORM.sha1, Script::SEAT.sha1, Script::UNSEAT.sha1]
                 .into_iter()
                 .any(runs);
-        for (index, word) in applied.keys_mut().iter_mut().enumerate() {
-            let key = word.as_bytes();
-            *word = Arg::given(match index {
+        for (index, arg) in applied.keys_mut().iter_mut().enumerate() {
+            let key = arg.as_bytes();
+            *arg = Arg::borrowed(match index {
                 // A reader's note follows the fence, and the caller's data comes last.
                 _ if is_fence && index > usize::from(is_read) => continue,
                 _ if is_fence && !key.starts_with(RESERVED.as_bytes()) => continue,
@@ -213,7 +215,9 @@ pub(super) fn write<'a>(buffer: &mut &'a mut [u8], parts: [&[u8]; 3]) -> Option<
     let len = parts.iter().try_fold(0, |len: usize, part| len.checked_add(part.len()))?;
     let (joined, rest) = core::mem::take(buffer).split_at_mut_checked(len)?;
     *buffer = rest;
-    joined.iter_mut().zip(parts.into_iter().flatten()).for_each(|(to, from)| *to = *from);
+    for (to, from) in joined.iter_mut().zip(parts.into_iter().flatten()) {
+        *to = *from;
+    }
     Some(joined)
 }
 

@@ -29,7 +29,8 @@ pub fn read<'a, A: Ask>(
     value_key: &'a [u8],
     ask: A,
 ) -> (Conversation<'a, A>, Step<'a, A::Reply>) {
-    let (value, args) = (Arg::given(value_key), ["read".into(), records(lock)]);
+    let value = Arg::borrowed(value_key);
+    let args = ["read".into(), records(lock)];
     start(lock_key(lock).map(|key| Command::run(Script::PAGE, [key, value], args)), ask)
 }
 
@@ -42,16 +43,17 @@ pub fn change<'a, A: Ask>(
     change: Change<'a>,
     ask: A,
 ) -> (Conversation<'a, A>, Step<'a, A::Reply>) {
-    let (value, none) = (Arg::given(value_key), Arg::from(""));
+    let value = Arg::borrowed(value_key);
+    let none = Arg::from("");
     let number = |token: Token| Arg::number(token.get());
     let command = lock_key(lock).and_then(|key| {
         let (verb, other_key, nonce, [token, first, second]) = match change {
             Change::Record(nonce, token, record) => {
-                ("record", value, nonce, [number(token), Arg::given(record), none])
+                ("record", value, nonce, [number(token), Arg::borrowed(record), none])
             }
             Change::Publish(Leader { nonce, token, edition }, text) => {
                 let edition = Arg::number(edition.into());
-                ("publish", value, nonce, [number(token), edition, Arg::given(text)])
+                ("publish", value, nonce, [number(token), edition, Arg::borrowed(text)])
             }
             Change::Erase(nonce) => ("erase", value, nonce, [none; 3]),
             Change::TakeOver { from: (old, token), nonce, ttl } => {
@@ -75,6 +77,6 @@ fn start<A: Ask>(
 ) -> (Conversation<'_, A>, Step<'_, A::Reply>) {
     match command {
         Ok(command) => Conversation::run(command, ask),
-        Err(error) => Conversation::over(Err(error), ask),
+        Err(error) => Conversation::finished(Err(error), ask),
     }
 }

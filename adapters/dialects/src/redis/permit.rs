@@ -3,7 +3,7 @@
 //! It is not for a cluster, where the slots are on different nodes. A release is published on
 //! [`CHANNEL`](super::CHANNEL) like that of the slot alone.
 
-use core::{fmt, fmt::Write as _, mem};
+use core::{fmt, fmt::Write as _};
 
 use tenure_core::{
     PermitLease, PermitReply, PermitRequest, Reply, RequestKind, Role, SlotGrant, Token,
@@ -73,7 +73,10 @@ impl<'a> Conversation<'a> {
         let acquires = matches!(request.kind, RequestKind::Acquire { .. });
         let Script { source, sha1 } = Script::PERMIT;
         let script = if self.sends_source { ["EVAL", source] } else { ["EVALSHA", sha1] };
-        script.into_iter().map(str::as_bytes).for_each(&mut *arg);
+        for part in script {
+            arg(part.as_bytes());
+        }
+        // The slots' keys follow the lock's key, and for an acquire the four others below.
         let keys = request.count.saturating_add(if acquires { 5 } else { 1 });
         arg(Arg::number(keys.into()).as_bytes());
 
@@ -93,7 +96,9 @@ impl<'a> Conversation<'a> {
         let nonce = request.kind.nonce();
         let slot_nonce = PermitLease::slot_nonce(nonce).into();
         let words = [self.verb.into(), nonce.into(), slot_nonce, self.time_to_live, queue];
-        words.iter().chain(&clock).for_each(|word| arg(word.as_bytes()));
+        for word in words.iter().chain(&clock) {
+            arg(word.as_bytes());
+        }
         Some(())
     }
 
@@ -104,14 +109,17 @@ impl<'a> Conversation<'a> {
             Answer::Text(text) => Some(self.read(text).ok_or(DialectError::Garbled)),
             Answer::Error(line) => {
                 let error = ErrorReply::read(line);
-                let again = error.is_no_script() && !mem::replace(&mut self.sends_source, true);
-                (!again).then_some(Err(DialectError::Answered(error)))
+                if error.is_no_script() && !self.sends_source {
+                    self.sends_source = true;
+                    return None;
+                }
+                Some(Err(DialectError::Answered(error)))
             }
             Answer::Subscribed | Answer::Other => Some(Err(DialectError::Garbled)),
         }
     }
 
-    /// A grant is a reader's, followed by ` POSITION:TOKEN` of the slot.
+    /// Parses the reply. A grant is a reader's, followed by ` POSITION:TOKEN` of the slot.
     fn read(&self, text: &[u8]) -> Option<PermitReply> {
         let Some(colon) = position(b":", text) else {
             let reply = self.request.kind.read(Answer::Text(text))?;

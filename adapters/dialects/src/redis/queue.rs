@@ -7,15 +7,15 @@
 //! | the lock's name | the same as without a queue, so both kinds of client exclude each other |
 //! | [`key_prefix`] and the lock's name | the waiters in order; expires 1 s after the last entry |
 //! | `__tenure:1:place:{tag}:` and a nonce | marks a waiter as alive; expires with its TTL |
-//! | `__tenure:1:subscribed:{tag}:` and a nonce | marks a waiter as subscribed; expires with its TTL |
+//! | `__tenure:1:subscribed:{tag}:` and a nonce | marks a waiter as subscribed; ends with its TTL |
 //!
 //! A release atomically hands the lock to the first waiter, and notifies only that waiter, on the
 //! channel of its [`Client`]. The waiter holds the lock for [`HANDED`], and for a full TTL once it
 //! claims or renews it. If it does neither, the lock passes to the next waiter. Waiters also poll,
 //! so a lost notification only causes a delay.
 //!
-//! A waiter is skipped if its client was subscribed at the waiter's latest request and no longer is.
-//! Its next claim or renewal gets [`Reply::Gone`]. This does not apply in a cluster, or under a
+//! A waiter is skipped if its client was subscribed at the waiter's latest request and no longer
+//! is. Its next claim or renewal gets [`Reply::Gone`]. This does not apply in a cluster, or under a
 //! prefix with a hash tag.
 //!
 //! A client without a queue can take the lock only when it is free. After such a client releases
@@ -67,7 +67,7 @@ pub const HANDED: Duration = Duration::from_secs(5);
 /// claim with a grant for [`HANDED`], counted from the waiter's first enqueue request, because the
 /// time of the hand-off is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(clippy::exhaustive_structs, reason = "it is what the message says")]
+#[expect(clippy::exhaustive_structs, reason = "it mirrors the message's format")]
 pub struct Turn {
     /// The nonce of the waiter.
     pub nonce: Nonce,
@@ -100,7 +100,7 @@ pub fn start<'a>(
 ) -> (Conversation<'a, RequestKind>, Step<'a, Reply>) {
     match command(layout, lock, queue, client, request) {
         Ok(command) => Conversation::run(command, request),
-        Err(trouble) => Conversation::over(Err(trouble), request),
+        Err(error) => Conversation::finished(Err(error), request),
     }
 }
 
@@ -111,7 +111,7 @@ fn command<'a>(
     client: Client,
     request: RequestKind,
 ) -> Result<Command<'a>, DialectError> {
-    let keys = [lock_key(lock)?, layout.counter(lock), Arg::given(queue)];
+    let keys = [lock_key(lock)?, layout.counter(lock), Arg::borrowed(queue)];
     let (verb, term) = match request {
         RequestKind::Enqueue { term, .. } => ("enqueue", term),
         RequestKind::Claim { term, .. } => ("claim", term),
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_lives_beside_its_lock() {
+    fn queue_key_is_in_the_slot_of_its_lock() {
         for lock in [&b"orders"[..], b"{orders}:total", b"{}", b"}{", b"a{b", b"\0\xff"] {
             let key = [key_prefix(lock).as_bytes(), lock].concat();
             assert_eq!(slot(&key), slot(lock), "{}", lock.escape_ascii());
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn whose_turn_it_is_is_read() {
+    fn hand_off_notification_is_parsed() {
         let token = Token::new(34).unwrap();
         let payload = b"abababababababababababababababab:34";
         assert_eq!(Turn::read(payload), Some(Turn { nonce: NONCE, token }));
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn the_script_calls_where_is_heard() {
+    fn script_publishes_on_the_subscribed_channels() {
         let channel = CLIENT.channel();
         let (prefix, name) = channel.as_bytes().split_at(16);
         assert_eq!(name, CLIENT.name().as_bytes());

@@ -1,8 +1,8 @@
 //! Batched renewals: one script renews many locks, with a separate result for each.
 //!
 //! This suits a client that holds many locks and collects the renewals that are due together. All
-//! locks of a batch must be on [a single server](super::settings::Settings::is_single_server), or in a
-//! cluster in one hash slot.
+//! locks of a batch must be on [a single server](super::settings::Settings::is_single_server), or
+//! in a cluster in one hash slot.
 
 use core::time::Duration;
 
@@ -16,11 +16,17 @@ use super::{
 /// The maximum number of locks in a batch. The script blocks the server for about 4 µs per lock.
 pub const MOST: usize = 64;
 
+/// The number of arguments before the keys: the command's name, the script and the key count.
+const HEAD_LEN: usize = 3;
+
+/// Each renewal contributes a key, a nonce and a TTL.
+const ARGS_PER_RENEWAL: usize = 3;
+
 /// Starts renewing these locks. Renewals after the first [`MOST`] are omitted.
 #[must_use]
 pub fn renew_many<'a>(renewals: &'a [Renewal<'a>]) -> (Conversation<'a>, Command<'a>) {
     let renewals = renewals.get(..MOST).unwrap_or(renewals);
-    let conversation = Conversation { renewals, handed_over: false };
+    let conversation = Conversation { renewals, sent_source: false };
     (conversation, Command { name: "EVALSHA", script: Script::RENEW_MANY.sha1, renewals })
 }
 
@@ -40,7 +46,8 @@ impl<'a> Renewal<'a> {
     ///
     /// [`DialectError::ReservedName`] or [`DialectError::TermTooShort`].
     pub fn new(lock: &'a [u8], nonce: Nonce, term: Duration) -> Result<Self, DialectError> {
-        let (key, time_to_live) = (lock_key(lock)?, time_to_live(term)?);
+        let key = lock_key(lock)?;
+        let time_to_live = time_to_live(term)?;
         Ok(Self { key, nonce, term: whole_millis(term), time_to_live })
     }
 
@@ -61,7 +68,7 @@ impl<'a> Renewal<'a> {
         if namespace.prefix().is_empty() {
             return Some(self);
         }
-        Some(Self { key: Arg::given(namespace.lock_key(self.key.as_bytes(), buffer)?), ..self })
+        Some(Self { key: Arg::borrowed(namespace.lock_key(self.key.as_bytes(), buffer)?), ..self })
     }
 }
 
@@ -76,27 +83,29 @@ pub struct Command<'a> {
 impl<'a> Command<'a> {
     /// Returns the command's name, followed by its arguments.
     pub fn args(self) -> impl ExactSizeIterator<Item = Arg<'a>> + Clone {
-        // The keys come first, then two arguments to each.
-        let count = self.renewals.len();
-        (0..count.saturating_mul(3).saturating_add(3)).map(move |index| self.arg(index))
+        // All keys come first, followed by a nonce and a TTL for each.
+        let len = self.renewals.len().saturating_mul(ARGS_PER_RENEWAL).saturating_add(HEAD_LEN);
+        (0..len).map(move |index| self.arg(index))
     }
 
     fn arg(&self, index: usize) -> Arg<'a> {
         let count = self.renewals.len();
-        let of_keys = index.saturating_sub(3);
-        let of_args = of_keys.saturating_sub(count);
+        let key_index = index.saturating_sub(HEAD_LEN);
+        let arg_index = key_index.saturating_sub(count);
         match index {
             0 => Arg::from(self.name),
             1 => Arg::from(self.script),
             2 => Arg::number(count as u64),
-            _ if of_keys < count => self.of(of_keys, |renewal| renewal.key),
-            _ if of_args.is_multiple_of(2) => self.of(of_args / 2, |renewal| renewal.nonce.into()),
-            _ => self.of(of_args / 2, |renewal| renewal.time_to_live),
+            _ if key_index < count => self.field(key_index, |renewal| renewal.key),
+            _ if arg_index.is_multiple_of(2) => {
+                self.field(arg_index / 2, |renewal| renewal.nonce.into())
+            }
+            _ => self.field(arg_index / 2, |renewal| renewal.time_to_live),
         }
     }
 
-    fn of(&self, index: usize, word: impl FnOnce(&Renewal<'a>) -> Arg<'a>) -> Arg<'a> {
-        self.renewals.get(index).map_or_else(|| Arg::from(""), word)
+    fn field(&self, index: usize, get: impl FnOnce(&Renewal<'a>) -> Arg<'a>) -> Arg<'a> {
+        self.renewals.get(index).map_or_else(|| Arg::from(""), get)
     }
 }
 
@@ -104,7 +113,7 @@ impl<'a> Command<'a> {
 #[derive(Clone, Debug)]
 pub struct Conversation<'a> {
     renewals: &'a [Renewal<'a>],
-    handed_over: bool,
+    sent_source: bool,
 }
 
 /// The caller's next action in a [`Conversation`].
@@ -135,15 +144,18 @@ impl<'a> Conversation<'a> {
         Step::Done(Ok(Answers { renewals, letters }))
     }
 
-    /// `None` if each is to be asked for alone.
+    /// Handles an error reply. Returns `None` if each renewal must be sent separately.
     fn refused<'v>(&mut self, error: ErrorReply) -> Option<Step<'a, 'v>> {
-        if error.is_no_script() && !core::mem::replace(&mut self.handed_over, true) {
+        if error.is_no_script() && !self.sent_source {
+            self.sent_source = true;
             let script = Script::RENEW_MANY.source;
             return Some(Step::Send(Command { name: "EVAL", script, renewals: self.renewals }));
         }
-        // It may be for the sake of one key, to which this user has no right.
-        let for_good = matches!(error.failure(), Failure::Refused { permanent: true, .. });
-        (!for_good).then_some(Step::Done(Err(DialectError::Answered(error))))
+        // A permanent refusal may be due to a single key that this user may not access.
+        if matches!(error.failure(), Failure::Refused { permanent: true, .. }) {
+            return None;
+        }
+        Some(Step::Done(Err(DialectError::Answered(error))))
     }
 }
 
@@ -151,7 +163,8 @@ impl<'a> Conversation<'a> {
 #[derive(Clone, Copy, Debug)]
 pub struct Answers<'a, 'v> {
     renewals: &'a [Renewal<'a>],
-    /// None if all were refused together.
+    /// One letter for each renewal: `k` if kept, `g` if gone, `f` if it failed. It is empty if the
+    /// whole batch was refused.
     letters: &'v [u8],
 }
 
@@ -193,10 +206,10 @@ mod tests {
             .map(|(lock, nonce)| Renewal::new(lock, nonce, TERM).unwrap())
     }
 
-    fn words(command: Command<'_>) -> Vec<String> {
-        let words = command.args();
-        assert_eq!(words.len(), words.clone().count());
-        words.map(|word| String::from_utf8(word.as_bytes().to_vec()).unwrap()).collect()
+    fn args(command: Command<'_>) -> Vec<String> {
+        let args = command.args();
+        assert_eq!(args.len(), args.clone().count());
+        args.map(|arg| String::from_utf8(arg.as_bytes().to_vec()).unwrap()).collect()
     }
 
     fn read(text: &str) -> Result<Vec<Result<Option<Reply>, DialectError>>, DialectError> {
@@ -216,7 +229,7 @@ mod tests {
         let (mut conversation, command) = renew_many(&three);
         let [a, b, c] = ["aa", "bb", "cc"].map(|byte| byte.repeat(16));
         let rest = ["3", "a", "b", "c", &a, "30000", &b, "30000", &c, "30000"];
-        let first = words(command);
+        let first = args(command);
         assert_eq!(first[..2], ["EVALSHA", Script::RENEW_MANY.sha1]);
         assert_eq!(first[2..], rest);
         let mut buffer = [0; 1_000];
@@ -226,11 +239,11 @@ mod tests {
 
         let no_script = Answer::Error(b"NOSCRIPT No matching script.");
         let Step::Send(command) = conversation.next(no_script) else { panic!("no second try") };
-        let second = words(command);
+        let second = args(command);
         assert_eq!(second[..2], ["EVAL", Script::RENEW_MANY.source]);
         assert_eq!(second[2..], rest);
-        let Step::Done(Err(trouble)) = conversation.next(no_script) else { panic!("a third try") };
-        assert_eq!(trouble.failure(), Failure::Refused { permanent: false, retry_after: None });
+        let Step::Done(Err(error)) = conversation.next(no_script) else { panic!("a third try") };
+        assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
     }
 
     #[test]
@@ -245,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_refused_for_good_is_asked_for_one_by_one() {
+    fn permanent_refusal_falls_back_to_single_renewals() {
         let three = three();
         let refused = |line: &'static [u8]| match renew_many(&three).0.next(Answer::Error(line)) {
             Step::Done(answers) => {
@@ -262,19 +275,19 @@ mod tests {
             later.unwrap_err().failure(),
             Failure::Refused { permanent: false, retry_after: None }
         );
-        let unheard_of: Result<Vec<_>, _> = refused(b"ERR something new");
-        assert_eq!(unheard_of.unwrap_err().failure(), Failure::Unknown);
+        let unrecognised: Result<Vec<_>, _> = refused(b"ERR something new");
+        assert_eq!(unrecognised.unwrap_err().failure(), Failure::Unknown);
     }
 
     #[test]
-    fn what_cannot_be_asked_is_not_asked() {
+    fn invalid_renewal_is_rejected() {
         let refused = |lock, term| Renewal::new(lock, NONCES[0], term).unwrap_err();
         assert_eq!(refused(b"__tenure:1:token", TERM), DialectError::ReservedName);
         assert_eq!(refused(b"a", Duration::from_micros(999)), DialectError::TermTooShort);
     }
 
     #[test]
-    fn no_more_than_the_server_may_be_held_up_with() {
+    fn batch_is_limited_in_size() {
         let many = vec![three()[0]; MOST + 1];
         let (mut conversation, command) = renew_many(&many);
         assert_eq!(command.args().len(), 3 + 3 * MOST);

@@ -12,7 +12,7 @@ use tenure_core::{Nonce, Reply, RequestKind, Seniority};
 
 use super::{
     Arg, Command, Conversation, DialectError, Layout, Namespace, Script, Step,
-    conversation::{converse, lock_key, time_to_live},
+    conversation::{lock_key, start_command, time_to_live},
 };
 
 /// Stands for a cancellation, which is answered like a release.
@@ -35,7 +35,7 @@ pub fn start<'a>(
         (RequestKind::Unwatch { .. }, Some(seniority)) => (CANCEL, seniority),
         _ => return super::start(layout, lock, request),
     };
-    converse(command(namespace, layout, lock, request, seniority), request)
+    start_command(command(namespace, layout, lock, request, seniority), request)
 }
 
 /// Returns the command for an `Acquire` or for [`CANCEL`].

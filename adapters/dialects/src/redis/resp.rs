@@ -8,8 +8,8 @@ use core::{error, fmt};
 /// The maximum nesting depth of a reply. A deeper reply is [`Malformed`].
 pub const MAX_DEPTH: usize = 8;
 
-/// The longest string, and the most values in one, that are read: Redis's own `proto-max-bulk-len`.
-/// A receiver's buffer will set a lower bound.
+/// The limit on a string's length and on an aggregate's number of elements. It is the default of
+/// Redis's `proto-max-bulk-len`. In practice the receive buffer sets a lower limit.
 const MAX_LENGTH: i64 = 512 * 1024 * 1024;
 
 /// Encodes a command at the start of `buffer`, and returns the bytes written.
@@ -48,14 +48,19 @@ pub fn encode_part(
 
 /// Returns the number of bytes that [`encode`] writes.
 pub fn encoded_len(args: impl ExactSizeIterator<Item: AsRef<[u8]>>) -> usize {
-    args.len().checked_ilog10().map_or(0, |tens| tens as usize).saturating_add(4).saturating_add(
-        args.map(|arg| {
-            let arg = arg.as_ref();
-            let digits = arg.len().checked_ilog10().map_or(0, |tens| tens as usize);
-            arg.len().saturating_add(digits).saturating_add(6)
-        })
-        .fold(0, usize::saturating_add),
-    )
+    let mut len = header_len(args.len());
+    for arg in args {
+        let arg_len = arg.as_ref().len();
+        let framing = header_len(arg_len).saturating_add(b"\r\n".len());
+        len = len.saturating_add(arg_len).saturating_add(framing);
+    }
+    len
+}
+
+/// Returns the length of a header: a type byte, `number` in decimal, and CRLF.
+fn header_len(number: usize) -> usize {
+    let extra_digits = number.checked_ilog10().map_or(0, |tens| tens as usize);
+    extra_digits.saturating_add(b"$0\r\n".len())
 }
 
 /// Decodes the first value in `bytes`, and returns it with its encoded length. Returns `None` if
@@ -108,7 +113,7 @@ impl<'v> Value<'v> {
 /// The elements of an array, a map or a push message.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Items<'v> {
-    /// Read once already, so well-formed.
+    /// The encoded elements, which have already been validated.
     bytes: &'v [u8],
     count: usize,
 }
@@ -164,7 +169,7 @@ impl error::Error for Malformed {}
 
 /// Writes into a buffer until it is full.
 struct Writer<'b> {
-    /// How many bytes are left out first.
+    /// How many bytes remain to be skipped before any is written.
     skip: usize,
     rest: &'b mut [u8],
 }
@@ -184,8 +189,8 @@ impl Writer<'_> {
         self.put(&[kind]);
         let power = number.checked_ilog10().unwrap_or(0);
         for exponent in (0..=power).rev() {
-            let digit = 10_usize.pow(exponent);
-            let digit = number.checked_div(digit).unwrap_or(0) % 10;
+            let place_value = 10_usize.pow(exponent);
+            let digit = number.checked_div(place_value).unwrap_or(0) % 10;
             self.put(&[b'0' | u8::try_from(digit).unwrap_or(0)]);
         }
         self.put(b"\r\n");
@@ -217,7 +222,7 @@ impl<'v> Reader<'v> {
             b'~' => self.items(1, depth)?.map(Value::Array).ok_or(Stop::Malformed),
             b'>' => self.items(1, depth)?.map(Value::Push).ok_or(Stop::Malformed),
             b'%' => self.items(2, depth)?.map(Value::Map).ok_or(Stop::Malformed),
-            // An attribute says something about the value that follows it.
+            // Skip an attribute, which is metadata for the value that follows it.
             b'|' => {
                 self.items(2, depth)?.ok_or(Stop::Malformed)?;
                 self.value(depth)
@@ -251,7 +256,7 @@ impl<'v> Reader<'v> {
         }
     }
 
-    /// A length, or `None` for RESP2's -1.
+    /// Reads a length. Returns `None` for -1, which is RESP2's null.
     fn length(&mut self) -> Result<Option<usize>, Stop> {
         match integer(self.line()?)? {
             -1 => Ok(None),

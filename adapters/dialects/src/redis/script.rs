@@ -1,7 +1,7 @@
 use crate::compact::compact;
 
-/// A script with this source and its SHA-1. On WebAssembly the source is compacted, which changes the
-/// hash.
+/// Builds a script from its source and SHA-1. On WebAssembly the source is compacted, which changes
+/// the hash.
 macro_rules! script {
     ($source:expr, $sha1:literal) => {{
         const SOURCE: &str = compact!($source);
@@ -173,9 +173,9 @@ impl Script {
     pub const RESET: Self =
         script!(include_str!("reset.lua"), "5043036a7b958d3570f3b53b60f89fff26159024");
 
-    /// Makes the lock `KEYS[1]` last for at least `ARGV[3]` ms, if it has the nonce `ARGV[1]` and the
-    /// token `ARGV[2]`. The holder's record, whose key is `ARGV[4]` and the nonce, is extended too, or
-    /// deleted if `ARGV[3]` is 0.
+    /// Makes the lock `KEYS[1]` last for at least `ARGV[3]` ms, if it has the nonce `ARGV[1]` and
+    /// the token `ARGV[2]`. The holder's record, whose key is `ARGV[4]` and the nonce, is extended
+    /// too, or deleted if `ARGV[3]` is 0.
     pub const TICKET: Self =
         script!(include_str!("ticket.lua"), "0cc817ae71b0d2464e4178ecb74458c8cbd59e1a");
 
@@ -228,7 +228,7 @@ mod tests {
     use super::Script;
 
     #[test]
-    fn every_hash_is_that_of_its_text() {
+    fn every_hash_matches_its_source() {
         for Script { source, sha1 } in Script::every().chain([Script::PAGE]) {
             assert_eq!(sha1, sha1_smol::Sha1::from(source).digest().to_string(), "of {source}");
         }

@@ -24,7 +24,7 @@ pub fn start<'a>(
     match command(layout, lock, queue, request) {
         Ok(Some(command)) => Conversation::run(command, request),
         Ok(None) => super::conversation::start(layout, lock, request),
-        Err(trouble) => Conversation::over(Err(trouble), request),
+        Err(error) => Conversation::finished(Err(error), request),
     }
 }
 
@@ -35,11 +35,12 @@ fn command<'a>(
     queue: &'a [u8],
     request: RequestKind,
 ) -> Result<Option<Command<'a>>, DialectError> {
-    let (key, nonce) = (lock_key(lock)?, request.nonce().into());
+    let key = lock_key(lock)?;
+    let nonce = request.nonce().into();
     Ok(Some(match request {
         RequestKind::Acquire { term, .. } => Command::run(
             Script::SHARED,
-            [key, layout.counter(lock), Arg::given(queue)],
+            [key, layout.counter(lock), Arg::borrowed(queue)],
             ["acquire".into(), nonce, time_to_live(term)?],
         ),
         RequestKind::Renew { term, .. } => {

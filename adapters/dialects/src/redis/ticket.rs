@@ -56,10 +56,11 @@ fn run<'a>(
 ) -> (Conversation<'a, Remaining>, Step<'a, Option<Duration>>) {
     match (lock_key(lock), millis) {
         (Ok(key), Ok(millis)) => {
-            let (token, records) = (Arg::number(grant.token.get()), beside(lock, "holder", ":"));
+            let token = Arg::number(grant.token.get());
+            let records = beside(lock, "holder", ":");
             let args = [grant.nonce.into(), token, millis, records];
             Conversation::run(Command::run(Script::TICKET, [key], args), Remaining)
         }
-        (Err(trouble), _) | (_, Err(trouble)) => Conversation::over(Err(trouble), Remaining),
+        (Err(error), _) | (_, Err(error)) => Conversation::finished(Err(error), Remaining),
     }
 }

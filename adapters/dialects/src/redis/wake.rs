@@ -10,9 +10,11 @@ pub const CHANNEL: &str = "__tenure:1:free";
 pub fn woken<'v>(message: &Value<'v>) -> Option<&'v [u8]> {
     let (Value::Push(items) | Value::Array(items)) = message else { return None };
     let mut items = items.iter();
-    let (kind, channel, lock) = (items.next()?, items.next()?, items.next()?);
-    let heard = kind.as_text()? == b"message" && channel.as_text()? == CHANNEL.as_bytes();
-    if heard { lock.as_text() } else { None }
+    let kind = items.next()?;
+    let channel = items.next()?;
+    let lock = items.next()?;
+    let is_release = kind.as_text()? == b"message" && channel.as_text()? == CHANNEL.as_bytes();
+    if is_release { lock.as_text() } else { None }
 }
 
 #[cfg(test)]
@@ -27,7 +29,7 @@ mod tests {
     }
 
     #[test]
-    fn a_release_is_told_where_it_is_heard() {
+    fn release_script_publishes_on_the_channel() {
         assert!(Script::RELEASE.source.contains(&alloc::format!("ARGV[2] or '{CHANNEL}'")));
     }
 

@@ -1,4 +1,4 @@
-//! A seeded simulation: one lock beside two clients that take turns, with random delays and resets.
+//! A seeded simulation: one lock beside two clients that alternate, with random delays and resets.
 //! They are nearer to the server, and win every race after a release, unless it reserves (L20).
 
 use core::mem;
@@ -15,7 +15,7 @@ use super::{
     server::{Server, push, take_command},
 };
 
-/// Times are in milliseconds.
+/// The server, the rivals and the network. Times are in milliseconds.
 struct World {
     random: TestRng,
     now: u64,
@@ -72,7 +72,8 @@ impl World {
             }
             (true, _) => {
                 self.reserved_until = 0;
-                (self.holder, self.token) = (Holder::Host, self.token + 1);
+                self.holder = Holder::Host;
+                self.token += 1;
                 bulk(&format!("granted {}", self.token))
             }
             (false, Holder::Host) => {
@@ -94,10 +95,14 @@ impl World {
         {
             self.holder = Holder::Rival { until: self.now + 1_000 };
         }
+
+        // Of 10,000 steps, one resets the socket, 99 publish another lock's release, and about half
+        // serve the host's commands.
         match self.below(10_000) {
             0 if self.holder != Holder::Host => {
                 host.lock.closed(host.now, host.socket);
-                (self.is_subscribed, self.replies) = (false, String::new());
+                self.is_subscribed = false;
+                self.replies.clear();
             }
             1..100 => self.publish("other"),
             100..5_000 => {
@@ -110,6 +115,7 @@ impl World {
             }
             _ => {}
         }
+
         let length = self.replies.len().min(self.below(100) as usize);
         host.receive(self.replies.drain(..length).as_str());
         host.lock.connected(host.now, host.socket);
@@ -117,7 +123,7 @@ impl World {
 }
 
 /// Returns how often the host gets the lock in a minute, while the rivals get it about 60 times.
-fn turns(mut host: Host<'_>, seed: u8) -> u8 {
+fn count_grants(mut host: Host<'_>, seed: u8) -> u8 {
     let mut world = World {
         random: TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]),
         now: 0,
@@ -127,30 +133,34 @@ fn turns(mut host: Host<'_>, seed: u8) -> u8 {
         reserved_until: 0,
         replies: String::new(),
     };
-    let mut turns = 0;
+    let mut grants = 0;
     while world.now < 60_000 {
         world.step(&mut host);
         let log = mem::take(&mut host.log);
         assert!(!log.contains("not a reply") && !log.contains("in time"), "seed {seed}: {log}");
         if log.contains("Acquired") {
-            turns += 1;
-            (0..50).for_each(|_| world.step(&mut host));
+            grants += 1;
+            for _ in 0..50 {
+                world.step(&mut host);
+            }
             assert!(world.holder == Holder::Host && !world.is_subscribed, "seed {seed}");
             host.lock.release(host.now);
         } else if log.contains("Closed") {
-            (0..50).for_each(|_| world.step(&mut host));
+            for _ in 0..50 {
+                world.step(&mut host);
+            }
             assert!(!world.is_subscribed, "seed {seed}");
-            host.lock.acquire(host.now, [turns + 2; 16], Wait::Forever).unwrap();
+            host.lock.acquire(host.now, [grants + 2; 16], Wait::Forever).unwrap();
         }
     }
-    turns
+    grants
 }
 
 #[test]
 fn with_wake_ups_a_waiter_gets_its_turn_and_is_subscribed_only_while_it_waits() {
     for seed in 0..8 {
-        let woken = turns(Host::with_wake_ups("job", ""), seed);
-        let polling = turns(Host::new("job", Options::new()), seed);
-        assert!(woken >= 20 && polling <= 5, "seed {seed}: {woken} and {polling} turns");
+        let woken = count_grants(Host::with_wake_ups("job", ""), seed);
+        let polling = count_grants(Host::new("job", Options::new()), seed);
+        assert!(woken >= 20 && polling <= 5, "seed {seed}: {woken} and {polling} grants");
     }
 }

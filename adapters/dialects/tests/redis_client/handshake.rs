@@ -108,7 +108,8 @@ fn a_server_without_users_gets_only_the_password() {
 
 #[test]
 fn a_host_may_read_between_the_parts_of_a_long_login() {
-    let (name, token) = ("n".repeat(192), "t".repeat(700));
+    let name = "n".repeat(192);
+    let token = "t".repeat(700);
     for length in 1..token.len() {
         let mut host =
             Host::new(&name, Options::new().login("", &token[..length]).database(u32::MAX));
@@ -150,7 +151,8 @@ fn a_line_that_loses_replies_while_the_host_writes_gets_one_command_at_a_time() 
     for (policy, outcome) in [("noeviction", "Acquired"), ("allkeys-lru", "allkeys-lru")] {
         // The line keeps only this many of the bytes that arrive too early.
         for capacity in 0..64 {
-            let (mut host, mut opened) = (Host::new("job", Options::new()), 0);
+            let mut host = Host::new("job", Options::new());
+            let mut opened = 0;
             while !host.log.contains(outcome) {
                 assert!(host.socket <= 3, "{capacity}: {}", host.log);
                 if opened != host.socket {

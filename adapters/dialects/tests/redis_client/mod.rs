@@ -77,11 +77,17 @@ impl<'a> Host<'a> {
             match self.lock.poll(self.now) {
                 Action::Connect { connection, .. } => self.socket = connection,
                 Action::Send(bytes) => self.sent.extend(bytes),
-                Action::Close => (self.sent, self.log) = (vec![], format!("{}close\n", self.log)),
-                Action::Warning(concern) => self.log += &format!("{concern:?}\n"),
+                Action::Close => {
+                    self.sent.clear();
+                    self.log += "close\n";
+                }
+                Action::Warning(issue) => self.log += &format!("{issue:?}\n"),
                 Action::Error(error) => self.log += &format!("{error}\n"),
                 Action::Event(event) => self.log += &format!("{event:?}\n"),
-                Action::Wait(until) => return self.alarm = until,
+                Action::Wait(until) => {
+                    self.alarm = until;
+                    return;
+                }
             }
         }
     }
@@ -161,7 +167,8 @@ const fn ms(millis: u64) -> Instant {
 fn every_option_is_applied_through_the_short_buffer() {
     let password = "p".repeat(2_000);
     for prefix_length in [1, 96, 191] {
-        let (prefix, name) = ("x".repeat(prefix_length), "n".repeat(192 - prefix_length));
+        let prefix = "x".repeat(prefix_length);
+        let name = "n".repeat(192 - prefix_length);
         let options = Options::new().login("", &password).database(3).clock_tokens();
         let mut host = Host::new(&name, options.prefix(&prefix).unwrap());
         host.open();
@@ -322,7 +329,8 @@ fn a_refused_renewal_is_retried_on_a_new_socket_if_that_can_help() {
 
 #[test]
 fn a_waiter_outlasts_a_failover_and_is_warned_once() {
-    let (mut host, info) = (Host::new("job", Options::new()), format!("{SAFE}connected_slaves:1"));
+    let mut host = Host::new("job", Options::new());
+    let info = format!("{SAFE}connected_slaves:1");
     host.connect();
     host.check(&info);
     host.answer("EVALSHA", "-READONLY no\r\n");
@@ -365,12 +373,14 @@ fn the_warning_comes_while_a_connect_hangs_and_agrees_with_should_stop() {
 #[test]
 fn a_connect_that_is_slower_than_a_request_succeeds_and_a_silent_handshake_ends() {
     let mut host = Host::new("job", Options::new());
-    let mut started = (host.socket, host.now);
-    while host.now.saturating_since(started.1) < Duration::from_secs(5) {
+    let mut socket = host.socket;
+    let mut connect_started = host.now;
+    while host.now.saturating_since(connect_started) < Duration::from_secs(5) {
         assert!(host.now < ms(20_000));
         host.wake();
-        if host.socket != started.0 {
-            started = (host.socket, host.now);
+        if host.socket != socket {
+            socket = host.socket;
+            connect_started = host.now;
         }
     }
     host.open();
@@ -453,8 +463,8 @@ fn the_mask_does_not_reveal_a_password_that_is_in_a_fixed_text() {
 #[test]
 fn a_request_that_failed_as_not_sent_is_never_sent() {
     let mut connection = Connection::<&str>::new(Options::new());
-    let (op, nonce) =
-        (OpId { instance: 1, generation: 1, sequence: 1 }, Nonce::from_bytes([1; 16]));
+    let op = OpId { instance: 1, generation: 1, sequence: 1 };
+    let nonce = Nonce::from_bytes([1; 16]);
     let mut request = |kind| connection.request(ms(0), b"job", op, kind, ms(800));
     assert_eq!(request(RequestKind::Watch { nonce }), Err(UsageError::Unsupported));
     assert_eq!(request(RequestKind::Release { nonce }), Ok(()));

@@ -31,7 +31,8 @@ fn released(key: &str) -> String {
 #[test]
 fn only_the_release_of_its_own_lock_wakes_a_waiter() {
     for length in [0, 1, 191] {
-        let (prefix, name) = ("p".repeat(length), "n".repeat(192 - length));
+        let prefix = "p".repeat(length);
+        let name = "n".repeat(192 - length);
         let parts = Namespace::new(prefix.as_bytes()).unwrap().key_of(name.as_bytes());
         let key = String::from_utf8(parts.each_ref().map(|it| it.as_bytes()).concat()).unwrap();
         let mut host = Host::with_wake_ups(&name, &prefix);
@@ -79,7 +80,8 @@ fn a_request_may_be_sent_in_the_middle_of_a_push() {
 
 #[test]
 fn a_waiter_polls_by_default_and_without_resp3_or_the_permission() {
-    let (mut old, mut refused) = (Host::with_wake_ups("job", ""), subscribing());
+    let mut old = Host::with_wake_ups("job", "");
+    let mut refused = subscribing();
     old.handshake(Server { hidden: &["HELLO"], refusal: "-NOPROTO no\r\n", ..Server::SAFE });
     refused.answer("SUBSCRIBE", "-NOPERM no\r\n");
     refused.wake();

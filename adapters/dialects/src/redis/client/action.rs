@@ -29,7 +29,7 @@ pub enum Action<'a, E> {
     Warning(SettingsIssue),
     /// Log a failure. Its consequences follow as other actions.
     Error(Error<'a>),
-    /// Deliver this.
+    /// Deliver this event to the application.
     Event(E),
     /// Poll again after the next call of another method, and no later than this instant. Meanwhile,
     /// pass whatever the socket receives to `received`.
@@ -53,7 +53,7 @@ impl<E: fmt::Debug> fmt::Debug for Action<'_, E> {
             Self::Connect { connection, by } => write!(f, "Connect({connection}, by {by:?})"),
             Self::Send(bytes) => write!(f, "Send({} bytes)", bytes.len()),
             Self::Close => f.write_str("Close"),
-            Self::Warning(concern) => write!(f, "Warning({concern:?})"),
+            Self::Warning(issue) => write!(f, "Warning({issue:?})"),
             Self::Error(error) => write!(f, "Error({error:?})"),
             Self::Event(event) => write!(f, "Event({event:?})"),
             Self::Wait(until) => write!(f, "Wait({until:?})"),

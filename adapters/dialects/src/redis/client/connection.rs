@@ -1,4 +1,4 @@
-use core::{fmt, mem, time::Duration};
+use core::{fmt, time::Duration};
 
 use tenure_core::{Input, Instant, OpId, Reply, RequestKind, Seniority};
 
@@ -127,7 +127,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
         loop {
             let space = self.buffer.split_at_mut(REPLY_SPACE).0;
             let push = self.session.received(bytes, space, |text, is_whole| {
-                let request = self.request.filter(|_| is_whole);
+                let request = if is_whole { self.request } else { None };
                 self.reply = request.and_then(|(_, kind)| kind.read(Answer::Text(text)));
                 self.reply.is_some()
             });
@@ -179,8 +179,10 @@ impl<T: AsRef<[u8]>> Connection<T> {
             self.session.withdraw();
         }
         self.name_start = BUFFER.saturating_sub(name.len());
-        let places = self.buffer.iter_mut().skip(self.name_start);
-        places.zip(name).for_each(|(place, byte)| *place = *byte);
+        let slots = self.buffer.iter_mut().skip(self.name_start);
+        for (slot, byte) in slots.zip(name) {
+            *slot = *byte;
+        }
     }
 
     /// Starts a request for the current name. The connection must not be busy.
@@ -206,7 +208,9 @@ impl<T: AsRef<[u8]>> Connection<T> {
 
     /// Requests RESP3 from now on. There is no way back, because a socket may still be subscribed.
     pub(super) fn use_resp3(&mut self) {
-        if !mem::replace(&mut self.session.setup.handshake.wants_resp3, true) {
+        let handshake = &mut self.session.setup.handshake;
+        if !handshake.wants_resp3 {
+            handshake.wants_resp3 = true;
             self.session.restart();
         }
     }
@@ -281,12 +285,13 @@ impl<T: AsRef<[u8]>> Connection<T> {
         if let Some(report) = self.session.take_report() {
             return Action::Error(self.session.explain(report, &mut self.buffer));
         }
-        if let Some(concern) = self.session.setup.take_warning() {
-            return Action::Warning(concern);
+        if let Some(issue) = self.session.setup.take_warning() {
+            return Action::Warning(issue);
         }
         if !self.is_busy() && self.must_change_subscription() {
             self.session.setup.start_change();
         }
+
         match self.session.need() {
             Need::Close => {
                 self.session.close();
@@ -306,13 +311,15 @@ impl<T: AsRef<[u8]>> Connection<T> {
             }
             Need::Nothing | Need::Read => {}
         }
+
         let alarm = self.session.alarm().min(alarm.unwrap_or(Instant::NEVER));
         Action::Wait((alarm != Instant::NEVER).then_some(alarm))
     }
 
-    #[inline(never)] // A command takes much stack.
+    #[inline(never)] // A command needs a lot of stack.
     fn write(&mut self) -> Option<usize> {
-        // A server that lacks the script would need a second round trip, for which a late poll leaves no time.
+        // A server that lacks the script would need a second round trip, for which a late poll
+        // leaves no time.
         if self.is_renewing() && self.session.is_ready() && !self.has_renewed {
             self.session.include_script();
             self.has_renewed = true;
@@ -332,7 +339,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
     }
 }
 
-#[inline(never)] // A command takes much stack.
+#[inline(never)] // A command needs a lot of stack.
 fn check_request(name: &[u8], kind: RequestKind) -> Result<(), UsageError> {
     match &command(Layout::Standalone, name, kind) {
         Ok(Some(command)) if !command.keys().is_empty() => Ok(()),

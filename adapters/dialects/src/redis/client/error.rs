@@ -47,7 +47,7 @@ impl fmt::Display for Error<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Server { text, .. } => return write!(f, "Redis replied: {text}"),
-            Self::Unsafe(concern) => concern.text(),
+            Self::Unsafe(issue) => issue.text(),
             Self::Cluster => {
                 "the server is in a Redis cluster, which the sans-IO connection does not support: \
                  use a single server"
@@ -112,9 +112,10 @@ pub(super) fn printable<'t>(text: &'t mut [u8], password: &[u8]) -> &'t str {
     // The error for an unknown command repeats its arguments.
     let end = position(b", with args", text).unwrap_or(text.len());
     let text = text.get_mut(..end).unwrap_or_default();
+
     // A repeated password may be cut short, so its start is enough.
     let start = password.get(..8).unwrap_or(password);
-    // In a text that everybody knows, a mask would reveal the password.
+    // Masking a part of this well-known text would reveal the password.
     let known = b"WRONGPASS invalid username-password pair or user is disabled.";
     let mut rest = if known.starts_with(text) { &mut [] } else { &mut *text };
     while !start.is_empty()
@@ -125,6 +126,11 @@ pub(super) fn printable<'t>(text: &'t mut [u8], password: &[u8]) -> &'t str {
         secret.fill(b'*');
         rest = after;
     }
-    text.iter_mut().filter(|byte| !(b' '..=b'~').contains(byte)).for_each(|byte| *byte = b'?');
+
+    for byte in text.iter_mut() {
+        if !(b' '..=b'~').contains(byte) {
+            *byte = b'?';
+        }
+    }
     core::str::from_utf8(text).unwrap_or_default()
 }

@@ -172,10 +172,36 @@ impl<T: AsRef<[u8]>> Handshake<T> {
             unless(settings.is_single_server() && settings.knows_policy(), INFO_ALL)
         }
     }
+
+    /// Checks the server once a whole pipeline is answered, and chooses the next pipeline.
+    fn finish_pipeline(&mut self) -> Result<(), Error<'static>> {
+        if self.login == Login::UserRefused {
+            self.restart();
+            self.login = Login::PasswordOnly;
+            return Ok(());
+        }
+        if !self.is_sequential() {
+            self.damaged = 0;
+        }
+
+        if self.settings.layout() != Layout::Standalone {
+            return Err(Error::Cluster);
+        }
+        if let Some(issue) = self.settings.concerns().find(|issue| issue.is_unsafe()) {
+            return Err(Error::Unsafe(issue));
+        }
+
+        self.pending = self.next_pipeline();
+        self.requested |= self.pending;
+        if self.is_done() && self.accepted.is_none_or(|(old, _)| old != self.settings) {
+            self.accepted = Some((self.settings, 0));
+        }
+        Ok(())
+    }
 }
 
 impl<T: AsRef<[u8]>> Setup for Handshake<T> {
-    /// The second loads the script.
+    /// The second round trip loads the script.
     const ROUND_TRIPS: u64 = 2;
 
     fn restart(&mut self) {
@@ -184,9 +210,13 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         let login = if self.password().is_some() { LOGIN } else { 0 };
         self.login = Login::WithUser;
         self.pending = login | ALWAYS | (self.requested & INFO_MEMORY);
-        (self.requested, self.settings) = (self.pending, Settings::default());
+        self.requested = self.pending;
+
+        self.settings = Settings::default();
         self.settings.append_only = self.accepted.and_then(|(old, _)| old.append_only);
-        (self.is_resp3, self.is_info_refused, self.field) = (false, false, Field::Other);
+        self.is_resp3 = false;
+        self.is_info_refused = false;
+        self.field = Field::Other;
     }
 
     fn is_done(&self) -> bool {
@@ -205,13 +235,18 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         if self.is_sequential() {
             return self.encode_one(first(self.pending), from, buffer);
         }
-        let (mut rest, mut length, mut total) = (self.pending, 0_usize, 0_usize);
+
+        let mut rest = self.pending;
+        let mut length = 0_usize;
+        let mut total = 0_usize;
         while rest != 0 {
             let space = buffer.get_mut(length..).unwrap_or_default();
             let (part, whole) = self.encode_one(first(rest), from.saturating_sub(total), space);
-            (length, total) = (length.saturating_add(part), total.saturating_add(whole));
+            length = length.saturating_add(part);
+            total = total.saturating_add(whole);
             rest ^= first(rest);
         }
+
         // Only a login makes the pipeline longer than the buffer. Its last byte goes with the other
         // commands, so that no reply needs the buffer before everything is sent.
         if from.saturating_add(length) < total {
@@ -242,8 +277,9 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
                 if is_required || self.settings.read_error(text).is_err() {
                     return Err(Error::server(text));
                 }
-                self.is_info_refused |=
-                    command == INFO_REPLICATION && ErrorReply::read(text).is_permission_denied();
+                if command == INFO_REPLICATION && ErrorReply::read(text).is_permission_denied() {
+                    self.is_info_refused = true;
+                }
             }
             (LOGIN | SELECT, Kind::Text, 0) if text == b"OK" => {}
             (LOGIN | SELECT, ..) => return Err(Error::Garbled),
@@ -260,6 +296,7 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
             }
             _ => {}
         }
+
         if !piece.is_last {
             return Ok(false);
         }
@@ -267,30 +304,14 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
             self.pending ^= command;
             return Ok(self.is_sequential());
         }
-        if self.login == Login::UserRefused {
-            self.restart();
-            self.login = Login::PasswordOnly;
-            return Ok(true);
-        }
-        if !self.is_sequential() {
-            self.damaged = 0;
-        }
-        if self.settings.layout() != Layout::Standalone {
-            return Err(Error::Cluster);
-        }
-        if let Some(concern) = self.settings.concerns().find(|concern| concern.is_unsafe()) {
-            return Err(Error::Unsafe(concern));
-        }
-        self.pending = self.next_pipeline();
-        self.requested |= self.pending;
-        if self.is_done() && self.accepted.is_none_or(|(old, _)| old != self.settings) {
-            self.accepted = Some((self.settings, 0));
-        }
+        self.finish_pipeline()?;
         Ok(true)
     }
 
     fn note_damage(&mut self) {
-        self.damaged = self.damaged.saturating_add((!self.is_done()).into());
+        if !self.is_done() {
+            self.damaged = self.damaged.saturating_add(1);
+        }
     }
 
     fn password(&self) -> Option<&[u8]> {
@@ -307,12 +328,14 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
     }
 
     fn take_warning(&mut self) -> Option<SettingsIssue> {
-        let (concern, (_, reported)) = (self.warning()?, self.accepted.as_mut()?);
+        let issue = self.warning()?;
+        let (_, reported) = self.accepted.as_mut()?;
         *reported = reported.saturating_add(1);
-        Some(concern)
+        Some(issue)
     }
 }
 
+/// Returns the command that is sent first, which is the lowest bit of the set.
 const fn first(commands: Commands) -> Commands {
     commands & commands.wrapping_neg()
 }

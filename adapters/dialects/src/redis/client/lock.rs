@@ -102,13 +102,15 @@ impl<T: AsRef<[u8]>> Lock<T> {
         self.connection.set_step_timeout(config.attempt_timeout());
         let highest = self.lease.highest_token();
         self.lease = Lease::new(config, 1);
-        highest.into_iter().for_each(|token| self.lease.remember(token));
+        if let Some(token) = highest {
+            self.lease.remember(token);
+        }
         Ok(())
     }
 
-    /// Sets whether a release wakes this lock while it waits. The default is `false`, with which two
-    /// other clients that take turns can starve it. With `true`, it also reserves the next grant once it
-    /// has waited for 0.4 s, and respects the reservations of others.
+    /// Sets whether a release wakes this lock while it waits. The default is `false`, with which
+    /// two other clients that alternate can starve it. With `true`, it also reserves the next grant
+    /// once it has waited for 0.4 s, and respects the reservations of others.
     ///
     /// The lock subscribes on its own socket, and only while it waits. It then receives a message for
     /// every release under its prefix, which can flood a small device. It still polls, and only polls
@@ -178,9 +180,13 @@ impl<T: AsRef<[u8]>> Lock<T> {
         self.connection.check_name(name)?;
         check_entropy(entropy)?;
         self.check_idle()?;
+
         self.connection.set_name(name);
-        (self.is_active, self.is_renewing, self.is_gone) = (true, false, false);
-        (self.is_waiting, self.has_withdrawn) = (true, false);
+        self.is_active = true;
+        self.is_waiting = true;
+        self.is_renewing = false;
+        self.is_gone = false;
+        self.has_withdrawn = false;
         self.reserving = if self.has_wake_ups {
             Reserving::new(Reserver::with_wake_ups(now, entropy, wait))
         } else {
@@ -259,29 +265,28 @@ impl<T: AsRef<[u8]>> Lock<T> {
             if self.connection.has_notice() {
                 break None;
             }
+
             if self.is_closing {
                 let timeout = self.lease.config().attempt_timeout();
                 self.reserving.cancel(now, timeout, &mut self.connection);
+                if !self.is_cleaning_up() {
+                    self.is_active = false;
+                    self.is_closing = false;
+                    return Action::Event(Event::Closed);
+                }
             }
-            let is_cancelling =
-                matches!(self.reserving, Reserving::Cancelling) && self.connection.is_busy();
-            if self.is_closing
-                && !is_cancelling
-                && !self.connection.must_change_subscription()
-                && !self.connection.is_changing_subscription()
-            {
-                (self.is_active, self.is_closing) = (false, false);
-                return Action::Event(Event::Closed);
-            }
+
             let output = self.postponed().unwrap_or_else(|| self.lease.poll());
             if let Output::Event { event, .. } = output
                 && matches!(event, Event::Acquired { .. } | Event::Denied { .. } | Event::Closed)
             {
-                (self.is_waiting, self.connection.wake_ups().is_wanted) = (false, false);
+                self.is_waiting = false;
+                self.connection.wake_ups().is_wanted = false;
             }
             if let Output::Event { event: Event::Acquired { .. }, .. } = output {
                 self.reserving = Reserving::Off;
             }
+
             match output {
                 Output::Event { event: Event::Released { .. }, .. } if self.found_gone() => {
                     return Action::Event(Event::Lost { reason: LossReason::Gone });
@@ -304,15 +309,28 @@ impl<T: AsRef<[u8]>> Lock<T> {
         self.connection.next_action(alarm)
     }
 
+    /// Returns whether a reservation or the subscription is still being ended.
+    fn is_cleaning_up(&self) -> bool {
+        let is_cancelling =
+            matches!(self.reserving, Reserving::Cancelling) && self.connection.is_busy();
+        is_cancelling
+            || self.connection.must_change_subscription()
+            || self.connection.is_changing_subscription()
+    }
+
     fn advance(&mut self, now: Instant) {
         self.connection.advance(now);
         let input = self.connection.take_outcome().map_or(Input::Tick, |outcome| outcome.input);
-        self.is_gone |=
-            self.is_renewing && matches!(input, Input::Reply { reply: Reply::Gone, .. });
+        if self.is_renewing && matches!(input, Input::Reply { reply: Reply::Gone, .. }) {
+            self.is_gone = true;
+        }
         self.lease.handle_reply_first(now, input);
+
         let wake_ups = self.connection.wake_ups();
         let is_busy = matches!(input, Input::Reply { reply: Reply::Busy { .. }, .. });
-        wake_ups.is_wanted |= is_busy && self.is_waiting && self.has_wake_ups;
+        if is_busy && self.is_waiting && self.has_wake_ups {
+            wake_ups.is_wanted = true;
+        }
         if wake_ups.take_hint() {
             self.lease.handle(now, Input::Hint);
         }

@@ -36,13 +36,15 @@ impl<S: Setup> Marked<S> {
     /// Derives the next socket's marker from the request that needs the socket.
     pub fn seed(&mut self, nonce: Nonce, sequence: u32) {
         self.sockets = self.sockets.wrapping_add(1);
-        // A nonce may be a counter. The multiplication keeps its steps from cancelling theirs.
+        // A nonce may be a counter too. The multiplication keeps its increments and those of these
+        // counters from cancelling out.
         let counters = u64::from(sequence) << 32 | u64::from(self.sockets);
         let spread = counters.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         self.seed = u128::from_le_bytes(nonce.to_bytes()).wrapping_add(spread.into());
     }
 
-    /// It is hexadecimal, because a serial line may interpret other bytes, such as XOFF.
+    /// Returns the marker. It is hexadecimal, because a serial line may interpret other bytes, such
+    /// as XOFF.
     fn marker(&self) -> Arg<'static> {
         Arg::hex(self.seed.to_le_bytes())
     }
@@ -124,7 +126,7 @@ impl<S: Setup> Setup for Marked<S> {
         self.inner.namespace()
     }
 
-    /// A device may boot during one, and nobody is there to start it again.
+    /// A device may boot during a failover, and has no operator to restart it.
     fn expects_failover(&self) -> bool {
         true
     }

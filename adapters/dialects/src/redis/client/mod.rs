@@ -15,7 +15,8 @@
 //!
 //! let options = Options::new().login("app", "secret").database(2).prefix("shop:")?;
 //! let mut lock = Lock::new("orders", LeaseConfig::builder(), options)?;
-//! let (now, random) = (Instant::from_micros(1), [7; 16]); // from the host
+//! let now = Instant::from_micros(1); // from the host's clock
+//! let random = [7; 16]; // from the host's random generator
 //! lock.acquire(now, random, Wait::Forever)?;
 //!
 //! let Action::Connect { connection, .. } = lock.poll(now) else { panic!() };

@@ -53,7 +53,8 @@ impl<T: AsRef<[u8]>> Options<T> {
         self.user = user.map(&copy);
         self.password = password.map(&copy);
         self.prefix = prefix.map(&copy);
-        (self.database, self.clock_tokens) = (database, clock_tokens);
+        self.database = database;
+        self.clock_tokens = clock_tokens;
     }
 
     /// Returns the user and the password.

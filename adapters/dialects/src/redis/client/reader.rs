@@ -12,7 +12,7 @@ pub struct Reader {
     length: usize,
     /// The number of values that are not complete.
     missing: u64,
-    /// The number of values that are, counting the header of an array as one.
+    /// The number of complete values, counting the header of an array as one.
     complete: u32,
     /// Whether each line of a bulk string is a piece.
     by_line: bool,
@@ -110,8 +110,8 @@ impl Reader {
     }
 
     fn keep(&mut self, byte: u8, buffer: &mut [u8]) {
-        if let Some(place) = buffer.get_mut(self.length) {
-            *place = byte;
+        if let Some(slot) = buffer.get_mut(self.length) {
+            *slot = byte;
         }
         self.length = self.length.saturating_add(1);
     }
@@ -122,7 +122,8 @@ impl Reader {
             b'$' | b'*' if line == b"-1" => Kind::Other,
             b'_' | b'#' | b',' => Kind::Other,
             b'$' | b'=' => {
-                (self.state, self.length) = (State::Bulk(number(line).ok_or(Malformed)?), 0);
+                self.state = State::Bulk(number(line).ok_or(Malformed)?);
+                self.length = 0;
                 return Ok(None);
             }
             b'*' | b'~' | b'%' => {
@@ -134,7 +135,9 @@ impl Reader {
             b'-' => Kind::Error,
             _ => Kind::Text,
         };
-        (self.state, self.missing) = (State::Start, self.missing.saturating_sub(1));
+
+        self.state = State::Start;
+        self.missing = self.missing.saturating_sub(1);
         let piece = self.take_piece(kind, buffer);
         self.complete = self.complete.saturating_add(1);
         Ok(Some(piece))

@@ -12,7 +12,7 @@ pub const BUFFER: usize = 512;
 /// then take at most 448 bytes, and the command is sent through the rest.
 pub const LONGEST_NAME: usize = 192;
 
-/// The length of what a lock's key has between the prefix and the name.
+/// The length of the text between the prefix and the name in a lock's key.
 pub(super) const LOCK_INFIX: usize = "__tenure:1:lock:{tttt}:".len();
 
 #[derive(Clone, Copy)]
@@ -33,14 +33,15 @@ pub fn check_name(name: &[u8], namespace: Namespace<'_>) -> Result<(), UsageErro
     if is_reserved(name) { Err(UsageError::ReservedName) } else { Ok(()) }
 }
 
-/// Refuses what a generator gives if it was never started. Two such clients would share a nonce.
+/// Rejects all zeros, which an unseeded generator gives. Two such clients would share a nonce.
 pub fn check_entropy(entropy: [u8; 16]) -> Result<(), UsageError> {
     if entropy == [0; 16] { Err(UsageError::ZeroEntropy) } else { Ok(()) }
 }
 
 impl Request {
     pub(super) const fn new(now: Instant, respond_by: Instant) -> Self {
-        // At `respond_by` the lease assumes that the request was sent, so it must hear earlier.
+        // At `respond_by` the lease assumes that the request was sent, so `NotSent` must be
+        // reported earlier.
         let lead = respond_by.as_micros().saturating_sub(now.as_micros()) / 8;
         let send_by = Instant::from_micros(respond_by.as_micros().saturating_sub(lead));
         Self { send_by, respond_by, is_sent: false, loads_script: false }
@@ -57,7 +58,7 @@ impl Request {
         self.send_by = self.send_by.min(Instant::from_micros(latest));
     }
 
-    /// Returns what it means for the lease if the request is abandoned.
+    /// Returns the failure to report to the lease if the request is abandoned.
     pub(super) const fn unanswered(&self) -> Failure {
         if self.is_sent { Failure::Unknown } else { Failure::NotSent }
     }
@@ -75,10 +76,13 @@ pub(super) fn encode_script(
     from: usize,
     buffer: &mut [u8],
 ) -> (usize, usize) {
-    let (mut words, args) = ([&b""[..]; Command::MOST_ARGS], command.args());
-    let words = words.get_mut(..args.len()).unwrap_or_default();
-    words.iter_mut().zip(args).for_each(|(word, arg)| *word = arg);
-    encode(words, from, buffer)
+    let args = command.args();
+    let mut slots = [&b""[..]; Command::MAX_ARGS];
+    let slots = slots.get_mut(..args.len()).unwrap_or_default();
+    for (slot, arg) in slots.iter_mut().zip(args) {
+        *slot = arg;
+    }
+    encode(slots, from, buffer)
 }
 
 /// Like [`encode_script`], in a namespace. The keys are built at the end of `buffer`.

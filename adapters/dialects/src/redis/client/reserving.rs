@@ -7,7 +7,7 @@ use tenure_core::{Instant, OpId, RequestKind, Reserver, Seniority};
 use super::connection::Connection;
 use crate::redis::reservation::CANCEL;
 
-/// It belongs to no lease, so the lock's lease ignores its outcome.
+/// The ID of a cancellation. It belongs to no lease, so the lock's lease ignores its outcome.
 const CANCEL_OP: OpId = OpId { instance: 0, generation: 0, sequence: 0 };
 
 #[derive(Clone, Copy)]
@@ -44,8 +44,8 @@ impl Reserving {
         Some(Seniority { reserves, ..seniority })
     }
 
-    /// Cancels what a wait that has ended may have reserved. It is not worth a new socket, because it
-    /// soon expires.
+    /// Cancels any reservation of a wait that has ended. That is not worth a new socket, because
+    /// the reservation soon expires.
     #[inline(never)] // Keeps the request off the stack while a command is encoded.
     pub(super) fn cancel<T: AsRef<[u8]>>(
         &mut self,

@@ -12,18 +12,18 @@ use super::{
 };
 use crate::redis::{Command, ErrorReply, settings::SettingsIssue};
 
-/// The limit of a timeout that grows, in microseconds.
+/// The upper limit of an adaptive timeout, in microseconds.
 const LONGEST_STEP: u64 = 30_000_000;
 
-/// The least time between two reconnects for a missing permission, in microseconds. A lock that the
-/// user may never take would otherwise keep interrupting the others on its socket.
+/// The minimum time between two reconnects for a missing permission, in microseconds. A lock that
+/// the user may never take would otherwise keep interrupting the others on its socket.
 const RELOGIN_INTERVAL: u64 = 30_000_000;
 
 /// A [`Connection`](super::Connection) whose owner keeps the buffer and the request's content.
 ///
 /// Call [`advance`](Self::advance) before anything else that happens at a new time.
 pub struct Session<S> {
-    /// What it sends on each new socket.
+    /// The commands to send on each new socket.
     pub setup: S,
     now: Instant,
     socket: Socket,
@@ -55,7 +55,7 @@ enum Socket {
     Abandoned,
 }
 
-/// In microseconds.
+/// The timeout of a connect, in microseconds.
 #[derive(Clone, Copy)]
 enum ConnectTimeout {
     Fixed(u64),
@@ -122,6 +122,7 @@ impl<S: Setup> Session<S> {
             (false, true) => Error::Incomplete { is_closed: false },
             (false, false) => Error::Timeout,
         };
+
         if self.request.is_some_and(|it| has_passed(it.deadline())) {
             self.report(error, 0);
             self.withdraw();
@@ -250,7 +251,7 @@ impl<S: Setup> Session<S> {
         }
     }
 
-    /// Meets [`Need::Connect`].
+    /// Handles [`Need::Connect`].
     pub fn connect(&mut self) {
         self.socket = Socket::Connecting;
         self.setup.restart();
@@ -273,7 +274,7 @@ impl<S: Setup> Session<S> {
         }
     }
 
-    /// Meets [`Need::Close`].
+    /// Handles [`Need::Close`].
     pub const fn close(&mut self) {
         self.socket = Socket::Closed;
     }
@@ -292,12 +293,13 @@ impl<S: Setup> Session<S> {
         }
     }
 
-    /// Meets [`Need::Write`]: puts the next part of the setup's command, or of the request's
+    /// Handles [`Need::Write`]: puts the next part of the setup's command, or of the request's
     /// `command`, at the start of `buffer`. Returns its length.
     pub fn write(&mut self, command: Option<&mut Command<'_>>, buffer: &mut [u8]) -> Option<usize> {
         let Socket::Writing(from) = self.socket else { return None };
         let (length, total) = if self.setup.is_done() {
-            let (request, command) = (self.request.as_mut()?, command?);
+            let request = self.request.as_mut()?;
+            let command = command?;
             request.is_sent = true;
             if request.loads_script {
                 command.include_script();
@@ -310,6 +312,7 @@ impl<S: Setup> Session<S> {
             self.start_step(self.step_timeout);
             self.setup.encode(from, buffer)
         };
+
         let sent = from.saturating_add(length);
         self.socket =
             if sent < total { Socket::Writing(sent) } else { Socket::Reading(self.setup.reader()) };
@@ -345,12 +348,15 @@ impl<S: Setup> Session<S> {
                     break;
                 }
             };
-            (bytes, self.has_part) = (rest, !reader.is_raw());
+            bytes = rest;
+            self.has_part = !reader.is_raw();
+
             let Ok(piece) = reader.push(*byte, buffer) else {
                 self.fail(Error::Garbled, 0);
                 break;
             };
             let Some(piece) = piece else { continue };
+
             let text = buffer.get(..piece.length).unwrap_or_default();
             let result = if !self.setup.is_done() {
                 self.read_setup(piece, text)
@@ -360,7 +366,9 @@ impl<S: Setup> Session<S> {
             } else {
                 self.read_reply(piece, text, &mut accept)
             };
-            result.unwrap_or_else(|error| self.fail(error, piece.length));
+            if let Err(error) = result {
+                self.fail(error, piece.length);
+            }
         }
         &[]
     }
@@ -378,8 +386,12 @@ impl<S: Setup> Session<S> {
                 self.step_deadline = self.after(self.step_timeout);
             }
         }
-        if let Some(request) = self.request.as_mut().filter(|_| self.setup.is_done()) {
-            request.reserve(duration.saturating_mul(S::ROUND_TRIPS.max(self.has_timed_out.into())));
+
+        if self.setup.is_done()
+            && let Some(request) = &mut self.request
+        {
+            let round_trips = S::ROUND_TRIPS.max(self.has_timed_out.into());
+            request.reserve(duration.saturating_mul(round_trips));
         }
         Ok(())
     }
@@ -402,7 +414,8 @@ impl<S: Setup> Session<S> {
                 if !accept(text, piece.kind == Kind::Text) {
                     return Err(Error::Garbled);
                 }
-                (self.request, self.has_timed_out) = (None, false);
+                self.request = None;
+                self.has_timed_out = false;
             }
         }
         Ok(())
@@ -413,6 +426,7 @@ impl<S: Setup> Session<S> {
         if matches!(error, Error::Garbled) {
             self.setup.note_damage();
         }
+
         let refused = |permanent| Some(Failure::Refused { permanent, retry_after: None });
         let (refusal, keeps_socket) = match error {
             Error::Server { reply, .. } => {
@@ -433,8 +447,11 @@ impl<S: Setup> Session<S> {
             | Error::Garbled
             | Error::Incomplete { .. } => (None, false),
         };
+
         // Of two errors between two polls, a server's text is the more useful, or else the later.
-        self.report.take_if(|it| !matches!(it.error, Error::Server { .. }));
+        if !matches!(self.report, Some(Report { error: Error::Server { .. }, .. })) {
+            self.report = None;
+        }
         self.report(error, text_length);
         self.finish(refusal);
         if !keeps_socket {
@@ -461,7 +478,8 @@ impl<S: Setup> Session<S> {
     }
 
     const fn abandon(&mut self) {
-        (self.socket, self.step_deadline) = (Socket::Abandoned, Instant::NEVER);
+        self.socket = Socket::Abandoned;
+        self.step_deadline = Instant::NEVER;
         self.has_part = false;
     }
 
@@ -470,11 +488,13 @@ impl<S: Setup> Session<S> {
     }
 
     const fn start_step(&mut self, timeout: u64) {
-        (self.step_start, self.step_deadline) = (self.now, self.after(timeout));
+        self.step_start = self.now;
+        self.step_deadline = self.after(timeout);
     }
 
     pub(super) const fn end_step(&mut self) {
-        (self.socket, self.step_deadline) = (Socket::Writing(0), Instant::NEVER);
+        self.socket = Socket::Writing(0);
+        self.step_deadline = Instant::NEVER;
         self.has_part = false;
     }
 

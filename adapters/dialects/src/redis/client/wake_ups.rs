@@ -90,29 +90,43 @@ impl<T: AsRef<[u8]>> WakeUps<T> {
 
     /// Takes the next byte of a push. Returns whether it ends the command in flight.
     pub(super) fn read_push(&mut self, byte: u8, name: &[u8]) -> Result<bool, Malformed> {
-        let (verb, is_changing) = (self.verb(), self.is_changing());
-        let (state, namespace) = (&mut self.subscription, self.handshake.options.namespace());
+        let verb = self.verb();
+        let is_changing = self.is_changing();
+        let namespace = self.handshake.options.namespace();
+        let state = &mut self.subscription;
         let Some((reader, push)) = &mut state.push else {
             state.push = Some((Reader::in_push(), Push::Other));
             return Ok(false);
         };
         let Some(piece) = reader.push(byte, &mut self.buffer)? else { return Ok(false) };
-        let text = self.buffer.get(..piece.length).filter(|_| piece.kind == Kind::Text);
-        let text = text.unwrap_or_default();
+        let text = if piece.kind == Kind::Text {
+            self.buffer.get(..piece.length).unwrap_or_default()
+        } else {
+            &[]
+        };
+
+        // A push has three values: its kind, the channel, and the payload.
         match (piece.index, *push) {
             (1, _) if text == b"message" => *push = Push::Release,
             (1, _) if is_changing && text.eq_ignore_ascii_case(verb) => *push = Push::Confirmation,
             (2, _) if text.strip_prefix(namespace.prefix()) == Some(CHANNEL.as_bytes()) => {}
-            (3, Push::Release) => state.has_hint |= namespace.lock_name(text) == Some(name),
+            (3, Push::Release) => {
+                if namespace.lock_name(text) == Some(name) {
+                    state.has_hint = true;
+                }
+            }
             (3, Push::Confirmation) if piece.is_last => {
-                // A release just before the subscription was not heard, so its start is a hint.
+                // A release just before the subscription would be missed, so its start is a hint.
                 let is_active = !state.is_active;
                 *state = Subscription { is_active, has_hint: is_active, ..Subscription::default() };
                 return Ok(true);
             }
             _ => *push = Push::Other,
         }
-        state.push.take_if(|_| piece.is_last);
+
+        if piece.is_last {
+            state.push = None;
+        }
         Ok(false)
     }
 

@@ -18,7 +18,7 @@ pub fn start(
 ) -> (Conversation<'_, NodeRequest>, Step<'_, NodeReply>) {
     match command(node, lock, request) {
         Ok(command) => Conversation::run(command, request),
-        Err(trouble) => Conversation::over(Err(trouble), request),
+        Err(error) => Conversation::finished(Err(error), request),
     }
 }
 
@@ -50,7 +50,7 @@ impl Ask for NodeRequest {
     fn read(&self, answer: Answer<'_>) -> Option<NodeReply> {
         let Answer::Text(text) = answer else { return None };
         match (self, fields(text)) {
-            // Asked again, the server answers the same: the term is that of the first time (D2).
+            // A retry gets the same reply, and its TTL counts from the first request (D2).
             (
                 &Self::Lock { nonce, term, .. },
                 (word @ ("accepted" | "locked"), Some(counter), None),
@@ -113,10 +113,11 @@ mod tests {
 
     #[test]
     fn a_request_is_one_script() {
-        let (node, nonce) =
-            ("11111111111111111111111111111111", "abababababababababababababababab");
+        let node = "11111111111111111111111111111111";
+        let nonce = "abababababababababababababababab";
         let slot = alloc::format!("{}", slot(b"nightly"));
-        let (slot, highest) = (slot.as_str(), "9223372036854775807");
+        let slot = slot.as_str();
+        let highest = "9223372036854775807";
         for (request, script, rest) in [
             (LOCK, Script::LOCK, &["2", "nightly", NODE, node, nonce, "30000", slot, highest][..]),
             (RAISE, Script::RAISE, &["2", "nightly", NODE, node, nonce, slot, "1"]),
@@ -164,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_script_returns_is_unknown() {
+    fn malformed_reply_has_an_unknown_outcome() {
         for (request, text) in [
             (LOCK, "accepted"),
             (LOCK, "accepted x"),
@@ -185,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_asked_is_not_sent() {
+    fn invalid_request_is_not_sent() {
         let refused = |lock, request| match start(NODE_ID, lock, request).1 {
             Step::Done(result) => result.unwrap_err(),
             Step::Send(_) => panic!("sent"),

@@ -29,7 +29,7 @@ impl Member {
 
 /// A server's membership state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[expect(clippy::exhaustive_enums, reason = "whoever forms a quorum must know every standing")]
+#[expect(clippy::exhaustive_enums, reason = "code that forms a quorum must know every state")]
 pub enum Membership {
     /// The server is not a node: it never was one, or it has lost its data.
     Vacant,
@@ -149,7 +149,8 @@ mod tests {
 
     #[test]
     fn a_census_is_read() {
-        let (a, b) = (Nonce::from_bytes([0xaa; 16]), Nonce::from_bytes([0xbb; 16]));
+        let a = Nonce::from_bytes([0xaa; 16]);
+        let b = Nonce::from_bytes([0xbb; 16]);
         let of = |standing, highest| Ok(NodeReport { standing, highest });
         assert_eq!(read(b"vacant"), of(Membership::Vacant, None));
         let forming = b"forming aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
@@ -175,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_is_the_same_in_whatever_order_its_nodes_are_named() {
+    fn quorum_id_ignores_the_order_of_nodes() {
         let nodes = [3, 7, 200].map(|byte| Nonce::from_bytes([byte; 16]));
         let [a, b, c] = nodes;
         assert_eq!(quorum_of(nodes), quorum_of([c, a, b]));

@@ -17,11 +17,12 @@
 //! # Forming a quorum
 //!
 //! 1. Mark every server with an ID ([`form`]). None votes yet.
-//! 2. Once all are marked, give each its vote ([`seat`]). The quorum's ID is derived from theirs.
+//! 2. Once all are marked, give each its vote ([`enable_voting`]). The quorum's ID is derived from
+//!    theirs.
 //!
 //! Any client can therefore complete a partly formed quorum, and an empty server next to a voting
 //! one must have lost its data. To readmit that server, mark it again, wait until every attempt
-//! that it voted in has expired, and seat it with counters above those of the others.
+//! that it voted in has expired, and enable its vote with counters above those of the others.
 
 mod ask;
 mod membership;

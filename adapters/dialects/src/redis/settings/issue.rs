@@ -55,7 +55,7 @@ macro_rules! failover {
 }
 
 impl SettingsIssue {
-    /// Returns whether the server must be refused. Any other concern is a warning.
+    /// Returns whether the server must be refused. Any other issue is a warning.
     #[must_use]
     pub const fn is_unsafe(self) -> bool {
         matches!(

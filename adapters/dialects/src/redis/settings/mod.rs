@@ -1,9 +1,9 @@
 //! The self-check: reads a server's settings and judges whether it can keep locks.
 //!
 //! Send each of [`QUERIES`] before the first lock request (they can be pipelined), pass each reply
-//! to a [`Settings`], and then go through [`Settings::concerns`]. Refuse the server if a concern
-//! [`is_unsafe`](SettingsIssue::is_unsafe), and report the others as warnings. In a cluster, check every
-//! node.
+//! to a [`Settings`], and then go through [`Settings::concerns`]. Refuse the server if an issue
+//! [`is_unsafe`](SettingsIssue::is_unsafe), and report the others as warnings. In a cluster, check
+//! every node.
 //!
 //! ```
 //! use tenure_dialects::redis::{
@@ -20,7 +20,7 @@
 //! let mut settings = Settings::default();
 //! settings.read(Query::Info, reply)?;
 //!
-//! let refusal = settings.concerns().find(|concern| concern.is_unsafe()).map(SettingsIssue::text);
+//! let refusal = settings.concerns().find(|issue| issue.is_unsafe()).map(SettingsIssue::text);
 //! assert!(refusal.is_some_and(|text| text.contains("allkeys-lru")));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -62,7 +62,7 @@ pub struct Settings {
     syncs_always: Option<bool>,
 }
 
-/// The servers that answer like Redis, and need a judgement of their own.
+/// The Redis-compatible servers that need checks of their own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Product {
     #[default]
@@ -130,7 +130,11 @@ impl Settings {
     /// and `text` is the value, with a number written in decimal.
     pub fn read_text(&mut self, query: Query, text: &[u8]) {
         match query {
-            Query::Info => text.split(|&b| b == b'\n').for_each(|line| self.read_info_line(line)),
+            Query::Info => {
+                for line in text.split(|&byte| byte == b'\n') {
+                    self.read_info_line(line);
+                }
+            }
             _ if text.is_empty() => {}
             Query::AppendFsync => self.syncs_always = Some(text == b"always"),
             Query::EvictionPolicy => self.read_policy(text),
@@ -142,10 +146,14 @@ impl Settings {
     /// product, mode and role even if `INFO` is refused.
     pub fn read_hello(&mut self, name: &[u8], value: &[u8]) {
         self.read_product(name);
-        match name == b"mode" {
-            true if value == b"cluster" => self.cluster = true,
-            true => self.read_mode(value),
-            false => self.replica |= name == b"role" && value == b"replica",
+        if name == b"mode" {
+            if value == b"cluster" {
+                self.cluster = true;
+            } else {
+                self.read_mode(value);
+            }
+        } else if name == b"role" && value == b"replica" {
+            self.replica = true;
         }
     }
 
@@ -198,7 +206,7 @@ impl Settings {
         // In a cluster, a replica redirects requests to its primary.
         let replica = (self.replica && !self.cluster).then_some(SettingsIssue::Replica);
         let product = (self.product == Product::Dragonfly).then_some(SettingsIssue::Dragonfly);
-        let concerns = if self.sentinel {
+        let issues = if self.sentinel {
             [Some(SettingsIssue::Sentinel), None, None, None, None, None]
         } else if self.product == Product::Garnet {
             [Some(SettingsIssue::Garnet), None, None, None, None, None]
@@ -210,15 +218,15 @@ impl Settings {
         } else {
             [replica, self.eviction.flatten(), product, Some(SettingsIssue::InfoHidden), None, None]
         };
-        concerns.into_iter().flatten()
+        issues.into_iter().flatten()
     }
 
     pub(super) const fn knows_policy(&self) -> bool {
         self.eviction.is_some()
     }
 
-    /// Takes the name of a field of `INFO` or `HELLO`. Other products also report a version of Redis,
-    /// and differ by a field for their own.
+    /// Recognises the product from the name of a field of `INFO` or `HELLO`. Other products also
+    /// report a version of Redis, and have a further field for their own version.
     pub(super) fn read_product(&mut self, field: &[u8]) {
         if field == b"garnet_version" {
             self.product = Product::Garnet;
@@ -276,14 +284,19 @@ impl Settings {
     }
 
     fn read_mode(&mut self, mode: &[u8]) {
-        self.sentinel |= mode == b"sentinel";
-        *self.standalone.get_or_insert(true) &= mode == b"standalone";
+        if mode == b"sentinel" {
+            self.sentinel = true;
+        }
+        self.standalone = Some(self.standalone.unwrap_or(true) && mode == b"standalone");
     }
 
     /// Keeps the worse policy if `INFO` and `CONFIG GET` disagree, as they may behind a proxy.
     fn read_policy(&mut self, name: &[u8]) {
-        let (known, read) = (self.eviction.flatten(), SettingsIssue::of_policy(name));
-        self.eviction = Some(known.filter(|known| known.is_unsafe()).or(read).or(known));
+        let known = self.eviction.flatten();
+        let read = SettingsIssue::of_policy(name);
+        let worse =
+            if known.is_some_and(SettingsIssue::is_unsafe) { known } else { read.or(known) };
+        self.eviction = Some(worse);
     }
 }
 

@@ -16,7 +16,7 @@ fn read(settings: &mut Settings, query: Query, reply: &str) -> Result<(), Dialec
 }
 
 /// Reads `info` and good replies to the other queries in every form, which must agree.
-fn judge(info: &str) -> Settings {
+fn settings_of(info: &str) -> Settings {
     let [mut resp2, mut resp3, mut rest, mut text] = [Settings::default(); 4];
     read(&mut resp2, Query::Info, &format!("${}\r\n{info}\r\n", info.len())).unwrap();
     read(&mut resp2, Query::AppendFsync, "*2\r\n+appendfsync\r\n$6\r\nalways\r\n").unwrap();
@@ -40,10 +40,10 @@ fn concerns(settings: Settings) -> Vec<SettingsIssue> {
 }
 
 #[test]
-fn each_setting_has_its_concern() {
-    let good = judge(GOOD);
+fn each_unsafe_or_weak_setting_is_reported() {
+    let good = settings_of(GOOD);
     assert_eq!((concerns(good), good.is_durable(), good.may_fail_over()), ([].into(), true, false));
-    for (from, to, concern, refused) in [
+    for (from, to, issue, refused) in [
         ("role:master", "role:slave", SettingsIssue::Replica, true),
         ("role:master", "redis_mode:sentinel", SettingsIssue::Sentinel, true),
         ("noeviction", "eviction", SettingsIssue::UnknownEviction, true),
@@ -56,10 +56,10 @@ fn each_setting_has_its_concern() {
         ("connected_slaves:0", "connected_slaves:10", SettingsIssue::HasReplicas, false),
         ("connected_slaves:0", "", SettingsIssue::ReplicasHidden, false),
     ] {
-        assert_eq!(concerns(judge(&GOOD.replace(from, to))), [concern], "{from} -> {to}");
-        assert_eq!(concern.is_unsafe(), refused, "{concern:?}");
+        assert_eq!(concerns(settings_of(&GOOD.replace(from, to))), [issue], "{from} -> {to}");
+        assert_eq!(issue.is_unsafe(), refused, "{issue:?}");
     }
-    assert!(!judge(&GOOD.replace("noeviction", "")).is_durable());
+    assert!(!settings_of(&GOOD.replace("noeviction", "")).is_durable());
 }
 
 #[test]
@@ -71,10 +71,10 @@ fn a_policy_that_may_evict_the_counter_is_refused() {
         ("volatile-lru", false),
         ("volatile-ttl", false),
     ] {
-        let settings = judge(&GOOD.replace("noeviction", policy));
-        let [concern] = concerns(settings)[..] else { panic!("{policy}") };
-        assert_eq!((concern.is_unsafe(), settings.is_durable()), (refused, !refused), "{policy}");
-        assert!(concern.text().contains(policy) && concern.text().contains("noeviction"));
+        let settings = settings_of(&GOOD.replace("noeviction", policy));
+        let [issue] = concerns(settings)[..] else { panic!("{policy}") };
+        assert_eq!((issue.is_unsafe(), settings.is_durable()), (refused, !refused), "{policy}");
+        assert!(issue.text().contains(policy) && issue.text().contains("noeviction"));
     }
 }
 
@@ -84,7 +84,7 @@ fn config_get_reveals_the_policy_where_info_does_not() {
         r#"{"result":["maxmemory-policy","allkeys-lfu"]}"#,
         r#"{"result":{"maxmemory-policy":"allkeys-lfu"}}"#,
     ] {
-        for mut settings in [Settings::default(), judge(GOOD)] {
+        for mut settings in [Settings::default(), settings_of(GOOD)] {
             settings.read_rest(Query::EvictionPolicy, body.as_bytes()).unwrap();
             settings.read_text(Query::EvictionPolicy, b"noeviction");
             assert!(matches!(settings.concerns().next(), Some(SettingsIssue::EvictsCounter(_))));
@@ -98,7 +98,7 @@ fn a_valkey_sentinel_is_refused() {
     let info = "# Server\r\nredis_version:7.2.4\r\nserver_name:valkey\r\n\
                 valkey_release_stage:ga\r\nserver_mode:sentinel\r\n\r\n\
                 # Sentinel\r\nsentinel_masters:0\r\n";
-    assert_eq!(concerns(judge(info)), [SettingsIssue::Sentinel]);
+    assert_eq!(concerns(settings_of(info)), [SettingsIssue::Sentinel]);
 }
 
 #[test]
@@ -168,12 +168,12 @@ fn a_product_is_known_by_the_field_for_its_own_version() {
         ("upstash_version", &[]),
         ("executable:/opt/garnet_version", &[]),
     ] {
-        assert_eq!(concerns(judge(&format!("{GOOD}{field}:2.1.4\r\n"))), expected, "{field}");
+        assert_eq!(concerns(settings_of(&format!("{GOOD}{field}:2.1.4\r\n"))), expected, "{field}");
 
         let mut without_info = Settings::default();
         without_info.read_hello(field.as_bytes(), b"2.1.4");
         let mut shown = concerns(without_info);
-        shown.retain(|concern| *concern != SettingsIssue::InfoHidden);
+        shown.retain(|issue| *issue != SettingsIssue::InfoHidden);
         assert_eq!(shown, expected, "{field}");
     }
     assert!(SettingsIssue::Garnet.is_unsafe() && !SettingsIssue::Dragonfly.is_unsafe());
@@ -183,5 +183,5 @@ fn a_product_is_known_by_the_field_for_its_own_version() {
 fn kvrocks_is_not_taken_for_an_old_redis() {
     let info =
         GOOD.replace("redis_version:7.0.15", "kvrocks_version:2.14.0\r\nredis_version:4.0.0");
-    assert_eq!(concerns(judge(&info)), []);
+    assert_eq!(concerns(settings_of(&info)), []);
 }
