@@ -14,7 +14,7 @@
 //! SELECT LAST_INSERT_ID() = 34;
 //! ```
 //!
-//! where 0 means that the token 34 is stale: roll back.
+//! A result of 0 means that the token 34 is stale, and the transaction must be rolled back.
 
 use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
@@ -26,8 +26,8 @@ use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step};
 #[doc(hidden)]
 pub use self::FenceCheck as Offer;
 
-/// Starts to raise the fence of `resource` to `token`, so that no lower one is admitted from now on.
-/// Any user who may do this can lock out all others.
+/// Starts raising the fence of `resource` to `token`, so that lower tokens are refused. Any user
+/// who may do this can lock out all others.
 #[must_use]
 pub fn install(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
     let step = match Key::checked(resource) {
@@ -35,19 +35,19 @@ pub fn install(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>)
             let values = [key.into(), resource.into(), token.into(), token.into()];
             Step::Send(Statement::new(include_str!("fence_raise.sql"), values))
         }
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (FenceCheck(token), step)
 }
 
-/// Starts to check a write under `token`.
+/// Starts checking that a write with `token` is allowed.
 #[must_use]
 pub fn admit(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
     install(resource, token)
 }
 
-/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before the
-/// first read.
+/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before
+/// the first read.
 #[must_use]
 pub fn install_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'_, Verdict>) {
     ReadCheck::start(resource, token, read, |key, token| {
@@ -57,8 +57,8 @@ pub fn install_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'_, V
     })
 }
 
-/// Starts checking that the fence has seen no writer after this reader. It changes nothing. Send it in
-/// the same snapshot as the reads, or after them.
+/// Starts checking that the fence has seen no writer after this reader. It changes nothing. Send it
+/// in the same snapshot as the reads, or after them.
 #[must_use]
 pub fn admit_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'static, Verdict>) {
     ReadCheck::start(resource, token, read, |key, token| {
@@ -86,12 +86,11 @@ impl<'a> Conversation<'a> for FenceCheck {
 }
 
 impl FenceCheck {
-    /// What is now the highest is the token, or above it.
+    /// Compares the token with the fence's value after the statement, which is `last_id`. Returns
+    /// `None` if that is lower, which the statement rules out.
     fn verdict(&self, last_id: u64) -> Option<Verdict> {
-        match (Token::new(last_id)?, self.0) {
-            (highest, offered) if highest < offered => None,
-            (highest, offered) => Some(Fence::restored(highest).admit(offered)),
-        }
+        let highest = Token::new(last_id)?;
+        (highest >= self.0).then(|| Fence::restored(highest).admit(self.0))
     }
 }
 
@@ -100,10 +99,10 @@ mod tests {
     use super::*;
 
     fn verdict(answer: Answer<'_>) -> Result<Verdict, DialectError> {
-        let (mut offer, Step::Send(_)) = admit(b"orders", Token::new(33).unwrap()) else {
+        let (mut check, Step::Send(_)) = admit(b"orders", Token::new(33).unwrap()) else {
             panic!("nothing to send")
         };
-        let Step::Done(verdict) = offer.next(answer) else { panic!("not done") };
+        let Step::Done(verdict) = check.next(answer) else { panic!("not done") };
         verdict
     }
 
@@ -113,8 +112,8 @@ mod tests {
             assert_eq!(verdict(Answer::done(changed, 33)), Ok(Ok(())));
             let stale = verdict(Answer::done(changed, 34)).unwrap().unwrap_err();
             assert_eq!((stale.offered.get(), stale.highest.get()), (33, 34));
-            for strange in [0, 32, u64::MAX] {
-                assert_eq!(verdict(Answer::done(changed, strange)), Err(DialectError::Garbled));
+            for unexpected in [0, 32, u64::MAX] {
+                assert_eq!(verdict(Answer::done(changed, unexpected)), Err(DialectError::Garbled));
             }
         }
         assert_eq!(verdict(Answer::Row(&[])), Err(DialectError::Garbled));

@@ -21,18 +21,24 @@ use crate::sql::{
 #[doc(hidden)]
 pub use self::{Inspect as Look, Observation as Sight};
 
-/// The statements of a lock, for a driver that prepares them ahead.
+/// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 4] = [LOCK, COUNT, PROBE, UNLOCK];
 
 const LOCK: &str = "\
 SELECT GET_LOCK(?, 0), CONNECTION_ID(), (SELECT token FROM tenure_v1_counter WHERE key_hash = ?)";
 const COUNT: &str = include_str!("count.sql");
-/// A server that takes no writes any more keeps its locks, but whoever asks its successor is not excluded by
-/// them. It says so by a number, or by a word (MariaDB 12).
+/// Also checks `read_only`: a demoted server keeps its locks, but they do not exclude the new
+/// primary's clients. The setting is a number, or a word in MariaDB 12.
 const PROBE: &str = "\
 SELECT IS_USED_LOCK(?) = CONNECTION_ID() AND CAST(@@global.read_only AS CHAR) IN ('0', 'OFF'),
     CONNECTION_ID()";
 const UNLOCK: &str = "SELECT RELEASE_LOCK(?)";
+
+/// The result of [`PINNED_LOCK`] on a connection that a proxy shares.
+const RESULT_NOT_PINNED: i64 = -1;
+
+/// The result of [`PINNED_LOCK`] if the holder's token counter is in another database.
+const RESULT_OTHER_COUNTER: i64 = -2;
 
 /// Starts to take `lock` without waiting, and then to commit its token on the same connection.
 /// Dropping the conversation releases nothing: call [`release`] or close the connection.
@@ -41,9 +47,9 @@ pub fn acquire(lock: &[u8]) -> (Acquire<'_>, Step<'_, Locked>) {
     let user_lock = UserLock::of(lock);
     let (key, step) = match Key::checked(lock) {
         Ok(key) => (key, Step::Send(Statement::new(LOCK, [user_lock.into(), key.into()]))),
-        Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
+        Err(error) => (Key::of(b""), Step::Done(Err(error))),
     };
-    (Acquire { lock, user_lock, key, stage: Stage::Asked }, step)
+    (Acquire { lock, user_lock, key, stage: Stage::Locking }, step)
 }
 
 /// The statements that [`try_lock`], [`count`], [`probe`] and [`release`] send.
@@ -69,11 +75,12 @@ pub fn try_lock(lock: &[u8], handshake_id: u32) -> (TryLock<'_>, Step<'_, Option
     let (acquire, _) = acquire(lock);
     let step = match Key::checked(lock) {
         Ok(key) => {
-            let (name, key) = (acquire.user_lock.into(), key.into());
+            let name = acquire.user_lock.into();
+            let key = key.into();
             let values = [i64::from(handshake_id).into(), name, name, name, name, key, name, key];
             Step::Send(Statement::new(PINNED_LOCK, values))
         }
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (TryLock(acquire), step)
 }
@@ -96,11 +103,15 @@ impl<'a> Conversation<'a> for TryLock<'a> {
     type Reply = Option<Locked>;
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Option<Locked>> {
-        if let (Stage::Asked, Answer::Row([result, _, _])) = (self.0.stage, answer) {
+        if let (Stage::Locking, Answer::Row([result, _, _])) = (self.0.stage, answer) {
             match result.integer() {
                 Some(1) => return Step::Done(Ok(None)),
-                Some(-1) => return Step::Done(Err(DialectError::Answered(NOT_PINNED))),
-                Some(-2) => return Step::Done(Err(DialectError::Answered(OTHER_COUNTER))),
+                Some(RESULT_NOT_PINNED) => {
+                    return Step::Done(Err(DialectError::Answered(NOT_PINNED)));
+                }
+                Some(RESULT_OTHER_COUNTER) => {
+                    return Step::Done(Err(DialectError::Answered(OTHER_COUNTER)));
+                }
                 Some(_) | None => {}
             }
         }
@@ -138,7 +149,7 @@ pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
             include_str!("get_lock_inspect.sql"),
             [UserLock::of(lock).into(), key.into()],
         )),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Inspect, step)
 }
@@ -185,14 +196,15 @@ pub struct Acquire<'a> {
     stage: Stage,
 }
 
+/// The statement whose response the conversation is waiting for.
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    Asked,
-    /// The connection has the lock, and its token is being counted.
-    Counting {
-        connection: i64,
-    },
-    /// The lock that a failure may have left is given back: it does not end with the statement (S16).
+    /// Calls `GET_LOCK`.
+    Locking,
+    /// Commits the token of a lock that the connection holds.
+    Counting { connection: i64 },
+    /// Releases a lock that a failed statement may have taken, since a rollback does not (S16). It
+    /// has the server's error, or `None` after a malformed response.
     Undoing(Option<ErrorReply>),
 }
 
@@ -202,14 +214,16 @@ impl<'a> Conversation<'a> for Acquire<'a> {
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Locked> {
         let failed = match (self.stage, answer) {
             (Stage::Undoing(failed), answer) => return Step::Done(Err(undone(failed, answer))),
-            (Stage::Asked | Stage::Counting { .. }, Answer::Error(code)) => Some(read(code)),
-            (Stage::Asked, Answer::Row(cells)) => match Asked::read(cells) {
-                Some(Asked::Got { connection }) => {
+            (Stage::Locking | Stage::Counting { .. }, Answer::Error(code)) => Some(read(code)),
+            (Stage::Locking, Answer::Row(cells)) => match GetLockResult::read(cells) {
+                Some(GetLockResult::Granted { connection }) => {
                     self.stage = Stage::Counting { connection };
                     return Step::Send(self.count(connection));
                 }
-                Some(Asked::Busy { holder }) => return Step::Done(Ok(Locked::Busy { holder })),
-                Some(Asked::Cancelled) => Some(read(CANCELLED)),
+                Some(GetLockResult::Busy { holder }) => {
+                    return Step::Done(Ok(Locked::Busy { holder }));
+                }
+                Some(GetLockResult::Cancelled) => Some(read(CANCELLED)),
                 None => None,
             },
             (Stage::Counting { connection }, Answer::Done { last_id, .. }) => {
@@ -218,8 +232,11 @@ impl<'a> Conversation<'a> for Acquire<'a> {
                     None => None,
                 }
             }
-            (Stage::Asked, Answer::Done { .. }) | (Stage::Counting { .. }, Answer::Row(_)) => None,
+            (Stage::Locking, Answer::Done { .. }) | (Stage::Counting { .. }, Answer::Row(_)) => {
+                None
+            }
         };
+
         self.stage = Stage::Undoing(failed);
         Step::Send(unlock(self.user_lock))
     }
@@ -232,7 +249,8 @@ impl<'a> Acquire<'a> {
     }
 }
 
-/// The answer to the unlock. Whether it freed the lock or there was none to free, none is left.
+/// Returns the acquire's error, given the response to the unlock. After a successful unlock the
+/// connection has no lock, whether or not it had one before.
 fn undone(failed: Option<ErrorReply>, answer: Answer<'_>) -> DialectError {
     match (failed, answer) {
         (_, Answer::Error(code)) => DialectError::Halfway(read(code)),
@@ -244,22 +262,22 @@ fn undone(failed: Option<ErrorReply>, answer: Answer<'_>) -> DialectError {
     }
 }
 
-/// What the server said to `GET_LOCK`.
-enum Asked {
-    Got { connection: i64 },
+/// The result of `GET_LOCK`.
+enum GetLockResult {
+    Granted { connection: i64 },
     Busy { holder: Option<Token> },
     Cancelled,
 }
 
-/// What `GET_LOCK` may say by null.
+/// The error that a null result of `GET_LOCK` is treated as.
 const CANCELLED: ErrorCode = ErrorCode::number(1317);
 
-impl Asked {
+impl GetLockResult {
     fn read(cells: &[Cell<'_>]) -> Option<Self> {
         let [got, connection, last] = cells else { return None };
         match (*got, got.integer()) {
             (Cell::Null, _) => Some(Self::Cancelled),
-            (_, Some(1)) => Some(Self::Got { connection: connection.integer()? }),
+            (_, Some(1)) => Some(Self::Granted { connection: connection.integer()? }),
             (_, Some(0)) => Some(Self::Busy { holder: token(*last) }),
             _ => None,
         }
@@ -365,7 +383,7 @@ mod tests {
     const ONE: [Cell<'static>; 1] = [Cell::Integer(1)];
     const NULL: [Cell<'static>; 1] = [Cell::Null];
 
-    /// What came of it, and how many statements it took.
+    /// Runs an acquire against `answers`. Returns its result and the number of statements sent.
     fn acquired(answers: &[Answer<'_>]) -> (Result<Locked, DialectError>, usize) {
         let (mut acquire, mut step) = acquire(b"nightly");
         for (sent, answer) in answers.iter().enumerate() {
@@ -397,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_without_its_token_is_given_back() {
+    fn lock_without_a_token_is_released() {
         let got = [Cell::Integer(1), Cell::Integer(4711), Cell::Null];
         let got = Answer::Row(&got);
         let failure = |answers: &[Answer<'_>]| {
@@ -417,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_cancelled_is_not_free() {
+    fn cancelled_get_lock_is_a_retryable_error() {
         let cancelled = [Cell::Null, Cell::Integer(4711), Cell::Null];
         let (result, sent) = acquired(&[Answer::Row(&cancelled), Answer::Row(&NULL)]);
         let later = Failure::Refused { permanent: false, retry_after: None };
@@ -425,7 +443,7 @@ mod tests {
     }
 
     #[test]
-    fn a_probe_is_of_one_connection() {
+    fn probe_fails_on_another_connection() {
         let probed = |cells: [Cell<'_>; 2]| {
             let lock = UserLock::of(b"nightly");
             match probe(lock, 4711, TERM).0.next(Answer::Row(&cells)) {

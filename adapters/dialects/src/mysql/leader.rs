@@ -24,8 +24,9 @@ pub enum Kind {
     GetLock,
 }
 
-/// Shows a value, if the lock has this token. What is read for that stays as it is until the end of the
-/// statement, so the row's token is never above it. That a later edition is there is told by 0.
+/// Builds the statement that publishes a value if the lock has the leader's token. The lock's row
+/// stays share-locked until the statement ends, so the stored value's token is never higher. A last
+/// insert ID of 0 means that a later edition is already stored.
 macro_rules! proclaim {
     ($kind:literal, $seen:literal) => {
         concat!(
@@ -47,7 +48,7 @@ ON DUPLICATE KEY UPDATE
     };
 }
 
-/// Who shows a value under the token that the lock has.
+/// Builds the statement that reads the value published under the lock's current token.
 macro_rules! look {
     ($kind:literal, $seen:literal, $remaining:literal) => {
         concat!(
@@ -74,8 +75,12 @@ pub fn proclaim<'a>(
     let step = match Key::checked(lock) {
         Ok(key) => {
             let Leader { nonce, token, edition } = leader;
-            let (key, name, edition) = (key.into(), lock.into(), i64::from(edition).into());
-            let (nonce, token, value) = (nonce.into(), token.into(), value.into());
+            let key = key.into();
+            let name = lock.into();
+            let edition = i64::from(edition).into();
+            let nonce = nonce.into();
+            let token = token.into();
+            let value = value.into();
             Step::Send(match kind {
                 Kind::Lease => Statement::new(
                     proclaim!("lease", "inspect.sql"),
@@ -87,7 +92,7 @@ pub fn proclaim<'a>(
                 ),
             })
         }
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Proclaim { error: read }, step)
 }
@@ -111,7 +116,7 @@ where
                 ),
             })
         }
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (ReadLeader { keep, error: read }, step)
 }

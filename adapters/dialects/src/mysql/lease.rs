@@ -1,4 +1,6 @@
-//! Leases of the lease table.
+//! Leases in the table `tenure_v1_lease`.
+//!
+//! Each write reports the lease's token as its last insert ID, or 0 if it matched no lease.
 
 use core::time::Duration;
 
@@ -7,19 +9,20 @@ use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
 use super::error_codes::read;
 pub use crate::sql::lease::{Inspect, Observation};
 use crate::sql::{
-    Answer, Conversation, DialectError, Key, Statement, Step, lease::sight, micros, whole_micros,
+    Answer, Conversation, DialectError, Key, Statement, Step, lease::observation, micros,
+    whole_micros,
 };
 
 // Released names.
 #[doc(hidden)]
 pub use self::{Inspect as Look, Observation as Sight};
 
-/// The statements of a lock, for a driver that prepares them ahead.
+/// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 
-/// A repeat adds a microsecond to the expiry, because a statement that changes nothing does not wait
-/// for the disk. Without a binary log, InnoDB shows the first request's commit before it is durable
-/// (MySQL bug 74303).
+/// A repeated acquire adds a microsecond to the expiry, because a statement that changes nothing
+/// does not wait for the disk. Without a binary log, InnoDB shows the first request's commit before
+/// it is durable (MySQL bug 74303).
 const ACQUIRE: &str = include_str!("acquire.sql");
 const RENEW: &str = include_str!("renew.sql");
 const RELEASE: &str = include_str!("release.sql");
@@ -30,18 +33,18 @@ const INSPECT: &str = include_str!("inspect.sql");
 #[must_use]
 pub fn start(lock: &[u8], request: RequestKind) -> (Lease, Step<'_, Reply>) {
     let (key, step) = match Key::checked(lock) {
-        Ok(key) => (key, statement(key, lock, request).map_or_else(refuse, Step::Send)),
-        Err(trouble) => (Key::of(b""), refuse(trouble)),
+        Ok(key) => (key, statement(key, lock, request).map_or_else(fail, Step::Send)),
+        Err(error) => (Key::of(b""), fail(error)),
     };
-    (Lease { key, request, busy: false }, step)
+    (Lease { key, request, reading_holder: false }, step)
 }
 
-/// Starts to inspect `lock` without acquiring it.
+/// Starts reading the state of `lock` without acquiring it.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
     let step = match Key::checked(lock) {
-        Ok(key) => Step::Send(look(key)),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Ok(key) => Step::Send(inspect_statement(key)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Inspect(read), step)
 }
@@ -51,29 +54,32 @@ pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
 pub struct Lease {
     key: Key,
     request: RequestKind,
-    /// Somebody else has it, and we only look.
-    busy: bool,
+    /// Whether the acquire found the lock busy, and the conversation is now reading its holder.
+    reading_holder: bool,
 }
 
 impl<'a> Conversation<'a> for Lease {
     type Reply = Reply;
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Reply> {
-        if self.busy {
-            return Step::Done(Ok(busy(answer)));
+        if self.reading_holder {
+            return Step::Done(Ok(busy_reply(answer)));
         }
+
         let last_id = match answer {
             Answer::Done { last_id, .. } => last_id,
-            Answer::Error(code) => return refuse(DialectError::Answered(read(code))),
-            Answer::Row(_) => return refuse(DialectError::Garbled),
+            Answer::Error(code) => return fail(DialectError::Answered(read(code))),
+            Answer::Row(_) => return fail(DialectError::Garbled),
         };
         let reply = match (self.request, last_id) {
             (RequestKind::Acquire { .. }, 0) => {
-                self.busy = true;
-                return Step::Send(look(self.key));
+                self.reading_holder = true;
+                return Step::Send(inspect_statement(self.key));
             }
             (RequestKind::Renew { .. } | RequestKind::Release { .. }, 0) => Some(Reply::Gone),
-            (request, last_id) => Token::new(last_id).and_then(|token| done(request, token)),
+            (request, last_id) => {
+                Token::new(last_id).and_then(|token| success_reply(request, token))
+            }
         };
         Step::Done(reply.ok_or(DialectError::Garbled))
     }
@@ -83,7 +89,8 @@ fn statement(key: Key, lock: &[u8], request: RequestKind) -> Result<Statement<'_
     let key = key.into();
     Ok(match request {
         RequestKind::Acquire { nonce, term, block: false } => {
-            let (nonce, term) = (nonce.into(), micros(term)?.into());
+            let nonce = nonce.into();
+            let term = micros(term)?.into();
             Statement::new(ACQUIRE, [key, lock.into(), nonce, term, nonce, nonce, term])
         }
         RequestKind::Renew { nonce, term } => {
@@ -100,18 +107,19 @@ fn statement(key: Key, lock: &[u8], request: RequestKind) -> Result<Statement<'_
     })
 }
 
-fn look(key: Key) -> Statement<'static> {
+fn inspect_statement(key: Key) -> Statement<'static> {
     Statement::new(INSPECT, [key.into()])
 }
 
-fn refuse<'a>(trouble: DialectError) -> Step<'a, Reply> {
-    Step::Done(Err(trouble))
+fn fail<'a>(error: DialectError) -> Step<'a, Reply> {
+    Step::Done(Err(error))
 }
 
-/// It was not ours when we asked. That it is free by now, or that nobody can say, changes nothing.
-fn busy(answer: Answer<'_>) -> Reply {
+/// Builds the reply to a refused acquire from the read of the holder. The reply is `Busy` even if
+/// that read fails or finds the lock free by now.
+fn busy_reply(answer: Answer<'_>) -> Reply {
     let seen = match answer {
-        Answer::Row(cells) => sight(cells),
+        Answer::Row(cells) => observation(cells),
         Answer::Done { .. } | Answer::Error(_) => None,
     };
     match seen {
@@ -122,7 +130,8 @@ fn busy(answer: Answer<'_>) -> Reply {
     }
 }
 
-fn done(request: RequestKind, token: Token) -> Option<Reply> {
+/// Builds the reply to a write that matched the lease with `token`.
+fn success_reply(request: RequestKind, token: Token) -> Option<Reply> {
     match request {
         RequestKind::Acquire { nonce, term, .. } => Some(granted(nonce, token, term)),
         RequestKind::Renew { term, .. } => Some(Reply::Renewed { term: whole_micros(term) }),
@@ -136,7 +145,7 @@ fn done(request: RequestKind, token: Token) -> Option<Reply> {
     }
 }
 
-/// Asked again, the server answers the same: the term is that of the first time (D2).
+/// Builds a grant. A retry gets the same reply, and its TTL counts from the first request (D2).
 const fn granted(nonce: Nonce, token: Token, term: Duration) -> Reply {
     Reply::Granted { nonce, token, promise: Promise::Term(whole_micros(term)) }
 }
@@ -162,48 +171,54 @@ mod tests {
     }
 
     #[test]
-    fn a_grant_is_of_the_term_asked_for() {
+    fn grant_has_the_requested_ttl() {
         let promise = Promise::Term(Duration::from_secs(30));
         let granted = Reply::Granted { nonce: NONCE, token: Token::new(34).unwrap(), promise };
         for changed in 0..3 {
-            assert_eq!(answered(TAKE, &[Answer::done(changed, 34)]), Ok(granted));
+            assert_eq!(answered(ACQUIRE_REQUEST, &[Answer::done(changed, 34)]), Ok(granted));
         }
-        assert_eq!(answered(TAKE, &[Answer::done(1, u64::MAX)]), Err(DialectError::Garbled));
+        assert_eq!(
+            answered(ACQUIRE_REQUEST, &[Answer::done(1, u64::MAX)]),
+            Err(DialectError::Garbled)
+        );
     }
 
     #[test]
-    fn the_holder_is_told_to_who_comes_second() {
+    fn busy_reply_describes_the_holder() {
         let busy = |left, holder| Reply::Busy {
             retry_after: Some(Duration::from_micros(left)),
             holder: Token::new(holder),
         };
         let [token, left, over] = [33, 1_500, -2].map(Cell::Integer);
         let refused = Answer::done(0, 0);
-        let asked = |seen: Answer<'_>| answered(TAKE, &[refused, seen]);
-        assert_eq!(asked(Answer::Row(&[token, left])), Ok(busy(1_500, 33)));
-        assert_eq!(asked(Answer::Row(&[token, over])), Ok(busy(0, 33)));
-        for unseen in [refused, Answer::Error(ErrorCode::number(1053)), Answer::Row(&[])] {
-            assert_eq!(asked(unseen), Ok(BUSY), "{unseen:?}");
+        let reply_to = |seen: Answer<'_>| answered(ACQUIRE_REQUEST, &[refused, seen]);
+        assert_eq!(reply_to(Answer::Row(&[token, left])), Ok(busy(1_500, 33)));
+        assert_eq!(reply_to(Answer::Row(&[token, over])), Ok(busy(0, 33)));
+        for no_holder in [refused, Answer::Error(ErrorCode::number(1053)), Answer::Row(&[])] {
+            assert_eq!(reply_to(no_holder), Ok(BUSY), "{no_holder:?}");
         }
     }
 
     #[test]
-    fn renewals_and_releases_are_of_this_nonce_or_gone() {
+    fn renew_and_release_succeed_or_report_gone() {
         let renewed = Reply::Renewed { term: Duration::from_secs(30) };
         for changed in 0..2 {
-            // Nothing changes if the clock did not move on.
-            assert_eq!(answered(KEEP, &[Answer::done(changed, 34)]), Ok(renewed));
-            assert_eq!(answered(FREE, &[Answer::done(changed, 34)]), Ok(Reply::Released));
-            assert_eq!(answered(KEEP, &[Answer::done(changed, 0)]), Ok(Reply::Gone));
-            assert_eq!(answered(FREE, &[Answer::done(changed, 0)]), Ok(Reply::Gone));
+            // The row is unchanged if the server's clock has not advanced.
+            assert_eq!(answered(RENEW_REQUEST, &[Answer::done(changed, 34)]), Ok(renewed));
+            assert_eq!(
+                answered(RELEASE_REQUEST, &[Answer::done(changed, 34)]),
+                Ok(Reply::Released)
+            );
+            assert_eq!(answered(RENEW_REQUEST, &[Answer::done(changed, 0)]), Ok(Reply::Gone));
+            assert_eq!(answered(RELEASE_REQUEST, &[Answer::done(changed, 0)]), Ok(Reply::Gone));
         }
     }
 
     #[test]
-    fn an_error_says_whether_it_was_executed() {
+    fn errors_are_classified() {
         let failure = |number| {
             let error = Answer::Error(ErrorCode::number(number));
-            answered(TAKE, &[error]).unwrap_err().failure()
+            answered(ACQUIRE_REQUEST, &[error]).unwrap_err().failure()
         };
         assert_eq!(failure(1205), Failure::Refused { permanent: false, retry_after: None });
         assert_eq!(failure(1146), Failure::Refused { permanent: true, retry_after: None });
@@ -211,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_asked_is_not_sent() {
+    fn invalid_request_is_not_sent() {
         invalid_requests_are_refused(|lock, request| start(lock, request).1);
     }
 
@@ -221,7 +236,7 @@ mod tests {
             cells in proptest::collection::vec(crate::sql::any_cell(), 0..5),
             last_id in prop_oneof![0..3_u64, any::<u64>()],
         ) {
-            for request in [TAKE, KEEP, FREE] {
+            for request in [ACQUIRE_REQUEST, RENEW_REQUEST, RELEASE_REQUEST] {
                 prop_assert_eq!(answered(request, &[Answer::Row(&cells)]), Err(DialectError::Garbled));
                 let (mut conversation, _) = start(b"nightly", request);
                 match conversation.next(Answer::done(1, last_id)) {
@@ -230,11 +245,11 @@ mod tests {
                         prop_assert_eq!(token.get(), last_id);
                     }
                     Step::Done(Ok(_)) => {}
-                    Step::Done(Err(trouble)) => prop_assert_eq!(trouble, DialectError::Garbled),
+                    Step::Done(Err(error)) => prop_assert_eq!(error, DialectError::Garbled),
                     Step::Send(_) => prop_assert_eq!(last_id, 0),
                 }
             }
-            match answered(TAKE, &[Answer::done(0, 0), Answer::Row(&cells)]) {
+            match answered(ACQUIRE_REQUEST, &[Answer::done(0, 0), Answer::Row(&cells)]) {
                 Ok(Reply::Busy { .. }) => {}
                 other => prop_assert!(false, "{other:?}"),
             }

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_those_of_the_published_rule() {
+    fn names_follow_the_published_rule() {
         let sixty_four = "x".repeat(64);
         let sixty_five = "x".repeat(65);
         for (name, lock) in [
@@ -82,7 +82,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_two_share_a_name(
+        fn different_locks_get_different_names(
             one in proptest::collection::vec(any::<u8>(), 1..80),
             two in proptest::collection::vec(any::<u8>(), 1..80),
         ) {

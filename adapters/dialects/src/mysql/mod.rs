@@ -1,9 +1,10 @@
 //! The SQL for MariaDB 10.3 or later and MySQL 5.7 or later.
 //!
 //! [`SCHEMA`] creates five tables, keyed by the SHA-256 of a name ([`Key`](crate::sql::Key)):
-//! `tenure_v1_lease` for [`lease`] and [`shared`], `tenure_v1_counter` for the tokens of [`get_lock`],
-//! `tenure_v1_fence` for [`fence`], `tenure_v1_leader` for [`leader`], and `tenure_v1_holder` for
-//! [`admin`]. [`settings`] judges whether a server is safe, and [`prune`] removes the rows of free locks.
+//! `tenure_v1_lease` for [`lease`] and [`shared`], `tenure_v1_counter` for the tokens of
+//! [`get_lock`], `tenure_v1_fence` for [`fence`], `tenure_v1_leader` for [`leader`], and
+//! `tenure_v1_holder` for [`admin`]. [`settings`] checks whether a server is safe, and [`prune`]
+//! removes the rows of free locks.
 //!
 //! # Design
 //!
@@ -36,7 +37,7 @@
 //! assert_eq!(statement.values().len(), 7);
 //!
 //! let ok = Answer::done(1, 34); // one row changed, last insert id 34
-//! let Step::Done(reply) = conversation.next(ok) else { panic!("no end") };
+//! let Step::Done(reply) = conversation.next(ok) else { panic!("not done") };
 //! let token = Token::new(34).unwrap();
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise: Promise::Term(term) }));
 //! ```

@@ -5,8 +5,8 @@
 //! or privilege, and a table that was never pruned has no such row.
 //!
 //! A batch commits a floor above the tokens of its free rows, and then deletes the free rows below
-//! the floor. An acquire keeps a shared lock on the floor until it commits, so it cannot use a floor
-//! from before a deletion. Only the floor's creation needs more: see [`create_floor`].
+//! the floor. An acquire keeps a shared lock on the floor until it commits, so it cannot use a
+//! floor from before a deletion. Only the floor's creation needs more: see [`create_floor`].
 
 use super::{error_codes::read, leader::Kind};
 pub use crate::sql::prune::Batch;
@@ -14,7 +14,7 @@ use crate::sql::{
     Answer, Conversation, DialectError, ErrorCode, Key, Statement, Step, prune::optional_key,
 };
 
-/// Databases from before elections have no table for leaders.
+/// The error for a missing table. A schema that predates elections has no table for leaders.
 const NO_TABLE: ErrorCode = ErrorCode::number(1146);
 
 #[derive(Debug)]
@@ -86,7 +86,8 @@ pub const fn create_floor(kind: Kind) -> &'static str {
 /// `None` if there is a free lock but no floor: send [`create_floor`], and start again.
 #[must_use]
 pub fn start(kind: Kind, after: Option<Key>) -> (Prune, Step<'static, Option<Batch>>) {
-    let (texts, after) = (texts(kind), after.unwrap_or(Key::FLOOR));
+    let texts = texts(kind);
+    let after = after.unwrap_or(Key::FLOOR);
     let prune = Prune { texts, after, batch: Batch { removed: 0, next: None }, stage: Stage::Scan };
     (prune, Step::Send(Statement::new(texts.scan, [after.into()])))
 }

@@ -13,7 +13,8 @@
 //! settings.row(Query::Variables, &[Cell::Text(b"version"), Cell::Text(b"9.6.0")]);
 //! settings.row(Query::Variables, &[Cell::Text(b"read_only"), Cell::Text(b"ON")]);
 //! settings.finish(Query::Variables);
-//! assert_eq!(settings.concerns().find(|concern| concern.is_unsafe()), Some(SettingsIssue::ReadOnly));
+//! let refusal = settings.concerns().find(|issue| issue.is_unsafe());
+//! assert_eq!(refusal, Some(SettingsIssue::ReadOnly));
 //! ```
 
 pub use super::settings_issue::SettingsIssue;
@@ -22,6 +23,12 @@ use crate::sql::Cell;
 // Released names.
 #[doc(hidden)]
 pub use self::SettingsIssue as Concern;
+
+// The bits of `Settings::other_engines`.
+const LEASE_TABLE: i64 = 1;
+const COUNTER_TABLE: i64 = 1 << 1;
+const FENCE_TABLE: i64 = 1 << 2;
+const LEADER_TABLE: i64 = 1 << 3;
 
 /// A query about the server's settings. It takes no parameters and changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,10 +87,10 @@ pub struct Settings {
     binary_log: Option<bool>,
     syncs_log: bool,
     clustered: bool,
-    greeted_as: Option<u32>,
+    handshake_id: Option<u32>,
     connection: Option<i64>,
     sees_processes: bool,
-    /// One bit for each table that is not InnoDB: lease, counter, fence, leader.
+    /// One bit for each table that is not InnoDB.
     other_engines: i64,
     replica: Option<bool>,
     log_readers: Option<bool>,
@@ -145,7 +152,7 @@ impl Settings {
     /// Records the connection ID from the handshake (`mysql_thread_id` in the C client library).
     /// A proxy that shares server connections sends an ID of its own, which reveals it.
     pub const fn set_handshake_id(&mut self, id: u32) {
-        self.greeted_as = Some(id);
+        self.handshake_id = Some(id);
     }
 
     /// Judges the server for [`GET_LOCK`](super::get_lock) instead of the lease table. A cluster
@@ -173,22 +180,22 @@ impl Settings {
         copied || self.clustered || self.replica.is_none()
     }
 
-    /// Returns what is wrong with the server or unknown about it, the unsafe concerns first.
+    /// Returns what is wrong with the server or unknown about it, the unsafe issues first.
     pub fn concerns(&self) -> impl Iterator<Item = SettingsIssue> + use<> {
         let older_than = |mariadb, mysql| {
             self.version.is_some_and(|version| version < if self.mariadb { mariadb } else { mysql })
         };
-        let direct = self.greeted_as.zip(self.connection).map(|(a, b)| i64::from(a) == b);
+        let direct = self.handshake_id.zip(self.connection).map(|(a, b)| i64::from(a) == b);
         let hidden = self.version.is_none() || self.flushes.is_none() || self.connection.is_none();
         let logs = self.binary_log == Some(true);
         [
             (older_than((10, 3), (5, 7)), SettingsIssue::UnsupportedVersion),
             (self.replica == Some(true), SettingsIssue::Replica),
             (self.read_only, SettingsIssue::ReadOnly),
-            (self.other_engines & 1 != 0, SettingsIssue::LeaseTableEngine),
-            (self.other_engines & 2 != 0, SettingsIssue::CounterTableEngine),
-            (self.other_engines & 4 != 0, SettingsIssue::FenceTableEngine),
-            (self.other_engines & 8 != 0, SettingsIssue::LeaderTableEngine),
+            (self.other_engines & LEASE_TABLE != 0, SettingsIssue::LeaseTableEngine),
+            (self.other_engines & COUNTER_TABLE != 0, SettingsIssue::CounterTableEngine),
+            (self.other_engines & FENCE_TABLE != 0, SettingsIssue::FenceTableEngine),
+            (self.other_engines & LEADER_TABLE != 0, SettingsIssue::LeaderTableEngine),
             (self.get_lock && self.clustered, SettingsIssue::GetLockInCluster),
             (self.get_lock && direct != Some(true), SettingsIssue::GetLockBehindProxy),
             (hidden, SettingsIssue::SettingsHidden),
@@ -202,7 +209,7 @@ impl Settings {
             (older_than((10, 11), (8, 4)), SettingsIssue::UnmaintainedVersion),
         ]
         .into_iter()
-        .filter_map(|(applies, concern)| applies.then_some(concern))
+        .filter_map(|(applies, issue)| applies.then_some(issue))
     }
 
     fn has_unsynced_log(&self) -> bool {
@@ -218,13 +225,13 @@ impl Settings {
                 let mut parts = value.split(|byte| b".-".contains(byte)).map(number);
                 self.version = Some((parts.next().unwrap_or(0), parts.next().unwrap_or(0)));
             }
-            b"read_only" | b"innodb_read_only" => self.read_only |= !off,
+            b"read_only" | b"innodb_read_only" if !off => self.read_only = true,
             b"innodb_flush_log_at_trx_commit" => self.flushes = Some(is(b"1")),
             b"innodb_doublewrite" => self.torn_pages = off || is(b"DETECT_ONLY"),
             b"log_bin" => self.binary_log = Some(!off),
             b"sync_binlog" => self.syncs_log = is(b"1"),
-            b"wsrep_on" => self.clustered |= !off,
-            b"group_replication_group_name" => self.clustered |= !value.is_empty(),
+            b"wsrep_on" if !off => self.clustered = true,
+            b"group_replication_group_name" if !value.is_empty() => self.clustered = true,
             _ => {}
         }
     }
@@ -309,7 +316,7 @@ mod tests {
                 settings.finish(query);
             }
             prop_assert!(!settings.is_durable());
-            prop_assert!(settings.concerns().any(|concern| concern == SettingsIssue::SettingsHidden));
+            prop_assert!(settings.concerns().any(|issue| issue == SettingsIssue::SettingsHidden));
         }
     }
 }

@@ -1,12 +1,12 @@
 //! Shared leases: the [reader list](crate::readers) in the column `readers` of the lease table.
 //!
-//! To execute a request, send [`Operation::read`], pass its row to [`Operation::decide`], and send the
-//! write that it returns, if any. A write whose last insert ID is 0 has changed nothing, because the
-//! row is no longer as it was read: start again.
+//! To execute a request, send [`Operation::read`], pass its row to [`Operation::decide`], and send
+//! the write that it returns, if any. A write whose last insert ID is 0 has changed nothing,
+//! because the row is no longer as it was read: start again.
 //!
-//! Most writes compare and edit only the reader's own entry, so readers do not collide, and a distant
-//! one is not starved by others that keep changing the list. The whole list is compared and replaced
-//! only to drop expired entries, and to remove the entry that the row's expiry belongs to.
+//! Most writes compare and edit only the reader's own entry, so readers do not collide, and a
+//! distant one is not starved by others that keep changing the list. The whole list is compared and
+//! replaced only to drop expired entries, and to remove the entry that the row's expiry belongs to.
 
 use core::{
     fmt::{self, Write as _},
@@ -44,7 +44,7 @@ pub struct Decision<'a> {
     /// The remaining TTL of the reader that the write removes.
     pub removed: Option<Duration>,
     reply: Reply,
-    /// The write draws the reader's token.
+    /// Whether the write draws the reader's token.
     joins: bool,
 }
 
@@ -116,6 +116,7 @@ impl<'a> Operation<'a> {
                 Reply::Gone
             });
         };
+
         let mut request = self.request;
         if let Request::Acquire { next_token, .. } = &mut request {
             *next_token = row.next_token().ok_or(DialectError::Garbled)?;
@@ -130,18 +131,26 @@ impl<'a> Operation<'a> {
                 outcome.reply(MARKER, Duration::ZERO)
             }
         };
-        let (old, new) = (self.own_entry(&before), self.own_entry(&after));
+
+        let old = self.own_entry(&before);
+        let new = self.own_entry(&after);
         if !outcome.changed() {
             let (Some(own), Reply::Granted { .. }) = (old, reply) else { return unwritten(reply) };
-            // Like an exclusive one, a repeated acquire changes the row, so that it waits for the disk.
+            // Like an exclusive one, a repeated acquire changes the row, so that it waits for the
+            // disk.
             let entry = Cursor::new(buffer).entry(own).ok_or(DialectError::Garbled)?;
-            let (key, later) = (self.key.into(), time(row.expires_at.saturating_add(1)));
+            let key = self.key.into();
+            let later = time(row.expires_at.saturating_add(1));
             let write =
                 Statement::new(RENEW, [entry, entry, later, key, entry, time(own.expires_at)]);
             return Ok(Decision { write: Some(write), removed: None, reply, joins: false });
         }
-        let removed = old.filter(|_| outcome == Outcome::Removed).map(|old| before.remaining(old));
-        let write = self.write(&row, (old, new), &after, Cursor::new(buffer));
+
+        let removed = match old {
+            Some(old) if outcome == Outcome::Removed => Some(before.remaining(old)),
+            _ => None,
+        };
+        let write = self.write(&row, old, new, &after, Cursor::new(buffer));
         Ok(Decision {
             write: Some(write.ok_or(DialectError::Garbled)?),
             removed,
@@ -163,7 +172,8 @@ impl<'a> Operation<'a> {
     fn write<'b>(
         &self,
         row: &Row<'b>,
-        (old, new): (Option<Reader>, Option<Reader>),
+        old: Option<Reader>,
+        new: Option<Reader>,
         after: &ReaderList,
         mut text: Cursor<'b>,
     ) -> Option<Statement<'b>>
@@ -172,8 +182,10 @@ impl<'a> Operation<'a> {
     {
         let key = self.key.into();
         Some(match (row.token, old, new) {
+            // The lock has no row yet.
             (None, _, Some(new)) => {
-                let (list, token) = (text.put(format_args!("{after}"))?, new.token.into());
+                let list = text.put(format_args!("{after}"))?;
+                let token = new.token.into();
                 Statement::new(CREATE, [key, self.lock.into(), time(new.expires_at), list, token])
             }
             // The server draws the token, which goes between these two parts of the entry.
@@ -183,18 +195,25 @@ impl<'a> Operation<'a> {
                 Statement::new(JOIN, [head, tail, time(new.expires_at), key, head])
             }
             (_, Some(old), Some(new)) => {
-                let (from, to) = (text.entry(old)?, text.entry(new)?);
+                let from = text.entry(old)?;
+                let to = text.entry(new)?;
                 let values = [from, to, time(new.expires_at), key, from, time(old.expires_at)];
                 Statement::new(RENEW, values)
             }
-            (_, Some(old), None) if after.expires_at() > Some(old.expires_at) => {
+            // Another reader expires later, so the row's expiry stays as it is.
+            (_, Some(old), None)
+                if after.expires_at().is_some_and(|last| last > old.expires_at) =>
+            {
                 let entry = text.entry(old)?;
                 Statement::new(LEAVE, [entry, key, entry, time(old.expires_at)])
             }
+            // Any other change replaces the whole list.
             (counter, ..) => {
-                let (counter, expiry) = (counter?, time(after.expires_at().unwrap_or(0)));
+                let counter = counter?;
+                let expiry = time(after.expires_at().unwrap_or(0));
                 let next = new.map_or(counter, |new| new.token).into();
-                let (list, stored) = (text.put(format_args!("{after}"))?, row.readers?.into());
+                let list = text.put(format_args!("{after}"))?;
+                let stored = row.readers?.into();
                 Statement::new(REPLACE, [next, expiry, expiry, list, key, counter.into(), stored])
             }
         })
@@ -202,8 +221,8 @@ impl<'a> Operation<'a> {
 }
 
 impl Decision<'_> {
-    /// Returns the reply. `written` is the write's last insert ID, or `None` if that was 0 or there is
-    /// no write. Returns `None` if the operation must start again.
+    /// Returns the reply. `written` is the write's last insert ID, or `None` if that was 0 or there
+    /// is no write. Returns `None` if the operation must start again.
     #[must_use]
     pub fn reply(&self, written: Option<Token>) -> Option<Reply> {
         if self.write.is_none() {
@@ -247,7 +266,7 @@ impl<'v> Row<'v> {
             }
         };
         let shared = expires_at > now && nonce == Cell::Text(&MARKER.to_bytes());
-        let readers = readers.text().filter(|_| shared);
+        let readers = if shared { readers.text() } else { None };
         Some(Self { now, token: counter, expires_at, readers, floor: token(floor)? })
     }
 

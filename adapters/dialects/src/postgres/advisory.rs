@@ -23,7 +23,7 @@ use super::{
     routing::on_primary,
 };
 use crate::sql::{
-    Answer, Conversation, DialectError, ErrorReply, Key, Param, Statement, Step, lease::token,
+    Answer, Cell, Conversation, DialectError, ErrorReply, Key, Param, Statement, Step, lease::token,
 };
 
 // Released names.
@@ -38,11 +38,13 @@ pub const STATEMENTS: [&str; 8] =
 /// it is omitted or fails, the session's first grant takes a second round trip.
 pub const LEARN_RESERVE: &str = include_str!("advisory_learn_reserve.sql");
 
-/// If `$condition` holds, and after the arm `$first`: draws a token, has it seen by others, and says how far the session
-/// can trust what it draws. `CASE` keeps that order, and takes the server less time than a subquery.
+/// Builds a statement that checks `$condition`, evaluates the `CASE` arm `$first`, and then draws
+/// and publishes a token. It also returns the highest token that the session may trust. `CASE`
+/// fixes that order, and is faster on the server than a subquery.
 ///
-/// It does not wait for the disk: [`NEXT_TOKEN`] has, for as many tokens as it vouches for. One draw in 32 writes
-/// anything; the others are spared the setting, which is slow.
+/// The statement does not wait for the disk, because [`NEXT_TOKEN`] already did for the whole block
+/// of tokens that it reserved. Only one draw in 32 writes anything. The others skip turning off
+/// `synchronous_commit`, which is slow.
 macro_rules! draw {
     ($(where $condition:literal,)? first $first:literal) => {
         on_primary!("SELECT CASE ", $first, "\n", include_str!("advisory_draw.sql"), $("WHERE ", $condition)?)
@@ -54,7 +56,7 @@ const LOCK_WITHIN: &str = draw!(
     where "set_config('lock_timeout', $3::bigint::text, true) IS NOT NULL",
     first "WHEN pg_advisory_lock($1::bigint) IS NULL THEN NULL"
 );
-/// It waits for no lock, but it could for the sequence.
+/// Does not wait for the lock. The timeout limits a wait for the sequence.
 const TRY_LOCK: &str = draw!(
     where "pg_try_advisory_lock($1::bigint)",
     first "WHEN $3::bigint <> 0 AND set_config('lock_timeout', $3::bigint::text, true) IS NULL THEN NULL"
@@ -190,7 +192,7 @@ pub fn try_in_transaction(lock: &[u8]) -> (InTransaction, Step<'static, Option<i
             on_primary!("SELECT pg_try_advisory_xact_lock($1::bigint), pg_backend_pid()"),
             [key.number().into()],
         )),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (InTransaction, step)
 }
@@ -212,7 +214,7 @@ pub fn draw() -> (Draw, Step<'static, Token>) {
 pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(HOLDER, [key.number().into()])),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Inspect, step)
 }
@@ -227,7 +229,8 @@ impl Mode {
         let timeout = timeout.map_or(0, millis);
         let (key, step) = match Key::checked(lock) {
             Ok(key) => {
-                let [number, marks] = [key.number().into(), mark(key, 0)];
+                let number = key.number().into();
+                let marks = mark(key, 0);
                 let statement = match (block, timeout) {
                     (true, 0) => Statement::new(self.lock, [number, marks]),
                     (true, _) => Statement::new(self.lock_within, [number, marks, timeout.into()]),
@@ -235,9 +238,9 @@ impl Mode {
                 };
                 (key, Step::Send(statement))
             }
-            Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
+            Err(error) => (Key::of(b""), Step::Done(Err(error))),
         };
-        (Acquire { wait: self.wait, key, timeout, asked: Asked::Lock { block } }, step)
+        (Acquire { wait: self.wait, key, timeout, stage: Stage::Lock { block } }, step)
     }
 
     fn keep_waiting<'a>(&self, lock: &'a [u8], timeout: Duration) -> (Acquire, Step<'a, Locked>) {
@@ -246,9 +249,9 @@ impl Mode {
             Ok(key) => {
                 (key, Step::Send(Statement::new(WANT, [key.number().into(), timeout.into()])))
             }
-            Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
+            Err(error) => (Key::of(b""), Step::Done(Err(error))),
         };
-        (Acquire { wait: self.wait, key, timeout, asked: Asked::Want }, step)
+        (Acquire { wait: self.wait, key, timeout, stage: Stage::Want }, step)
     }
 }
 
@@ -292,29 +295,32 @@ pub struct Acquire {
     wait: &'static str,
     key: Key,
     timeout: i64,
-    asked: Asked,
+    stage: Stage,
 }
 
+/// The statement whose response the conversation is waiting for.
 #[derive(Clone, Copy, Debug)]
-enum Asked {
-    Lock {
-        block: bool,
-    },
-    /// The three steps of [`keep_waiting`].
+enum Stage {
+    /// Takes the lock and draws a token.
+    Lock { block: bool },
+    /// The first step of [`keep_waiting`]: stores the lock and the timeout in the session.
     Want,
+    /// The second step: waits for the lock.
     Wait,
+    /// The third step: draws a token if the wait took the lock.
     Claim,
-    /// For a token in place of one that the session cannot trust.
+    /// Draws a token to replace one that the session cannot trust.
     Token,
-    /// Who else has the lock.
+    /// Reads the current holder.
     Holder,
-    /// To give back what the statement may have left that ended so: a lock does not end with it (S16).
-    Undo(Undoing),
+    /// Releases a lock that a failed statement may have taken, since a rollback does not (S16).
+    Undo(UndoReason),
 }
 
+/// Why an acquire is being undone.
 #[derive(Clone, Copy, Debug)]
-enum Undoing {
-    Waited,
+enum UndoReason {
+    TimedOut,
     Failed(ErrorReply),
     Garbled,
 }
@@ -323,55 +329,61 @@ impl<'a> Conversation<'a> for Acquire {
     type Reply = Locked;
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Locked> {
-        let undo = |undoing| (Asked::Undo(undoing), undo_of(self.key));
-        let (asked, statement) = match (self.asked, answer) {
-            (Asked::Undo(undoing), _) => return Step::Done(undoing.end(answer)),
-            (Asked::Holder, Answer::Row([_, last, ..])) => return busy(token(*last)),
-            (Asked::Holder, _) | (Asked::Claim, Answer::Done { .. }) => return busy(None),
-            (Asked::Want, Answer::Row([_, _])) => (Asked::Wait, Statement::new(self.wait, [])),
-            (Asked::Wait, Answer::Done { .. }) => {
-                (Asked::Claim, Statement::new(CLAIM, [self.key.number().into(), mark(self.key, 0)]))
+        let undo = |reason| (Stage::Undo(reason), undo_of(self.key));
+        let (stage, statement) = match (self.stage, answer) {
+            (Stage::Undo(reason), _) => return Step::Done(reason.outcome(answer)),
+            (Stage::Holder, Answer::Row([_, last, ..])) => return busy(token(*last)),
+            (Stage::Holder, _) | (Stage::Claim, Answer::Done { .. }) => return busy(None),
+            (Stage::Want, Answer::Row([_, _])) => (Stage::Wait, Statement::new(self.wait, [])),
+            (Stage::Wait, Answer::Done { .. }) => {
+                (Stage::Claim, Statement::new(CLAIM, [self.key.number().into(), mark(self.key, 0)]))
             }
-            (Asked::Lock { block: false }, Answer::Done { .. }) => {
-                (Asked::Holder, Statement::new(HOLDER, [self.key.number().into()]))
+            (Stage::Lock { block: false }, Answer::Done { .. }) => {
+                (Stage::Holder, Statement::new(HOLDER, [self.key.number().into()]))
             }
             (
-                asked @ (Asked::Lock { .. } | Asked::Claim | Asked::Token),
+                stage @ (Stage::Lock { .. } | Stage::Claim | Stage::Token),
                 Answer::Row([drawn, reserved, backend]),
-            ) => match (token(*drawn), backend.integer(), asked) {
-                (Some(drawn), Some(backend), _) if Some(drawn) <= token(*reserved) => {
+            ) => match (token(*drawn), backend.integer(), stage) {
+                (Some(drawn), Some(backend), _) if is_trusted(drawn, *reserved) => {
                     return Step::Done(Ok(Locked::Granted { token: drawn, backend }));
                 }
-                (Some(drawn), Some(_), Asked::Lock { .. } | Asked::Claim) => {
-                    (Asked::Token, next_token(self.key, self.timeout, drawn))
+                (Some(drawn), Some(_), Stage::Lock { .. } | Stage::Claim) => {
+                    (Stage::Token, next_token(self.key, self.timeout, drawn))
                 }
-                _ => undo(Undoing::Garbled),
+                _ => undo(UndoReason::Garbled),
             },
-            (_, Answer::Error(LOCK_NOT_AVAILABLE)) => undo(Undoing::Waited),
-            (_, Answer::Error(code)) => undo(Undoing::Failed(read(code))),
-            (_, Answer::Row(_) | Answer::Done { .. }) => undo(Undoing::Garbled),
+            (_, Answer::Error(LOCK_NOT_AVAILABLE)) => undo(UndoReason::TimedOut),
+            (_, Answer::Error(code)) => undo(UndoReason::Failed(read(code))),
+            (_, Answer::Row(_) | Answer::Done { .. }) => undo(UndoReason::Garbled),
         };
-        self.asked = asked;
+        self.stage = stage;
         Step::Send(statement)
     }
+}
+
+/// Returns whether `drawn` is within the block of tokens that the session has `reserved`.
+fn is_trusted(drawn: Token, reserved: Cell<'_>) -> bool {
+    token(reserved).is_some_and(|highest| drawn <= highest)
 }
 
 fn busy<'a>(holder: Option<Token>) -> Step<'a, Locked> {
     Step::Done(Ok(Locked::Busy { holder }))
 }
 
-impl Undoing {
-    /// The answer to the unlock. Whether it freed the lock or there was none to free, none is left.
-    fn end(self, answer: Answer<'_>) -> Result<Locked, DialectError> {
+impl UndoReason {
+    /// Returns the acquire's result, given the response to the unlock. After a successful unlock
+    /// the session has no lock, whether or not it had one before.
+    fn outcome(self, answer: Answer<'_>) -> Result<Locked, DialectError> {
         match (self, answer) {
             (_, Answer::Error(code)) => Err(DialectError::Halfway(read(code))),
-            (Self::Waited, Answer::Row([_, _])) => Ok(Locked::Busy { holder: None }),
-            // It may not have been executed as a whole, and what it left is undone.
+            (Self::TimedOut, Answer::Row([_, _])) => Ok(Locked::Busy { holder: None }),
+            // The statement failed, and any lock that it took has been released.
             (Self::Failed(error), Answer::Row([_, _])) if error.failure() != Failure::Unknown => {
                 Err(DialectError::Answered(error))
             }
             (Self::Failed(error), _) => Err(DialectError::Halfway(error)),
-            (Self::Waited | Self::Garbled, _) => Err(DialectError::Garbled),
+            (Self::TimedOut | Self::Garbled, _) => Err(DialectError::Garbled),
         }
     }
 }
@@ -501,7 +513,7 @@ impl<'a> Conversation<'a> for Inspect {
     }
 }
 
-/// The number of the lock that others see a token in.
+/// Returns the number of the shared lock that publishes `token`.
 fn mark(key: Key, token: u64) -> Param<'static> {
     const BITS: u32 = 40;
     ((family(key) << BITS) | (token & ((1 << BITS) - 1)).cast_signed()).into()
@@ -522,11 +534,11 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::sql::{Cell, ErrorCode, Value};
+    use crate::sql::{ErrorCode, Value};
 
     const TERM: Duration = Duration::from_secs(30);
 
-    /// What came of it, and which statements it took.
+    /// Runs an acquire against `answers`. Returns its result and the statements that it sent.
     fn acquired(
         block: bool,
         answers: &[Answer<'_>],
@@ -545,7 +557,7 @@ mod tests {
     }
 
     #[test]
-    fn a_grant_has_its_token() {
+    fn grant_needs_a_trusted_token() {
         let [below, token, backend] = [33, 34, 4711].map(Cell::Integer);
         let granted = Ok(Locked::Granted { token: Token::new(34).unwrap(), backend: 4711 });
         let trusted = [token, token, backend];
@@ -560,8 +572,9 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_refused_is_told_the_holders_token() {
-        let (none, backend) = (Answer::done(0, 0), Cell::Integer(4711));
+    fn busy_reply_has_the_holders_token() {
+        let none = Answer::done(0, 0);
+        let backend = Cell::Integer(4711);
         let busy = |holder| (Ok(Locked::Busy { holder }), vec![TRY_LOCK, HOLDER]);
         let seen = [backend, Cell::Integer(34)];
         assert_eq!(acquired(false, &[none, Answer::Row(&seen)]), busy(Token::new(34)));
@@ -582,12 +595,13 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_without_its_token_is_given_back() {
+    fn lock_without_a_token_is_released() {
         let error = |state| Answer::Error(ErrorCode::state(state));
-        let (one, none) = ([Cell::Integer(1); 2], [Cell::Integer(0); 2]);
-        let unsure = Answer::Row(&[Cell::Integer(34), Cell::Null, Cell::Integer(4711)]);
+        let one = [Cell::Integer(1); 2];
+        let none = [Cell::Integer(0); 2];
+        let untrusted = Answer::Row(&[Cell::Integer(34), Cell::Null, Cell::Integer(4711)]);
         for unlocked in [Answer::Row(&one), Answer::Row(&none)] {
-            for first in [&[][..], &[unsure]] {
+            for first in [&[][..], &[untrusted]] {
                 let acquired = |answer| {
                     let (result, sent) = acquired(true, &[first, &[answer, unlocked]].concat());
                     assert_eq!(sent[first.len()..], [[LOCK_WITHIN, NEXT_TOKEN][first.len()], UNDO]);
@@ -599,9 +613,9 @@ mod tests {
                 assert_eq!(acquired(error(b"55P03")), Ok(Locked::Busy { holder: None }));
                 assert_eq!(acquired(Answer::Row(&one)), Err(DialectError::Garbled));
             }
-            let still_unsure = acquired(true, &[unsure, unsure, unlocked]);
+            let still_untrusted = acquired(true, &[untrusted, untrusted, unlocked]);
             assert_eq!(
-                still_unsure,
+                still_untrusted,
                 (Err(DialectError::Garbled), vec![LOCK_WITHIN, NEXT_TOKEN, UNDO])
             );
         }
@@ -627,7 +641,7 @@ mod tests {
     }
 
     #[test]
-    fn a_probe_is_of_one_session() {
+    fn probe_fails_on_another_session() {
         let probed = |cell| match probe(4711, TERM).0.next(Answer::Row(&[cell])) {
             Step::Done(result) => result,
             Step::Send(_) => panic!("not done"),
@@ -649,7 +663,7 @@ mod tests {
                     prop_assert!(cells[1].integer() >= cells[0].integer());
                 }
                 Ok(busy @ Locked::Busy { .. }) => panic!("{busy:?}"),
-                Err(trouble) => prop_assert_eq!(trouble, DialectError::Garbled),
+                Err(error) => prop_assert_eq!(error, DialectError::Garbled),
             }
             let _ = acquired(false, &[Answer::done(0, 0), row]);
             let _ = undo(Key::of(b"nightly")).0.next(row);

@@ -37,6 +37,12 @@ pub type Waiter = [u8; 24];
 /// and the remaining microseconds.
 type Acquired = [u8; 17];
 
+// The offsets of the fields in an `Acquire` and in an `Acquired`.
+const ACQUIRE_NONCE_AT: usize = 32;
+const ACQUIRE_TTL_AT: usize = 48;
+const RESULT_TOKEN_AT: usize = 1;
+const RESULT_REMAINING_AT: usize = 9;
+
 /// Encodes an acquire of `lock`, whose name starts at `offset` in the batch's names.
 ///
 /// # Errors
@@ -48,7 +54,8 @@ pub fn acquire(
     term: Duration,
     offset: usize,
 ) -> Result<Acquire, DialectError> {
-    let (key, term) = (Key::checked(lock)?, micros(term)?.to_be_bytes());
+    let key = Key::checked(lock)?;
+    let term = micros(term)?.to_be_bytes();
     let int =
         |number| i32::try_from(number).map(i32::to_be_bytes).or(Err(DialectError::NameTooLong));
     Ok(pack(&[key.as_bytes(), &nonce.to_bytes(), &term, &int(offset)?, &int(lock.len())?]))
@@ -72,8 +79,8 @@ pub fn waiter(seniority: Option<Seniority>) -> Waiter {
     pack(&[&seniority.id.to_be_bytes(), &age, &seniority.reservation_ms().to_be_bytes()])
 }
 
-/// Starts all `acquires`, whose concatenated lock names are `names`. `tell` receives each reply in
-/// order. Of several acquires of one free lock, the first is granted.
+/// Starts all `acquires`, whose concatenated lock names are `names`. `on_result` receives each
+/// reply in order. Of several acquires of one free lock, the first is granted.
 ///
 /// The whole batch fails if a row stays locked for longer than `row_timeout` (at least 1 ms).
 #[must_use]
@@ -81,9 +88,9 @@ pub fn acquire_many<'a, K: FnMut(Reply)>(
     acquires: &'a [Acquire],
     names: &'a [u8],
     row_timeout: Duration,
-    tell: K,
+    on_result: K,
 ) -> (AcquireMany<'a, K>, Step<'a, ()>) {
-    acquire_in_turn(acquires, &[], names, row_timeout, tell)
+    acquire_in_turn(acquires, &[], names, row_timeout, on_result)
 }
 
 /// Like [`acquire_many`], with the [`waiter`] of each acquire.
@@ -94,10 +101,10 @@ pub fn acquire_in_turn<'a, K: FnMut(Reply)>(
     waiters: &'a [Waiter],
     names: &'a [u8],
     row_timeout: Duration,
-    tell: K,
+    on_result: K,
 ) -> (AcquireMany<'a, K>, Step<'a, ()>) {
     let statement = acquire_statement(acquires, waiters, names, row_timeout);
-    (AcquireMany { acquires, tell }, Step::Send(statement))
+    (AcquireMany { acquires, on_result }, Step::Send(statement))
 }
 
 pub(super) fn acquire_statement<'a>(
@@ -111,22 +118,22 @@ pub(super) fn acquire_statement<'a>(
     Statement::new(ACQUIRE_MANY, [acquires, names.into(), millis(row_timeout).into(), waiters])
 }
 
-/// Starts all `releases`. `tell` receives each result in order. `None` means that the lease's row
-/// was locked; send its release alone with [`start`](super::lease::start).
+/// Starts all `releases`. `on_result` receives each result in order. `None` means that the lease's
+/// row was locked; send its release alone with [`start`](super::lease::start).
 #[must_use]
-pub fn release_many<K>(releases: &[Release], tell: K) -> (ReleaseMany<K>, Step<'_, ()>)
+pub fn release_many<K>(releases: &[Release], on_result: K) -> (ReleaseMany<K>, Step<'_, ()>)
 where
     K: FnMut(Option<Reply>),
 {
     let statement = Statement::new(RELEASE_MANY, [releases.as_flattened().into()]);
-    (ReleaseMany { count: releases.len(), tell }, Step::Send(statement))
+    (ReleaseMany { count: releases.len(), on_result }, Step::Send(statement))
 }
 
 /// The operation started by [`acquire_many`].
 #[derive(Clone, Copy, Debug)]
 pub struct AcquireMany<'r, K> {
     acquires: &'r [Acquire],
-    tell: K,
+    on_result: K,
 }
 
 impl<'a, K: FnMut(Reply)> Conversation<'a> for AcquireMany<'_, K> {
@@ -145,7 +152,10 @@ impl<'a, K: FnMut(Reply)> Conversation<'a> for AcquireMany<'_, K> {
         {
             return Step::Done(Err(DialectError::Garbled));
         }
-        replies().flatten().for_each(&mut self.tell);
+
+        for reply in replies().flatten() {
+            (self.on_result)(reply);
+        }
         Step::Done(Ok(()))
     }
 }
@@ -154,32 +164,38 @@ impl<'a, K: FnMut(Reply)> Conversation<'a> for AcquireMany<'_, K> {
 #[derive(Clone, Copy, Debug)]
 pub struct ReleaseMany<K> {
     count: usize,
-    tell: K,
+    on_result: K,
 }
 
 impl<'a, K: FnMut(Option<Reply>)> Conversation<'a> for ReleaseMany<K> {
     type Reply = ();
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, ()> {
-        Step::Done(digits(answer, self.count).map(|digits| {
-            digits.iter().for_each(|digit| (self.tell)(outcome(*digit, Reply::Released)));
-        }))
+        let digits = match digits(answer, self.count) {
+            Ok(digits) => digits,
+            Err(error) => return Step::Done(Err(error)),
+        };
+        for digit in digits {
+            (self.on_result)(outcome(*digit, Reply::Released));
+        }
+        Step::Done(Ok(()))
     }
 }
 
 pub(super) fn reply(acquire: &Acquire, result: &Acquired) -> Option<Reply> {
     let number = |bytes: &[u8], at| Some(i64::from_be_bytes(*bytes.get(at..)?.first_chunk()?));
     let duration = |micros: i64| Duration::from_micros(micros.max(0).unsigned_abs());
-    let token = u64::try_from(number(result, 1)?).ok()?;
+    let token = u64::try_from(number(result, RESULT_TOKEN_AT)?).ok()?;
     match result.first()? {
         1 => Some(Reply::Granted {
-            nonce: Nonce::from_bytes(*acquire.get(32..)?.first_chunk()?),
+            nonce: Nonce::from_bytes(*acquire.get(ACQUIRE_NONCE_AT..)?.first_chunk()?),
             token: Token::new(token)?,
-            promise: Promise::Term(duration(number(acquire, 48)?)),
+            promise: Promise::Term(duration(number(acquire, ACQUIRE_TTL_AT)?)),
         }),
-        // Without a token, the lock is reserved, or another session took it after the statement had begun.
+        // Without a token, the lock is reserved, or another session took it after the statement had
+        // begun.
         0 => Some(Reply::Busy {
-            retry_after: (token != 0).then_some(duration(number(result, 9)?)),
+            retry_after: (token != 0).then_some(duration(number(result, RESULT_REMAINING_AT)?)),
             holder: Token::new(token),
         }),
         _ => None,
@@ -189,7 +205,9 @@ pub(super) fn reply(acquire: &Acquire, result: &Acquired) -> Option<Reply> {
 fn pack<const N: usize>(fields: &[&[u8]]) -> [u8; N] {
     let mut packed = [0; N];
     let bytes = fields.iter().copied().flatten();
-    packed.iter_mut().zip(bytes).for_each(|(place, byte)| *place = *byte);
+    for (slot, byte) in packed.iter_mut().zip(bytes) {
+        *slot = *byte;
+    }
     packed
 }
 

@@ -13,9 +13,9 @@ pub(super) const LOCK_NOT_AVAILABLE: ErrorCode = ErrorCode::state(b"55P03");
 pub(super) const UNREPLICATED: Rule =
     rule("01000", Meaning::Unknown, "the wait for the synchronous standby was cancelled, so a failover may undo this request: check the standby in pg_stat_replication");
 
-/// A statement outside a transaction is rolled back by an error, so most errors mean "not executed".
-/// That does not hold if the session itself ends (57P01 and similar), because the server may have
-/// committed first. See <https://www.postgresql.org/docs/current/errcodes-appendix.html>.
+/// A statement outside a transaction is rolled back by an error, so most errors mean "not
+/// executed". That does not hold if the session itself ends (57P01 and similar), because the server
+/// may have committed first. See <https://www.postgresql.org/docs/current/errcodes-appendix.html>.
 #[rustfmt::skip]
 const RULES: &[Rule] = &[
     rule("55P03", Meaning::Later, "another session is blocking the request: find it in pg_stat_activity, and check whether it waits for a synchronous standby"),
@@ -56,7 +56,7 @@ mod tests {
     const NEVER: Failure = Failure::Refused { permanent: true, retry_after: None };
 
     #[test]
-    fn every_error_has_its_class() {
+    fn errors_are_classified() {
         for (state, failure) in [
             ("55P03", LATER),            // lock_not_available
             ("57014", LATER),            // query_canceled
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_table_says_how_to_make_it() {
+    fn missing_table_error_names_the_init_command() {
         let text = read(ErrorCode::state(b"42P01")).to_string();
         assert!(text.contains("`tenure store init URL`"), "{text}");
     }

@@ -6,8 +6,8 @@
 //! [`install`] before its first read, and then sees every write that was admitted earlier (S18).
 //!
 //! The SQL equivalents are `SELECT tenure_install('orders', 34)` and
-//! `SELECT tenure_admit('orders', 34)`, which raise [`STALE`](super::STALE) for a stale token. Readers
-//! have `tenure_install_read` and `tenure_admit_read`.
+//! `SELECT tenure_admit('orders', 34)`, which raise [`STALE`](super::STALE) for a stale token.
+//! Readers have `tenure_install_read` and `tenure_admit_read`.
 
 use core::time::Duration;
 
@@ -38,7 +38,7 @@ pub fn install(
             let values = [key.into(), resource.into(), token.into(), timeout.into()];
             (key, Step::Send(Statement::new(include_str!("fence_raise.sql"), values)))
         }
-        Err(trouble) => (Key::of(b""), Step::Done(Err(trouble))),
+        Err(error) => (Key::of(b""), Step::Done(Err(error))),
     };
     (FenceCheck { key, token, refused: false }, step)
 }
@@ -53,8 +53,8 @@ pub fn admit(
     install(resource, token, timeout)
 }
 
-/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before the
-/// first read. It waits like [`install`].
+/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before
+/// the first read. It waits like [`install`].
 #[must_use]
 pub fn install_read(
     resource: &[u8],
@@ -67,8 +67,8 @@ pub fn install_read(
     })
 }
 
-/// Starts checking that the fence has seen no writer after this reader. It changes nothing. Send it in
-/// the same snapshot as the reads, or after them.
+/// Starts checking that the fence has seen no writer after this reader. It changes nothing. Send it
+/// in the same snapshot as the reads, or after them.
 #[must_use]
 pub fn admit_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'static, Verdict>) {
     ReadCheck::start(resource, token, read, |key, token| {
@@ -96,6 +96,7 @@ impl<'a> Conversation<'a> for FenceCheck {
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Verdict> {
         match answer {
             Answer::Error(code) => Step::Done(Err(DialectError::Answered(read(code)))),
+            // No row means that the token was refused. Read the higher one, for the error.
             Answer::Done { .. } if !self.refused => {
                 self.refused = true;
                 Step::Send(Statement::new(
@@ -130,10 +131,10 @@ mod tests {
     use crate::sql::Cell;
 
     fn verdict(answers: &[Answer<'_>]) -> Result<Verdict, DialectError> {
-        let (mut offer, mut step) = admit(b"orders", Token::new(33).unwrap(), None);
+        let (mut check, mut step) = admit(b"orders", Token::new(33).unwrap(), None);
         for answer in answers {
             assert!(matches!(step, Step::Send(_)), "{answer:?}");
-            step = offer.next(*answer);
+            step = check.next(*answer);
         }
         let Step::Done(verdict) = step else { panic!("not done") };
         verdict
@@ -146,8 +147,8 @@ mod tests {
         assert_eq!(verdict(&[Answer::Row(&same)]), Ok(Ok(())));
         let stale = verdict(&[none, Answer::Row(&newer)]).unwrap().unwrap_err();
         assert_eq!((stale.offered.get(), stale.highest.get()), (33, 34));
-        for strange in [&newer, &older] {
-            assert_eq!(verdict(&[Answer::Row(strange)]), Err(DialectError::Garbled));
+        for unexpected in [&newer, &older] {
+            assert_eq!(verdict(&[Answer::Row(unexpected)]), Err(DialectError::Garbled));
         }
         assert_eq!(verdict(&[none, Answer::Row(&same)]), Err(DialectError::Garbled));
         assert_eq!(verdict(&[none, none]), Err(DialectError::Garbled));

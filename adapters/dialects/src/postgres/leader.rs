@@ -25,7 +25,8 @@ pub enum Kind {
     Advisory,
 }
 
-/// Who has the lock, by its kind, and then what is asked about it: a statement is a constant.
+/// Builds a constant statement: a CTE `held` that selects the lock's holder, followed by the file
+/// `$then`.
 macro_rules! held {
     (lease, $then:literal) => {
         concat!(
@@ -77,7 +78,7 @@ pub fn proclaim<'a>(
                 ],
             ))
         }
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Proclaim { error: super::error }, step)
 }
@@ -97,13 +98,13 @@ where
             };
             Step::Send(Statement::new(text, [kind.key(key), key.into()]))
         }
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (ReadLeader { keep, error: super::error }, step)
 }
 
 impl Kind {
-    /// What a lock of this kind is found by.
+    /// Returns the parameter that identifies a lock of this kind.
     fn key(self, key: Key) -> Param<'static> {
         match self {
             Self::Lease => key.into(),

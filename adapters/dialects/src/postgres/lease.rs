@@ -39,7 +39,7 @@ pub fn start(lock: &[u8], request: RequestKind, timeout: Duration) -> (Lease, St
 pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(INSPECT, [key.into()])),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Inspect(read), step)
 }
@@ -68,7 +68,7 @@ impl Lease {
     ) -> (Self, Step<'a, Reply>) {
         let step = match statement(texts, lock, request, timeout) {
             Ok(statement) => Step::Send(statement),
-            Err(trouble) => Step::Done(Err(trouble)),
+            Err(error) => Step::Done(Err(error)),
         };
         (Self(request), step)
     }
@@ -116,7 +116,8 @@ fn statement<'a>(
     })
 }
 
-/// As `lock_timeout` counts. To it, 0 is no limit, and its highest is that of an `int`.
+/// Converts `timeout` to a `lock_timeout`, which is an `int` of milliseconds. The result is at
+/// least 1, because 0 means no limit.
 pub(super) fn millis(timeout: Duration) -> i64 {
     i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX).max(1).into()
 }
@@ -144,54 +145,54 @@ mod tests {
     }
 
     #[test]
-    fn a_grant_is_of_the_term_asked_for() {
+    fn grant_has_the_requested_ttl() {
         let [one, token] = [1, 34].map(Cell::Integer);
         let promise = Promise::Term(Duration::from_secs(30));
         let granted = Reply::Granted { nonce: NONCE, token: Token::new(34).unwrap(), promise };
-        assert_eq!(row(&[one, token, Cell::Null], TAKE), Ok(granted));
+        assert_eq!(row(&[one, token, Cell::Null], ACQUIRE_REQUEST), Ok(granted));
         let texts = [Cell::Text(b"1"), Cell::Text(b"34"), Cell::Null];
-        assert_eq!(row(&texts, TAKE), Ok(granted), "as a client that has all cells as text");
+        assert_eq!(row(&texts, ACQUIRE_REQUEST), Ok(granted), "with all cells as text");
     }
 
     #[test]
-    fn the_holder_is_told_to_who_comes_second() {
+    fn busy_reply_describes_the_holder() {
         let busy = |left, holder| Reply::Busy {
             retry_after: Some(Duration::from_micros(left)),
             holder: Token::new(holder),
         };
         let [no, token, left, over] = [0, 33, 1_500, -2].map(Cell::Integer);
-        assert_eq!(row(&[no, token, left], TAKE), Ok(busy(1_500, 33)));
-        assert_eq!(row(&[no, token, over], TAKE), Ok(busy(0, 33)));
+        assert_eq!(row(&[no, token, left], ACQUIRE_REQUEST), Ok(busy(1_500, 33)));
+        assert_eq!(row(&[no, token, over], ACQUIRE_REQUEST), Ok(busy(0, 33)));
         let lost_the_race = Reply::Busy { retry_after: None, holder: None };
-        assert_eq!(answered(TAKE, Answer::done(0, 0)), Ok(lost_the_race));
+        assert_eq!(answered(ACQUIRE_REQUEST, Answer::done(0, 0)), Ok(lost_the_race));
     }
 
     #[test]
-    fn renewals_and_releases_are_of_this_nonce_or_gone() {
+    fn renew_and_release_succeed_or_report_gone() {
         let one = Cell::Integer(1);
         let renewed = Reply::Renewed { term: Duration::from_secs(30) };
-        assert_eq!(row(&[one], KEEP), Ok(renewed));
-        assert_eq!(row(&[one, Cell::Text(b"")], FREE), Ok(Reply::Released));
-        assert_eq!(answered(KEEP, Answer::done(0, 0)), Ok(Reply::Gone));
-        assert_eq!(answered(FREE, Answer::done(0, 0)), Ok(Reply::Gone));
+        assert_eq!(row(&[one], RENEW_REQUEST), Ok(renewed));
+        assert_eq!(row(&[one, Cell::Text(b"")], RELEASE_REQUEST), Ok(Reply::Released));
+        assert_eq!(answered(RENEW_REQUEST, Answer::done(0, 0)), Ok(Reply::Gone));
+        assert_eq!(answered(RELEASE_REQUEST, Answer::done(0, 0)), Ok(Reply::Gone));
     }
 
     #[test]
-    fn an_error_says_whether_it_was_executed() {
+    fn errors_are_classified() {
         let error = |state| Answer::Error(ErrorCode::state(state));
-        let failure = |state| answered(TAKE, error(state)).unwrap_err().failure();
+        let failure = |state| answered(ACQUIRE_REQUEST, error(state)).unwrap_err().failure();
         assert_eq!(failure(b"55P03"), Failure::Refused { permanent: false, retry_after: None });
         assert_eq!(failure(b"42P01"), Failure::Refused { permanent: true, retry_after: None });
         assert_eq!(failure(b"57P01"), Failure::Unknown);
     }
 
     #[test]
-    fn what_cannot_be_asked_is_not_sent() {
+    fn invalid_request_is_not_sent() {
         invalid_requests_are_refused(|lock, request| start(lock, request, TIMEOUT).1);
     }
 
     #[test]
-    fn a_zero_timeout_is_not_an_endless_one() {
+    fn zero_timeout_does_not_disable_the_limit() {
         for (timeout, sent) in [
             (Duration::ZERO, 1),
             (Duration::from_micros(1), 1),
@@ -207,7 +208,7 @@ mod tests {
         fn hostile_rows_grant_nothing(
             cells in proptest::collection::vec(crate::sql::any_cell(), 0..6),
         ) {
-            only_a_grant_grants(&cells, row);
+            grants_only_if_the_row_does(&cells, row);
         }
     }
 }

@@ -5,7 +5,7 @@
 //! [`SCHEMA`] creates four tables that are keyed by the SHA-256 of a name
 //! ([`Key`](crate::sql::Key)). The first three also store the name in readable form.
 //!
-//! | table | one row for each |
+//! | Table | One row for each |
 //! | --- | --- |
 //! | `tenure_v1_lease` | lease: its last token, holder and expiry, and its [readers](shared) |
 //! | `tenure_v1_fence` | fenced resource: the highest token seen |
@@ -35,7 +35,7 @@
 //! ('x' || left(encode(sha256(convert_to('nightly', 'UTF8')), 'hex'), 16))::bit(64)::bigint
 //! ```
 //!
-//! | name | number |
+//! | Name | Number |
 //! | --- | --- |
 //! | `nightly` | 3043134503785307926 |
 //! | `a` | -3848465438864589366 |
@@ -64,7 +64,7 @@
 //! assert_eq!(statement.values().len(), 5);
 //!
 //! let row = [Cell::Text(b"1"), Cell::Text(b"34"), Cell::Null]; // text cells, as from libpq
-//! let Step::Done(reply) = conversation.next(Answer::Row(&row)) else { panic!("no end") };
+//! let Step::Done(reply) = conversation.next(Answer::Row(&row)) else { panic!("not done") };
 //! let token = Token::new(34).unwrap();
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise: Promise::Term(term) }));
 //! ```

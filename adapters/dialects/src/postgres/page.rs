@@ -33,13 +33,16 @@ pub fn change<'a>(
     change: Change<'a>,
     timeout: Duration,
 ) -> Result<Statement<'a>, DialectError> {
-    let (key, timeout) = (Key::checked(lock)?.into(), millis(timeout).into());
+    let key = Key::checked(lock)?.into();
+    let timeout = millis(timeout).into();
     Ok(match change {
         Change::Record(nonce, token, record) => {
             Statement::new(RECORD, [key, nonce.into(), token.into(), record.into()])
         }
         Change::Publish(Leader { nonce, token, edition }, value) => {
-            let (name, nonce, edition) = (lock.into(), nonce.into(), i64::from(edition).into());
+            let name = lock.into();
+            let nonce = nonce.into();
+            let edition = i64::from(edition).into();
             let values = [key, key, name, nonce, edition, value.into(), token.into(), timeout];
             Statement::new(PUBLISH, values)
         }

@@ -26,11 +26,17 @@ const RELEASE: &str = compact!(include_str!("permit_release.sql"));
 /// The length of `~turnstile`, `~queue~128` and `~slot~127` is at most this.
 const SUFFIX_LEN: usize = 10;
 
+/// The first cell of an acquire's row if the permit is not available.
+const BUSY: i64 = 0;
+
+/// The first cell of an acquire's row if another client took the chosen slot at the same time.
+const LOST_RACE: i64 = 2;
+
 /// Starts executing `request` for the semaphore `lock`, like [`lease::start`](super::lease::start).
 ///
 /// The result is `None` if another client took the chosen slot at the same time. Other slots may be
-/// free, so start again with `repeats`, which is 0 at first, increased by one. That ends after at most
-/// one repeat for each slot.
+/// free, so start again with `repeats`, which is 0 at first, increased by one. That ends after at
+/// most one repeat for each slot.
 #[must_use]
 pub fn start(
     lock: &[u8],
@@ -40,7 +46,7 @@ pub fn start(
 ) -> (Permit, Step<'_, Option<PermitReply>>) {
     let step = match statement(lock, request, timeout) {
         Ok(statement) => Step::Send(statement),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Permit { request: request.kind, may_repeat: repeats < request.limit }, step)
 }
@@ -73,8 +79,10 @@ impl Permit {
     fn acquired(&self, cells: &[Cell<'_>]) -> Option<Option<PermitReply>> {
         let &[outcome, shared_token, number, slot_token, left] = cells else { return None };
         Some(match outcome.integer()? {
-            2 if self.may_repeat => None,
-            0 | 2 => Some(Reply::Busy { retry_after: time_left(left), holder: None }.into()),
+            LOST_RACE if self.may_repeat => None,
+            BUSY | LOST_RACE => {
+                Some(Reply::Busy { retry_after: time_left(left), holder: None }.into())
+            }
             _ => {
                 let number = number.integer()?.try_into().ok()?;
                 let slot = Some(SlotGrant { number, token: token(slot_token)? });
@@ -93,12 +101,17 @@ fn statement(
     if lock.len() > NAME_MAX - SUFFIX_LEN {
         return Err(DialectError::NameTooLong);
     }
+
     let PermitRequest { kind, limit, first, count, holds_queue, .. } = request;
-    let (lock, nonce) = (lock.into(), kind.nonce().into());
+    let lock = lock.into();
+    let nonce = kind.nonce().into();
     let slot_nonce = PermitLease::slot_nonce(kind.nonce()).into();
-    let (timeout, number) = (millis(timeout).into(), |it: u32| i64::from(it).into());
+    let timeout = millis(timeout).into();
+    let number = |it: u32| i64::from(it).into();
+
     if let RequestKind::Acquire { term, block: false, .. } = kind {
-        let (ttl, queue) = (micros(term)?.into(), number(holds_queue.into()));
+        let ttl = micros(term)?.into();
+        let queue = number(holds_queue.into());
         let params = [lock, nonce, ttl, timeout, number(limit), number(first), queue, slot_nonce];
         Ok(Statement::new(ACQUIRE, params))
     } else if let RequestKind::Renew { term, .. } = kind {

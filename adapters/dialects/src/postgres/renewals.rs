@@ -21,40 +21,48 @@ pub type Renewal = [u8; 56];
 ///
 /// [`DialectError::NameTooLong`] and [`DialectError::TermOutOfRange`].
 pub fn renewal(lock: &[u8], nonce: Nonce, term: Duration) -> Result<Renewal, DialectError> {
-    let (key, nonce, term) = (Key::checked(lock)?, nonce.to_bytes(), micros(term)?.to_be_bytes());
+    let key = Key::checked(lock)?;
+    let nonce = nonce.to_bytes();
+    let term = micros(term)?.to_be_bytes();
+
     let mut renewal = [0; 56];
     let bytes = key.as_bytes().iter().chain(&nonce).chain(&term);
-    renewal.iter_mut().zip(bytes).for_each(|(place, byte)| *place = *byte);
+    for (slot, byte) in renewal.iter_mut().zip(bytes) {
+        *slot = *byte;
+    }
     Ok(renewal)
 }
 
-/// Starts renewing all `renewals`. `tell` receives each result in order. `None` means that the
+/// Starts renewing all `renewals`. `on_result` receives each result in order. `None` means that the
 /// lease's row was locked; send its renewal alone with [`start`](super::lease::start).
 #[must_use]
-pub fn renew_many<K>(renewals: &[Renewal], tell: K) -> (RenewMany<'_, K>, Step<'_, ()>)
+pub fn renew_many<K>(renewals: &[Renewal], on_result: K) -> (RenewMany<'_, K>, Step<'_, ()>)
 where
     K: FnMut(Option<Reply>),
 {
     let statement = Statement::new(RENEW_MANY, [renewals.as_flattened().into()]);
-    (RenewMany { renewals, tell }, Step::Send(statement))
+    (RenewMany { renewals, on_result }, Step::Send(statement))
 }
 
 /// The operation started by [`renew_many`].
 #[derive(Clone, Copy, Debug)]
 pub struct RenewMany<'r, K> {
     renewals: &'r [Renewal],
-    tell: K,
+    on_result: K,
 }
 
 impl<'a, K: FnMut(Option<Reply>)> Conversation<'a> for RenewMany<'_, K> {
     type Reply = ();
 
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, ()> {
-        Step::Done(digits(answer, self.renewals.len()).map(|digits| {
-            for (renewal, digit) in self.renewals.iter().zip(digits) {
-                (self.tell)(outcome(*digit, Reply::Renewed { term: term(renewal) }));
-            }
-        }))
+        let digits = match digits(answer, self.renewals.len()) {
+            Ok(digits) => digits,
+            Err(error) => return Step::Done(Err(error)),
+        };
+        for (renewal, digit) in self.renewals.iter().zip(digits) {
+            (self.on_result)(outcome(*digit, Reply::Renewed { term: term(renewal) }));
+        }
+        Step::Done(Ok(()))
     }
 }
 
@@ -94,17 +102,17 @@ mod tests {
 
     const TERM: Duration = Duration::from_nanos(30_000_000_999);
 
-    fn told(answer: Answer<'_>) -> Result<Vec<Option<Reply>>, DialectError> {
+    fn results(answer: Answer<'_>) -> Result<Vec<Option<Reply>>, DialectError> {
         let renewals =
             [&b"a"[..], b"b"].map(|lock| renewal(lock, Nonce::from_bytes([7; 16]), TERM).unwrap());
-        let mut told = Vec::new();
-        let (mut conversation, _) = renew_many(&renewals, |reply| told.push(reply));
+        let mut results = Vec::new();
+        let (mut conversation, _) = renew_many(&renewals, |reply| results.push(reply));
         let Step::Done(result) = conversation.next(answer) else { panic!("more to send") };
-        result.map(|()| told)
+        result.map(|()| results)
     }
 
     #[test]
-    fn many_leases_are_one_value() {
+    fn batch_is_sent_as_one_parameter() {
         let renewal = renewal(b"a", Nonce::from_bytes([7; 16]), TERM).unwrap();
         let renewals = [renewal, renewal];
         let (_, Step::Send(statement)) = renew_many(&renewals, |_| {}) else { panic!("not sent") };
@@ -115,19 +123,22 @@ mod tests {
     #[test]
     fn each_lease_has_its_own_answer() {
         let renewed = Reply::Renewed { term: Duration::from_secs(30) };
-        assert_eq!(told(Answer::Row(&[Cell::Text(b"10")])), Ok([Some(renewed), None].into()));
-        assert_eq!(told(Answer::Row(&[Cell::Text(b"02")])), Ok([None, Some(Reply::Gone)].into()));
+        assert_eq!(results(Answer::Row(&[Cell::Text(b"10")])), Ok([Some(renewed), None].into()));
+        assert_eq!(
+            results(Answer::Row(&[Cell::Text(b"02")])),
+            Ok([None, Some(Reply::Gone)].into())
+        );
         for garbled in [&b""[..], b"1", b"1?", b"111"] {
-            assert_eq!(told(Answer::Row(&[Cell::Text(garbled)])), Err(DialectError::Garbled));
+            assert_eq!(results(Answer::Row(&[Cell::Text(garbled)])), Err(DialectError::Garbled));
         }
-        assert_eq!(told(Answer::Row(&[Cell::Null])), Err(DialectError::Garbled));
-        assert_eq!(told(Answer::done(0, 0)), Err(DialectError::Garbled));
-        let refused = told(Answer::Error(ErrorCode::state(b"25006")));
+        assert_eq!(results(Answer::Row(&[Cell::Null])), Err(DialectError::Garbled));
+        assert_eq!(results(Answer::done(0, 0)), Err(DialectError::Garbled));
+        let refused = results(Answer::Error(ErrorCode::state(b"25006")));
         assert!(matches!(refused, Err(DialectError::Answered(_))), "{refused:?}");
     }
 
     #[test]
-    fn what_cannot_be_asked_is_not_asked() {
+    fn invalid_renewal_is_rejected() {
         let refused = |lock, term| renewal(lock, Nonce::from_bytes([7; 16]), term).unwrap_err();
         assert_eq!(refused(&[b'x'; 4097], TERM), DialectError::NameTooLong);
         assert_eq!(refused(b"a", Duration::ZERO), DialectError::TermOutOfRange);

@@ -6,9 +6,11 @@
 //! | --- | --- |
 //! | `key` | The lock's key with its last bit flipped, which is the hash of no known name |
 //! | `name` | `tenure:next` |
-//! | `token` | The token of the grant that it follows. So the next grant ends it without a write |
-//! | `nonce` | The waiter's ID, the start of its wait, and the expiry, in 8 bytes each. The times are binary `timestamptz`. `NULL` after a cancellation |
+//! | `token` | The token of the grant that it follows, so the next grant ends it without a write |
+//! | `nonce` | The waiter's ID, the start of its wait, and the expiry; `NULL` once cancelled |
 //! | `expires_at` | `-infinity`, so that it is never listed as a lock, and pruning removes it |
+//!
+//! The three parts of `nonce` have 8 bytes each, and the times are binary `timestamptz`.
 
 use core::{slice, time::Duration};
 

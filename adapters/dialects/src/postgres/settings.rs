@@ -1,7 +1,7 @@
 //! Decides whether a server's settings are safe for locks.
 //!
 //! Send [`QUERY`], pass its row to [`Settings::read`], and refuse the server if any of
-//! [`Settings::concerns`] [is unsafe](SettingsIssue::is_unsafe). Report the other concerns as warnings.
+//! [`Settings::concerns`] [is unsafe](SettingsIssue::is_unsafe). Report the others as warnings.
 //!
 //! ```
 //! use tenure_dialects::postgres::settings::{SettingsIssue, Settings};
@@ -93,7 +93,7 @@ impl Settings {
         Self { sees_notices, ..self }
     }
 
-    /// Returns everything that is wrong with these settings, the unsafe concerns first.
+    /// Returns everything that is wrong with these settings, the unsafe issues first.
     pub fn concerns(&self) -> impl Iterator<Item = SettingsIssue> + use<> {
         let Self { server, advisory, pinned, sees_notices } = *self;
         let is = |test: fn(Server) -> bool| server.is_some_and(test);
@@ -123,7 +123,7 @@ impl Settings {
             (is(|s| s.major >= 12 && s.major < 14), SettingsIssue::Unmaintained),
         ]
         .into_iter()
-        .filter_map(|(applies, concern)| applies.then_some(concern))
+        .filter_map(|(applies, issue)| applies.then_some(issue))
     }
 
     /// Returns the server's major version, such as 18.
@@ -173,8 +173,12 @@ impl Server {
         let mut next = || cells.next();
         let flag = |cell: Option<Cell<'_>>| Some(cell?.integer()? != 0);
         let has_text = |column: usize| row.get(column).is_some_and(|cell| cell.text().is_some());
-        let (standby, major) = (flag(next())?, next()?.integer()? / 10_000);
-        let (fsync, full_page_writes) = (flag(next())?, flag(next())?);
+
+        let standby = flag(next())?;
+        // `server_version_num` is the major version times 10,000, plus the minor version.
+        let major = next()?.integer()? / 10_000;
+        let fsync = flag(next())?;
+        let full_page_writes = flag(next())?;
         let commit = next()?.text()?;
         Some(Self {
             standby,
@@ -247,7 +251,7 @@ pub enum SettingsIssue {
 }
 
 impl SettingsIssue {
-    /// Returns whether the server must be refused. Other concerns are warnings.
+    /// Returns whether the server must be refused. Other issues are warnings.
     #[must_use]
     pub const fn is_unsafe(self) -> bool {
         matches!(
@@ -261,7 +265,7 @@ impl SettingsIssue {
         )
     }
 
-    /// Returns the SQL statement that removes this concern, if the `row` of [`QUERY`] has one. Show
+    /// Returns the SQL statement that removes this issue, if the `row` of [`QUERY`] has one. Show
     /// it after the [text](Self::text).
     #[must_use]
     pub fn statement<'a>(self, row: &[Cell<'a>]) -> Option<&'a str> {
@@ -269,7 +273,7 @@ impl SettingsIssue {
             (Self::WritableByAnon, ANON_REMEDY),
             (Self::WritableByAuthenticated, AUTHENTICATED_REMEDY),
         ];
-        let (_, column) = columns.into_iter().find(|(concern, _)| *concern == self)?;
+        let (_, column) = columns.into_iter().find(|(issue, _)| *issue == self)?;
         let statement = core::str::from_utf8(row.get(column)?.text()?).ok()?;
         // It quotes the schema's name, which may contain anything.
         let is_printable = !statement.is_empty() && !statement.contains(char::is_control);
@@ -384,18 +388,20 @@ mod tests {
     fn server(changes: &[(usize, &'static str)]) -> Settings {
         let mut row =
             ["f", "180001", "t", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
-        changes.iter().for_each(|&(column, text)| row[column] = text);
+        for &(column, text) in changes {
+            row[column] = text;
+        }
         Settings::read(&row.map(|text| Cell::Text(text.as_bytes()))).pinned(true).sees_notices(true)
     }
 
     fn concerns(settings: Settings) -> Vec<(SettingsIssue, bool)> {
-        settings.concerns().map(|concern| (concern, concern.is_unsafe())).collect()
+        settings.concerns().map(|issue| (issue, issue.is_unsafe())).collect()
     }
 
     #[test]
-    fn each_bad_setting_has_its_concern() {
+    fn each_bad_setting_is_reported() {
         assert_eq!(concerns(server(&[])), []);
-        for (change, concern, refused) in [
+        for (change, issue, refused) in [
             ((0, "t"), SettingsIssue::Standby, true),
             ((1, "110022"), SettingsIssue::TooOld, true),
             ((1, "130014"), SettingsIssue::Unmaintained, false),
@@ -406,19 +412,19 @@ mod tests {
             ((9, "t"), SettingsIssue::CrashMarkerLogged, false),
             ((2, "maybe"), SettingsIssue::Unknown, false),
         ] {
-            assert_eq!(concerns(server(&[change])), [(concern, refused)]);
+            assert_eq!(concerns(server(&[change])), [(issue, refused)]);
         }
     }
 
     #[test]
     fn advisory_locks_need_a_pinned_connection_and_one_counter() {
         assert_eq!(concerns(server(&[]).advisory(true)), []);
-        for (settings, concern) in [
+        for (settings, issue) in [
             (server(&[]).pinned(false), SettingsIssue::NotPinned),
             (server(&[(10, "2")]), SettingsIssue::SeveralCounters),
             (server(&[(11, "f")]), SettingsIssue::CounterElsewhere),
         ] {
-            assert_eq!(concerns(settings.advisory(true)), [(concern, true)]);
+            assert_eq!(concerns(settings.advisory(true)), [(issue, true)]);
             assert!(!settings.concerns().any(SettingsIssue::is_unsafe), "the lease table is safe");
         }
     }
@@ -427,12 +433,14 @@ mod tests {
     fn a_lease_survives_a_failover_only_if_notices_arrive() {
         let replicated = server(&[(5, "t")]);
         assert!(replicated.survives_failover());
-        let deaf = replicated.sees_notices(false);
-        assert!(!deaf.survives_failover());
+        let without_notices = replicated.sees_notices(false);
+        assert!(!without_notices.survives_failover());
         assert!(
-            deaf.concerns().eq([SettingsIssue::SynchronousStandbys, SettingsIssue::NoticesUnseen])
+            without_notices
+                .concerns()
+                .eq([SettingsIssue::SynchronousStandbys, SettingsIssue::NoticesUnseen])
         );
-        assert!(deaf.advisory(true).concerns().eq([SettingsIssue::NoticesUnseen]));
+        assert!(without_notices.advisory(true).concerns().eq([SettingsIssue::NoticesUnseen]));
         assert_eq!(concerns(server(&[]).sees_notices(false)), []);
     }
 
@@ -451,15 +459,15 @@ mod tests {
     /// They also apply to a connection of the application, which may be direct.
     #[test]
     fn the_warnings_about_session_defaults_blame_no_pooler() {
-        for concern in [SettingsIssue::AsynchronousCommit, SettingsIssue::StrictIsolation] {
-            assert!(!concern.text().contains("pooler"), "{}", concern.text());
+        for issue in [SettingsIssue::AsynchronousCommit, SettingsIssue::StrictIsolation] {
+            assert!(!issue.text().contains("pooler"), "{}", issue.text());
         }
     }
 
     #[test]
     fn a_role_that_can_write_is_a_warning_with_its_statement_if_that_is_printable() {
         let good = ["f", "180001", "t", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
-        for (column, concern) in [
+        for (column, issue) in [
             (ANON_REMEDY, SettingsIssue::WritableByAnon),
             (AUTHENTICATED_REMEDY, SettingsIssue::WritableByAuthenticated),
         ] {
@@ -468,8 +476,8 @@ mod tests {
                 row.resize(AUTHENTICATED_REMEDY + 1, Cell::Null);
                 row[column] = Cell::Text(remedy.as_bytes());
 
-                assert_eq!(concerns(Settings::read(&row).pinned(true)), [(concern, false)]);
-                assert_eq!(concern.statement(&row), shown);
+                assert_eq!(concerns(Settings::read(&row).pinned(true)), [(issue, false)]);
+                assert_eq!(issue.statement(&row), shown);
             }
         }
     }

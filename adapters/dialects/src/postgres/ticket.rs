@@ -68,8 +68,8 @@ impl<'a> Extend<'a> {
         match step {
             Step::Send(statement) => Step::Send(statement),
             Step::Done(Ok(Reply::Renewed { .. })) => {
-                let (look, step) = lease::inspect(self.lock);
-                self.stage = Stage::Reading(look);
+                let (inspection, step) = lease::inspect(self.lock);
+                self.stage = Stage::Reading(inspection);
                 self.after_read(step)
             }
             Step::Done(outcome) => Step::Done(outcome.map(|_| None)),
@@ -90,7 +90,7 @@ impl<'a> Conversation<'a> for Extend<'a> {
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Option<Duration>> {
         match self.stage {
             Stage::Renewing(mut renewal) => self.after_renewal(renewal.next(answer)),
-            Stage::Reading(mut look) => self.after_read(look.next(answer)),
+            Stage::Reading(mut inspection) => self.after_read(inspection.next(answer)),
         }
     }
 }

@@ -8,10 +8,10 @@ use super::{Key, Statement};
 /// range of keys includes both of its ends. Times are in microseconds.
 #[derive(Clone, Copy, Debug)]
 pub struct AdminStatements {
-    /// The statement, or why these locks cannot be listed.
+    /// The statement, or the reason why these locks cannot be listed.
     pub(crate) locks: Result<&'static str, &'static str>,
     pub(crate) readers: Option<&'static str>,
-    /// The statement, or what to do instead.
+    /// The statement, or advice on what to do instead.
     pub(crate) break_lock: Result<&'static str, &'static str>,
     pub(crate) reset_fence: &'static str,
     pub(crate) holders: HolderTexts,
@@ -32,8 +32,8 @@ impl AdminStatements {
 
     /// Selects the first locks from the key `from` on, in key order.
     ///
-    /// A row has the key; the name, or null if the lock is free; the token and the remaining TTL, if
-    /// known; 1 if the lock is shared; and a description of the holder's session, or null.
+    /// A row has the key; the name, or null if the lock is free; the token and the remaining TTL,
+    /// if known; 1 if the lock is shared; and a description of the holder's session, or null.
     ///
     /// # Errors
     ///
@@ -59,11 +59,11 @@ impl AdminStatements {
         self.break_lock.map(|text| Statement::new(text, [lock.into(), token.into()]))
     }
 
-    /// Sets a fence to `new` if its token is `expected`. It then returns `new`, which on MySQL is the
-    /// last insert ID.
+    /// Sets a fence to `new` if its token is `expected`. It then returns `new`, which on MySQL is
+    /// the last insert ID.
     ///
-    /// Use it only for a [period's record](tenure_core::Role::Done). Lowering any other fence admits
-    /// former holders again.
+    /// Use it only for a [period's record](tenure_core::Role::Done). Lowering any other fence
+    /// admits former holders again.
     #[must_use]
     pub fn reset_fence(&self, fence: Key, expected: Token, new: Token) -> Statement<'static> {
         Statement::new(self.reset_fence, [new.into(), fence.into(), expected.into()])

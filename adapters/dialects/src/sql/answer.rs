@@ -90,7 +90,7 @@ impl ErrorCode {
         }
     }
 
-    /// Whether `code` names it: the number in decimal, or the beginning of the SQLSTATE.
+    /// Returns whether `code` is this error's number in decimal, or a prefix of its SQLSTATE.
     pub(super) fn is(self, code: &str) -> bool {
         self.state.starts_with(code.as_bytes())
             || (self.number != 0 && code.parse() == Ok(self.number))
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_code_is_told_by_number_or_by_the_beginning_of_its_state() {
+    fn code_matches_by_number_or_state_prefix() {
         let deadlock = ErrorCode::new(1213, b"40001");
         assert!(deadlock.is("1213") && deadlock.is("40001") && deadlock.is("40"));
         assert!(!deadlock.is("1205") && !deadlock.is("41"));

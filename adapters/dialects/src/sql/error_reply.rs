@@ -25,12 +25,12 @@ impl ErrorReply {
         }
     }
 
-    /// An answer that is no error to the server, but says what one would.
+    /// Creates an error for a failure that the server reports as a result, not as an error code.
     pub(crate) const fn of(rule: &'static Rule) -> Self {
         Self(rule)
     }
 
-    /// Looks the error up; the first rule that fits counts.
+    /// Looks up `code`. The first matching rule applies.
     pub(crate) fn read(rules: &'static [Rule], code: ErrorCode) -> Self {
         Self(rules.iter().find(|rule| code.is(rule.code)).unwrap_or(&UNKNOWN))
     }
@@ -47,10 +47,10 @@ impl fmt::Display for ErrorReply {
 
 impl error::Error for ErrorReply {}
 
-/// What an error means.
+/// The classification of an error code, with advice for the user.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Rule {
-    /// The number in decimal, the SQLSTATE, or the beginning of it.
+    /// The number in decimal, or the SQLSTATE or a prefix of it.
     code: &'static str,
     meaning: Meaning,
     advice: &'static str,
@@ -62,11 +62,11 @@ pub(crate) const fn rule(code: &'static str, meaning: Meaning, advice: &'static 
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Meaning {
-    /// Not executed; asking again may help.
+    /// Not executed. A retry may succeed.
     Later,
-    /// Not executed; asking again cannot help.
+    /// Not executed. A retry cannot succeed.
     Never,
-    /// Perhaps executed.
+    /// Possibly executed.
     Unknown,
 }
 

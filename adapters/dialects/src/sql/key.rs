@@ -56,7 +56,7 @@ impl Key {
         Some(Self(bytes))
     }
 
-    /// The key, if a lock may have this name.
+    /// Returns the key of `name`, or an error if the name is too long.
     pub(crate) fn checked(name: &[u8]) -> Result<Self, DialectError> {
         if name.len() > NAME_MAX { Err(DialectError::NameTooLong) } else { Ok(Self::of(name)) }
     }
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_those_of_the_published_rule() {
+    fn keys_follow_the_published_rule() {
         let vectors: [(&[u8], &str, i64); 4] = [
             (
                 b"nightly",
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_key_is_not_read() {
+    fn invalid_hex_is_rejected() {
         let hex = Key::of(b"a").to_string();
         for bad in ["", "ca", &hex[1..], &hex.replace('c', "g"), &(hex.clone() + "00")] {
             assert_eq!(Key::from_hex(bad.as_bytes()), None, "{bad}");

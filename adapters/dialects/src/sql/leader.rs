@@ -2,7 +2,9 @@ use core::time::Duration;
 
 use tenure_core::{Leader, Nonce, Token};
 
-use super::{Answer, Cell, Conversation, DialectError, ErrorCode, ErrorReply, Step};
+use super::{
+    Answer, Cell, Conversation, DialectError, ErrorCode, ErrorReply, Step, lease::time_left,
+};
 
 /// An operation that publishes a leader's value. It returns `false` if the caller does not hold the
 /// lock, or has published a later edition (S32).
@@ -59,10 +61,7 @@ fn read<'v>(cells: &[Cell<'v>]) -> Option<(Leader, Option<Duration>, &'v [u8])> 
     };
     let remaining = match remaining {
         Cell::Null => None,
-        // Below nothing is nothing: the server read its clock twice.
-        Cell::Integer(_) | Cell::Text(_) => {
-            Some(Duration::from_micros(u64::try_from(remaining.integer()?).unwrap_or(0)))
-        }
+        Cell::Integer(_) | Cell::Text(_) => Some(time_left(remaining)?),
     };
     Some((leader, remaining, value.text()?))
 }
@@ -75,12 +74,12 @@ mod tests {
 
     use super::*;
 
-    type Looked = Option<(Leader, Option<Duration>, Vec<u8>)>;
+    type Lookup = Option<(Leader, Option<Duration>, Vec<u8>)>;
 
-    fn looked(cells: &[Cell<'_>]) -> Result<Looked, DialectError> {
+    fn parse(cells: &[Cell<'_>]) -> Result<Lookup, DialectError> {
         let keep = |leader, remaining, value: &[u8]| (leader, remaining, value.to_vec());
-        let mut look = ReadLeader { keep, error: crate::postgres::error };
-        match look.next(Answer::Row(cells)) {
+        let mut lookup = ReadLeader { keep, error: crate::postgres::error };
+        match lookup.next(Answer::Row(cells)) {
             Step::Done(result) => result,
             Step::Send(_) => panic!("not done"),
         }
@@ -89,7 +88,8 @@ mod tests {
     #[test]
     fn a_leader_and_its_value_are_read() {
         let [left, token, edition] = [1_500, 34, 2].map(Cell::Integer);
-        let (nonce, value) = (Cell::Text(&[7; 16]), Cell::Text(b"\0 10.0.0.7"));
+        let nonce = Cell::Text(&[7; 16]);
+        let value = Cell::Text(b"\0 10.0.0.7");
         let leader = Leader {
             nonce: Nonce::from_bytes([7; 16]),
             token: Token::new(34).unwrap(),
@@ -97,19 +97,20 @@ mod tests {
         };
         let seen = |remaining| Ok(Some((leader, remaining, b"\0 10.0.0.7".to_vec())));
         let term = Some(Duration::from_micros(1_500));
-        assert_eq!(looked(&[left, token, nonce, edition, value]), seen(term));
-        assert_eq!(looked(&[Cell::Null, token, nonce, edition, value]), seen(None));
+        assert_eq!(parse(&[left, token, nonce, edition, value]), seen(term));
+        assert_eq!(parse(&[Cell::Null, token, nonce, edition, value]), seen(None));
         let over = Cell::Integer(-3);
-        assert_eq!(looked(&[over, token, nonce, edition, value]), seen(Some(Duration::ZERO)));
-        assert_eq!(looked(&[left, token, value, edition, value]), Err(DialectError::Garbled));
+        assert_eq!(parse(&[over, token, nonce, edition, value]), seen(Some(Duration::ZERO)));
+        assert_eq!(parse(&[left, token, value, edition, value]), Err(DialectError::Garbled));
     }
 
     proptest! {
         #[test]
-        fn hostile_rows_name_nobody(
+        fn hostile_rows_name_no_leader(
             cells in proptest::collection::vec(crate::sql::any_cell(), 0..7),
         ) {
-            prop_assert_eq!(looked(&cells), Err(DialectError::Garbled), "no text of 16 bytes is there");
+            // No generated cell has the 16 bytes of a nonce.
+            prop_assert_eq!(parse(&cells), Err(DialectError::Garbled));
         }
     }
 }

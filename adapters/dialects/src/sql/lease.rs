@@ -1,4 +1,4 @@
-//! What the lease tables of all servers have in common: how their rows are read.
+//! Parses the rows of a lease table, which have the same form on all servers.
 
 use core::time::Duration;
 
@@ -30,7 +30,8 @@ pub enum Observation {
 
 impl Observation {
     /// Returns the remaining TTL of the grant with `token`, which was renewed for `ttl` before this
-    /// state was read. It counts from when the renewal was sent, and is `None` if the grant has ended.
+    /// state was read. It counts from when the renewal was sent, and is `None` if the grant has
+    /// ended.
     #[must_use]
     pub fn extended(self, token: Token, ttl: Duration) -> Option<Duration> {
         let Self::Held { token: holder, remaining, shared: false } = self else { return None };
@@ -45,16 +46,16 @@ impl<'a> Conversation<'a> for Inspect {
         Step::Done(match answer {
             Answer::Error(code) => Err(DialectError::Answered((self.0)(code))),
             Answer::Done { .. } => Ok(Observation::Free),
-            Answer::Row(cells) => sight(cells).ok_or(DialectError::Garbled),
+            Answer::Row(cells) => observation(cells).ok_or(DialectError::Garbled),
         })
     }
 }
 
-/// Reads the row that a change came to: 1, and the token of a grant; or 0, who has the lease and for how
-/// long.
+/// Parses the row that a write returns. It starts with 1 on success, followed by the token for a
+/// grant. A refused acquire has 0, the holder's token and the remaining TTL.
 pub(crate) fn reply(request: RequestKind, cells: &[Cell<'_>]) -> Option<Reply> {
     match (request, cells.first()?.integer()?, cells) {
-        // Asked again, the server answers the same: the term is that of the first time (D2).
+        // A retry gets the same reply, and its TTL counts from the first request (D2).
         (RequestKind::Acquire { nonce, term, .. }, 1, [_, cell, _]) => Some(Reply::Granted {
             nonce,
             token: token(*cell)?,
@@ -72,7 +73,9 @@ pub(crate) fn reply(request: RequestKind, cells: &[Cell<'_>]) -> Option<Reply> {
     }
 }
 
-pub(crate) fn sight(cells: &[Cell<'_>]) -> Option<Observation> {
+/// Parses the row of a held lease: its token, its remaining TTL, and optionally whether it is
+/// shared.
+pub(crate) fn observation(cells: &[Cell<'_>]) -> Option<Observation> {
     let (holder, left, shared) = match cells {
         [holder, left] => (holder, left, false),
         [holder, left, shared] => (holder, left, shared.integer() == Some(1)),
@@ -81,7 +84,8 @@ pub(crate) fn sight(cells: &[Cell<'_>]) -> Option<Observation> {
     Some(Observation::Held { token: token(*holder)?, remaining: time_left(*left)?, shared })
 }
 
-/// Below nothing is nothing: the server read its clock twice.
+/// Parses a remaining TTL in microseconds. A negative one counts as zero: it occurs because the
+/// server reads its clock twice.
 pub(crate) fn time_left(cell: Cell<'_>) -> Option<Duration> {
     Some(Duration::from_micros(u64::try_from(cell.integer()?).unwrap_or(0)))
 }

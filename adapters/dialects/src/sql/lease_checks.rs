@@ -8,10 +8,10 @@ use super::{Cell, DialectError, NAME_MAX, Step};
 
 pub(crate) const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
 const TERM: Duration = Duration::from_nanos(30_000_000_999);
-pub(crate) const TAKE: RequestKind =
+pub(crate) const ACQUIRE_REQUEST: RequestKind =
     RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
-pub(crate) const KEEP: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
-pub(crate) const FREE: RequestKind = RequestKind::Release { nonce: NONCE };
+pub(crate) const RENEW_REQUEST: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
+pub(crate) const RELEASE_REQUEST: RequestKind = RequestKind::Release { nonce: NONCE };
 
 /// Checks that `start` sends nothing for a TTL, request or name that the table cannot take.
 pub(crate) fn invalid_requests_are_refused(start: impl Fn(&[u8], RequestKind) -> Step<'_, Reply>) {
@@ -28,15 +28,15 @@ pub(crate) fn invalid_requests_are_refused(start: impl Fn(&[u8], RequestKind) ->
     for request in [block, RequestKind::Claim { nonce: NONCE, term: TERM }] {
         assert_eq!(refused(b"a", request), Some(DialectError::Unsupported));
     }
-    assert_eq!(refused(&[b'x'; NAME_MAX + 1], FREE), Some(DialectError::NameTooLong));
+    assert_eq!(refused(&[b'x'; NAME_MAX + 1], RELEASE_REQUEST), Some(DialectError::NameTooLong));
 }
 
 /// Checks that `row` reads a grant only from cells that state one.
-pub(crate) fn only_a_grant_grants(
+pub(crate) fn grants_only_if_the_row_does(
     cells: &[Cell<'_>],
     row: impl Fn(&[Cell<'_>], RequestKind) -> Result<Reply, DialectError>,
 ) {
-    for request in [TAKE, KEEP, FREE] {
+    for request in [ACQUIRE_REQUEST, RENEW_REQUEST, RELEASE_REQUEST] {
         match row(cells, request) {
             Ok(Reply::Granted { nonce, token, .. }) => {
                 let stated = [0, 1].map(|at| cells.get(at).and_then(|cell| cell.integer()));

@@ -45,7 +45,7 @@ pub(crate) use term::{micros, whole_micros};
 #[doc(hidden)]
 pub use self::DialectError as Trouble;
 
-/// Whatever a server may put into a row.
+/// Generates arbitrary cells, with a bias towards edge cases.
 #[cfg(test)]
 pub(crate) fn any_cell() -> impl proptest::strategy::Strategy<Value = Cell<'static>> {
     use proptest::prelude::*;
@@ -54,6 +54,6 @@ pub(crate) fn any_cell() -> impl proptest::strategy::Strategy<Value = Cell<'stat
         Just(Cell::Null),
         (0..3_i64).prop_map(Cell::Integer),
         any::<i64>().prop_map(Cell::Integer),
-        (0..TEXTS.len()).prop_map(|place| Cell::Text(TEXTS[place])),
+        (0..TEXTS.len()).prop_map(|index| Cell::Text(TEXTS[index])),
     ]
 }

@@ -1,4 +1,4 @@
-//! What pruning has in common on all servers.
+//! The parts of pruning that all servers share.
 
 use super::{Cell, Key};
 
@@ -13,7 +13,7 @@ pub struct Batch {
 }
 
 /// Reads a key that may be null.
-#[expect(clippy::option_option, reason = "the outer one is for a malformed cell")]
+#[expect(clippy::option_option, reason = "the outer `None` means a malformed cell")]
 pub(crate) fn optional_key(cell: Cell<'_>) -> Option<Option<Key>> {
     match cell {
         Cell::Null => Some(None),

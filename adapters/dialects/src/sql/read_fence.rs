@@ -25,7 +25,7 @@ impl ReadCheck {
         let offered = token.to_grant();
         let step = match Key::checked(resource) {
             Ok(key) => Step::Send(statement(key, offered)),
-            Err(trouble) => Step::Done(Err(trouble)),
+            Err(error) => Step::Done(Err(error)),
         };
         (Self { offered, error }, step)
     }

@@ -1,6 +1,6 @@
 use super::Key;
 
-/// A text of at most 64 bytes of ASCII, which its owner need not keep elsewhere. What is more is cut off.
+/// An inline ASCII string of at most 64 bytes. Any excess is dropped.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct ShortText {
     bytes: [u8; Self::MAX],
@@ -10,14 +10,14 @@ pub(crate) struct ShortText {
 impl ShortText {
     pub(crate) const MAX: usize = 64;
 
-    /// What begins the names of locks that go by their hash.
+    /// The prefix of a hashed lock name.
     pub(crate) const HASHED: &str = "tenure:";
 
     pub(crate) const fn new() -> Self {
         Self { bytes: [0; Self::MAX], len: 0 }
     }
 
-    /// What a lock is called whose own name the server would not take, or not tell from others:
+    /// Returns the substitute for a name that the server would reject or confuse with another:
     /// [`HASHED`](Self::HASHED) and the first 56 hexadecimal digits of the name's SHA-256.
     pub(crate) fn hashed(name: &[u8]) -> Self {
         let mut text = Self::new();
@@ -29,8 +29,8 @@ impl ShortText {
     }
 
     pub(crate) fn push(&mut self, ascii: &[u8]) {
-        for (place, byte) in self.bytes.iter_mut().skip(self.len).zip(ascii) {
-            *place = *byte;
+        for (slot, byte) in self.bytes.iter_mut().skip(self.len).zip(ascii) {
+            *slot = *byte;
             self.len = self.len.saturating_add(1);
         }
     }

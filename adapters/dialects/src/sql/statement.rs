@@ -4,14 +4,14 @@ use tenure_core::{Nonce, Token};
 
 use super::{Key, ShortText};
 
-/// The most values that a statement takes.
-const MOST: usize = 8;
+/// The maximum number of parameters of a statement.
+const MAX_PARAMS: usize = 8;
 
 /// An SQL statement and its parameter values.
 #[derive(Clone)]
 pub struct Statement<'a> {
     text: &'static str,
-    params: [Param<'a>; MOST],
+    params: [Param<'a>; MAX_PARAMS],
     len: usize,
 }
 
@@ -29,9 +29,11 @@ impl<'a> Statement<'a> {
     }
 
     pub(crate) fn new<const N: usize>(text: &'static str, params: [Param<'a>; N]) -> Self {
-        const { assert!(N <= MOST, "no statement takes more") };
-        let mut statement = Self { text, params: [Param::Integer(0); MOST], len: N };
-        statement.params.iter_mut().zip(params).for_each(|(place, param)| *place = param);
+        const { assert!(N <= MAX_PARAMS, "too many parameters") };
+        let mut statement = Self { text, params: [Param::Integer(0); MAX_PARAMS], len: N };
+        for (slot, param) in statement.params.iter_mut().zip(params) {
+            *slot = param;
+        }
         statement
     }
 }

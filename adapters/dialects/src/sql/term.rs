@@ -4,7 +4,7 @@ use tenure_core::LeaseConfig;
 
 use super::DialectError;
 
-/// A term as a statement has it.
+/// Converts a TTL to the microseconds that statements take, and checks its range.
 pub(crate) fn micros(term: Duration) -> Result<i64, DialectError> {
     if term > LeaseConfig::MAX_TTL {
         return Err(DialectError::TermOutOfRange);
@@ -15,7 +15,7 @@ pub(crate) fn micros(term: Duration) -> Result<i64, DialectError> {
     }
 }
 
-/// What the server was asked for: never more than the term.
+/// Rounds `term` down to the whole microseconds that the server was asked for.
 pub(crate) const fn whole_micros(term: Duration) -> Duration {
     Duration::new(term.as_secs(), term.subsec_micros().saturating_mul(1_000))
 }

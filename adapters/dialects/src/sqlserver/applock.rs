@@ -34,7 +34,7 @@ const COUNT: &str = include_str!("count.sql");
 pub fn start(lock: &[u8], request: RequestKind) -> (Session, Step<'_, Reply>) {
     let step = match statement(lock, request) {
         Ok(statement) => Step::Send(statement),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Session(request), step)
 }
@@ -92,12 +92,12 @@ impl<'a> Conversation<'a> for Place {
     }
 }
 
-/// Starts to inspect `lock` without acquiring it, in a session that does not have it.
+/// Starts reading the state of `lock` without acquiring it. Use a session that does not hold it.
 #[must_use]
 pub fn inspect(lock: &[u8]) -> (Inspect, Step<'_, Observation>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(INSPECT, [AppLock::of(lock).into(), key.into()])),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Inspect, step)
 }
@@ -107,7 +107,7 @@ pub fn inspect(lock: &[u8]) -> (Inspect, Step<'_, Observation>) {
 pub fn try_in_transaction(lock: &[u8]) -> (InTransaction, Step<'_, Option<i64>>) {
     let step = match Key::checked(lock) {
         Ok(_) => Step::Send(Statement::new(IN_TRANSACTION, [AppLock::of(lock).into()])),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (InTransaction, step)
 }
@@ -127,7 +127,7 @@ pub const TRANSACTION: &str = "SELECT CURRENT_TRANSACTION_ID();";
 pub fn count(lock: &[u8]) -> (OneNumber, Step<'_, i64>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(COUNT, [key.into(), lock.into()])),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (OneNumber, step)
 }
@@ -197,7 +197,7 @@ impl<'a> Conversation<'a> for InTransaction {
             Answer::Row([code, transaction]) => match (outcome(*code), transaction.integer()) {
                 (Ok(true), Some(transaction)) => Ok(Some(transaction)),
                 (Ok(false), Some(_)) => Ok(None),
-                (Err(trouble), _) => Err(trouble),
+                (Err(error), _) => Err(error),
                 (Ok(_), None) => Err(DialectError::Garbled),
             },
             Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
@@ -223,7 +223,8 @@ impl<'a> Conversation<'a> for OneNumber {
 }
 
 fn statement(lock: &[u8], request: RequestKind) -> Result<Statement<'_>, DialectError> {
-    let (name, key) = (AppLock::of(lock).into(), Key::checked(lock)?.into());
+    let name = AppLock::of(lock).into();
+    let key = Key::checked(lock)?.into();
     Ok(match request {
         RequestKind::Acquire { nonce, block: false, .. } => {
             Statement::new(ACQUIRE, [name, key, lock.into(), nonce.into()])
@@ -254,7 +255,7 @@ fn reply(request: RequestKind, cells: &[Cell<'_>]) -> Result<Reply, DialectError
             Some(0) => Ok(Reply::Gone),
             Some(_) | None => Err(DialectError::Garbled),
         },
-        // What `sp_releaseapplock` returned, or 1 if there was nothing to release.
+        // The cell is the result of `sp_releaseapplock`, or 1 if there was nothing to release.
         (RequestKind::Release { .. } | RequestKind::Disconnect { .. }, [code]) => {
             match code.integer() {
                 Some(0) => Ok(Reply::Released),
@@ -266,13 +267,13 @@ fn reply(request: RequestKind, cells: &[Cell<'_>]) -> Result<Reply, DialectError
     }
 }
 
-/// What `sp_getapplock` returned: whether the lock was granted.
+/// Parses the result of `sp_getapplock`, and returns whether the lock was granted.
 fn outcome(code: Cell<'_>) -> Result<bool, DialectError> {
     const fn refused(reply: ErrorReply) -> Result<bool, DialectError> {
         Err(DialectError::Answered(reply))
     }
     match code.integer() {
-        // At once, or after it was waited for.
+        // Granted at once (0), or after a wait (1).
         Some(0 | 1) => Ok(true),
         Some(-1) => Ok(false),
         Some(-2) => refused(CANCELLED),
@@ -294,9 +295,10 @@ mod tests {
 
     const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
     const TERM: Duration = Duration::from_secs(30);
-    const TAKE: RequestKind = RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
-    const KEEP: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
-    const FREE: RequestKind = RequestKind::Release { nonce: NONCE };
+    const ACQUIRE_REQUEST: RequestKind =
+        RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
+    const RENEW_REQUEST: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
+    const RELEASE_REQUEST: RequestKind = RequestKind::Release { nonce: NONCE };
 
     fn answered(request: RequestKind, answer: Answer<'_>) -> Result<Reply, DialectError> {
         let (mut session, Step::Send(_)) = start(b"nightly", request) else {
@@ -311,50 +313,50 @@ mod tests {
     }
 
     #[test]
-    fn each_code_of_sp_getapplock_has_its_meaning() {
+    fn sp_getapplock_results_are_classified() {
         let holder = Token::new(34);
         let granted =
             Reply::Granted { nonce: NONCE, token: holder.unwrap(), promise: Promise::Session };
         for at_once_or_later in [0, 1] {
-            assert_eq!(row([at_once_or_later, 34], TAKE), Ok(granted));
+            assert_eq!(row([at_once_or_later, 34], ACQUIRE_REQUEST), Ok(granted));
         }
-        assert_eq!(row([-1, 34], TAKE), Ok(Reply::Busy { retry_after: None, holder }));
+        assert_eq!(row([-1, 34], ACQUIRE_REQUEST), Ok(Reply::Busy { retry_after: None, holder }));
         let never_counted = Reply::Busy { retry_after: None, holder: None };
         let cells = [Cell::Integer(-1), Cell::Null];
-        assert_eq!(answered(TAKE, Answer::Row(&cells)), Ok(never_counted));
+        assert_eq!(answered(ACQUIRE_REQUEST, Answer::Row(&cells)), Ok(never_counted));
         for (code, permanent) in [(-2, false), (-3, false), (-999, true)] {
             let failure = Failure::Refused { permanent, retry_after: None };
-            assert_eq!(row([code, 34], TAKE).unwrap_err().failure(), failure, "{code}");
+            assert_eq!(row([code, 34], ACQUIRE_REQUEST).unwrap_err().failure(), failure, "{code}");
         }
-        assert_eq!(row([2, 34], TAKE), Err(DialectError::Garbled));
-        assert_eq!(row([0, 0], TAKE), Err(DialectError::Garbled));
+        assert_eq!(row([2, 34], ACQUIRE_REQUEST), Err(DialectError::Garbled));
+        assert_eq!(row([0, 0], ACQUIRE_REQUEST), Err(DialectError::Garbled));
     }
 
     #[test]
-    fn a_session_has_it_or_not() {
-        assert_eq!(row([1], KEEP), Ok(Reply::Renewed { term: TERM }));
-        assert_eq!(row([0], KEEP), Ok(Reply::Gone));
-        for request in [FREE, RequestKind::Disconnect { nonce: NONCE }] {
+    fn renew_and_release_succeed_or_report_gone() {
+        assert_eq!(row([1], RENEW_REQUEST), Ok(Reply::Renewed { term: TERM }));
+        assert_eq!(row([0], RENEW_REQUEST), Ok(Reply::Gone));
+        for request in [RELEASE_REQUEST, RequestKind::Disconnect { nonce: NONCE }] {
             assert_eq!(row([0], request), Ok(Reply::Released));
             assert_eq!(row([1], request), Ok(Reply::Gone));
             assert_eq!(row([-999], request), Err(DialectError::Garbled));
         }
-        let killed = answered(KEEP, Answer::Error(ErrorCode::number(596)));
+        let killed = answered(RENEW_REQUEST, Answer::Error(ErrorCode::number(596)));
         assert_eq!(killed.unwrap_err().failure(), Failure::Unknown);
     }
 
     #[test]
-    fn a_transaction_has_a_number() {
-        let asked = |code| match try_in_transaction(b"nightly")
+    fn lock_in_a_transaction_returns_its_id() {
+        let result_of = |code| match try_in_transaction(b"nightly")
             .0
             .next(Answer::Row(&[Cell::Integer(code), Cell::Integer(4711)]))
         {
             Step::Done(result) => result,
             Step::Send(_) => panic!("not done"),
         };
-        assert_eq!(asked(0), Ok(Some(4711)));
-        assert_eq!(asked(-1), Ok(None));
-        assert!(asked(-3).is_err());
+        assert_eq!(result_of(0), Ok(Some(4711)));
+        assert_eq!(result_of(-1), Ok(None));
+        assert!(result_of(-3).is_err());
     }
 
     proptest! {
@@ -363,11 +365,11 @@ mod tests {
             cells in proptest::collection::vec(crate::sql::any_cell(), 0..4),
         ) {
             let row = Answer::Row(&cells);
-            if let Ok(Reply::Granted { token, .. }) = answered(TAKE, row) {
+            if let Ok(Reply::Granted { token, .. }) = answered(ACQUIRE_REQUEST, row) {
                 prop_assert!(matches!(cells[0].integer(), Some(0 | 1)));
                 prop_assert_eq!(cells[1].integer(), Some(token.get().cast_signed()));
             }
-            let _ = (answered(KEEP, row), answered(FREE, row));
+            let _ = (answered(RENEW_REQUEST, row), answered(RELEASE_REQUEST, row));
             let _ = inspect(b"nightly").0.next(row);
             let _ = try_in_transaction(b"nightly").0.next(row);
             let _ = transaction().0.next(row);

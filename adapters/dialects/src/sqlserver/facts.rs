@@ -6,7 +6,7 @@ use crate::sql::{Answer, Cell, Conversation, DialectError, Statement, Step};
 /// The database settings that any user can read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "tests of drivers build it")]
-#[expect(clippy::struct_excessive_bools, reason = "they are what the server said")]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent server setting")]
 pub struct Facts {
     /// The server's major version; 13 is 2016. It is meaningless for a cloud service.
     pub version: i64,
@@ -14,7 +14,7 @@ pub struct Facts {
     pub cloud: bool,
     /// Whether the database accepts writes.
     pub writable: bool,
-    /// No commit waits for the disk (`DELAYED_DURABILITY = FORCED`).
+    /// Whether commits never wait for the disk (`DELAYED_DURABILITY = FORCED`).
     pub delayed: bool,
     /// Whether the database is in an availability group.
     pub replicated: bool,
@@ -62,7 +62,7 @@ impl<'a> Conversation<'a> for Mirroring {
                 }
             },
             Answer::Row([cell]) => {
-                cell.integer().map(|is| Some(is != 0)).ok_or(DialectError::Garbled)
+                cell.integer().map(|flag| Some(flag != 0)).ok_or(DialectError::Garbled)
             }
             Answer::Row(_) => Err(DialectError::Garbled),
             Answer::Done { .. } => Ok(None),
@@ -93,20 +93,20 @@ impl Facts {
         else {
             return None;
         };
-        let is = |cell: &Cell<'_>| match cell.integer()? {
+        let flag = |cell: &Cell<'_>| match cell.integer()? {
             0 => Some(false),
             1 => Some(true),
             _ => None,
         };
         Some(Self {
             version: version.integer()?,
-            cloud: is(cloud)?,
-            writable: is(writable)?,
-            delayed: is(delayed)?,
-            replicated: is(replicated)?,
-            temporary: is(temporary)?,
-            leases: is(leases)?,
-            counters: is(counters)?,
+            cloud: flag(cloud)?,
+            writable: flag(writable)?,
+            delayed: flag(delayed)?,
+            replicated: flag(replicated)?,
+            temporary: flag(temporary)?,
+            leases: flag(leases)?,
+            counters: flag(counters)?,
         })
     }
 }

@@ -17,8 +17,8 @@ use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step, lease
 #[doc(hidden)]
 pub use self::FenceCheck as Offer;
 
-/// Starts to raise the fence of `resource` to `token`, so that no lower one is admitted from now on.
-/// Any user who may do this can lock out all others.
+/// Starts raising the fence of `resource` to `token`, so that lower tokens are refused. Any user
+/// who may do this can lock out all others.
 #[must_use]
 pub fn install(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
     let step = match Key::checked(resource) {
@@ -26,12 +26,12 @@ pub fn install(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>)
             let values = [key.into(), resource.into(), token.into()];
             Step::Send(Statement::new(RAISE, values))
         }
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (FenceCheck(token), step)
 }
 
-/// Starts to check a write under `token`.
+/// Starts checking that a write with `token` is allowed.
 #[must_use]
 pub fn admit(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
     install(resource, token)
@@ -40,8 +40,8 @@ pub fn admit(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
 /// Raises a fence, and selects the highest token seen.
 pub const RAISE: &str = include_str!("fence_raise.sql");
 
-/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before the
-/// first read.
+/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before
+/// the first read.
 #[must_use]
 pub fn install_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'_, Verdict>) {
     ReadCheck::start(resource, token, read, |key, token| {
@@ -51,8 +51,8 @@ pub fn install_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'_, V
     })
 }
 
-/// Starts checking that the fence has seen no writer after this reader. It changes nothing. Send it in
-/// the same snapshot as the reads, or after them.
+/// Starts checking that the fence has seen no writer after this reader. It changes nothing. Send it
+/// in the same snapshot as the reads, or after them.
 #[must_use]
 pub fn admit_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'static, Verdict>) {
     ReadCheck::start(resource, token, read, |key, token| {
@@ -82,7 +82,8 @@ impl<'a> Conversation<'a> for FenceCheck {
 }
 
 impl FenceCheck {
-    /// What is now the highest is the token, or above it.
+    /// Compares the token with the fence's value after the batch. Returns `None` if that is lower,
+    /// which the batch rules out.
     fn verdict(&self, highest: Token) -> Option<Verdict> {
         (highest >= self.0).then(|| Fence::restored(highest).admit(self.0))
     }
@@ -103,8 +104,8 @@ mod tests {
         assert_eq!(verdict(Answer::Row(&same)), Ok(Ok(())));
         let stale = verdict(Answer::Row(&newer)).unwrap().unwrap_err();
         assert_eq!((stale.offered.get(), stale.highest.get()), (33, 34));
-        for strange in [Answer::Row(&older), Answer::Row(&[]), Answer::done(1, 33)] {
-            assert_eq!(verdict(strange), Err(DialectError::Garbled), "{strange:?}");
+        for unexpected in [Answer::Row(&older), Answer::Row(&[]), Answer::done(1, 33)] {
+            assert_eq!(verdict(unexpected), Err(DialectError::Garbled), "{unexpected:?}");
         }
     }
 }

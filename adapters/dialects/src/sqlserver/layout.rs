@@ -14,7 +14,7 @@ IF APPLOCK_MODE(N'public', N'tenure:schema', N'Session') <> N'NoLock'
 /// It turns on autocommit, makes an error end its batch, and limits lock waits to 1 s.
 pub const SESSION: &str = include_str!("session.sql");
 
-/// The number of the error that `dbo.tenure_admit` and `dbo.tenure_install` throw for a stale token.
+/// The error number that `dbo.tenure_admit` and `dbo.tenure_install` throw for a stale token.
 pub const STALE: u32 = 50_017;
 
 /// The resolution of the server's clock, which ticks every 15.6 ms on Windows.

@@ -33,7 +33,7 @@ pub fn proclaim<'a>(lock: &'a [u8], leader: Leader, value: &'a [u8]) -> (Proclai
                 [key.into(), lock.into(), token.into(), nonce.into(), edition, value.into()];
             Step::Send(Statement::new(PROCLAIM, values))
         }
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Proclaim { error: read }, step)
 }
@@ -46,7 +46,7 @@ where
 {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(LOOK, [key.into()])),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (ReadLeader { keep, error: read }, step)
 }

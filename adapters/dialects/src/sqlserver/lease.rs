@@ -1,4 +1,4 @@
-//! Leases of the lease table.
+//! Leases in the table `dbo.tenure_v1_lease`.
 
 use tenure_core::{Reply, RequestKind};
 
@@ -10,7 +10,7 @@ use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step, lease
 #[doc(hidden)]
 pub use self::{Inspect as Look, Observation as Sight};
 
-/// The statements of a lock.
+/// The statements that acquire, renew, release and inspect a lease.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 
 const ACQUIRE: &str = include_str!("acquire.sql");
@@ -23,7 +23,7 @@ const INSPECT: &str = include_str!("inspect.sql");
 pub fn start(lock: &[u8], request: RequestKind) -> (Lease, Step<'_, Reply>) {
     let step = match statement(lock, request) {
         Ok(statement) => Step::Send(statement),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Lease(request), step)
 }
@@ -33,12 +33,12 @@ pub fn start(lock: &[u8], request: RequestKind) -> (Lease, Step<'_, Reply>) {
 pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
     let step = match Key::checked(lock) {
         Ok(key) => Step::Send(Statement::new(INSPECT, [key.into()])),
-        Err(trouble) => Step::Done(Err(trouble)),
+        Err(error) => Step::Done(Err(error)),
     };
     (Inspect(read), step)
 }
 
-/// A request to the lease table under way: one statement, one row.
+/// The operation started by [`start`]. It sends one batch, which returns one row.
 #[derive(Clone, Copy, Debug)]
 pub struct Lease(RequestKind);
 
@@ -102,41 +102,41 @@ mod tests {
     }
 
     #[test]
-    fn a_row_says_all() {
+    fn rows_are_parsed_into_replies() {
         let [no, one, token, left] = [0, 1, 34, 1_500].map(Cell::Integer);
         let term = Duration::from_secs(30);
         let token_34 = Token::new(34).unwrap();
         let granted =
             Reply::Granted { nonce: NONCE, token: token_34, promise: Promise::Term(term) };
-        // Asked again, the row says how long the lease still is.
-        assert_eq!(row(&[one, token, Cell::Null], TAKE), Ok(granted));
-        assert_eq!(row(&[one, token, left], TAKE), Ok(granted));
+        // For a repeated acquire, the row also has the remaining TTL.
+        assert_eq!(row(&[one, token, Cell::Null], ACQUIRE_REQUEST), Ok(granted));
+        assert_eq!(row(&[one, token, left], ACQUIRE_REQUEST), Ok(granted));
         let retry_after = Some(Duration::from_micros(1_500));
         let busy = Reply::Busy { retry_after, holder: Some(token_34) };
-        assert_eq!(row(&[no, token, left], TAKE), Ok(busy));
-        assert_eq!(row(&[one], KEEP), Ok(Reply::Renewed { term }));
-        assert_eq!(row(&[one], FREE), Ok(Reply::Released));
-        assert_eq!(row(&[no], KEEP), Ok(Reply::Gone));
-        assert_eq!(row(&[no], FREE), Ok(Reply::Gone));
+        assert_eq!(row(&[no, token, left], ACQUIRE_REQUEST), Ok(busy));
+        assert_eq!(row(&[one], RENEW_REQUEST), Ok(Reply::Renewed { term }));
+        assert_eq!(row(&[one], RELEASE_REQUEST), Ok(Reply::Released));
+        assert_eq!(row(&[no], RENEW_REQUEST), Ok(Reply::Gone));
+        assert_eq!(row(&[no], RELEASE_REQUEST), Ok(Reply::Gone));
     }
 
     #[test]
-    fn an_error_says_whether_it_was_executed() {
+    fn errors_are_classified() {
         let error = |number| Answer::Error(ErrorCode::number(number));
-        let failure = |number| answered(TAKE, error(number)).unwrap_err().failure();
+        let failure = |number| answered(ACQUIRE_REQUEST, error(number)).unwrap_err().failure();
         assert_eq!(failure(1222), Failure::Refused { permanent: false, retry_after: None });
         assert_eq!(failure(208), Failure::Refused { permanent: true, retry_after: None });
         assert_eq!(failure(596), Failure::Unknown);
     }
 
     #[test]
-    fn what_cannot_be_asked_is_not_sent() {
+    fn invalid_request_is_not_sent() {
         invalid_requests_are_refused(|lock, request| start(lock, request).1);
     }
 
-    /// `DATEADD` takes no number above an `int`.
+    /// `DATEADD` only accepts an `int`.
     #[test]
-    fn the_longest_term_has_few_enough_seconds() {
+    fn max_ttl_in_seconds_fits_an_int() {
         assert!(i32::try_from(LeaseConfig::MAX_TTL.as_secs()).is_ok());
     }
 
@@ -145,7 +145,7 @@ mod tests {
         fn hostile_rows_grant_nothing(
             cells in proptest::collection::vec(crate::sql::any_cell(), 0..6),
         ) {
-            only_a_grant_grants(&cells, row);
+            grants_only_if_the_row_does(&cells, row);
         }
     }
 }

@@ -2,8 +2,8 @@ use core::{fmt, str};
 
 use crate::sql::{Param, ShortText};
 
-/// The most UTF-16 units that `sp_getapplock` looks at. It cuts off the rest.
-const MOST: usize = 255;
+/// The length in UTF-16 units to which `sp_getapplock` truncates a name.
+const MAX_UNITS: usize = 255;
 
 /// A lock's name for `sp_getapplock`.
 ///
@@ -15,7 +15,7 @@ pub struct AppLock<'a>(Name<'a>);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Name<'a> {
-    Own(&'a str),
+    Plain(&'a str),
     Hashed(ShortText),
 }
 
@@ -24,7 +24,7 @@ impl<'a> AppLock<'a> {
     #[must_use]
     pub fn of(name: &'a [u8]) -> Self {
         Self(match str::from_utf8(name) {
-            Ok(own) if is_plain(own) => Name::Own(own),
+            Ok(plain) if is_plain(plain) => Name::Plain(plain),
             Ok(_) | Err(_) => Name::Hashed(ShortText::hashed(name)),
         })
     }
@@ -33,14 +33,14 @@ impl<'a> AppLock<'a> {
     #[must_use]
     pub fn as_str(&self) -> &str {
         match &self.0 {
-            Name::Own(own) => own,
+            Name::Plain(plain) => plain,
             Name::Hashed(hashed) => hashed.as_str(),
         }
     }
 }
 
 fn is_plain(name: &str) -> bool {
-    (1..=MOST).contains(&name.encode_utf16().take(MOST + 1).count())
+    (1..=MAX_UNITS).contains(&name.encode_utf16().take(MAX_UNITS + 1).count())
         && !name.contains(char::is_control)
         && name.trim() == name
         && !name.starts_with(ShortText::HASHED)
@@ -49,7 +49,7 @@ fn is_plain(name: &str) -> bool {
 impl<'a> From<AppLock<'a>> for Param<'a> {
     fn from(AppLock(name): AppLock<'a>) -> Self {
         match name {
-            Name::Own(own) => own.into(),
+            Name::Plain(plain) => plain.into(),
             Name::Hashed(hashed) => hashed.into(),
         }
     }
@@ -76,11 +76,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_those_of_the_published_rule() {
+    fn names_follow_the_published_rule() {
         let longest = "x".repeat(255);
-        for own in ["nightly", "Nightly", "größe", "a b", "'; DROP", &longest, &"ö".repeat(255)]
+        for plain in ["nightly", "Nightly", "größe", "a b", "'; DROP", &longest, &"ö".repeat(255)]
         {
-            assert_eq!(AppLock::of(own.as_bytes()).as_str(), own);
+            assert_eq!(AppLock::of(plain.as_bytes()).as_str(), plain);
         }
         let hashed = "tenure:fc9d10309bf5e8294c9994114a7f8c5fcba2939390c40c932d36b11b";
         assert_eq!(AppLock::of(b"tenure:a").as_str(), hashed);
@@ -91,21 +91,21 @@ mod tests {
         assert!(AppLock::of(b"\xff").as_str().starts_with("tenure:"));
     }
 
-    /// The server would cut them to one.
+    /// The server would truncate both to the same name.
     #[test]
-    fn long_names_with_one_beginning_differ() {
+    fn long_names_with_a_common_prefix_differ() {
         let [one, two] = ["1", "2"].map(|end| "x".repeat(255) + end);
         assert_ne!(AppLock::of(one.as_bytes()), AppLock::of(two.as_bytes()));
     }
 
     proptest! {
         #[test]
-        fn no_two_share_a_name(
+        fn different_locks_get_different_names(
             one in proptest::collection::vec(any::<u8>(), 0..300),
             two in proptest::collection::vec(any::<u8>(), 0..300),
         ) {
             let [one_lock, two_lock] = [&one, &two].map(|name| AppLock::of(name).to_string());
-            prop_assert!((1..=MOST).contains(&one_lock.encode_utf16().count()));
+            prop_assert!((1..=MAX_UNITS).contains(&one_lock.encode_utf16().count()));
             prop_assert_eq!(one_lock == two_lock, one == two);
         }
     }

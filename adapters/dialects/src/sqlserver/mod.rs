@@ -33,7 +33,7 @@
 //! assert_eq!(statement.values().len(), 4);
 //!
 //! let row = [Cell::Integer(1), Cell::Integer(34), Cell::Null];
-//! let Step::Done(reply) = conversation.next(Answer::Row(&row)) else { panic!("no end") };
+//! let Step::Done(reply) = conversation.next(Answer::Row(&row)) else { panic!("not done") };
 //! let token = Token::new(34).unwrap();
 //! assert_eq!(reply, Ok(Reply::Granted { nonce, token, promise: Promise::Term(term) }));
 //! ```
@@ -86,23 +86,20 @@ mod tests {
         }
     }
 
-    /// Users with two default schemas meet at one table.
+    /// Users with different default schemas must still share the same tables.
     #[test]
-    fn every_table_and_procedure_is_that_of_dbo() {
-        let [leases, leaders, applocks, prunes] =
-            [&lease::STATEMENTS[..], &leader::STATEMENTS, &applock::STATEMENTS, &prune::STATEMENTS];
-        for text in [
-            &SCHEMA,
-            leases,
-            leaders,
-            applocks,
-            prunes,
+    fn every_table_and_procedure_is_qualified_with_dbo() {
+        let statements = [
+            &SCHEMA[..],
+            &lease::STATEMENTS,
+            &leader::STATEMENTS,
+            &applock::STATEMENTS,
+            &prune::STATEMENTS,
             &[FACTS, fence::RAISE, applock::PINNED_ACQUIRE],
-        ]
-        .concat()
-        {
-            for (place, _) in text.match_indices("tenure_") {
-                assert!(text[..place].ends_with("dbo."), "{text}");
+        ];
+        for text in statements.concat() {
+            for (at, _) in text.match_indices("tenure_") {
+                assert!(text[..at].ends_with("dbo."), "{text}");
             }
         }
     }
