@@ -3,7 +3,7 @@
 #![allow(
     clippy::indexing_slicing,
     clippy::arithmetic_side_effects,
-    reason = "the compiler runs it"
+    reason = "evaluated at compile time"
 )]
 
 /// Expands to the constant `$text`, compacted on WebAssembly. A comment must be a line of its own, and
@@ -26,19 +26,29 @@ pub(crate) use compact;
 /// Returns the first `N` bytes of the compacted text, and its whole length.
 #[cfg(any(test, target_family = "wasm"))]
 pub(crate) const fn strip<const N: usize>(text: &str) -> ([u8; N], usize) {
-    let (mut kept, mut len) = ([0; N], 0);
-    let (mut rest, mut line_start, mut comment) = (text.as_bytes(), true, false);
+    let mut kept = [0; N];
+    let mut len = 0;
+    let mut rest = text.as_bytes();
+    let mut line_start = true;
+    let mut comment = false;
     while let [byte, after @ ..] = rest {
-        comment |= line_start && matches!(rest, [b'-', b'-', ..]);
-        line_start &= *byte == b' ' || *byte == b'\n';
+        if line_start && matches!(rest, [b'-', b'-', ..]) {
+            comment = true;
+        }
+        if *byte != b' ' && *byte != b'\n' {
+            line_start = false;
+        }
+
         if !comment && !line_start {
             if len < N {
                 kept[len] = *byte;
             }
             len += 1;
         }
+
         if *byte == b'\n' {
-            (line_start, comment) = (true, false);
+            line_start = true;
+            comment = false;
         }
         rest = after;
     }
@@ -46,7 +56,7 @@ pub(crate) const fn strip<const N: usize>(text: &str) -> ([u8; N], usize) {
 }
 
 #[cfg(any(test, target_family = "wasm"))]
-#[expect(clippy::panic, reason = "the compiler runs it")]
+#[expect(clippy::panic, reason = "evaluated at compile time")]
 pub(crate) const fn as_text(bytes: &[u8]) -> &str {
     match core::str::from_utf8(bytes) {
         Ok(text) => text,
@@ -58,10 +68,12 @@ pub(crate) const fn as_text(bytes: &[u8]) -> &str {
 #[cfg(any(test, target_family = "wasm"))]
 pub(crate) const fn sha1(text: &str) -> [u8; 40] {
     let text = text.as_bytes();
+    // The padding is the byte 0x80, zeros, and the length in bits as 8 bytes.
     let padded = (text.len() + 9).next_multiple_of(64);
     let mut state: [u32; 5] = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476, 0xc3d2_e1f0];
     let mut at = 0;
     while at < padded {
+        // Read the next block of 64 bytes into the first 16 words.
         let mut words = [0_u32; 80];
         let end = at + 64;
         while at < end {
@@ -74,6 +86,8 @@ pub(crate) const fn sha1(text: &str) -> [u8; 40] {
             words[at % 64 / 4] = words[at % 64 / 4] << 8 | byte as u32;
             at += 1;
         }
+
+        // Run the 80 rounds, and extend the words as they are needed.
         let [mut a, mut b, mut c, mut d, mut e] = state;
         let mut t = 0;
         while t < 80 {
@@ -91,13 +105,16 @@ pub(crate) const fn sha1(text: &str) -> [u8; 40] {
             (a, b, c, d, e) = (next, a, b.rotate_left(30), c, d);
             t += 1;
         }
+
         let mut index = 0;
         while index < 5 {
             state[index] = state[index].wrapping_add([a, b, c, d, e][index]);
             index += 1;
         }
     }
-    let (mut hex, mut digit) = ([0; 40], 0);
+
+    let mut hex = [0; 40];
+    let mut digit = 0;
     while digit < 40 {
         hex[digit] = b"0123456789abcdef"[(state[digit / 8] >> (28 - digit % 8 * 4)) as usize % 16];
         digit += 1;

@@ -1,8 +1,10 @@
-//! What stores have in common that are spoken to over HTTP.
+//! Header parsing and `ETag`s for the stores that use HTTP.
 
-/// The value of a header, of a head that has one a line: `name: value`.
+/// Returns the value of the header `name`. `headers` has one `name: value` on each line.
 pub(crate) fn header<'v>(headers: &'v str, name: &str) -> Option<&'v str> {
-    fields(headers).find(|(one, _)| one.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+    fields(headers)
+        .find(|(field, _)| field.eq_ignore_ascii_case(name))
+        .map(|(_, value)| value.trim())
 }
 
 /// Returns the name and the untrimmed value of each header.
@@ -11,13 +13,16 @@ pub(crate) fn fields(headers: &str) -> impl Iterator<Item = (&str, &str)> {
     headers.split(['\r', '\n']).filter_map(|line| line.split_once([':']))
 }
 
+/// The longest `ETag`, in bytes.
+const MAX_VERSION_LEN: usize = 80;
+
 /// An `ETag`. It identifies a version, but does not tell which of two is newer.
 ///
 /// For a record it also carries the write counter of that version, which takes no part in
 /// comparisons.
 #[derive(Clone, Copy, Debug)]
 pub struct Version {
-    bytes: [u8; 80],
+    bytes: [u8; MAX_VERSION_LEN],
     length: usize,
     writes: u64,
 }
@@ -34,7 +39,7 @@ impl Version {
     /// Creates a version from a service's text. Returns `None` if that is longer than 80 bytes.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
-        let mut bytes = [0; 80];
+        let mut bytes = [0; MAX_VERSION_LEN];
         bytes.get_mut(..text.len())?.copy_from_slice(text.as_bytes());
         Some(Self { bytes, length: text.len(), writes: 0 })
     }

@@ -1,4 +1,4 @@
-//! The little JSON that stores speak over HTTP, read where it lies and written as it goes.
+//! A minimal JSON reader and writer for the HTTP stores. It parses in place and does not allocate.
 
 use core::fmt::{self, Write as _};
 
@@ -10,7 +10,7 @@ const MAX_LEN: usize = 4 << 20;
 pub(crate) struct Json<'v>(&'v [u8]);
 
 impl<'v> Json<'v> {
-    /// The first value of `text`, or `None` if there is none or `text` is longer than 4 MiB.
+    /// Returns the first value of `text`, or `None` if there is none or `text` exceeds 4 MiB.
     pub(crate) fn read(text: &'v [u8]) -> Option<Self> {
         if text.len() > MAX_LEN {
             return None;
@@ -18,7 +18,7 @@ impl<'v> Json<'v> {
         take(text).map(|(value, _)| value)
     }
 
-    /// The member of this name, of an object.
+    /// Returns the member `name` of an object.
     pub(crate) fn get(self, name: &str) -> Option<Self> {
         let mut rest = self.0.strip_prefix(b"{")?;
         loop {
@@ -31,7 +31,7 @@ impl<'v> Json<'v> {
         }
     }
 
-    /// The items of a list; none of anything else.
+    /// Returns the items of an array. Any other value has none.
     pub(crate) fn items(self) -> impl Iterator<Item = Self> + use<'v> {
         let mut rest = self.0.strip_prefix(b"[").unwrap_or_default();
         core::iter::from_fn(move || {
@@ -42,12 +42,12 @@ impl<'v> Json<'v> {
         })
     }
 
-    /// What is between the quotes of a string, as it was written: escapes stay.
+    /// Returns the contents of a string, without decoding its escapes.
     pub(crate) fn text(self) -> Option<&'v [u8]> {
         self.0.strip_prefix(b"\"")?.strip_suffix(b"\"")
     }
 
-    /// A whole number, or a string of one: 64 bits travel in quotes.
+    /// Parses an integer. It may be quoted, as 64-bit numbers usually are.
     pub(crate) fn number(self) -> Option<i64> {
         str::from_utf8(self.text().unwrap_or(self.0)).ok()?.parse().ok()
     }
@@ -57,16 +57,18 @@ impl<'v> Json<'v> {
     }
 }
 
-/// The first value, and what follows it.
+/// Splits `text` into its first value and the rest.
 fn take(text: &[u8]) -> Option<(Json<'_>, &[u8])> {
     let text = text.trim_ascii_start();
     let (value, rest) = text.split_at_checked(length(text)?)?;
     (!value.is_empty()).then_some((Json(value), rest))
 }
 
-/// How long the value is that `text` begins with; `None` if it has no end.
+/// Returns the length of the value at the start of `text`, or `None` if it is unterminated.
 fn length(text: &[u8]) -> Option<usize> {
-    let (mut depth, mut quoted, mut escaped) = (0_usize, false, false);
+    let mut depth = 0_usize;
+    let mut quoted = false;
+    let mut escaped = false;
     for (at, byte) in text.iter().enumerate() {
         let closes = match byte {
             _ if escaped => {
@@ -102,15 +104,15 @@ fn length(text: &[u8]) -> Option<usize> {
     (depth == 0 && !quoted).then_some(text.len())
 }
 
-/// Writes a string. Bytes that are no UTF-8 are an error: JSON cannot carry them.
+/// Writes a quoted string. Fails on invalid UTF-8, which JSON cannot represent.
 pub(crate) fn write_text(out: &mut impl fmt::Write, bytes: &[u8]) -> fmt::Result {
     let text = str::from_utf8(bytes).map_err(|_| fmt::Error)?;
     out.write_char('"')?;
-    for letter in text.chars() {
-        match letter {
-            '"' | '\\' => write!(out, "\\{letter}")?,
-            '\0'..='\x1f' => write!(out, "\\u{:04x}", u32::from(letter))?,
-            _ => out.write_char(letter)?,
+    for character in text.chars() {
+        match character {
+            '"' | '\\' => write!(out, "\\{character}")?,
+            '\0'..='\x1f' => write!(out, "\\u{:04x}", u32::from(character))?,
+            _ => out.write_char(character)?,
         }
     }
     out.write_char('"')
@@ -118,7 +120,7 @@ pub(crate) fn write_text(out: &mut impl fmt::Write, bytes: &[u8]) -> fmt::Result
 
 const BASE64: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/// Bytes as JSON carries them: a string of their Base64.
+/// Formats bytes as a quoted Base64 string.
 pub(crate) struct Encoded<I>(pub(crate) I);
 
 impl<'a, I: Iterator<Item = &'a u8> + Clone> fmt::Display for Encoded<I> {
@@ -126,37 +128,44 @@ impl<'a, I: Iterator<Item = &'a u8> + Clone> fmt::Display for Encoded<I> {
         f.write_char('"')?;
         let mut bytes = self.0.clone().copied();
         while let Some(first) = bytes.next() {
-            let (second, third) = (bytes.next(), bytes.next());
+            let second = bytes.next();
+            let third = bytes.next();
             let bits = u32::from_be_bytes([0, first, second.unwrap_or(0), third.unwrap_or(0)]);
-            let filled = [true, true, second.is_some(), third.is_some()];
-            for (shift, filled) in [18, 12, 6, 0].into_iter().zip(filled) {
-                let letter = BASE64.get((bits >> shift & 63) as usize).filter(|_| filled);
-                f.write_char(char::from(*letter.unwrap_or(&b'=')))?;
+
+            // Three bytes make four digits of six bits. Each missing byte pads one digit.
+            let has_data = [true, true, second.is_some(), third.is_some()];
+            for (shift, has_data) in [18, 12, 6, 0].into_iter().zip(has_data) {
+                let digit = if has_data { BASE64.get((bits >> shift & 63) as usize) } else { None };
+                f.write_char(char::from(*digit.unwrap_or(&b'=')))?;
             }
         }
         f.write_char('"')
     }
 }
 
-/// Takes decoded bytes one after another from one place.
+/// Decodes Base64 strings into consecutive parts of one buffer.
 pub(crate) struct Decoder<'s>(pub(crate) &'s mut [u8]);
 
 impl<'s> Decoder<'s> {
-    /// The bytes of a string of Base64; `None` if it is none, or there is no place left.
+    /// Decodes a Base64 string. Returns `None` if it is invalid or the buffer is full.
     pub(crate) fn decode(&mut self, text: Json<'_>) -> Option<&'s [u8]> {
         let mut text = text.text()?;
-        let (mut bits, mut held, mut length) = (0_u32, 0_u8, 0_usize);
-        while let Some(letter) = next_letter(&mut text).filter(|letter| *letter != b'=') {
-            let digit = BASE64.iter().position(|known| *known == letter)?;
+        let mut bits = 0_u32;
+        let mut bit_count = 0_u8;
+        let mut length = 0_usize;
+        while let Some(character) = next_character(&mut text).filter(|character| *character != b'=')
+        {
+            let digit = BASE64.iter().position(|known| *known == character)?;
             bits = bits << 6 | u32::try_from(digit).ok()?;
-            held = held.saturating_add(6);
-            if held >= 8 {
-                held = held.saturating_sub(8);
-                let [byte, ..] = (bits >> held).to_le_bytes();
+            bit_count = bit_count.saturating_add(6);
+            if bit_count >= 8 {
+                bit_count = bit_count.saturating_sub(8);
+                let [byte, ..] = (bits >> bit_count).to_le_bytes();
                 *self.0.get_mut(length)? = byte;
                 length = length.saturating_add(1);
             }
         }
+
         let (decoded, rest) = core::mem::take(&mut self.0).split_at_mut_checked(length)?;
         self.0 = rest;
         Some(decoded)
@@ -164,18 +173,18 @@ impl<'s> Decoder<'s> {
 }
 
 /// Takes the next character of a string. Some encoders escape `/`, `+` and `=`.
-fn next_letter(text: &mut &[u8]) -> Option<u8> {
+fn next_character(text: &mut &[u8]) -> Option<u8> {
     let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|it| u8::try_from(it).ok());
-    let (letter, rest) = match *text {
+    let (character, rest) = match *text {
         [b'\\', b'/', rest @ ..] => (b'/', rest),
         [b'\\', b'u', b'0', b'0', high, low, rest @ ..] => {
             (digit(high).zip(digit(low)).map_or(b'\\', |(high, low)| high << 4 | low), rest)
         }
-        [letter, rest @ ..] => (*letter, rest),
+        [character, rest @ ..] => (*character, rest),
         [] => return None,
     };
     *text = rest;
-    Some(letter)
+    Some(character)
 }
 
 #[cfg(test)]
@@ -201,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_off_is_no_value() {
+    fn truncated_value_is_rejected() {
         for text in [&b""[..], b" ", b"{\"a\":1", b"\"a", b"[1,", b",", b"{\"a\\\""] {
             assert!(Json::read(text).is_none(), "{}", text.escape_ascii());
         }
@@ -226,15 +235,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn bytes_come_back(bytes: Vec<u8>) {
+        fn base64_round_trips(bytes: Vec<u8>) {
             let text = format!("{}", Encoded(bytes.iter()));
-            let mut place = [0; 512];
+            let mut buffer = [0; 512];
             let json = Json::read(text.as_bytes()).unwrap();
-            prop_assert_eq!(Decoder(&mut place).decode(json), Some(&bytes[..]));
+            prop_assert_eq!(Decoder(&mut buffer).decode(json), Some(&bytes[..]));
         }
 
         #[test]
-        fn nothing_that_is_sent_panics(bytes: Vec<u8>, name: String) {
+        fn arbitrary_input_does_not_panic(bytes: Vec<u8>, name: String) {
             if let Some(json) = Json::read(&bytes) {
                 let _ = (json.get(&name), json.items().count(), json.number());
             }

@@ -68,9 +68,9 @@ pub(crate) enum Fate {
     Unanswered,
 }
 
-/// What happens around one operation of an acquire.
+/// What happens around one operation of an acquire: how many rivals join and leave, and its fate.
 #[derive(Clone, Copy, Debug)]
-struct Turn {
+struct Round {
     joining: u8,
     leaving: u8,
     fate: Fate,
@@ -87,19 +87,19 @@ pub(crate) fn simulate<S: Server>(servers: &[S], waiting: Waiting) {
         1 => Just(Fate::Unanswered),
     ];
     let leaving = prop_oneof![5 => Just(0), 3 => Just(1), 1 => Just(9)];
-    let turn = (rivals(), leaving, fate).prop_map(|(joining, leaving, fate)| Turn {
+    let round = (rivals(), leaving, fate).prop_map(|(joining, leaving, fate)| Round {
         joining,
         leaving,
         fate,
     });
-    let turns = prop::collection::vec(turn, 0..16);
+    let rounds = prop::collection::vec(round, 0..16);
 
     let config = Config { cases: 1_000, failure_persistence: None, ..Config::default() };
     let random = TestRng::deterministic_rng(RngAlgorithm::XorShift);
-    let result = TestRunner::new_with_rng(config, random).run(&turns, |turns| {
+    let result = TestRunner::new_with_rng(config, random).run(&rounds, |rounds| {
         for server in servers {
             for wait in [Wait::Once, Wait::Forever] {
-                Run::new(server.clone(), waiting, &turns).check(wait);
+                Run::new(server.clone(), waiting, &rounds).check(wait);
             }
         }
         Ok(())
@@ -117,10 +117,10 @@ struct Run<S: Server> {
 }
 
 impl<S: Server> Run<S> {
-    fn new(server: S, waiting: Waiting, turns: &[Turn]) -> Self {
+    fn new(server: S, waiting: Waiting, rounds: &[Round]) -> Self {
         let config = LeaseConfig::builder().waiting(waiting).build().unwrap();
         let network = Network {
-            turns: turns.iter().copied().collect(),
+            rounds: rounds.iter().copied().collect(),
             rivals: VecDeque::new(),
             joined: 0,
             denied: Vec::new(),
@@ -134,7 +134,7 @@ impl<S: Server> Run<S> {
         for _ in 0..MAX_STEPS {
             match self.machine.poll() {
                 Output::Request { op, kind, .. } => {
-                    let input = match self.ask(kind) {
+                    let input = match self.send(kind) {
                         Ok(reply) => Input::Reply { op, reply, as_of: None },
                         Err(failure) => Input::Failed { op, failure },
                     };
@@ -160,7 +160,7 @@ impl<S: Server> Run<S> {
         unreachable!("the wait ended with neither the lock nor a permanent error");
     }
 
-    fn ask(&mut self, request: RequestKind) -> Result<Reply, Failure> {
+    fn send(&mut self, request: RequestKind) -> Result<Reply, Failure> {
         match request {
             RequestKind::Acquire { nonce, .. } | RequestKind::Enqueue { nonce, .. } => {
                 self.nonce = Some(nonce);
@@ -195,9 +195,9 @@ impl<S: Server> Run<S> {
     }
 }
 
-/// Applies the turns to the operations of acquires.
+/// Applies one round to each operation of an acquire.
 struct Network<S: Server> {
-    turns: VecDeque<Turn>,
+    rounds: VecDeque<Round>,
     rivals: VecDeque<Nonce>,
     joined: u8,
     denied: Vec<S::Operation>,
@@ -206,8 +206,8 @@ struct Network<S: Server> {
 
 impl<S: Server> Network<S> {
     fn carry(&mut self, server: &mut S, operation: S::Operation) -> Fate {
-        let quiet = Turn { joining: 0, leaving: 0, fate: Fate::Answered };
-        let Turn { joining, leaving, fate } = self.turns.pop_front().unwrap_or(quiet);
+        let quiet = Round { joining: 0, leaving: 0, fate: Fate::Answered };
+        let Round { joining, leaving, fate } = self.rounds.pop_front().unwrap_or(quiet);
         self.dismiss(server, leaving);
         for _ in 0..joining {
             self.joined += 1;

@@ -24,7 +24,8 @@
 //! use tenure_core::{Nonce, Token};
 //! use tenure_dialects::readers::{Outcome, ReaderList, Request};
 //!
-//! let (nonce, term) = (Nonce::from_bytes([0xaa; 16]), Duration::from_secs(1));
+//! let nonce = Nonce::from_bytes([0xaa; 16]);
+//! let term = Duration::from_secs(1);
 //! let mut list = ReaderList::new(5_000_000);
 //! let outcome = list.apply(Request::Acquire { nonce, term, next_token: Token::MIN });
 //! assert_eq!(outcome, Outcome::Joined { token: Token::MIN });
@@ -73,11 +74,11 @@ pub struct Reader {
     pub expires_at: u64,
 }
 
-/// An operation on a [`ReaderList`]. Terms are rounded down to microseconds.
+/// An operation on a [`ReaderList`]. TTLs are rounded down to microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Request {
-    /// Joins the list. A nonce that is listed gets its token again, and no longer term.
+    /// Joins the list. A nonce that is already listed gets its token again, and keeps its expiry.
     Acquire {
         /// The attempt's nonce.
         nonce: Nonce,
@@ -124,7 +125,7 @@ pub enum Outcome {
         /// The time until the first of them expires.
         retry_after: Duration,
     },
-    /// The entry lasts for at least another term.
+    /// The entry lasts for at least another TTL.
     Renewed,
     /// The entry was removed.
     Removed,
@@ -222,7 +223,10 @@ impl ReaderList {
         let Some(rest) = position.and_then(|position| self.entries.get_mut(position..)) else {
             return Outcome::Gone;
         };
-        rest.first_mut().and_then(Option::take);
+        // Clear the entry and move it to the end, so that the others keep their order.
+        if let Some(entry) = rest.first_mut() {
+            *entry = None;
+        }
         rest.rotate_left(1);
         Outcome::Removed
     }
@@ -275,8 +279,8 @@ impl Outcome {
         }
     }
 
-    /// Returns the reply for the machine, given the request's nonce and term. A release has no
-    /// term, and any value serves.
+    /// Returns the reply for the machine, given the request's nonce and TTL. For a release, `term`
+    /// is ignored.
     #[must_use]
     pub const fn reply(self, nonce: Nonce, term: Duration) -> Reply {
         let term = Duration::new(term.as_secs(), term.subsec_micros().saturating_mul(1_000));

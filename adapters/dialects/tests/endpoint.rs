@@ -15,7 +15,8 @@ const NONCE: Nonce = Nonce::from_bytes([7; 16]);
 
 fn request_of(fields: &Value) -> Option<Request> {
     let hex = |field: &str| Nonce::from_hex(fields.get(field)?.as_str()?.as_bytes());
-    let (nonce, ttl) = (hex("nonce")?, fields["ttl"].as_u64().map(Duration::from_millis));
+    let nonce = hex("nonce")?;
+    let ttl = fields["ttl"].as_u64().map(Duration::from_millis);
     let kind = match fields["kind"].as_str()? {
         "acquire" => RequestKind::Acquire { nonce, term: ttl?, block: false },
         "renew" => RequestKind::Renew { nonce, term: ttl? },
@@ -49,7 +50,9 @@ fn describe(outcome: Result<Reply, Failure>) -> String {
 fn passes_the_vectors() {
     for line in include_str!("endpoint.jsonl").lines() {
         let vector: Value = serde_json::from_str(line).unwrap();
-        let (title, fields, response) = (&vector["title"], &vector["request"], &vector["response"]);
+        let title = &vector["title"];
+        let fields = &vector["request"];
+        let response = &vector["response"];
         let request = request_of(fields).unwrap();
         let sent = request.body(fields["name"].as_str().unwrap()).to_string();
         assert_eq!(&serde_json::from_str::<Value>(&sent).unwrap(), fields, "{title}");

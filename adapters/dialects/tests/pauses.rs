@@ -122,7 +122,8 @@ impl Simulation {
     }
 
     fn step(&mut self, index: usize) {
-        let (side, world) = (SIDES[index], &mut self.world);
+        let side = SIDES[index];
+        let world = &mut self.world;
         let grant = |token| Grant { name: b"lock".to_vec(), token: Token::new(token).unwrap() };
 
         match self.script.get(world.positions[index]) {

@@ -20,7 +20,8 @@ fn acquire(limit: u32, first: u32) -> PermitRequest {
 }
 
 fn args(conversation: &Conversation<'_>) -> Vec<String> {
-    let (mut buffer, mut args) = (vec![0; conversation.buffer_len()], Vec::new());
+    let mut buffer = vec![0; conversation.buffer_len()];
+    let mut args = Vec::new();
     let mut add = |arg: &[u8]| args.push(String::from_utf8_lossy(arg).into_owned());
     conversation.command(&mut buffer, &mut add).unwrap();
     args

@@ -29,7 +29,7 @@ fn execute(stored: &str, now: u64, request: Request) -> [String; 3] {
     };
     let Ok(mut list) = list else { return ["malformed", "=", "-"].map(String::from) };
     let outcome = list.apply(request);
-    let told = match outcome {
+    let description = match outcome {
         Outcome::Joined { token } => format!("joined {token}"),
         Outcome::Listed { token } => format!("listed {token}"),
         Outcome::Full { retry_after } => format!("full {}", retry_after.as_micros()),
@@ -38,9 +38,9 @@ fn execute(stored: &str, now: u64, request: Request) -> [String; 3] {
         Outcome::Gone => "gone".into(),
     };
     match list.expires_at() {
-        _ if !outcome.changed() => [told, "=".into(), "-".into()],
-        Some(expiry) => [told, list.to_string(), expiry.to_string()],
-        None => [told, "-".into(), "-".into()],
+        _ if !outcome.changed() => [description, "=".into(), "-".into()],
+        Some(expiry) => [description, list.to_string(), expiry.to_string()],
+        None => [description, "-".into(), "-".into()],
     }
 }
 
@@ -49,11 +49,12 @@ fn the_vectors_hold() {
     let vectors = include_str!("readers.tsv").lines().filter(|line| !line.starts_with('#'));
     let mut count = 0;
     for line in vectors {
-        let [name, stored, now, asked, ref expected @ ..] = *line.split('\t').collect::<Vec<_>>()
+        let [name, stored, now, requested, ref expected @ ..] =
+            *line.split('\t').collect::<Vec<_>>()
         else {
             unreachable!("too few columns in {line}");
         };
-        assert_eq!(execute(stored, now.parse().unwrap(), request(asked)), expected, "{name}");
+        assert_eq!(execute(stored, now.parse().unwrap(), request(requested)), expected, "{name}");
         count += 1;
     }
     assert!(count >= 39);
@@ -75,9 +76,11 @@ fn the_longest_list_has_the_documented_length_and_no_longer_one_decodes() {
 
 #[test]
 fn a_reply_promises_no_more_than_was_stored() {
-    let (nonce, token) = (Nonce::from_bytes([1; 16]), Token::MIN);
-    let (asked, term) = (Duration::from_nanos(2_999), Duration::from_micros(2));
+    let nonce = Nonce::from_bytes([1; 16]);
+    let token = Token::MIN;
+    let requested = Duration::from_nanos(2_999);
+    let term = Duration::from_micros(2);
     let granted = Reply::Granted { nonce, token, promise: Promise::Term(term) };
-    assert_eq!(Outcome::Joined { token }.reply(nonce, asked), granted);
-    assert_eq!(Outcome::Renewed.reply(nonce, asked), Reply::Renewed { term });
+    assert_eq!(Outcome::Joined { token }.reply(nonce, requested), granted);
+    assert_eq!(Outcome::Renewed.reply(nonce, requested), Reply::Renewed { term });
 }

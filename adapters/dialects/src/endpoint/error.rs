@@ -104,6 +104,9 @@ impl fmt::Display for Printable<'_> {
                 None => return Ok(()),
             })?;
         }
-        rest.next().map_or(Ok(()), |_| f.write_char('…'))
+        if rest.next().is_some() {
+            f.write_char('…')?;
+        }
+        Ok(())
     }
 }

@@ -70,7 +70,7 @@ impl Request {
         let Some(reply) = Json::read(body).filter(|json| json.get("tenure").is_some()) else {
             // A holder must not wait beyond its lease.
             let is_renewal = matches!(self.operation, Operation::Renew { .. });
-            let retry_after = retry_after.filter(|_| !is_renewal).and_then(delay);
+            let retry_after = if is_renewal { None } else { retry_after.and_then(delay) };
             return Err(Error(Cause::of_status(status, retry_after)));
         };
         let is_error = text(reply, "kind") == b"error";
@@ -129,7 +129,8 @@ fn delay(header: &str) -> Option<Duration> {
         })
     };
     let seconds = number(whole).filter(|seconds| *seconds > 0)?;
-    Some(Duration::from_secs(seconds.saturating_add(number(fraction)?.min(1)).min(MAX_RETRY_AFTER)))
+    let round_up = number(fraction)?.min(1);
+    Some(Duration::from_secs(seconds.saturating_add(round_up).min(MAX_RETRY_AFTER)))
 }
 
 struct Body<'n> {

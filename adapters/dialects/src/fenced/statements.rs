@@ -136,7 +136,7 @@ impl Server {
 /// transactions under different locks would then conflict.
 fn raise_in_postgres<'a>(call: &Call<'_>, claim: Claim<'a>, wait: Duration) -> Statement<'a> {
     // In a savepoint, the setting would last for the rest of the test.
-    let idle_timeout = call.idle_timeout.filter(|_| !call.is_in_test_transaction);
+    let idle_timeout = if call.is_in_test_transaction { None } else { call.idle_timeout };
     let values = [
         Value::Number(millis(wait)),
         Value::Number(idle_timeout.map_or(0, millis)),

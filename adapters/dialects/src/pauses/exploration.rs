@@ -227,8 +227,12 @@ impl Exploration {
         let Run { rival, expired, .. } = &self.run;
         let took_over = expired.iter().any(|grant| rival.has_acquired(&grant.name));
 
-        self.has_rival_succeeded |= took_over && rival.ending == Some(Ending::Returned);
-        self.rival_has_more_points |= self.run.has_paused_rival;
+        if took_over && rival.ending == Some(Ending::Returned) {
+            self.has_rival_succeeded = true;
+        }
+        if self.run.has_paused_rival {
+            self.rival_has_more_points = true;
+        }
         self.schedules = self.schedules.saturating_add(1);
         self.blocked = self.blocked.saturating_add(self.run.was_blocked.into());
     }

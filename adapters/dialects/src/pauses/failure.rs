@@ -128,9 +128,9 @@ impl Failure {
         }
 
         let Self::Check(text) = self else { return None };
-        let said = format!("The check said: {}", printable(text.trim_end()));
+        let details = format!("The check said: {}", printable(text.trim_end()));
         let was_lost = run.first.ending == Some(Ending::LeaseLost);
-        Some(if was_lost { format!("{said}\n\n{LOSS_IS_NO_ROLLBACK}") } else { said })
+        Some(if was_lost { format!("{details}\n\n{LOSS_IS_NO_ROLLBACK}") } else { details })
     }
 }
 

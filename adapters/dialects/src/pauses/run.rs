@@ -94,10 +94,11 @@ impl Run {
 
         let is_next = side == self.turn && self.party(side).waiting_at.len() == 1;
         let must_stop = self.is_at_pause() || self.has_too_many_points() || self.needs_settling();
-        if is_next && !must_stop {
+        let may_continue = is_next && !must_stop;
+        if may_continue {
             self.pass_point();
         }
-        is_next && !must_stop
+        may_continue
     }
 
     pub(super) fn handle(&mut self, side: Side, event: Event) {
@@ -127,7 +128,8 @@ impl Run {
     }
 
     fn advance(&mut self, now: Duration) {
-        let (side, party) = (self.turn, self.party(self.turn));
+        let side = self.turn;
+        let party = self.party(side);
 
         if !party.has_started {
             self.party_mut(side).has_started = true;
@@ -177,7 +179,8 @@ impl Run {
     }
 
     fn pause(&mut self) {
-        let (side, party) = (self.turn, self.party(self.turn));
+        let side = self.turn;
+        let party = self.party(side);
         let label = party.waiting_at.front().map_or("", String::as_str);
         self.log(side, format!(" is paused at point {}: {label}", party.next_point()));
         self.party_mut(side).is_paused = true;

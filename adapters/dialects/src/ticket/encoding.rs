@@ -2,6 +2,9 @@
 
 const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
+/// The reflected polynomial of CRC-32, as in zlib.
+const CRC_POLYNOMIAL: u32 = 0xedb8_8320;
+
 /// Writes fields as text.
 pub(super) struct Encoder<'w> {
     write: &'w mut dyn FnMut(char),
@@ -23,6 +26,7 @@ impl<'w> Encoder<'w> {
         }
     }
 
+    /// Writes `number` as unsigned LEB128.
     pub(super) fn number(&mut self, mut number: u64) {
         while number > 0x7f {
             self.bytes(&[number.to_le_bytes()[0] | 0x80]);
@@ -42,6 +46,7 @@ impl<'w> Encoder<'w> {
         self.push(0, 5);
     }
 
+    /// Appends `width` bits, and writes each digit of six bits that is complete.
     fn push(&mut self, value: u8, width: u32) {
         self.bits = self.bits << width | u32::from(value);
         self.count = self.count.saturating_add(width);
@@ -55,24 +60,32 @@ impl<'w> Encoder<'w> {
 
 /// Decodes `text` in place, and returns the fields if their checksum is right.
 pub(super) fn decode(text: &mut [u8]) -> Option<&[u8]> {
-    let (mut bits, mut count, mut len) = (0_usize, 0_u32, 0_usize);
+    // The lowest `count` of `bits` are not yet part of a byte.
+    let mut bits = 0_usize;
+    let mut count = 0_u32;
+    let mut len = 0_usize;
     for index in 0..text.len() {
         let digit = *text.get(index)?;
         bits = bits << 6 | DIGITS.iter().position(|&known| known == digit)?;
         count = count.saturating_add(6);
         if let Some(rest) = count.checked_sub(8) {
             *text.get_mut(len)? = (bits >> rest).to_le_bytes()[0];
-            (bits, count, len) = (bits & !(usize::MAX << rest), rest, len.saturating_add(1));
+            bits &= !(usize::MAX << rest);
+            count = rest;
+            len = len.saturating_add(1);
         }
     }
+
     let (fields, crc) = text.get(..len)?.split_last_chunk()?;
-    (bits == 0 && count < 6 && crc32(0, fields).to_le_bytes() == *crc).then_some(fields)
+    let is_padding_valid = bits == 0 && count < 6;
+    (is_padding_valid && crc32(0, fields).to_le_bytes() == *crc).then_some(fields)
 }
 
 /// The fields that have not been read yet.
 pub(super) struct Fields<'a>(pub(super) &'a [u8]);
 
 impl<'a> Fields<'a> {
+    /// Reads an unsigned LEB128 number.
     pub(super) fn number(&mut self) -> Option<u64> {
         let last = self.0.iter().position(|&byte| byte < 0x80)?;
         let mut groups = self.0.split_off(..=last)?.iter().rev();
@@ -87,6 +100,12 @@ impl<'a> Fields<'a> {
 
 /// Continues the checksum `crc`, which is 0 at the start.
 fn crc32(crc: u32, bytes: &[u8]) -> u32 {
-    let shift = |crc: u32, _| crc >> 1 ^ if crc & 1 == 1 { 0xedb8_8320 } else { 0 };
-    !bytes.iter().fold(!crc, |crc, &byte| (0..8).fold(crc ^ u32::from(byte), shift))
+    let mut crc = !crc;
+    for &byte in bytes {
+        crc ^= u32::from(byte);
+        for _ in 0..8 {
+            crc = if crc & 1 == 1 { (crc >> 1) ^ CRC_POLYNOMIAL } else { crc >> 1 };
+        }
+    }
+    !crc
 }

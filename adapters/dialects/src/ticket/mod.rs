@@ -84,7 +84,10 @@ impl<'a> Ticket<'a> {
     /// Passes the ticket's text to `write`, one character at a time. It consists of ASCII letters,
     /// digits, `-` and `_`.
     pub fn write(&self, write: &mut dyn FnMut(char)) {
-        PREFIX.chars().for_each(&mut *write);
+        for character in PREFIX.chars() {
+            write(character);
+        }
+
         let Self { lock, scope, grant } = self;
         let micros = |span: Duration| u64::try_from(span.as_micros()).unwrap_or(u64::MAX);
         let mut encoder = encoding::Encoder::new(write);
@@ -100,11 +103,11 @@ impl<'a> Ticket<'a> {
         encoder.finish();
     }
 
-    /// Returns the TTL for an extension: `asked`, or else the lease's own. Returns `None` if it is
-    /// below [`LeaseConfig::MIN_TTL`] or above [`LeaseConfig::MAX_TTL`].
+    /// Returns the TTL for an extension: `requested`, or else the lease's own. Returns `None` if
+    /// it is below [`LeaseConfig::MIN_TTL`] or above [`LeaseConfig::MAX_TTL`].
     #[must_use]
-    pub fn ttl(&self, asked: Option<Duration>) -> Option<Duration> {
-        let ttl = asked.unwrap_or(self.grant.ttl);
+    pub fn ttl(&self, requested: Option<Duration>) -> Option<Duration> {
+        let ttl = requested.unwrap_or(self.grant.ttl);
         (LeaseConfig::MIN_TTL..=LeaseConfig::MAX_TTL).contains(&ttl).then_some(ttl)
     }
 
