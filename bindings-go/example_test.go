@@ -218,7 +218,7 @@ func ExampleStore_Lead() {
 	}
 	defer observer.Close()
 
-	// Lead returns when the leadership is lost, so a service calls it in a loop.
+	// Lead leads once, until the work returns or the leadership is lost. A service calls it in a loop.
 	err = store.Lead(ctx, "scheduler", "10.0.0.7:8080", func(ctx context.Context, _ *tenure.Lease) error {
 		leader, err := observer.Next(ctx)
 		if err != nil {
