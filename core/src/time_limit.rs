@@ -135,9 +135,9 @@ impl TimeLimit {
 
     /// Adjusts an event of the lease, or drops one that would undo or repeat the warning.
     ///
-    /// [`Event::Acquired`] acts like [`start`](Self::start), so another lease's grant gives a warned
-    /// holder no more time. After [`cancel`](Self::cancel), or a lease's `Lost` or `Released`, it
-    /// starts a new limit instead.
+    /// [`Event::Acquired`] acts like [`start`](Self::start), so another lease's grant gives a
+    /// warned holder no more time. After [`cancel`](Self::cancel), or a lease's `Lost` or
+    /// `Released`, it starts a new limit instead.
     pub fn filter(&mut self, now: Instant, event: Event) -> Option<Event> {
         let working = self.state == State::Working;
         match event {

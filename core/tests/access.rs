@@ -2,15 +2,18 @@
 
 use tenure_core::{Access, Arrival, Hold, Role, Turnstile, Waiting};
 
-const WAYS: [Waiting; 4] = [Waiting::Poll, Waiting::PollAndWatch, Waiting::Queue, Waiting::Block];
+const WAITING_MODES: [Waiting; 4] =
+    [Waiting::Poll, Waiting::PollAndWatch, Waiting::Queue, Waiting::Block];
 
 const fn permit(limit: u32, slots_only: bool) -> Access {
     Access::Permit { limit, slots_only }
 }
 
 #[test]
-fn readers_wait_behind_the_turnstile_exactly_where_writers_take_it() {
-    for (needed, waiting) in WAYS.into_iter().flat_map(|way| [(false, way), (true, way)]) {
+fn readers_and_writers_agree_on_the_turnstile() {
+    for (needed, waiting) in
+        WAITING_MODES.into_iter().flat_map(|mode| [(false, mode), (true, mode)])
+    {
         let exclusive = |when| Some(Hold::Exclusive { turnstile: needed.then_some(when) });
         let shared = Some(Hold::Shared { behind_turnstile: needed });
         for (access, has_slots, hold) in [
@@ -36,8 +39,8 @@ fn a_semaphore_has_from_1_to_128_slots() {
 }
 
 #[test]
-fn a_newcomer_overtakes_no_waiter_that_cannot_compete() {
-    for (waiting, limit, arrival, waits_by) in [
+fn arrival_depends_on_waiting_mode_and_limit() {
+    for (waiting, limit, arrival, slot_waiting) in [
         (Waiting::Poll, 8, Arrival::InspectQueue, Waiting::Poll),
         (Waiting::Poll, 9, Arrival::InspectQueue, Waiting::Poll),
         (Waiting::PollAndWatch, 8, Arrival::WaitBriefly, Waiting::PollAndWatch),
@@ -49,12 +52,12 @@ fn a_newcomer_overtakes_no_waiter_that_cannot_compete() {
     ] {
         let slots = permit(limit, false).plan(true, waiting).unwrap().slots.unwrap();
         let planned = (slots.arrival, slots.waiting, slots.tries_before_waiting);
-        assert_eq!(planned, (arrival, waits_by, limit > 8), "{waiting:?}, {limit} slots");
+        assert_eq!(planned, (arrival, slot_waiting, limit > 8), "{waiting:?}, {limit} slots");
     }
 }
 
 #[test]
-fn each_role_has_its_stored_suffix_and_is_read_back() {
+fn role_suffix_round_trips() {
     for (role, suffix) in [
         (Role::Turnstile, "~turnstile"),
         (Role::Done, "~done"),
@@ -72,7 +75,7 @@ fn each_role_has_its_stored_suffix_and_is_read_back() {
 }
 
 #[test]
-fn a_name_that_no_role_writes_is_a_lock() {
+fn name_without_a_valid_suffix_is_a_plain_lock() {
     let without_owner = ["", "12", "~done", "~slot~1"];
     let bad_numbers = ["a~slot~", "a~slot~01", "a~slot~+1", "a~queue~-1", "a~queue~4294967296"];
     let other_suffixes = ["a", "a1", "a~done1", "a~slot1", "a~Turnstile", "a~slot~1x"];

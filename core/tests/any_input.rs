@@ -1,5 +1,5 @@
-//! Any inputs in any order: the machine never panics, never spins, never waits into the past, and
-//! keeps S5, S6, S21 and its order of events. Runs are numbered; a failure names its run.
+//! Feeds a `Lease` random inputs. It must never panic, poll endlessly or set a timer in the past,
+//! and must keep S5, S6, S21 and the order of its events. A failure names the run's seed.
 
 use core::{panic::AssertUnwindSafe, time::Duration};
 use std::panic::catch_unwind;
@@ -12,7 +12,7 @@ use tenure_core::{
 const RUNS: u64 = 4_000;
 const STEPS: u64 = 150;
 
-/// SplitMix64.
+/// A SplitMix64 generator.
 struct Random(u64);
 
 impl Random {
@@ -31,6 +31,7 @@ impl Random {
         from[usize::try_from(self.below(from.len() as u64)).unwrap()]
     }
 
+    /// Returns a random duration, which is sometimes an extreme one.
     fn span(&mut self) -> Duration {
         let extremes = [0, 1, 999, 1_000_000, u64::MAX];
         match self.below(8) {
@@ -41,6 +42,7 @@ impl Random {
     }
 }
 
+/// One run: the machine, its clock, and what it has output so far.
 struct World {
     random: Random,
     lease: Lease,
@@ -48,12 +50,12 @@ struct World {
     requests: Vec<(OpId, RequestKind)>,
     nonces: Vec<Nonce>,
     generation: u32,
-    told: Told,
+    received: Received,
 }
 
-/// What the application was told in this generation.
+/// The events that the application has received in this generation.
 #[derive(Debug, Default)]
-struct Told {
+struct Received {
     acquired: bool,
     stopping: bool,
     ended: bool,
@@ -71,14 +73,10 @@ impl World {
             (Waiting::Queue, Assurance::Session),
             (Waiting::Block, Assurance::Session),
         ]);
-        let term = Duration::from_millis(2_000 + random.below(20_000));
-        let config = LeaseConfig::builder()
-            .term(term)
-            .waiting(waiting)
-            .assurance(assurance)
-            .build()
-            .unwrap();
-        let told = Told { closed: true, ..Told::default() };
+        let ttl = Duration::from_millis(2_000 + random.below(20_000));
+        let config =
+            LeaseConfig::builder().ttl(ttl).waiting(waiting).assurance(assurance).build().unwrap();
+        let received = Received { closed: true, ..Received::default() };
         Self {
             lease: Lease::new(config, 1),
             random,
@@ -86,19 +84,22 @@ impl World {
             requests: Vec::new(),
             nonces: vec![Nonce::from_bytes([9; 16])],
             generation: 0,
-            told,
+            received,
         }
     }
 
+    /// Moves the clock, passes one random input, and usually polls.
     fn step(&mut self) {
         let micros = self.now.as_micros();
         let next = match self.random.below(100) {
+            // The clock occasionally goes back or jumps far ahead, and often stands still.
             0 => micros.saturating_sub(self.random.below(10_000_000)),
             1 => micros.saturating_add(self.random.below(1_000_000_000)),
             2..40 => micros,
             _ => micros.saturating_add(self.random.below(2_000_000)),
         };
         self.now = Instant::from_micros(next);
+
         let input = self.input();
         self.lease.handle(self.now, input);
         if self.random.below(10) > 0 {
@@ -106,16 +107,16 @@ impl World {
         }
     }
 
+    /// Returns a random input. The ranges weight the kinds, so that most inputs are replies.
     fn input(&mut self) -> Input {
         match self.random.below(20) {
             0 | 1 => {
-                let entropy = self.random.next().to_le_bytes();
-                let mut both = [7; 16];
-                both[..8].copy_from_slice(&entropy);
+                let mut entropy = [7; 16];
+                entropy[..8].copy_from_slice(&self.random.next().to_le_bytes());
                 let limit = self.now.as_micros().saturating_add(self.random.below(30_000_000));
                 let until = Wait::Until(Instant::from_micros(limit));
                 let wait = self.random.pick(&[Wait::Once, until, Wait::Forever]);
-                Input::Acquire { entropy: both, wait }
+                Input::Acquire { entropy, wait }
             }
             2 if self.random.below(4) == 0 => Input::Release,
             3 if self.random.below(4) == 0 => Input::Cancel,
@@ -124,7 +125,8 @@ impl World {
                 Input::SessionLost { nonce: self.random.pick(&self.nonces.clone()) }
             }
             6..9 => {
-                let retry_after = Some(self.random.span()).filter(|_| self.random.below(2) == 0);
+                let pause = self.random.span();
+                let retry_after = if self.random.below(2) == 0 { Some(pause) } else { None };
                 let permanent = self.random.below(8) == 0;
                 let failure = self.random.pick(&[
                     Failure::NotSent,
@@ -134,15 +136,17 @@ impl World {
                 Input::Failed { op: self.op(), failure }
             }
             9..18 => {
-                let (op, fitting) = self.fitting_reply();
-                let reply = if self.random.below(6) == 0 { self.any_reply() } else { fitting };
-                let as_of = Instant::from_micros(self.random.below(self.now.as_micros() + 1));
-                Input::Reply { op, reply, as_of: Some(as_of).filter(|_| self.random.below(9) == 0) }
+                let (op, plausible) = self.plausible_reply();
+                let reply = if self.random.below(6) == 0 { self.any_reply() } else { plausible };
+                let earlier = Instant::from_micros(self.random.below(self.now.as_micros() + 1));
+                let as_of = if self.random.below(9) == 0 { Some(earlier) } else { None };
+                Input::Reply { op, reply, as_of }
             }
             _ => Input::Tick,
         }
     }
 
+    /// Returns the ID of an earlier request, or sometimes an arbitrary one.
     fn op(&mut self) -> OpId {
         if self.requests.is_empty() || self.random.below(10) == 0 {
             let sequence = u32::try_from(self.random.below(50)).unwrap();
@@ -151,7 +155,8 @@ impl World {
         self.random.pick(&self.requests.clone()).0
     }
 
-    fn fitting_reply(&mut self) -> (OpId, Reply) {
+    /// Returns the last request's ID, and a reply that a store could give to it.
+    fn plausible_reply(&mut self) -> (OpId, Reply) {
         let Some(&(op, kind)) = self.requests.last() else { return (self.op(), Reply::Gone) };
         let nonce = kind.nonce();
         let term = Duration::from_millis(self.random.below(25_000));
@@ -180,6 +185,7 @@ impl World {
         (op, reply)
     }
 
+    /// Returns a reply of any kind, regardless of the requests.
     fn any_reply(&mut self) -> Reply {
         let nonce = self.random.pick(&self.nonces.clone());
         let token = Token::new(1 + self.random.below(1_000)).unwrap();
@@ -201,9 +207,9 @@ impl World {
     fn drain(&mut self) {
         for polled in 0..40 {
             match self.lease.poll() {
-                Output::Event { generation, event } => self.hear(generation, event),
+                Output::Event { generation, event } => self.check_event(generation, event),
                 Output::Request { op, kind, respond_by } => {
-                    assert!(respond_by > self.now, "{kind:?} answered by {respond_by:?}");
+                    assert!(respond_by > self.now, "{kind:?} times out at {respond_by:?}");
                     self.requests.push((op, kind));
                     self.nonces.push(kind.nonce());
                 }
@@ -216,45 +222,53 @@ impl World {
         }
     }
 
-    fn hear(&mut self, generation: u32, event: Event) {
+    /// Checks that `event` may follow the earlier events of its generation.
+    fn check_event(&mut self, generation: u32, event: Event) {
         if event == (Event::Denied { reason: DenyReason::InUse }) {
             return;
         }
         if generation != self.generation {
-            assert!(self.told.closed, "a new generation before the last one closed");
+            assert!(self.received.closed, "a new generation before the last one closed");
             self.generation = generation;
-            self.told = Told::default();
+            self.received = Received::default();
         }
-        let told = &mut self.told;
-        assert!(!told.closed, "{event:?} after Closed");
+
+        let received = &mut self.received;
+        assert!(!received.closed, "{event:?} after Closed");
         let held = self.lease.held(self.now).is_some();
         match event {
             Event::Acquired { .. } => {
-                assert!(!told.acquired && !told.ended, "{event:?} {told:?}");
-                told.acquired = true;
+                assert!(!received.acquired && !received.ended, "{event:?} {received:?}");
+                received.acquired = true;
             }
             Event::AtRisk | Event::Recovered { .. } => {
-                assert!(told.acquired && !told.stopping && !told.ended, "{event:?} {told:?}");
+                assert!(
+                    received.acquired && !received.stopping && !received.ended,
+                    "{event:?} {received:?}"
+                );
             }
             Event::Stopping { until } => {
-                assert!(told.acquired && !told.stopping && !told.ended, "{event:?} {told:?}");
+                assert!(
+                    received.acquired && !received.stopping && !received.ended,
+                    "{event:?} {received:?}"
+                );
                 assert!(until > self.now && held);
-                told.stopping = true;
+                received.stopping = true;
             }
             Event::Lost { .. } => {
-                assert!(!told.ended && !held, "{event:?} {told:?}");
-                told.ended = true;
+                assert!(!received.ended && !held, "{event:?} {received:?}");
+                received.ended = true;
             }
             Event::Released { .. } | Event::Denied { .. } => {
-                assert!(!told.ended && !held, "{event:?} {told:?}");
-                told.ended = true;
+                assert!(!received.ended && !held, "{event:?} {received:?}");
+                received.ended = true;
             }
             Event::TokenWentBack { seen, got } => assert!(got <= seen),
             Event::Closed => {
-                assert!(told.ended && !held, "{told:?}");
-                told.closed = true;
+                assert!(received.ended && !held, "{received:?}");
+                received.closed = true;
             }
-            _ => panic!("unheard of: {event:?}"),
+            _ => panic!("unexpected event: {event:?}"),
         }
     }
 }
@@ -264,7 +278,9 @@ fn any_inputs_keep_the_contract() {
     for run in 0..RUNS {
         let outcome = catch_unwind(AssertUnwindSafe(|| {
             let mut world = World::new(run);
-            (0..STEPS).for_each(|_| world.step());
+            for _ in 0..STEPS {
+                world.step();
+            }
         }));
         assert!(outcome.is_ok(), "run {run}");
     }

@@ -1,4 +1,4 @@
-//! D1–D4, S3, S4, S11, S21–S24: when a lease ends.
+//! How a lease's deadline is computed (D1–D4, S3, S4, S11, S21–S24).
 
 use crate::common::*;
 use core::time::Duration;
@@ -7,16 +7,19 @@ use tenure_core::{
 };
 
 #[test]
-fn counts_from_the_request_not_from_the_answer() {
+fn deadline_counts_from_the_request_not_the_reply() {
     let mut machine = Machine::new(config());
-    let asked = machine.acquire(1_000, Wait::Once).request();
-    let said = machine.reply(2_500, asked.op, granted(asked.nonce(), 1, TERM));
-    said.events(&[Event::Acquired { token: token(1), basis: Basis::Term { until: ms(13_000) } }]);
+    let request = machine.acquire(1_000, Wait::Once).request();
+    let outputs = machine.reply(2_500, request.op, granted(request.nonce(), 1, TTL));
+    outputs.assert_events(&[Event::Acquired {
+        token: token(1),
+        basis: Basis::Term { until: ms(13_000) },
+    }]);
     assert!(machine.held(12_999) && !machine.held(13_000));
 }
 
 #[test]
-fn takes_off_drift_quantum_and_margin() {
+fn deadline_subtracts_drift_quantum_and_margin() {
     let builder = config().drift(Drift::from_ppm(10_000)).quantum(span(3)).margin(span(4));
     let mut machine = Machine::new(builder);
     machine.hold(0, 1);
@@ -25,12 +28,12 @@ fn takes_off_drift_quantum_and_margin() {
 }
 
 #[test]
-fn rests_on_the_term_granted_not_on_the_term_asked_for() {
-    for (granted_term, end) in [(5_000, 5_000), (20_000, 20_000)] {
+fn deadline_uses_the_granted_ttl() {
+    for (granted_ttl, end) in [(5_000, 5_000), (20_000, 20_000)] {
         let mut machine = Machine::new(config());
-        let asked = machine.acquire(0, Wait::Once).request();
-        machine.reply(10, asked.op, granted(asked.nonce(), 1, granted_term));
-        assert!(machine.held(end - 1) && !machine.held(end), "{granted_term}");
+        let request = machine.acquire(0, Wait::Once).request();
+        machine.reply(10, request.op, granted(request.nonce(), 1, granted_ttl));
+        assert!(machine.held(end - 1) && !machine.held(end), "{granted_ttl}");
     }
 }
 
@@ -38,24 +41,24 @@ fn rests_on_the_term_granted_not_on_the_term_asked_for() {
 fn a_retried_nonce_counts_from_its_first_send() {
     let mut machine = Machine::new(config());
     let first = machine.acquire(0, Wait::Forever).request();
-    machine.fail(100, first.op, Failure::Unknown).nothing();
-    let (retried_at, said) = machine.run();
-    let second = said.request();
+    machine.fail(100, first.op, Failure::Unknown).assert_empty();
+    let (retried_at, outputs) = machine.run();
+    let second = outputs.request();
     assert_eq!(second.nonce(), first.nonce());
     assert_ne!(second.op, first.op);
-    machine.reply(retried_at + 5, second.op, granted(first.nonce(), 1, TERM));
-    assert!(machine.held(TERM - 1) && !machine.held(TERM));
+    machine.reply(retried_at + 5, second.op, granted(first.nonce(), 1, TTL));
+    assert!(machine.held(TTL - 1) && !machine.held(TTL));
 }
 
 #[test]
-fn a_request_that_never_left_does_not_count_as_the_first() {
+fn unsent_request_does_not_start_the_ttl() {
     let mut machine = Machine::new(config());
     let first = machine.acquire(0, Wait::Forever).request();
-    machine.fail(100, first.op, Failure::NotSent).nothing();
-    let (retried_at, said) = machine.run();
-    let second = said.request();
-    machine.reply(retried_at, second.op, granted(second.nonce(), 1, TERM));
-    assert!(machine.held(retried_at + TERM - 1));
+    machine.fail(100, first.op, Failure::NotSent).assert_empty();
+    let (retried_at, outputs) = machine.run();
+    let second = outputs.request();
+    machine.reply(retried_at, second.op, granted(second.nonce(), 1, TTL));
+    assert!(machine.held(retried_at + TTL - 1));
 }
 
 #[test]
@@ -68,7 +71,7 @@ fn as_of_only_moves_a_deadline_earlier() {
             4_100,
             Input::Reply {
                 op: renewal.op,
-                reply: Reply::Renewed { term: span(TERM) },
+                reply: Reply::Renewed { term: span(TTL) },
                 as_of: Some(ms(as_of)),
             },
         );
@@ -77,27 +80,27 @@ fn as_of_only_moves_a_deadline_earlier() {
 }
 
 #[test]
-fn an_answer_that_counts_from_before_the_grant_shortens_nothing() {
+fn as_of_before_the_grant_does_not_shorten_the_lease() {
     let mut machine = Machine::new(config());
     machine.hold(1_000, 1);
     let renewal = machine.tick(5_000).request();
-    let reply = Reply::Renewed { term: span(TERM) };
+    let reply = Reply::Renewed { term: span(TTL) };
     machine.at(5_100, Input::Reply { op: renewal.op, reply, as_of: Some(ms(500)) });
     assert!(machine.held(12_999) && !machine.held(13_000));
 }
 
 #[test]
-fn renewal_extends_from_its_own_send() {
+fn renewal_counts_from_its_own_send_time() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);
     let renewal = machine.tick(4_000).request();
-    assert!(matches!(renewal.kind, RequestKind::Renew { term, .. } if term == span(TERM)));
-    machine.reply(5_500, renewal.op, Reply::Renewed { term: span(TERM) }).nothing();
+    assert!(matches!(renewal.kind, RequestKind::Renew { term, .. } if term == span(TTL)));
+    machine.reply(5_500, renewal.op, Reply::Renewed { term: span(TTL) }).assert_empty();
     assert!(machine.held(15_999) && !machine.held(16_000));
 }
 
 #[test]
-fn a_shorter_granted_term_shortens_at_once() {
+fn shorter_renewed_ttl_shortens_the_lease() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);
     let renewal = machine.tick(4_000).request();
@@ -106,10 +109,10 @@ fn a_shorter_granted_term_shortens_at_once() {
 }
 
 #[test]
-fn asking_for_less_than_was_granted_shortens_at_the_send() {
+fn requesting_a_shorter_ttl_shortens_the_lease_when_sent() {
     let mut machine = Machine::new(config());
-    let asked = machine.acquire(0, Wait::Once).request();
-    machine.reply(0, asked.op, granted(asked.nonce(), 1, 60_000));
+    let request = machine.acquire(0, Wait::Once).request();
+    machine.reply(0, request.op, granted(request.nonce(), 1, 60_000));
     let renewal = machine.tick(20_000).request();
     assert!(machine.held(31_999) && !machine.held(32_000));
     machine.fail(20_001, renewal.op, Failure::Unknown);
@@ -117,81 +120,86 @@ fn asking_for_less_than_was_granted_shortens_at_the_send() {
 }
 
 #[test]
-fn silence_never_extends() {
+fn unanswered_renewals_do_not_extend_the_lease() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);
     machine.tick(4_000).request();
-    let mut lost = None;
-    while lost.is_none() {
-        let (at, said) = machine.run();
-        lost = said.events.contains(&Event::Lost { reason: LossReason::Expired }).then_some(at);
-    }
-    assert_eq!(lost, Some(TERM));
+    let lost_at = loop {
+        let (at, outputs) = machine.run();
+        if outputs.events.contains(&Event::Lost { reason: LossReason::Expired }) {
+            break at;
+        }
+    };
+    assert_eq!(lost_at, TTL);
 }
 
 #[test]
-fn a_renewal_answered_at_the_deadline_finds_the_lease_lost() {
+fn renewal_reply_at_the_deadline_is_too_late() {
     let mut machine = Machine::new(config().grace(Duration::ZERO));
     machine.hold(0, 1);
     machine.tick(4_000);
-    // The retries that are answered by nobody; the last one is in flight at the deadline.
+
+    // No retry is answered, and the last one is still in flight at the deadline.
     let mut last = None;
     loop {
-        let said = machine.drain();
-        let wait = said.wait.unwrap();
-        if wait >= ms(TERM) {
+        let outputs = machine.drain();
+        let wait = outputs.wait.unwrap();
+        if wait >= ms(TTL) {
             break;
         }
-        let said = machine.at(wait.as_micros().div_ceil(1_000), Input::Tick);
-        last = said.requests.last().copied().or(last);
+        let outputs = machine.at(wait.as_micros().div_ceil(1_000), Input::Tick);
+        if let Some(&retry) = outputs.requests.last() {
+            last = Some(retry);
+        }
     }
-    let said = machine.reply(TERM, last.unwrap().op, Reply::Renewed { term: span(TERM) });
-    said.events(&[Event::Lost { reason: LossReason::Expired }]);
-    assert!(!machine.held(TERM));
+
+    let outputs = machine.reply(TTL, last.unwrap().op, Reply::Renewed { term: span(TTL) });
+    outputs.assert_events(&[Event::Lost { reason: LossReason::Expired }]);
+    assert!(!machine.held(TTL));
 }
 
 #[test]
-fn a_jump_forward_loses_before_anything_else() {
+fn clock_jump_past_the_deadline_reports_lost_first() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);
     let renewal = machine.tick(4_000).request();
     assert!(!machine.held(600_000));
-    let said = machine.reply(600_000, renewal.op, Reply::Renewed { term: span(TERM) });
-    assert_eq!(said.events[0], Event::Lost { reason: LossReason::Expired });
+    let outputs = machine.reply(600_000, renewal.op, Reply::Renewed { term: span(TTL) });
+    assert_eq!(outputs.events[0], Event::Lost { reason: LossReason::Expired });
 }
 
 #[test]
 fn a_clock_that_goes_back_ends_the_lease() {
     let mut machine = Machine::new(config());
     let nonce = machine.hold(5_000, 1);
-    assert!(!machine.held(4_999), "a reading before the last one proves nothing");
-    let said = machine.tick(4_000);
-    said.events(&[Event::Lost { reason: LossReason::ClockWentBack }]);
-    assert_eq!(said.only_request().kind, RequestKind::Release { nonce });
+    assert!(!machine.held(4_999), "the lease is not held at a time before the last input");
+    let outputs = machine.tick(4_000);
+    outputs.assert_events(&[Event::Lost { reason: LossReason::ClockWentBack }]);
+    assert_eq!(outputs.only_request().kind, RequestKind::Release { nonce });
 }
 
 #[test]
-fn what_is_owed_is_reckoned_anew_after_the_clock_went_back() {
+fn pending_release_restarts_after_the_clock_goes_back() {
     let mut machine = Machine::new(config());
     let nonce = machine.hold(100_000, 1);
     machine.at(100_100, Input::Release).request();
     let again = machine.tick(1_000).request();
     assert_eq!(again.kind, RequestKind::Release { nonce });
-    machine.fail(1_010, again.op, refused(true)).nothing();
-    let (at, said) = machine.run();
-    assert_eq!(at, 1_000 + TERM);
-    said.events(&[Event::Released { confirmed: false }, Event::Closed]);
+    machine.fail(1_010, again.op, refused(true)).assert_empty();
+    let (at, outputs) = machine.run();
+    assert_eq!(at, 1_000 + TTL);
+    outputs.assert_events(&[Event::Released { confirmed: false }, Event::Closed]);
 }
 
 #[test]
-fn a_clock_that_goes_back_makes_what_is_in_flight_unknown() {
+fn clock_going_back_releases_the_acquire_in_flight() {
     let mut machine = Machine::new(config());
-    let asked = machine.acquire(5_000, Wait::Forever).request();
-    let said = machine.tick(4_000);
-    said.events(&[Event::Denied { reason: tenure_core::DenyReason::ClockWentBack }]);
-    assert_eq!(said.only_request().kind, RequestKind::Release { nonce: asked.nonce() });
-    let said = machine.reply(4_100, asked.op, granted(asked.nonce(), 1, TERM));
-    assert!(said.events.is_empty() && !machine.held(4_100));
+    let request = machine.acquire(5_000, Wait::Forever).request();
+    let outputs = machine.tick(4_000);
+    outputs.assert_events(&[Event::Denied { reason: tenure_core::DenyReason::ClockWentBack }]);
+    assert_eq!(outputs.only_request().kind, RequestKind::Release { nonce: request.nonce() });
+    let outputs = machine.reply(4_100, request.op, granted(request.nonce(), 1, TTL));
+    assert!(outputs.events.is_empty() && !machine.held(4_100));
 }
 
 #[test]
@@ -199,17 +207,17 @@ fn arithmetic_saturates_towards_an_earlier_end() {
     let mut machine = Machine::new(config());
     let near_the_end = Instant::from_micros(u64::MAX - 1_000);
     machine.lease.handle(near_the_end, Input::Acquire { entropy: [1; 16], wait: Wait::Once });
-    let asked = machine.drain_at_the_end();
-    let reply = granted(asked.nonce(), 1, TERM);
-    machine.lease.handle(near_the_end, Input::Reply { op: asked.op, reply, as_of: None });
+    let request = machine.poll_request();
+    let reply = granted(request.nonce(), 1, TTL);
+    machine.lease.handle(near_the_end, Input::Reply { op: request.op, reply, as_of: None });
     assert_eq!(machine.lease.held(near_the_end), None);
 
     for term in [Duration::ZERO, Duration::MAX] {
         let mut machine = Machine::new(config());
-        let asked = machine.acquire(0, Wait::Once).request();
+        let request = machine.acquire(0, Wait::Once).request();
         let promise = Promise::Term(term);
-        let reply = Reply::Granted { nonce: asked.nonce(), token: token(1), promise };
-        machine.reply(0, asked.op, reply);
+        let reply = Reply::Granted { nonce: request.nonce(), token: token(1), promise };
+        machine.reply(0, request.op, reply);
         assert_eq!(machine.held(0), term > Duration::ZERO);
         let longest = tenure_core::LeaseConfig::MAX_TTL;
         assert!(!machine.held(u64::try_from(longest.as_millis()).unwrap()));
@@ -217,7 +225,8 @@ fn arithmetic_saturates_towards_an_earlier_end() {
 }
 
 impl Machine {
-    fn drain_at_the_end(&mut self) -> Request {
+    /// Polls one request, without the checks that `drain` makes against the time of `push`.
+    fn poll_request(&mut self) -> Request {
         let output = self.lease.poll();
         let tenure_core::Output::Request { op, kind, respond_by } = output else {
             panic!("{output:?}")

@@ -1,4 +1,4 @@
-//! Handing a lease over (S45).
+//! Detaching a lease, to transfer it to another process (S45).
 
 use core::task::Poll;
 
@@ -7,16 +7,16 @@ use tenure_core::{
     Wait,
 };
 
-use crate::common::{Machine, TERM, config, granted, ms, span, token};
+use crate::common::{Machine, TTL, config, granted, ms, span, token};
 
 fn detach(machine: &mut Machine, millis: u64) -> Poll<Result<Detached, DetachError>> {
     machine.lease.detach(ms(millis))
 }
 
 /// Delivers a reply without polling, as a driver does while a detach is pending.
-fn renewed(machine: &mut Machine, millis: u64, op: tenure_core::OpId, term: u64) {
-    machine
-        .push(millis, Input::Reply { op, reply: Reply::Renewed { term: span(term) }, as_of: None });
+fn renewed(machine: &mut Machine, millis: u64, op: tenure_core::OpId, ttl: u64) {
+    let reply = Reply::Renewed { term: span(ttl) };
+    machine.push(millis, Input::Reply { op, reply, as_of: None });
 }
 
 #[test]
@@ -24,83 +24,87 @@ fn a_detached_lease_is_neither_held_nor_renewed_nor_released() {
     let mut machine = Machine::new(config());
     let nonce = machine.hold(0, 7);
     let Poll::Ready(Ok(detached)) = detach(&mut machine, 10) else { panic!("not detached") };
-    assert_eq!((detached.nonce, detached.token, detached.ttl), (nonce, token(7), span(TERM)));
+    assert_eq!((detached.nonce, detached.token, detached.ttl), (nonce, token(7), span(TTL)));
     assert_eq!(format!("{detached:?}"), "Detached { token: Token(7), .. }", "without the nonce");
     assert!(!machine.held(10));
-    let said = machine.drain();
-    said.events(&[Event::Closed]);
-    assert_eq!((said.requests.len(), said.wait), (0, None));
-    machine.at(20, Input::Release).nothing();
-    machine.tick(2 * TERM).nothing();
-    assert_eq!(detach(&mut machine, 2 * TERM), Poll::Ready(Err(DetachError::NotHeld)));
+
+    let outputs = machine.drain();
+    outputs.assert_events(&[Event::Closed]);
+    assert_eq!((outputs.requests.len(), outputs.wait), (0, None));
+
+    machine.at(20, Input::Release).assert_empty();
+    machine.tick(2 * TTL).assert_empty();
+    assert_eq!(detach(&mut machine, 2 * TTL), Poll::Ready(Err(DetachError::NotHeld)));
 }
 
 #[test]
 fn a_late_copy_of_the_grant_is_not_released() {
     let mut machine = Machine::new(config());
     let first = machine.acquire(0, Wait::Forever).request();
-    machine.fail(1, first.op, Failure::Unknown).nothing();
-    let (now, said) = machine.run();
-    machine.reply(now, said.request().op, granted(first.nonce(), 7, TERM));
+    machine.fail(1, first.op, Failure::Unknown).assert_empty();
+    let (now, outputs) = machine.run();
+    machine.reply(now, outputs.request().op, granted(first.nonce(), 7, TTL));
     assert!(matches!(detach(&mut machine, now), Poll::Ready(Ok(_))));
     machine.drain();
-    machine.reply(now, first.op, granted(first.nonce(), 7, TERM)).nothing();
+    machine.reply(now, first.op, granted(first.nonce(), 7, TTL)).assert_empty();
 }
 
 #[test]
-fn it_waits_for_a_renewal_in_flight() {
+fn detach_waits_for_a_renewal_in_flight() {
     let mut machine = Machine::new(config());
     machine.hold(0, 7);
-    let (now, said) = machine.run();
+    let (now, outputs) = machine.run();
     assert_eq!(detach(&mut machine, now), Poll::Pending);
     assert!(machine.held(now));
-    renewed(&mut machine, now, said.request().op, TERM);
+    renewed(&mut machine, now, outputs.request().op, TTL);
     assert!(matches!(detach(&mut machine, now), Poll::Ready(Ok(_))));
 }
 
 #[test]
-fn after_an_unanswered_renewal_it_fails_and_the_lease_is_still_renewed() {
+fn detach_fails_after_an_unanswered_renewal_but_renewals_continue() {
     let mut machine = Machine::new(config());
     machine.hold(0, 7);
-    let (_, said) = machine.run();
-    let timeout = said.request().respond_by.as_micros().div_ceil(1_000);
+    let (_, outputs) = machine.run();
+    let timeout = outputs.request().respond_by.as_micros().div_ceil(1_000);
     assert_eq!(detach(&mut machine, timeout), Poll::Ready(Err(DetachError::AtRisk)));
     assert!(machine.held(timeout));
+
     machine.push(timeout, Input::Tick);
-    machine.drain().events(&[Event::AtRisk]);
-    let (now, said) = machine.run();
-    renewed(&mut machine, now, said.request().op, TERM);
+    machine.drain().assert_events(&[Event::AtRisk]);
+    let (now, outputs) = machine.run();
+    renewed(&mut machine, now, outputs.request().op, TTL);
     assert!(matches!(detach(&mut machine, now), Poll::Ready(Ok(_))));
 }
 
 #[test]
-fn a_renewal_that_finds_the_lease_gone_fails_it() {
+fn detach_fails_if_the_renewal_finds_the_lease_gone() {
     let mut machine = Machine::new(config());
     machine.hold(0, 7);
-    let (now, said) = machine.run();
-    machine.push(now, Input::Reply { op: said.request().op, reply: Reply::Gone, as_of: None });
+    let (now, outputs) = machine.run();
+    machine.push(now, Input::Reply { op: outputs.request().op, reply: Reply::Gone, as_of: None });
     assert_eq!(detach(&mut machine, now), Poll::Ready(Err(DetachError::NotHeld)));
 }
 
 #[test]
 fn a_short_grant_is_renewed_once_first() {
     let mut machine = Machine::new(config());
-    let asked = machine.acquire(0, Wait::Forever).request();
-    machine.reply(0, asked.op, granted(asked.nonce(), 7, 8_000));
+    let request = machine.acquire(0, Wait::Forever).request();
+    machine.reply(0, request.op, granted(request.nonce(), 7, 8_000));
     assert_eq!([detach(&mut machine, 0), detach(&mut machine, 0)], [Poll::Pending; 2]);
     let renewal = machine.drain().request();
-    assert_eq!(renewal.kind, RequestKind::Renew { nonce: asked.nonce(), term: span(TERM) });
-    // The store grants no more than that.
+    assert_eq!(renewal.kind, RequestKind::Renew { nonce: request.nonce(), term: span(TTL) });
+    // The renewal is short too, but the detach does not wait for another.
     renewed(&mut machine, 1, renewal.op, 8_000);
     assert!(matches!(detach(&mut machine, 1), Poll::Ready(Ok(_))));
 }
 
 #[test]
-fn a_session_lock_stays_with_its_holder() {
+fn session_lock_cannot_be_detached() {
     let mut machine = Machine::new(config().assurance(Assurance::Session));
-    let asked = machine.acquire(0, Wait::Forever).request();
-    let (nonce, promise) = (asked.nonce(), Promise::Session);
-    machine.reply(0, asked.op, Reply::Granted { nonce, token: token(7), promise });
+    let request = machine.acquire(0, Wait::Forever).request();
+    let nonce = request.nonce();
+    let promise = Promise::Session;
+    machine.reply(0, request.op, Reply::Granted { nonce, token: token(7), promise });
     assert_eq!(detach(&mut machine, 1), Poll::Ready(Err(DetachError::Session)));
     assert!(machine.held(1));
 }
@@ -116,8 +120,8 @@ fn the_time_left_counts_from_the_send_and_allows_for_drift() {
 }
 
 #[test]
-fn the_clock_decides_even_if_no_timer_has_fired() {
-    for (after_grace_starts, error) in [(0, DetachError::AtRisk), (TERM, DetachError::NotHeld)] {
+fn detach_checks_the_clock_even_if_no_timer_has_fired() {
+    for (after_grace_starts, error) in [(0, DetachError::AtRisk), (TTL, DetachError::NotHeld)] {
         let mut machine = Machine::new(config());
         machine.hold(0, 7);
         let warning = machine.lease.config().worst_case().unwrap().warning;
@@ -132,10 +136,10 @@ fn the_clock_decides_even_if_no_timer_has_fired() {
 
 #[test]
 fn a_grant_that_is_short_only_by_the_margin_is_not_renewed_first() {
-    for (ttl, is_pending) in [(TERM - 5, false), (TERM - 6, true)] {
+    for (ttl, is_pending) in [(TTL - 5, false), (TTL - 6, true)] {
         let mut machine = Machine::new(config().quantum(span(1)).margin(span(4)));
-        let asked = machine.acquire(0, Wait::Forever).request();
-        machine.reply(0, asked.op, granted(asked.nonce(), 7, ttl));
+        let request = machine.acquire(0, Wait::Forever).request();
+        machine.reply(0, request.op, granted(request.nonce(), 7, ttl));
         assert_eq!(detach(&mut machine, 0).is_pending(), is_pending, "{ttl}");
     }
 }

@@ -1,4 +1,4 @@
-//! T2: S17–S20.
+//! `Fence` and `FenceMap`, which reject stale tokens (T2, S17–S20).
 
 use tenure_core::{Fence, StaleToken, Token, WriteRefused};
 
@@ -6,6 +6,7 @@ fn token(value: u64) -> Token {
     Token::new(value).unwrap()
 }
 
+/// Returns the error for the token `offered` at a fence that has seen `highest`.
 fn stale(offered: u64, highest: u64) -> StaleToken {
     let mut fence = Fence::restored(token(highest));
     fence.admit(token(offered)).unwrap_err()
@@ -23,18 +24,18 @@ fn a_lower_token_is_refused_after_a_higher_one() {
 }
 
 #[test]
-fn install_closes_the_gap_before_the_first_write() {
+fn install_rejects_the_older_holder_before_the_first_write() {
     let mut fence = Fence::new();
     fence.admit(token(33)).unwrap();
-    fence.admit(token(33)).expect("without install the older holder is still welcome");
+    fence.admit(token(33)).expect("before the install, the older holder is still admitted");
     fence.install(token(34)).unwrap();
     assert_eq!(fence.admit(token(33)), Err(stale(33, 34)));
-    fence.install(token(34)).expect("again, after a lost answer");
+    fence.install(token(34)).expect("an install can be repeated after a lost reply");
     assert_eq!(fence.install(token(33)), Err(stale(33, 34)));
 }
 
 #[test]
-fn one_holder_s_writes_stay_in_order() {
+fn writes_of_one_holder_must_be_in_order() {
     let mut fence = Fence::new();
     fence.admit_in_order(token(1), 10).unwrap();
     for write in [10, 9, 0] {
@@ -42,12 +43,12 @@ fn one_holder_s_writes_stay_in_order() {
         assert!(matches!(refused, WriteRefused::OutOfOrder(order) if order.last == 10));
     }
     fence.admit_in_order(token(1), 11).unwrap();
-    fence.admit_in_order(token(2), 0).expect("a new holder counts anew");
+    fence.admit_in_order(token(2), 0).expect("a new holder's numbers start again");
     assert!(matches!(fence.admit_in_order(token(1), 99), Err(WriteRefused::Stale(_))));
     fence.install(token(2)).unwrap();
     assert!(
         fence.admit_in_order(token(2), 0).is_err(),
-        "install of the same token forgets nothing"
+        "installing the same token keeps the last write number"
     );
 }
 
@@ -62,7 +63,7 @@ fn a_fence_is_restored_from_what_was_stored() {
 }
 
 #[test]
-fn tokens_fit_every_store() {
+fn tokens_range_from_1_to_i64_max() {
     assert_eq!(Token::new(0), None);
     assert_eq!(Token::new(u64::MAX), None);
     assert_eq!(Token::new(i64::MAX as u64), Some(Token::MAX));
@@ -78,7 +79,7 @@ mod map {
     use tenure_core::{FenceMap, FenceMapError};
 
     #[test]
-    fn a_full_table_refuses_a_new_key_and_evicts_nothing() {
+    fn full_map_rejects_a_new_key_and_evicts_nothing() {
         let mut fences = FenceMap::<u8, 2>::new();
         fences.admit(1, token(5)).unwrap();
         fences.install(2, token(6)).unwrap();
@@ -90,11 +91,11 @@ mod map {
 
         fences.remove(&2).unwrap();
         fences.admit(3, token(9)).unwrap();
-        assert_eq!(fences.highest(&1), Some(token(7)), "removing a key disturbs no other");
+        assert_eq!(fences.highest(&1), Some(token(7)), "removing a key affects no other");
     }
 
     #[test]
-    fn restoring_never_lowers_the_bar() {
+    fn restore_never_lowers_a_fence() {
         let mut fences = FenceMap::<u8, 2>::new();
         fences.restore(1, token(9)).unwrap();
         fences.restore(1, token(3)).unwrap();

@@ -4,10 +4,11 @@ use tenure_core::{Assurance, Basis, Event, Input, LossReason, OpId, Promise, Rep
 
 use crate::common::*;
 
+// Times in milliseconds, for a lease that was granted at 0.
 const RENEWAL: u64 = 4_000;
 const TIMEOUT: u64 = 6_000;
 const GRACE_START: u64 = 10_000;
-const RENEWED: Reply = Reply::Renewed { term: span(TERM) };
+const RENEWED: Reply = Reply::Renewed { term: span(TTL) };
 
 /// Returns a holder, and its renewal in flight.
 fn renewing() -> (Machine, OpId) {
@@ -19,7 +20,7 @@ fn renewing() -> (Machine, OpId) {
     (machine, renewal.op)
 }
 
-fn reply_first(machine: &mut Machine, millis: u64, op: OpId, reply: Reply) -> Said {
+fn reply_first(machine: &mut Machine, millis: u64, op: OpId, reply: Reply) -> Outputs {
     machine.lease.handle_reply_first(ms(millis), Input::Reply { op, reply, as_of: None });
     machine.drain()
 }
@@ -31,31 +32,31 @@ fn assert_deadline(machine: &Machine, deadline: u64) {
 }
 
 #[test]
-fn it_counts_from_its_send_until_the_grace_period() {
+fn late_reply_extends_the_lease_until_the_grace_period() {
     for now in [TIMEOUT, GRACE_START - 1] {
         let (mut machine, op) = renewing();
-        reply_first(&mut machine, now, op, RENEWED).nothing();
-        assert_deadline(&machine, RENEWAL + TERM);
+        reply_first(&mut machine, now, op, RENEWED).assert_empty();
+        assert_deadline(&machine, RENEWAL + TTL);
     }
 }
 
 #[test]
-fn it_saves_no_lease_in_its_grace_period_or_later() {
+fn late_reply_is_ignored_from_the_grace_period_on() {
     let (mut machine, op) = renewing();
-    let said = reply_first(&mut machine, GRACE_START, op, RENEWED);
-    assert!(said.events.contains(&Event::Stopping { until: ms(TERM) }), "{said:?}");
-    assert_deadline(&machine, TERM);
+    let outputs = reply_first(&mut machine, GRACE_START, op, RENEWED);
+    assert!(outputs.events.contains(&Event::Stopping { until: ms(TTL) }), "{outputs:?}");
+    assert_deadline(&machine, TTL);
 
     let (mut machine, op) = renewing();
-    let said = reply_first(&mut machine, TERM, op, RENEWED);
-    said.events(&[Event::Lost { reason: LossReason::Expired }]);
+    let outputs = reply_first(&mut machine, TTL, op, RENEWED);
+    outputs.assert_events(&[Event::Lost { reason: LossReason::Expired }]);
 }
 
 #[test]
-fn it_can_report_a_loss() {
+fn late_reply_can_report_a_loss() {
     let (mut machine, op) = renewing();
-    let said = reply_first(&mut machine, TIMEOUT, op, Reply::Gone);
-    said.events(&[Event::Lost { reason: LossReason::Gone }, Event::Closed]);
+    let outputs = reply_first(&mut machine, TIMEOUT, op, Reply::Gone);
+    outputs.assert_events(&[Event::Lost { reason: LossReason::Gone }, Event::Closed]);
 }
 
 #[test]
@@ -65,20 +66,20 @@ fn another_reply_does_not_postpone_the_timeout() {
         [OpId { sequence: op.sequence - 1, ..op }, OpId { instance: op.instance + 1, ..op }]
     {
         let (mut machine, _) = renewing();
-        reply_first(&mut machine, TIMEOUT, other, RENEWED).events(&[Event::AtRisk]);
-        assert_deadline(&machine, TERM);
+        reply_first(&mut machine, TIMEOUT, other, RENEWED).assert_events(&[Event::AtRisk]);
+        assert_deadline(&machine, TTL);
     }
 }
 
 #[test]
 fn plain_handle_applies_the_timeout_first() {
     let (mut machine, op) = renewing();
-    machine.reply(TIMEOUT, op, RENEWED).events(&[Event::AtRisk]);
-    assert_deadline(&machine, TERM);
+    machine.reply(TIMEOUT, op, RENEWED).assert_events(&[Event::AtRisk]);
+    assert_deadline(&machine, TTL);
 }
 
 #[test]
-fn it_does_not_revive_a_session_lock() {
+fn late_reply_does_not_revive_a_session_lock() {
     let mut machine = Machine::new(config().assurance(Assurance::Session));
     let acquire = machine.acquire(0, Wait::Once).request();
     let grant =

@@ -1,4 +1,4 @@
-//! `Schedule` and `PeriodCheck`: S40, S42, S43.
+//! Running a job once per period, with `Schedule` and `PeriodCheck` (S40, S42, S43).
 
 use core::time::Duration;
 
@@ -25,10 +25,12 @@ fn bounds(schedule: Schedule, now: Duration) -> Result<(u64, u64), ScheduleError
     PeriodCheck::new(schedule, now).map(|check| (check.start(), check.end()))
 }
 
+/// Offers each `Raise` of `check` to `fence`, and returns the first other step.
 fn answer(check: &mut PeriodCheck, now: Duration, fence: &mut Fence) -> PeriodStep {
     for _ in 0..3 {
         let Raise { seconds } = check.poll() else { return check.poll() };
-        check.handle(now, fence.admit(token(seconds)).err().map(|stale| stale.highest.get()));
+        let higher = fence.admit(token(seconds)).err().map(|stale| stale.highest.get());
+        check.handle(now, higher);
     }
     panic!("more than two requests: {check:?}");
 }
@@ -57,7 +59,8 @@ fn a_period_runs_from_one_boundary_to_the_next() {
 
 #[test]
 fn invalid_schedules_are_refused() {
-    let (fraction, zero) = (span(1_500), Duration::ZERO);
+    let fraction = span(1_500);
+    let zero = Duration::ZERO;
     for (schedule, value) in [
         (Schedule::every(zero), zero),
         (Schedule::every(fraction), fraction),
@@ -67,6 +70,7 @@ fn invalid_schedules_are_refused() {
     ] {
         assert_eq!(bounds(schedule, secs(5)), Err(ScheduleError::InvalidDuration(value)));
     }
+
     let explicit = Schedule::between(secs(10), secs(20));
     for schedule in [
         Schedule::between(secs(10), secs(10)),
@@ -78,6 +82,7 @@ fn invalid_schedules_are_refused() {
     ] {
         assert_eq!(bounds(schedule, secs(15)), Err(ScheduleError::InvalidBounds), "{schedule:?}");
     }
+
     assert!(ScheduleError::InvalidDuration(zero).to_string().contains("whole seconds"));
     assert!(ScheduleError::InvalidBounds.to_string().contains("explicit period"));
 }
@@ -98,8 +103,11 @@ fn a_run_is_due_exactly_if_its_scheduled_time_is_not_before_the_record() {
             assert_eq!(step == Run, scheduled >= record, "{schedule:?} at {now}, record {record}");
             assert_eq!(after, record.max(1), "the check raised the record");
         }
+
+        // Without retries, a run that is due records its period's end first.
+        let expected = if now >= record { (true, end) } else { (false, record) };
         let (step, after) = decide(every.no_retry(), time, record);
-        assert_eq!((step == Run, after), if now >= record { (true, end) } else { (false, record) });
+        assert_eq!((step == Run, after), expected);
     }
 }
 
@@ -176,7 +184,8 @@ fn a_minimum_interval_counts_from_the_check_or_from_the_due_time() {
     let interval = Schedule::at_least(span(60_500));
     assert_eq!(bounds(interval, secs(100)), Ok((100, 161)));
     for (schedule, recorded) in [(interval, 191), (interval.due(secs(90)), 151)] {
-        let (mut check, mut fence) = (PeriodCheck::new(schedule, secs(100)).unwrap(), Fence::new());
+        let mut check = PeriodCheck::new(schedule, secs(100)).unwrap();
+        let mut fence = Fence::new();
         assert_eq!(answer(&mut check, secs(130), &mut fence), Run);
         assert_eq!(fence.highest(), Some(token(recorded)));
     }
@@ -193,7 +202,8 @@ fn a_minimum_interval_tolerates_a_clock_that_is_five_seconds_ahead() {
 
 #[test]
 fn an_edited_schedule_runs_or_warns_unless_its_period_ends_at_the_record() {
-    let (daily, midnight) = (Schedule::every(secs(24 * HOUR)), 48 * HOUR);
+    let daily = Schedule::every(secs(24 * HOUR));
+    let midnight = 48 * HOUR;
     // The hourly job last ran at 02:00, and the daily one starts at 03:00.
     assert_eq!(decide(daily, secs(27 * HOUR), 27 * HOUR).0, Run);
     // The daily job has run, and the hourly one starts at 03:00, 22:00 and 23:00.
@@ -231,13 +241,15 @@ fn extreme_times_give_a_decision_and_only_valid_tokens() {
     let pairs = || times.iter().flat_map(|one| times.iter().map(|other| (*one, *other)));
     let mut checked = 0;
     for ((one, other), (due, now)) in pairs().flat_map(|it| pairs().map(move |at| (it, at))) {
-        let (every, interval) = (Schedule::every(one).offset(other), Schedule::at_least(one));
+        let every = Schedule::every(one).offset(other);
+        let interval = Schedule::at_least(one);
         let plain = [every, every.no_retry(), interval, Schedule::between(one, other)];
         for schedule in plain.into_iter().flat_map(|it| [it, it.due(due)]) {
             let Ok(check) = PeriodCheck::new(schedule, now) else { continue };
             assert!(check.start() < check.end() || check.end() == u64::MAX, "{check:?}");
             for record in [0, HOUR, highest] {
-                let (mut check, mut fence) = (check, Fence::from_highest(Token::new(record)));
+                let mut check = check;
+                let mut fence = Fence::from_highest(Token::new(record));
                 if answer(&mut check, now, &mut fence) == Run {
                     check.succeeded();
                     assert_eq!(answer(&mut check, now, &mut fence), Recorded);

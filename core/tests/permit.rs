@@ -15,8 +15,10 @@ const fn acquire(byte: u8) -> RequestKind {
     RequestKind::Acquire { nonce: nonce(byte), term: TTL, block: false }
 }
 
+/// Returns a grant for `nonce(byte)`: the shared grant's token, and the slot's number and token.
 fn granted(byte: u8, shared: u64, number: u32, token: u64) -> PermitReply {
-    let (shared, token) = (Token::new(shared).unwrap(), Token::new(token).unwrap());
+    let shared = Token::new(shared).unwrap();
+    let token = Token::new(token).unwrap();
     let reply = Reply::Granted { nonce: nonce(byte), token: shared, promise: Promise::Term(TTL) };
     PermitReply { reply, slot: Some(SlotGrant { number, token }) }
 }
@@ -26,11 +28,12 @@ fn slots(permit: &mut PermitLease, request: RequestKind) -> Vec<u32> {
 }
 
 #[test]
-fn only_a_lease_whose_slot_is_known_names_one_slot() {
+fn request_names_one_slot_only_once_it_is_known() {
     let mut permit = PermitLease::new(3, 1, false);
     let release = |byte| RequestKind::Release { nonce: nonce(byte) };
     assert_eq!(slots(&mut permit, acquire(1)), [1, 2, 0]);
     assert_eq!(slots(&mut permit, release(1)), [1, 2, 0]);
+
     permit.request(acquire(2));
     permit.reply(granted(2, 7, 0, 3));
     assert_eq!(slots(&mut permit, RequestKind::Renew { nonce: nonce(2), term: TTL }), [0]);
@@ -40,13 +43,15 @@ fn only_a_lease_whose_slot_is_known_names_one_slot() {
 }
 
 #[test]
-fn a_late_grant_of_an_earlier_attempt_reaches_the_lease_but_is_not_its_slot() {
+fn late_grant_of_an_earlier_attempt_does_not_set_the_slot() {
     let mut permit = PermitLease::new(3, 0, false);
     permit.request(acquire(1));
     permit.reply(granted(1, 5, 0, 1));
     permit.request(acquire(2));
     assert_eq!(permit.slot(), None);
-    let (current, late) = (granted(2, 7, 1, 3), granted(1, 5, 0, 1));
+
+    let current = granted(2, 7, 1, 3);
+    let late = granted(1, 5, 0, 1);
     for grant in [late, current, late] {
         assert_eq!(permit.reply(grant), grant.reply);
     }
@@ -54,7 +59,7 @@ fn a_late_grant_of_an_earlier_attempt_reaches_the_lease_but_is_not_its_slot() {
 }
 
 #[test]
-fn a_repeat_counts_only_if_it_was_granted_the_same() {
+fn repeated_grant_must_match_the_first() {
     let mut permit = PermitLease::new(3, 0, false);
     permit.request(acquire(1));
     let first = granted(1, 5, 0, 1);
@@ -70,7 +75,7 @@ fn a_repeat_counts_only_if_it_was_granted_the_same() {
 }
 
 #[test]
-fn the_nonce_of_a_slot_is_the_complement_of_the_leases() {
+fn slot_nonce_is_the_complement_of_the_lease_nonce() {
     assert_eq!(PermitLease::slot_nonce(nonce(0x0f)), nonce(0xf0));
 }
 

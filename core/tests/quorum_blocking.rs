@@ -4,10 +4,11 @@ use tenure_core::{
     Event, Failure, Instant, NodeReply, NodeRequest, Quorum, QuorumInput, QuorumOutput, Wait,
 };
 
-use crate::common::{TERM, ms, quorum::*, span};
+use crate::common::{TTL, ms, quorum::*, span};
 
 const ACQUIRE: QuorumInput = QuorumInput::Acquire { entropy: [1; 16], wait: Wait::Forever };
 
+/// How a node behaves during one run of the driver.
 #[derive(Clone, Copy)]
 enum Node {
     Free,
@@ -54,11 +55,13 @@ impl Driver {
         panic!("no Wait after requests to {asked:?}");
     }
 
+    /// Advances the clock to the machine's timer, and runs the loop.
     fn wake(&mut self, nodes: [Node; 3]) -> Vec<usize> {
         self.now = self.timer.unwrap();
         self.run(QuorumInput::Tick, nodes)
     }
 
+    /// Returns the result of `request`, and advances the clock by the time that it takes.
     fn send(&mut self, request: Request, node: Node) -> QuorumInput {
         let op = request.op;
         let reply = match (node, request.kind) {
@@ -69,12 +72,12 @@ impl Driver {
             }
             (Slow, _) => {
                 self.now = self.now.checked_add(span(300)).unwrap();
-                return self
-                    .send(request, if self.now < request.respond_by { Free } else { Silent });
+                let outcome = if self.now < request.respond_by { Free } else { Silent };
+                return self.send(request, outcome);
             }
             (Taken, _) => busy(1),
             (Free, NodeRequest::Lock { .. }) => accepted(&request),
-            (Free, NodeRequest::Renew { .. }) => NodeReply::Renewed { term: span(TERM) },
+            (Free, NodeRequest::Renew { .. }) => NodeReply::Renewed { term: span(TTL) },
             (Free, _) => NodeReply::Released,
         };
         QuorumInput::Reply { op, reply }
@@ -107,7 +110,7 @@ fn a_release_is_confirmed_right_after_a_silent_nodes_timeout() {
 }
 
 #[test]
-fn a_stalled_node_gets_its_release_last_briefly_and_once() {
+fn stalled_node_gets_one_short_release_after_the_others() {
     let mut driver = Driver::new();
     driver.run(ACQUIRE, [Silent, Free, Free]);
     assert_eq!(driver.now, ms(1_000));
@@ -117,7 +120,8 @@ fn a_stalled_node_gets_its_release_last_briefly_and_once() {
 
 #[test]
 fn under_contention_only_a_full_round_waits_for_a_stalled_node() {
-    let (mut driver, nodes) = (Driver::new(), [Free, Taken, Silent]);
+    let mut driver = Driver::new();
+    let nodes = [Free, Taken, Silent];
     // The first poll is due as soon as the silent node's release has timed out.
     assert_eq!(driver.run(ACQUIRE, nodes), [0, 1, 2, 0, 2, 0, 1, 0]);
     assert_eq!(driver.now, ms(500));
@@ -125,7 +129,7 @@ fn under_contention_only_a_full_round_waits_for_a_stalled_node() {
 }
 
 #[test]
-fn of_two_stalled_nodes_the_one_that_had_less_time_is_asked_first() {
+fn node_with_the_shorter_stall_is_asked_first() {
     let mut driver = Driver::new();
     driver.run(ACQUIRE, [Silent, Free, Silent]);
     assert_eq!(driver.wake([Silent, Free, Free]), [1, 2, 0]);

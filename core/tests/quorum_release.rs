@@ -2,17 +2,18 @@
 
 use tenure_core::{DenyReason, Event, Failure, NodeReply, NodeRequest, QuorumInput, Wait};
 
-use crate::common::{TERM, ms, quorum::*};
+use crate::common::{TTL, ms, quorum::*};
 
 const CONFIRMED: Event = Event::Released { confirmed: true };
 const ACQUIRE: QuorumInput = QuorumInput::Acquire { entropy: [2; 16], wait: Wait::Once };
 
-/// Returns a machine whose release at 100 ms only node 2 has not answered, and that request.
+/// Releases the lease at 100 ms, and acknowledges that on nodes 0 and 1. Returns the machine, and
+/// the unanswered request to node 2.
 fn released_on_a_majority() -> (Machine<3>, Request) {
     let mut machine = Machine::new();
     machine.hold(0);
     let releases = machine.at(100, QuorumInput::Release).requests;
-    machine.reply(110, releases[0].op, NodeReply::Released).nothing();
+    machine.reply(110, releases[0].op, NodeReply::Released).assert_empty();
     assert_eq!(machine.reply(110, releases[1].op, NodeReply::Released).events, [CONFIRMED]);
     (machine, releases[2])
 }
@@ -26,11 +27,12 @@ fn a_failed_release_is_retried_for_a_ttl_after_closed() {
         let now = timer.as_micros().div_ceil(1_000);
         for retry in machine.at(now, QuorumInput::Tick).requests {
             assert_eq!((retry.node, retry.kind), (2, release.kind));
-            machine.fail(now, retry.op, Failure::NotSent).nothing();
+            machine.fail(now, retry.op, Failure::NotSent).assert_empty();
             retries += 1;
         }
     }
-    assert_eq!((machine.last, retries > 10), (ms(100 + TERM), true));
+    assert_eq!(machine.last, ms(100 + TTL));
+    assert!(retries > 10, "{retries}");
 }
 
 #[test]
@@ -38,8 +40,8 @@ fn a_silent_node_delays_only_the_first_closed_but_is_sent_every_release() {
     let (mut machine, _) = released_on_a_majority();
     let (now, outputs) = machine.run();
     assert_eq!((now, outputs.events), (2_100, vec![Event::Closed]));
-    for turn in 2..9 {
-        let acquire = QuorumInput::Acquire { entropy: [turn; 16], wait: Wait::Once };
+    for entropy in 2..9 {
+        let acquire = QuorumInput::Acquire { entropy: [entropy; 16], wait: Wait::Once };
         let locks = machine.at(now, acquire).requests;
         for lock in &locks[..2] {
             machine.reply(now, lock.op, accepted(lock));
@@ -97,7 +99,7 @@ fn closed_waits_until_a_majority_is_clean() {
     let releases = machine.fail(10, locks[2].op, Failure::Unknown);
     assert_eq!(releases.nodes(), [1, 2]);
     for release in releases.requests {
-        machine.fail(20, release.op, Failure::NotSent).nothing();
+        machine.fail(20, release.op, Failure::NotSent).assert_empty();
     }
     let (now, retries) = machine.run();
     let outputs = machine.reply(now, retries.requests[0].op, NodeReply::Released);

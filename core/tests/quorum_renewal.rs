@@ -1,171 +1,174 @@
-//! How a majority keeps a lease: S25, D5, L2.
+//! Renewing a lease on a majority of nodes (S25, D5, L2).
 
 use crate::common::{
-    TERM, ms,
+    TTL, ms,
     quorum::{Machine, accepted, busy},
     refused, span,
 };
 use tenure_core::{Event, Failure, LossReason, NodeReply, NodeRequest, QuorumInput, Wait};
 
-const RENEWED: NodeReply = NodeReply::Renewed { term: span(TERM) };
+const RENEWED: NodeReply = NodeReply::Renewed { term: span(TTL) };
 
 #[test]
-fn a_majority_keeps_it_and_a_minority_does_not() {
+fn renewal_needs_a_majority() {
     let mut machine = Machine::<3>::new();
     machine.hold(0);
-    let (at, said) = machine.run();
-    assert_eq!((at, said.nodes()), (4_000, vec![0, 1, 2]));
-    machine.reply(4_010, said.requests[2].op, NodeReply::Gone).nothing();
-    machine.reply(4_010, said.requests[0].op, RENEWED).nothing();
-    machine.reply(4_010, said.requests[1].op, RENEWED).nothing();
+    let (at, outputs) = machine.run();
+    assert_eq!((at, outputs.nodes()), (4_000, vec![0, 1, 2]));
+    machine.reply(4_010, outputs.requests[2].op, NodeReply::Gone).assert_empty();
+    machine.reply(4_010, outputs.requests[0].op, RENEWED).assert_empty();
+    machine.reply(4_010, outputs.requests[1].op, RENEWED).assert_empty();
     assert!(machine.held(15_999) && !machine.held(16_000));
 
-    let (at, said) = machine.run();
+    let (at, outputs) = machine.run();
     assert_eq!(at, 8_000);
-    machine.reply(8_010, said.requests[0].op, RENEWED).nothing();
-    machine.fail(8_010, said.requests[1].op, Failure::NotSent).nothing();
-    let said = machine.fail(8_010, said.requests[2].op, Failure::NotSent);
-    assert_eq!(said.events, [Event::AtRisk]);
-    assert!(machine.held(15_999) && !machine.held(16_000), "no partial validity");
+    machine.reply(8_010, outputs.requests[0].op, RENEWED).assert_empty();
+    machine.fail(8_010, outputs.requests[1].op, Failure::NotSent).assert_empty();
+    let outputs = machine.fail(8_010, outputs.requests[2].op, Failure::NotSent);
+    assert_eq!(outputs.events, [Event::AtRisk]);
+    assert!(machine.held(15_999) && !machine.held(16_000), "a minority does not extend the lease");
 }
 
 #[test]
-fn a_renewal_that_hangs_on_a_silent_node_leaves_time_for_another() {
+fn unresponsive_node_leaves_time_for_a_second_renewal() {
     let mut machine = Machine::<3>::new();
     machine.hold(0);
-    let (at, said) = machine.run();
-    machine.reply(at, said.requests[0].op, RENEWED).nothing();
-    machine.fail(at, said.requests[1].op, Failure::NotSent).nothing();
-    let (undecided, said) = machine.run();
-    assert_eq!(said.events, [Event::AtRisk]);
+    let (at, outputs) = machine.run();
+    machine.reply(at, outputs.requests[0].op, RENEWED).assert_empty();
+    machine.fail(at, outputs.requests[1].op, Failure::NotSent).assert_empty();
+    let (undecided, outputs) = machine.run();
+    assert_eq!(outputs.events, [Event::AtRisk]);
     let attempt = machine.quorum.config().attempt_timeout();
     assert!(span(undecided - at) <= attempt / 2, "{undecided}");
 }
 
 #[test]
-fn gone_from_so_many_that_no_majority_is_left_is_lost() {
+fn lease_is_lost_when_gone_rules_out_a_majority() {
     let mut machine = Machine::<5>::new();
     let nonce = machine.hold(0);
-    let (_, said) = machine.run();
-    let asked = said.requests;
-    machine.reply(4_010, asked[0].op, RENEWED).nothing();
-    machine.reply(4_010, asked[1].op, NodeReply::Gone).nothing();
-    machine.reply(4_010, asked[2].op, NodeReply::Gone).nothing();
-    let said = machine.reply(4_010, asked[3].op, NodeReply::Gone);
-    assert_eq!(said.events, [Event::Lost { reason: LossReason::Gone }]);
-    // The fourth says that it has not got it; but it has not answered the lock either, which may
-    // still be under way.
-    assert_eq!(said.nodes(), [0, 3, 4]);
-    for (index, release) in said.requests.iter().enumerate() {
+    let (_, outputs) = machine.run();
+    let requests = outputs.requests;
+    machine.reply(4_010, requests[0].op, RENEWED).assert_empty();
+    machine.reply(4_010, requests[1].op, NodeReply::Gone).assert_empty();
+    machine.reply(4_010, requests[2].op, NodeReply::Gone).assert_empty();
+    let outputs = machine.reply(4_010, requests[3].op, NodeReply::Gone);
+    assert_eq!(outputs.events, [Event::Lost { reason: LossReason::Gone }]);
+
+    // Node 3 reports `Gone`, but it never answered the `Lock`, which may still reach it. So it gets
+    // a release too.
+    assert_eq!(outputs.nodes(), [0, 3, 4]);
+    for (index, release) in outputs.requests.iter().enumerate() {
         assert_eq!(release.kind, NodeRequest::Release { nonce });
-        let said = machine.reply(4_020, release.op, NodeReply::Released);
+        let outputs = machine.reply(4_020, release.op, NodeReply::Released);
         let closed = index == 2;
-        assert_eq!(said.events == [Event::Closed], closed, "closed once nothing is owed");
+        assert_eq!(outputs.events == [Event::Closed], closed, "`Closed` follows the last release");
     }
 }
 
 #[test]
-fn a_renewal_without_a_majority_is_at_risk_at_once_and_stays_on_every_node() {
+fn renewal_without_a_majority_is_at_risk_and_releases_nothing() {
     let mut machine = Machine::<3>::new();
-    let asked = machine.acquire(0, Wait::Forever);
-    for asked in &asked {
-        machine.reply(0, asked.op, accepted(asked));
+    let requests = machine.acquire(0, Wait::Forever);
+    for request in &requests {
+        machine.reply(0, request.op, accepted(request));
     }
-    let (at, said) = machine.run();
-    machine.reply(at, said.requests[0].op, NodeReply::Gone).nothing();
-    machine.fail(at, said.requests[1].op, Failure::NotSent).nothing();
-    let said = machine.fail(at, said.requests[2].op, Failure::NotSent);
-    assert_eq!(said.events, [Event::AtRisk]);
-    assert_eq!(machine.at(at, QuorumInput::Release).nodes(), [1, 2], "they have it still");
+    let (at, outputs) = machine.run();
+    machine.reply(at, outputs.requests[0].op, NodeReply::Gone).assert_empty();
+    machine.fail(at, outputs.requests[1].op, Failure::NotSent).assert_empty();
+    let outputs = machine.fail(at, outputs.requests[2].op, Failure::NotSent);
+    assert_eq!(outputs.events, [Event::AtRisk]);
+    assert_eq!(machine.at(at, QuorumInput::Release).nodes(), [1, 2], "these still have the lock");
 
     let mut machine = Machine::<4>::new();
     machine.hold(0);
-    let (at, said) = machine.run();
-    machine.fail(at, said.requests[0].op, Failure::NotSent).nothing();
-    let said = machine.fail(at, said.requests[1].op, Failure::NotSent);
-    assert_eq!(said.events, [Event::AtRisk], "two cannot save it");
+    let (at, outputs) = machine.run();
+    machine.fail(at, outputs.requests[0].op, Failure::NotSent).assert_empty();
+    let outputs = machine.fail(at, outputs.requests[1].op, Failure::NotSent);
+    assert_eq!(outputs.events, [Event::AtRisk], "two of four nodes are no majority");
 }
 
 /// S2: Once a majority is impossible, a later reply can still prove that the lock is lost.
 #[test]
-fn a_renewal_that_failed_may_still_turn_out_to_be_lost() {
+fn later_gone_turns_a_failed_renewal_into_a_loss() {
     let mut machine = Machine::<3>::new();
     machine.hold(0);
-    let (_, said) = machine.run();
-    machine.fail(4_010, said.requests[0].op, Failure::NotSent).nothing();
-    machine.reply(4_010, said.requests[2].op, NodeReply::Gone).nothing();
-    let said = machine.reply(4_010, said.requests[1].op, NodeReply::Gone);
-    assert_eq!(said.events, [Event::Lost { reason: LossReason::Gone }]);
+    let (_, outputs) = machine.run();
+    machine.fail(4_010, outputs.requests[0].op, Failure::NotSent).assert_empty();
+    machine.reply(4_010, outputs.requests[2].op, NodeReply::Gone).assert_empty();
+    let outputs = machine.reply(4_010, outputs.requests[1].op, NodeReply::Gone);
+    assert_eq!(outputs.events, [Event::Lost { reason: LossReason::Gone }]);
 }
 
 #[test]
-fn a_node_that_comes_back_after_a_term_keeps_it_again() {
+fn node_that_lost_the_lock_rejoins_at_the_next_renewal() {
     let mut machine = Machine::<3>::new();
     let nonce = machine.hold(0);
-    let (at, said) = machine.run();
-    machine.reply(at, said.requests[0].op, RENEWED).nothing();
-    machine.reply(at, said.requests[1].op, RENEWED).nothing();
-    // Later than the majority's, and then a second time.
-    machine.reply(at, said.requests[2].op, NodeReply::Gone).nothing();
-    machine.reply(at, said.requests[1].op, NodeReply::Gone).nothing();
+    let (at, outputs) = machine.run();
+    machine.reply(at, outputs.requests[0].op, RENEWED).assert_empty();
+    machine.reply(at, outputs.requests[1].op, RENEWED).assert_empty();
+    // Node 2 replies after the round has ended. Node 1's second reply is ignored.
+    machine.reply(at, outputs.requests[2].op, NodeReply::Gone).assert_empty();
+    machine.reply(at, outputs.requests[1].op, NodeReply::Gone).assert_empty();
 
-    let (at, said) = machine.run();
+    // The next renewal locks node 2 again.
+    let (at, outputs) = machine.run();
     let token = machine.quorum.held(ms(at)).unwrap().token;
-    let again = NodeRequest::Lock { nonce, term: span(TERM), guess: token };
-    assert_eq!(said.requests[2].kind, again);
-    assert!(matches!(said.requests[1].kind, NodeRequest::Renew { .. }));
-    machine.reply(at, said.requests[0].op, RENEWED).nothing();
-    // The term may be that of an older request.
+    let again = NodeRequest::Lock { nonce, term: span(TTL), guess: token };
+    assert_eq!(outputs.requests[2].kind, again);
+    assert!(matches!(outputs.requests[1].kind, NodeRequest::Renew { .. }));
+    machine.reply(at, outputs.requests[0].op, RENEWED).assert_empty();
+    // The TTL in this reply may be that of an older request, so it must not count.
     let locked = NodeReply::Locked { nonce, term: span(1), accepted: true, counter: Some(token) };
-    machine.reply(at, said.requests[2].op, locked).nothing();
-    assert!(!machine.held(16_000), "what is taken anew is not renewed");
-    machine.reply(at, said.requests[1].op, RENEWED).nothing();
+    machine.reply(at, outputs.requests[2].op, locked).assert_empty();
+    assert!(!machine.held(16_000), "a new lock does not count as a renewal");
+    machine.reply(at, outputs.requests[1].op, RENEWED).assert_empty();
     assert!(machine.held(at + 11_999));
 
-    let (at, said) = machine.run();
-    machine.reply(at, said.requests[0].op, RENEWED).nothing();
-    machine.fail(at, said.requests[1].op, Failure::NotSent).nothing();
-    machine.reply(at, said.requests[2].op, RENEWED).nothing();
+    // From then on, node 2 counts towards the majority.
+    let (at, outputs) = machine.run();
+    machine.reply(at, outputs.requests[0].op, RENEWED).assert_empty();
+    machine.fail(at, outputs.requests[1].op, Failure::NotSent).assert_empty();
+    machine.reply(at, outputs.requests[2].op, RENEWED).assert_empty();
     assert!(machine.held(at + 11_999));
 }
 
 #[test]
-fn one_node_that_refuses_for_good_ends_no_lease_that_the_others_can_keep() {
+fn permanent_refusal_by_one_node_does_not_end_the_lease() {
     let mut machine = Machine::<3>::new();
     let nonce = machine.hold(0);
-    let (at, said) = machine.run();
-    machine.reply(at, said.requests[0].op, RENEWED).nothing();
-    machine.fail(at, said.requests[1].op, refused(true)).nothing();
-    let said = machine.reply(at, said.requests[2].op, NodeReply::Gone);
-    assert_eq!(said.events, [Event::AtRisk]);
+    let (at, outputs) = machine.run();
+    machine.reply(at, outputs.requests[0].op, RENEWED).assert_empty();
+    machine.fail(at, outputs.requests[1].op, refused(true)).assert_empty();
+    let outputs = machine.reply(at, outputs.requests[2].op, NodeReply::Gone);
+    assert_eq!(outputs.events, [Event::AtRisk]);
 
-    let locked = NodeReply::Locked { nonce, term: span(TERM), accepted: true, counter: None };
+    let locked = NodeReply::Locked { nonce, term: span(TTL), accepted: true, counter: None };
     for (third, recovers) in [(locked, false), (RENEWED, true)] {
-        let (at, said) = machine.run();
-        machine.fail(at, said.requests[1].op, refused(true)).nothing();
-        machine.reply(at, said.requests[0].op, RENEWED).nothing();
-        let said = machine.reply(at, said.requests[2].op, third);
-        assert_eq!(matches!(*said.events, [Event::Recovered { .. }]), recovers);
+        let (at, outputs) = machine.run();
+        machine.fail(at, outputs.requests[1].op, refused(true)).assert_empty();
+        machine.reply(at, outputs.requests[0].op, RENEWED).assert_empty();
+        let outputs = machine.reply(at, outputs.requests[2].op, third);
+        assert_eq!(matches!(*outputs.events, [Event::Recovered { .. }]), recovers);
     }
 }
 
 #[test]
-fn a_lease_that_one_node_after_another_loses_is_lost() {
+fn lease_is_lost_if_nodes_lose_it_in_consecutive_rounds() {
     for taken_by_another in [true, false] {
         let mut machine = Machine::<3>::new();
         let nonce = machine.hold(0);
-        let (at, said) = machine.run();
-        machine.reply(at, said.requests[2].op, NodeReply::Gone).nothing();
-        machine.reply(at, said.requests[0].op, RENEWED).nothing();
-        machine.reply(at, said.requests[1].op, RENEWED).nothing();
+        let (at, outputs) = machine.run();
+        machine.reply(at, outputs.requests[2].op, NodeReply::Gone).assert_empty();
+        machine.reply(at, outputs.requests[0].op, RENEWED).assert_empty();
+        machine.reply(at, outputs.requests[1].op, RENEWED).assert_empty();
 
-        let (at, said) = machine.run();
-        assert!(matches!(said.requests[2].kind, NodeRequest::Lock { .. }));
-        let given_again =
-            NodeReply::Locked { nonce, term: span(TERM), accepted: false, counter: None };
-        let third = if taken_by_another { busy(7) } else { given_again };
-        machine.reply(at, said.requests[2].op, third).nothing();
-        let said = machine.reply(at, said.requests[1].op, NodeReply::Gone);
-        assert_eq!(said.events, [Event::Lost { reason: LossReason::Gone }]);
+        let (at, outputs) = machine.run();
+        assert!(matches!(outputs.requests[2].kind, NodeRequest::Lock { .. }));
+        let locked_again =
+            NodeReply::Locked { nonce, term: span(TTL), accepted: false, counter: None };
+        let third = if taken_by_another { busy(7) } else { locked_again };
+        machine.reply(at, outputs.requests[2].op, third).assert_empty();
+        let outputs = machine.reply(at, outputs.requests[1].op, NodeReply::Gone);
+        assert_eq!(outputs.events, [Event::Lost { reason: LossReason::Gone }]);
     }
 }

@@ -1,4 +1,4 @@
-//! Renewal, `AtRisk`, the kill-switch, loss: S5, S21, D7, L2.
+//! Renewals, `AtRisk`, the grace period and the loss of a lease (S5, S21, D7, L2).
 
 use crate::common::*;
 use core::time::Duration;
@@ -7,40 +7,42 @@ use tenure_core::{
 };
 
 #[test]
-fn renews_at_a_third_of_the_granted_term() {
+fn renews_after_a_third_of_the_granted_ttl() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);
-    let (at, said) = machine.run();
+    let (at, outputs) = machine.run();
     assert_eq!(at, 4_000);
-    assert!(matches!(said.request().kind, RequestKind::Renew { .. }));
-    let asked = said.request();
-    machine.reply(4_200, asked.op, Reply::Renewed { term: span(6_000) });
+    assert!(matches!(outputs.request().kind, RequestKind::Renew { .. }));
+    let request = outputs.request();
+    machine.reply(4_200, request.op, Reply::Renewed { term: span(6_000) });
     assert_eq!(machine.run().0, 6_000);
 }
 
 #[test]
-fn a_term_that_the_store_cuts_short_is_renewed_before_the_warning() {
-    for (asked, grace, cut) in [(3_600_000, 5_000, 60_000), (120_000, 30_000, 40_000)] {
-        let mut machine = Machine::new(config().term(span(asked)).grace(span(grace)));
+fn capped_ttl_is_renewed_before_the_grace_period() {
+    for (ttl, grace, granted_ttl) in [(3_600_000, 5_000, 60_000), (120_000, 30_000, 40_000)] {
+        let mut machine = Machine::new(config().ttl(span(ttl)).grace(span(grace)));
         let request = machine.acquire(0, Wait::Once).request();
-        machine.reply(0, request.op, granted(request.nonce(), 1, cut));
+        machine.reply(0, request.op, granted(request.nonce(), 1, granted_ttl));
         for _ in 0..10 {
-            let (at, said) = machine.run();
-            machine.reply(at, said.request().op, Reply::Renewed { term: span(cut) }).nothing();
+            let (at, outputs) = machine.run();
+            machine
+                .reply(at, outputs.request().op, Reply::Renewed { term: span(granted_ttl) })
+                .assert_empty();
         }
     }
 }
 
 #[test]
-fn a_long_term_makes_nobody_wait_long_after_a_failure() {
-    let mut machine = Machine::new(config().term(span(3_600_000)));
-    let asked = machine.acquire(0, Wait::Forever).request();
-    machine.fail(0, asked.op, Failure::NotSent);
+fn retry_pause_is_at_most_4_s_even_with_a_long_ttl() {
+    let mut machine = Machine::new(config().ttl(span(3_600_000)));
+    let request = machine.acquire(0, Wait::Forever).request();
+    machine.fail(0, request.op, Failure::NotSent);
     let mut last = 0;
     for _ in 0..10 {
-        let (at, said) = machine.run();
+        let (at, outputs) = machine.run();
         assert!(at - last <= 4_000, "{last} {at}");
-        machine.fail(at, said.request().op, Failure::NotSent);
+        machine.fail(at, outputs.request().op, Failure::NotSent);
         last = at;
     }
 }
@@ -50,31 +52,31 @@ fn a_failed_renewal_is_retried_with_back_off_and_recovers() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);
     let renewal = machine.tick(4_000).request();
-    machine.fail(4_010, renewal.op, Failure::NotSent).events(&[Event::AtRisk]);
-    let (first, said) = machine.run();
-    assert!(first >= 4_010 + TERM / 128, "{first}");
-    machine.fail(first, said.request().op, Failure::NotSent).nothing();
-    let (second, said) = machine.run();
+    machine.fail(4_010, renewal.op, Failure::NotSent).assert_events(&[Event::AtRisk]);
+    let (first, outputs) = machine.run();
+    assert!(first >= 4_010 + TTL / 128, "{first}");
+    machine.fail(first, outputs.request().op, Failure::NotSent).assert_empty();
+    let (second, outputs) = machine.run();
     assert!(second - first >= first - 4_010, "{first} {second}");
-    let said = machine.reply(second, said.request().op, Reply::Renewed { term: span(TERM) });
-    said.events(&[Event::Recovered { basis: Basis::Term { until: ms(second + TERM) } }]);
+    let outputs = machine.reply(second, outputs.request().op, Reply::Renewed { term: span(TTL) });
+    outputs.assert_events(&[Event::Recovered { basis: Basis::Term { until: ms(second + TTL) } }]);
 }
 
 #[test]
-fn three_seconds_without_a_connection_lose_nothing_of_a_twelve_second_term() {
+fn lease_of_12_s_survives_an_outage_of_3_s() {
     for outage_starts in (0..12_000).step_by(250) {
-        let mut machine = Machine::new(tenure_core::LeaseConfig::builder().term(span(TERM)));
+        let mut machine = Machine::new(tenure_core::LeaseConfig::builder().ttl(span(TTL)));
         machine.hold(0, 1);
         let mut now = 0;
         while now < outage_starts + 30_000 {
-            let (at, said) = machine.run();
+            let (at, outputs) = machine.run();
             now = at;
-            assert!(!said.events.iter().any(|event| matches!(event, Event::Lost { .. })));
-            for asked in said.requests {
+            assert!(!outputs.events.iter().any(|event| matches!(event, Event::Lost { .. })));
+            for request in outputs.requests {
                 if (outage_starts..outage_starts + 3_000).contains(&now) {
-                    machine.fail(now, asked.op, Failure::NotSent);
+                    machine.fail(now, request.op, Failure::NotSent);
                 } else {
-                    machine.reply(now, asked.op, Reply::Renewed { term: span(TERM) });
+                    machine.reply(now, request.op, Reply::Renewed { term: span(TTL) });
                 }
             }
         }
@@ -82,21 +84,23 @@ fn three_seconds_without_a_connection_lose_nothing_of_a_twelve_second_term() {
 }
 
 #[test]
-fn one_lost_answer_loses_no_lease_with_any_accepted_config() {
-    for (term, grace) in [(4_000, 1_000), (12_000, 2_000), (30_000, 3_000), (350, 100)] {
-        let mut machine = Machine::new(config().term(span(term)).grace(span(grace)));
-        let asked = machine.acquire(0, Wait::Once).request();
-        machine.reply(0, asked.op, granted(asked.nonce(), 1, term));
-        let (_, said) = machine.run();
-        said.request();
+fn one_lost_reply_loses_no_lease_with_any_valid_config() {
+    for (ttl, grace) in [(4_000, 1_000), (12_000, 2_000), (30_000, 3_000), (350, 100)] {
+        let mut machine = Machine::new(config().ttl(span(ttl)).grace(span(grace)));
+        let request = machine.acquire(0, Wait::Once).request();
+        machine.reply(0, request.op, granted(request.nonce(), 1, ttl));
+
+        // The first renewal gets no reply, and its retry succeeds.
+        let (_, outputs) = machine.run();
+        outputs.request();
         loop {
-            let (at, said) = machine.run();
-            if let [retry] = said.requests[..] {
-                let said = machine.reply(at, retry.op, Reply::Renewed { term: span(term) });
-                assert!(matches!(said.events[..], [Event::Recovered { .. }]), "{said:?}");
+            let (at, outputs) = machine.run();
+            if let [retry] = outputs.requests[..] {
+                let outputs = machine.reply(at, retry.op, Reply::Renewed { term: span(ttl) });
+                assert!(matches!(outputs.events[..], [Event::Recovered { .. }]), "{outputs:?}");
                 break;
             }
-            said.events(&[Event::AtRisk]);
+            outputs.assert_events(&[Event::AtRisk]);
         }
     }
 }
@@ -106,105 +110,110 @@ fn stopping_is_final() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);
     let renewal = machine.tick(4_000).request();
-    let said = machine.tick(10_000);
-    assert_eq!(said.events.last(), Some(&Event::Stopping { until: ms(12_000) }), "{said:?}");
-    assert!(said.requests.is_empty());
-    machine.reply(10_001, renewal.op, Reply::Renewed { term: span(TERM) }).nothing();
+    let outputs = machine.tick(10_000);
+    assert_eq!(outputs.events.last(), Some(&Event::Stopping { until: ms(12_000) }), "{outputs:?}");
+    assert!(outputs.requests.is_empty());
+    machine.reply(10_001, renewal.op, Reply::Renewed { term: span(TTL) }).assert_empty();
     assert!(machine.held(11_999));
-    let said = machine.tick(12_000);
-    said.events(&[Event::Lost { reason: LossReason::Expired }]);
+    let outputs = machine.tick(12_000);
+    outputs.assert_events(&[Event::Lost { reason: LossReason::Expired }]);
 }
 
 #[test]
-fn nothing_is_renewed_that_is_stopping() {
-    for (config, promise) in [(config(), Promise::Term(span(TERM))), (session(), Promise::Session)]
-    {
+fn no_renewal_is_sent_after_stopping() {
+    for (config, promise) in [(config(), Promise::Term(span(TTL))), (session(), Promise::Session)] {
         let mut machine = Machine::new(config);
-        let asked = machine.acquire(0, Wait::Once).request();
-        let nonce = asked.nonce();
-        machine.reply(0, asked.op, Reply::Granted { nonce, token: token(1), promise });
-        let end = loop {
-            let (at, said) = machine.run();
-            if said.events.iter().any(|event| matches!(event, Event::Stopping { .. })) {
+        let request = machine.acquire(0, Wait::Once).request();
+        let nonce = request.nonce();
+        machine.reply(0, request.op, Reply::Granted { nonce, token: token(1), promise });
+
+        // Every renewal fails. The next outputs after `Stopping` are those of the loss.
+        let (lost_at, outputs) = loop {
+            let (at, outputs) = machine.run();
+            if outputs.events.iter().any(|event| matches!(event, Event::Stopping { .. })) {
                 break machine.run();
             }
-            machine.fail(at, said.only_request().op, Failure::NotSent);
+            machine.fail(at, outputs.only_request().op, Failure::NotSent);
         };
-        assert_eq!(end.0, 12_000);
-        end.1.events(&[Event::Lost { reason: LossReason::Expired }]);
-        assert_eq!(end.1.only_request().kind, RequestKind::Release { nonce }, "nothing is unknown");
+        assert_eq!(lost_at, 12_000);
+        outputs.assert_events(&[Event::Lost { reason: LossReason::Expired }]);
+        assert_eq!(
+            outputs.only_request().kind,
+            RequestKind::Release { nonce },
+            "no unknown outcome"
+        );
     }
 }
 
 #[test]
-fn lost_comes_once_and_releases() {
+fn expiry_reports_lost_once_and_releases() {
     let mut machine = Machine::new(config());
     let nonce = machine.hold(0, 1);
-    let said = machine.tick(TERM);
-    said.events(&[Event::Lost { reason: LossReason::Expired }]);
-    let release = said.only_request();
+    let outputs = machine.tick(TTL);
+    outputs.assert_events(&[Event::Lost { reason: LossReason::Expired }]);
+    let release = outputs.only_request();
     assert_eq!(release.kind, RequestKind::Release { nonce });
-    machine.reply(TERM + 1, release.op, Reply::Gone).events(&[Event::Closed]);
-    machine.tick(TERM * 9).nothing();
+    machine.reply(TTL + 1, release.op, Reply::Gone).assert_events(&[Event::Closed]);
+    machine.tick(TTL * 9).assert_empty();
 }
 
 #[test]
-fn gone_is_lost_at_once_and_owes_nothing() {
+fn gone_loses_the_lease_at_once_without_a_release() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);
     let renewal = machine.tick(4_000).request();
-    let said = machine.reply(4_001, renewal.op, Reply::Gone);
-    said.events(&[Event::Lost { reason: LossReason::Gone }, Event::Closed]);
-    assert!(said.requests.is_empty() && !machine.held(4_001));
+    let outputs = machine.reply(4_001, renewal.op, Reply::Gone);
+    outputs.assert_events(&[Event::Lost { reason: LossReason::Gone }, Event::Closed]);
+    assert!(outputs.requests.is_empty() && !machine.held(4_001));
 }
 
 #[test]
-fn loss_is_final_whatever_comes() {
+fn no_reply_revives_a_lost_lease() {
     let mut machine = Machine::new(config());
     let nonce = machine.hold(0, 1);
     let renewal = machine.tick(4_000).request();
-    machine.tick(TERM);
-    for reply in [Reply::Renewed { term: span(TERM) }, granted(nonce, 1, TERM)] {
-        machine.reply(TERM + 1, renewal.op, reply);
-        assert!(!machine.held(TERM + 1));
+    machine.tick(TTL);
+    for reply in [Reply::Renewed { term: span(TTL) }, granted(nonce, 1, TTL)] {
+        machine.reply(TTL + 1, renewal.op, reply);
+        assert!(!machine.held(TTL + 1));
     }
 }
 
 #[test]
-fn lost_drops_an_acquired_that_nobody_polled() {
+fn loss_discards_an_unpolled_acquired_event() {
     let mut machine = Machine::new(config());
-    let asked = machine.acquire(0, Wait::Once).request();
-    let reply = granted(asked.nonce(), 1, TERM);
-    machine.push(10, Input::Reply { op: asked.op, reply, as_of: None });
-    machine.push(TERM, Input::Tick);
-    machine.drain().events(&[Event::Lost { reason: LossReason::Expired }]);
+    let request = machine.acquire(0, Wait::Once).request();
+    let reply = granted(request.nonce(), 1, TTL);
+    machine.push(10, Input::Reply { op: request.op, reply, as_of: None });
+    machine.push(TTL, Input::Tick);
+    machine.drain().assert_events(&[Event::Lost { reason: LossReason::Expired }]);
 }
 
 #[test]
-fn lost_comes_before_everything_that_is_queued() {
+fn lost_is_reported_before_other_pending_events() {
     let mut machine = Machine::new(config());
     machine.lease.remember(token(9));
-    let asked = machine.acquire(0, Wait::Once).request();
-    let reply = granted(asked.nonce(), 1, TERM);
-    machine.push(10, Input::Reply { op: asked.op, reply, as_of: None });
+    let request = machine.acquire(0, Wait::Once).request();
+    let reply = granted(request.nonce(), 1, TTL);
+    machine.push(10, Input::Reply { op: request.op, reply, as_of: None });
     machine.push(20, Input::Acquire { entropy: [2; 16], wait: Wait::Once });
-    machine.push(TERM, Input::Tick);
-    let said = machine.drain();
-    assert_eq!(said.events[0], Event::Lost { reason: LossReason::Expired }, "{said:?}");
-    assert_eq!(said.events[1], Event::TokenWentBack { seen: token(9), got: token(1) });
-    assert!(!said.events.iter().any(|event| matches!(event, Event::Acquired { .. })));
+    machine.push(TTL, Input::Tick);
+    let outputs = machine.drain();
+    assert_eq!(outputs.events[0], Event::Lost { reason: LossReason::Expired }, "{outputs:?}");
+    assert_eq!(outputs.events[1], Event::TokenWentBack { seen: token(9), got: token(1) });
+    assert!(!outputs.events.iter().any(|event| matches!(event, Event::Acquired { .. })));
 }
 
 #[test]
-fn a_permanent_refusal_leaves_the_lease_to_its_deadline() {
+fn permanent_refusal_keeps_the_lease_until_its_deadline() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);
     let renewal = machine.tick(4_000).request();
-    machine.fail(4_001, renewal.op, refused(true)).events(&[Event::AtRisk]);
-    let (at, said) = machine.run();
+    machine.fail(4_001, renewal.op, refused(true)).assert_events(&[Event::AtRisk]);
+    let (at, outputs) = machine.run();
     assert_eq!(at, 10_000);
-    said.events(&[Event::Stopping { until: ms(12_000) }]);
-    assert!(said.requests.is_empty());
+    outputs.assert_events(&[Event::Stopping { until: ms(12_000) }]);
+    assert!(outputs.requests.is_empty());
     assert!(machine.held(11_999));
 }
 
@@ -212,16 +221,16 @@ fn a_permanent_refusal_leaves_the_lease_to_its_deadline() {
 fn a_refused_renewal_is_retried_with_growing_pauses_until_the_grace_period() {
     let mut machine = Machine::new(config().retry_refusals(true));
     machine.hold(0, 1);
-    let (mut now, mut said) = machine.run();
+    let (mut now, mut outputs) = machine.run();
     let mut pauses = Vec::new();
-    while let [renewal] = said.requests[..] {
+    while let [renewal] = outputs.requests[..] {
         assert!(matches!(renewal.kind, RequestKind::Renew { .. }), "{renewal:?}");
         machine.fail(now, renewal.op, refused(true));
         let failed_at = now;
-        (now, said) = machine.run();
+        (now, outputs) = machine.run();
         pauses.push(now - failed_at);
     }
-    assert_eq!((now, &*said.events), (10_000, &[Event::Stopping { until: ms(12_000) }][..]));
+    assert_eq!((now, &*outputs.events), (10_000, &[Event::Stopping { until: ms(12_000) }][..]));
     assert!(pauses.len() > 6 && pauses[0] < pauses[2] && pauses[1] < pauses[4], "{pauses:?}");
 }
 
@@ -229,7 +238,7 @@ fn a_refused_renewal_is_retried_with_growing_pauses_until_the_grace_period() {
 fn a_lease_or_a_session_recovers_from_a_refusal_but_not_from_gone() {
     for (is_session, reply) in [false, true]
         .into_iter()
-        .flat_map(|it| [(it, Reply::Renewed { term: span(TERM) }), (it, Reply::Gone)])
+        .flat_map(|it| [(it, Reply::Renewed { term: span(TTL) }), (it, Reply::Gone)])
     {
         let config = if is_session { session() } else { config() };
         let mut machine = Machine::new(config.retry_refusals(true));
@@ -239,9 +248,9 @@ fn a_lease_or_a_session_recovers_from_a_refusal_but_not_from_gone() {
             machine.hold(0, 1);
         }
         let renewal = machine.tick(4_000).request();
-        machine.fail(4_001, renewal.op, refused(true)).events(&[Event::AtRisk]);
-        let (at, said) = machine.run();
-        machine.reply(at, said.request().op, reply);
+        machine.fail(4_001, renewal.op, refused(true)).assert_events(&[Event::AtRisk]);
+        let (at, outputs) = machine.run();
+        machine.reply(at, outputs.request().op, reply);
         assert_eq!(machine.held(at), reply != Reply::Gone);
     }
 }
@@ -252,10 +261,10 @@ fn a_failed_renewal_never_releases() {
     machine.hold(0, 1);
     machine.tick(4_000);
     for now in (4_100..12_000).step_by(100) {
-        for asked in machine.tick(now).requests {
-            assert!(matches!(asked.kind, RequestKind::Renew { .. }), "{asked:?}");
-            let said = machine.fail(now, asked.op, refused(false));
-            assert!(said.requests.is_empty());
+        for request in machine.tick(now).requests {
+            assert!(matches!(request.kind, RequestKind::Renew { .. }), "{request:?}");
+            let outputs = machine.fail(now, request.op, refused(false));
+            assert!(outputs.requests.is_empty());
         }
     }
 }
@@ -265,70 +274,73 @@ fn session() -> tenure_core::LeaseConfigBuilder {
 }
 
 fn hold_session(machine: &mut Machine) -> tenure_core::Nonce {
-    let asked = machine.acquire(0, Wait::Once).request();
-    let nonce = asked.nonce();
+    let request = machine.acquire(0, Wait::Once).request();
+    let nonce = request.nonce();
     let reply = Reply::Granted { nonce, token: token(1), promise: Promise::Session };
-    let said = machine.reply(50, asked.op, reply);
-    said.events(&[Event::Acquired { token: token(1), basis: Basis::Session { last_ok: ms(0) } }]);
+    let outputs = machine.reply(50, request.op, reply);
+    outputs.assert_events(&[Event::Acquired {
+        token: token(1),
+        basis: Basis::Session { last_ok: ms(0) },
+    }]);
     nonce
 }
 
 #[test]
-fn a_session_has_no_term() {
+fn session_lock_has_no_deadline() {
     let mut machine = Machine::new(session());
     hold_session(&mut machine);
     let held = machine.lease.held(ms(10_000_000)).unwrap();
     assert_eq!(held.basis, Basis::Session { last_ok: ms(0) });
     let probe = machine.tick(10_000_000).request();
     assert!(matches!(probe.kind, RequestKind::Renew { .. }));
-    machine.reply(10_000_001, probe.op, Reply::Renewed { term: Duration::MAX }).nothing();
+    machine.reply(10_000_001, probe.op, Reply::Renewed { term: Duration::MAX }).assert_empty();
     let held = machine.lease.held(ms(10_000_001)).unwrap();
     assert_eq!(held.basis, Basis::Session { last_ok: ms(10_000_000) });
 }
 
 #[test]
-fn unknown_on_a_session_is_loss_and_disconnect() {
+fn unknown_renewal_loses_a_session_lock_and_disconnects() {
     let mut machine = Machine::new(session());
     let nonce = hold_session(&mut machine);
     let probe = machine.tick(4_000).request();
-    assert!(machine.lease.held(probe.respond_by).is_none(), "asked from the clock, not a timer");
-    let said = machine.fail(4_100, probe.op, Failure::Unknown);
-    said.events(&[Event::Lost { reason: LossReason::SessionUnknown }]);
-    let undo = said.only_request();
-    assert_eq!(undo.kind, RequestKind::Disconnect { nonce });
-    machine.reply(4_200, undo.op, Reply::Released).events(&[Event::Closed]);
+    assert!(machine.lease.held(probe.respond_by).is_none(), "`held` needs no timer to fire");
+    let outputs = machine.fail(4_100, probe.op, Failure::Unknown);
+    outputs.assert_events(&[Event::Lost { reason: LossReason::SessionUnknown }]);
+    let disconnect = outputs.only_request();
+    assert_eq!(disconnect.kind, RequestKind::Disconnect { nonce });
+    machine.reply(4_200, disconnect.op, Reply::Released).assert_events(&[Event::Closed]);
 }
 
 #[test]
-fn silence_on_a_session_is_loss_too() {
+fn renewal_timeout_loses_a_session_lock() {
     let mut machine = Machine::new(session());
     hold_session(&mut machine);
     let probe = machine.tick(4_000).request();
-    let (at, said) = machine.run();
+    let (at, outputs) = machine.run();
     assert_eq!(ms(at), probe.respond_by);
-    said.events(&[Event::Lost { reason: LossReason::SessionUnknown }]);
+    outputs.assert_events(&[Event::Lost { reason: LossReason::SessionUnknown }]);
 }
 
 #[test]
-fn a_probe_that_the_clock_s_return_cut_off_is_unknown() {
+fn clock_going_back_during_a_session_probe_disconnects() {
     let mut machine = Machine::new(session());
     let nonce = hold_session(&mut machine);
     machine.tick(4_000).request();
-    let said = machine.tick(3_999);
-    said.events(&[Event::Lost { reason: LossReason::ClockWentBack }]);
-    assert_eq!(said.only_request().kind, RequestKind::Disconnect { nonce });
+    let outputs = machine.tick(3_999);
+    outputs.assert_events(&[Event::Lost { reason: LossReason::ClockWentBack }]);
+    assert_eq!(outputs.only_request().kind, RequestKind::Disconnect { nonce });
 }
 
 #[test]
-fn a_session_is_at_risk_only_where_the_probe_was_not_executed() {
+fn unexecuted_probe_only_puts_a_session_at_risk() {
     for failure in [Failure::NotSent, refused(false)] {
         let mut machine = Machine::new(session());
         hold_session(&mut machine);
         let probe = machine.tick(4_000).request();
-        machine.fail(4_001, probe.op, failure).events(&[Event::AtRisk]);
-        let (at, said) = machine.run();
-        let said = machine.reply(at, said.request().op, Reply::Renewed { term: span(TERM) });
-        said.events(&[Event::Recovered { basis: Basis::Session { last_ok: ms(at) } }]);
+        machine.fail(4_001, probe.op, failure).assert_events(&[Event::AtRisk]);
+        let (at, outputs) = machine.run();
+        let outputs = machine.reply(at, outputs.request().op, Reply::Renewed { term: span(TTL) });
+        outputs.assert_events(&[Event::Recovered { basis: Basis::Session { last_ok: ms(at) } }]);
     }
 }
 
@@ -338,12 +350,12 @@ fn a_session_that_stays_at_risk_ends() {
     hold_session(&mut machine);
     let probe = machine.tick(4_000).request();
     machine.fail(4_000, probe.op, refused(true));
-    let (at, said) = machine.run();
+    let (at, outputs) = machine.run();
     assert_eq!(at, 10_000);
-    said.events(&[Event::Stopping { until: ms(12_000) }]);
-    let (at, said) = machine.run();
+    outputs.assert_events(&[Event::Stopping { until: ms(12_000) }]);
+    let (at, outputs) = machine.run();
     assert_eq!(at, 12_000);
-    said.events(&[Event::Lost { reason: LossReason::Expired }]);
+    outputs.assert_events(&[Event::Lost { reason: LossReason::Expired }]);
 }
 
 /// L2: A deadline counted from the last successful probe would have passed during the idle period.
@@ -352,30 +364,30 @@ fn a_probe_that_fails_long_after_the_last_one_is_still_retried() {
     let mut machine = Machine::new(session());
     hold_session(&mut machine);
     let probe = machine.tick(900_000).request();
-    machine.fail(900_000, probe.op, Failure::NotSent).events(&[Event::AtRisk]);
-    let (at, said) = machine.run();
-    let said = machine.reply(at, said.request().op, Reply::Renewed { term: span(TERM) });
-    assert!(matches!(said.events[..], [Event::Recovered { .. }]));
+    machine.fail(900_000, probe.op, Failure::NotSent).assert_events(&[Event::AtRisk]);
+    let (at, outputs) = machine.run();
+    let outputs = machine.reply(at, outputs.request().op, Reply::Renewed { term: span(TTL) });
+    assert!(matches!(outputs.events[..], [Event::Recovered { .. }]));
 }
 
 /// S10: The session is closed, and gets no release, even if the expiry is noticed first.
 #[test]
-fn a_probe_s_silence_counts_even_if_the_machine_was_asleep_over_the_end() {
+fn probe_timeout_disconnects_even_if_noticed_after_the_deadline() {
     for asleep_until in [9_900, 10_000, 11_000, 600_000] {
         let mut machine = Machine::new(session());
         hold_session(&mut machine);
         let probe = machine.tick(4_000).request();
         machine.fail(4_000, probe.op, Failure::NotSent);
-        let (mut at, mut said) = machine.run();
+        let (mut at, mut outputs) = machine.run();
         while at < 8_000 {
-            machine.fail(at, said.request().op, Failure::NotSent);
-            (at, said) = machine.run();
+            machine.fail(at, outputs.request().op, Failure::NotSent);
+            (at, outputs) = machine.run();
         }
-        let silent = said.request();
-        assert!(silent.respond_by <= ms(10_000));
-        let said = machine.tick(asleep_until.max(silent.respond_by.as_micros() / 1_000 + 1));
-        said.events(&[Event::Lost { reason: LossReason::SessionUnknown }]);
-        assert!(matches!(said.only_request().kind, RequestKind::Disconnect { .. }));
+        let unanswered = outputs.request();
+        assert!(unanswered.respond_by <= ms(10_000));
+        let outputs = machine.tick(asleep_until.max(unanswered.respond_by.as_micros() / 1_000 + 1));
+        outputs.assert_events(&[Event::Lost { reason: LossReason::SessionUnknown }]);
+        assert!(matches!(outputs.only_request().kind, RequestKind::Disconnect { .. }));
     }
 }
 
@@ -384,21 +396,23 @@ fn session_lost_ends_only_the_attempt_it_names() {
     let mut machine = Machine::new(session());
     let nonce = hold_session(&mut machine);
     let other = tenure_core::Nonce::from_bytes([9; 16]);
-    machine.at(100, Input::SessionLost { nonce: other }).nothing();
+    machine.at(100, Input::SessionLost { nonce: other }).assert_empty();
     assert!(machine.held(100));
-    let said = machine.at(200, Input::SessionLost { nonce });
-    said.events(&[Event::Lost { reason: LossReason::SessionLost }, Event::Closed]);
-    assert!(said.requests.is_empty());
+    let outputs = machine.at(200, Input::SessionLost { nonce });
+    outputs.assert_events(&[Event::Lost { reason: LossReason::SessionLost }, Event::Closed]);
+    assert!(outputs.requests.is_empty());
 }
 
 #[test]
 fn a_renewal_that_is_overdue_after_a_slow_reply_is_sent_after_a_pause() {
     let mut machine = Machine::new(config());
     machine.hold(0, 1);
-    let (sent, said) = machine.run();
-    let (answered, term) = (sent + 1_500, span(4_200));
-    machine.reply(answered, said.request().op, Reply::Renewed { term }).nothing();
-    let (at, said) = machine.run();
-    assert!(matches!(said.request().kind, RequestKind::Renew { .. }));
+    let (sent, outputs) = machine.run();
+    let answered = sent + 1_500;
+    machine
+        .reply(answered, outputs.request().op, Reply::Renewed { term: span(4_200) })
+        .assert_empty();
+    let (at, outputs) = machine.run();
+    assert!(matches!(outputs.request().kind, RequestKind::Renew { .. }));
     assert!((answered + 1..answered + 100).contains(&at), "{at}");
 }

@@ -11,7 +11,7 @@ fn reserver(lock: &str, waiting: Waiting, wait: Wait) -> Option<Reserver> {
 }
 
 #[test]
-fn only_a_woken_waiter_for_a_lock_or_a_semaphores_queue_takes_part() {
+fn only_woken_waiters_for_a_lock_or_a_semaphore_queue_reserve() {
     let woken = Waiting::PollAndWatch;
     for (lock, waiting, wait, takes_part) in [
         ("job", woken, Wait::Forever, true),

@@ -16,8 +16,8 @@ fn refusal(result: Result<(), StaleToken>) -> (u64, u64) {
     (stale.offered.get(), stale.highest.get())
 }
 
-/// Admits a write as code does that knows only `Fence`, and so leaves the note as it is.
-fn old_write(stored: &mut SharedFence, token: Token) -> Result<(), StaleToken> {
+/// Admits a write through a plain `Fence`, which leaves the readers' note unchanged.
+fn plain_write(stored: &mut SharedFence, token: Token) -> Result<(), StaleToken> {
     let mut fence = stored.highest().map_or_else(Fence::new, Fence::restored);
     fence.admit(token)?;
     *stored = SharedFence::restored(fence.highest(), stored.note());
@@ -38,19 +38,19 @@ fn readers_never_reject_each_other() {
 }
 
 #[test]
-fn a_reader_deposes_the_earlier_writer_also_for_old_fence_code() {
+fn reader_makes_the_earlier_writer_stale_even_for_a_plain_fence() {
     let mut fence = SharedFence::new();
     fence.install(write(1)).unwrap();
     fence.install_read(read(2)).unwrap();
     assert_eq!(refusal(fence.admit(write(1))), (1, 2));
-    assert_eq!(refusal(old_write(&mut fence, write(1))), (1, 2));
+    assert_eq!(refusal(plain_write(&mut fence, write(1))), (1, 2));
 }
 
 #[test]
-fn an_old_writer_between_readers_deposes_only_the_earlier_ones() {
+fn plain_fence_write_makes_only_earlier_readers_stale() {
     let mut fence = SharedFence::new();
     fence.install_read(read(2)).unwrap();
-    old_write(&mut fence, write(3)).unwrap();
+    plain_write(&mut fence, write(3)).unwrap();
     assert_eq!(refusal(fence.admit_read(read(2))), (2, 3));
     fence.install_read(read(5)).unwrap();
     fence.install_read(read(4)).unwrap();
@@ -69,16 +69,20 @@ fn a_read_token_has_the_range_and_the_text_of_a_token() {
 /// Five successive holders, in every combination of modes, reach the resource in every order.
 #[test]
 fn a_holder_is_rejected_exactly_if_a_later_conflicting_one_was_accepted() {
+    // Lets each holder go next, `steps` more times. Bit `n - 1` of `writers` says whether holder
+    // `n` is a writer.
     fn explore(fence: SharedFence, accepted: &[u64], writers: u8, steps: usize) {
-        let writes = |holder: u64| writers >> (holder - 1) & 1 == 1;
+        let writes = |holder: u64| (writers >> (holder - 1)) & 1 == 1;
         for holder in 1..=5 {
             let deposes = |&other: &u64| other > holder && (writes(other) || writes(holder));
             let deposed = accepted.iter().any(deposes);
             let context = (holder, accepted, writers);
-            let (mut next, mut old) = (fence, fence);
+
+            let mut next = fence;
+            let mut plain = fence;
             let result = if writes(holder) {
                 let result = next.admit(write(holder));
-                assert_eq!((old_write(&mut old, write(holder)), old), (result, next));
+                assert_eq!((plain_write(&mut plain, write(holder)), plain), (result, next));
                 result
             } else {
                 assert_eq!(fence.admit_read(read(holder)).is_err(), deposed, "{context:?}");
@@ -92,5 +96,8 @@ fn a_holder_is_rejected_exactly_if_a_later_conflicting_one_was_accepted() {
             }
         }
     }
-    (0..32).for_each(|writers| explore(SharedFence::new(), &[], writers, 5));
+
+    for writers in 0..32 {
+        explore(SharedFence::new(), &[], writers, 5);
+    }
 }

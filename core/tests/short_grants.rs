@@ -4,12 +4,15 @@ use tenure_core::{Event, Input, Reply, RequestKind, Wait, Waiting};
 
 use crate::common::*;
 
-/// Holds a lease that is capped at `ttl`, for six renewals. Returns the events after the grant.
+/// Holds a lease whose TTL the store caps at `ttl`, for six renewals. The renewal with the number
+/// `lost` gets no reply. Returns the events after the grant.
 fn renew(ttl: u64, round_trip: u64, lost: Option<u32>) -> Vec<Event> {
     let mut machine = Machine::new(config());
     let acquire = machine.acquire(0, Wait::Once).request();
     machine.reply(round_trip, acquire.op, granted(acquire.nonce(), 1, ttl));
-    let (mut events, mut renewals) = (Vec::new(), 0);
+
+    let mut events = Vec::new();
+    let mut renewals = 0;
     while renewals < 6 && events.len() < 3 {
         let (now, outputs) = machine.run();
         events.extend(outputs.events);
@@ -46,12 +49,14 @@ fn replies_that_are_too_slow_for_two_attempts_get_the_time_for_one() {
 fn the_renewal_of_a_queue_entry_does_not_extend_a_later_grant() {
     let mut machine = Machine::new(config().waiting(Waiting::Queue));
     let enqueue = machine.acquire(0, Wait::Forever).request();
-    let (nonce, term) = (enqueue.nonce(), span(2 * TERM));
+    let nonce = enqueue.nonce();
+    let term = span(2 * TTL);
     machine.reply(1, enqueue.op, Reply::Enqueued { nonce, term, retry_after: Some(term) });
+
     let renewal = machine.tick(8_000).request();
     let claim = machine.at(8_010, Input::Hint).request();
     machine.reply(8_020, claim.op, granted(nonce, 1, 5_000));
-    machine.reply(8_030, renewal.op, Reply::Renewed { term: span(TERM) }).nothing();
+    machine.reply(8_030, renewal.op, Reply::Renewed { term: span(TTL) }).assert_empty();
     assert!(machine.held(12_999) && !machine.held(13_000));
     assert!(matches!(machine.run().1.request().kind, RequestKind::Renew { .. }));
 }

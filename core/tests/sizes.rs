@@ -1,4 +1,4 @@
-//! What a machine costs in memory, and that the same inputs give the same outputs (S30).
+//! The machine's size in memory, and the equality of equivalent states (S30).
 
 use crate::common::*;
 use tenure_core::{Failure, Input, Lease, Output, Reply, Wait, Waiting};
@@ -12,12 +12,12 @@ fn sizes_are_pinned() {
 }
 
 #[test]
-fn equal_futures_are_equal_states() {
+fn equivalent_leases_have_equal_canonical_states() {
     let held_since = |start: u64, earlier_requests: bool| {
         let mut machine = Machine::new(config());
         if earlier_requests {
-            let asked = machine.acquire(start, Wait::Once).request();
-            machine.fail(start, asked.op, Failure::NotSent);
+            let request = machine.acquire(start, Wait::Once).request();
+            machine.fail(start, request.op, Failure::NotSent);
         }
         machine.hold(start, 1);
         machine.lease.canonical(ms(start + 500))
@@ -27,36 +27,41 @@ fn equal_futures_are_equal_states() {
 
     let mut machine = Machine::new(config());
     machine.hold(1_000, 1);
-    let (early, late) = (machine.lease.canonical(ms(1_500)), machine.lease.canonical(ms(2_500)));
-    assert_ne!(early, late, "what is left of the term differs");
+    let early = machine.lease.canonical(ms(1_500));
+    let late = machine.lease.canonical(ms(2_500));
+    assert_ne!(early, late, "the remaining TTL differs");
 }
 
 #[test]
-fn states_are_equal_whenever_the_same_happened() {
+fn canonical_states_do_not_depend_on_the_start_time() {
     let states = |start: u64| {
         let mut machine =
             Machine::new(config().waiting(Waiting::Queue).poll_pause(span(500), span(900)));
         let mut states = Vec::new();
-        let mut note = |machine: &Machine, at| states.push(machine.lease.canonical(ms(at)));
+        let mut record = |machine: &Machine, at| states.push(machine.lease.canonical(ms(at)));
+
         let enqueue = machine.acquire(start, Wait::Until(ms(start + 60_000))).request();
-        let (nonce, term) = (enqueue.nonce(), span(TERM));
-        note(&machine, start + 1);
-        let claim = machine
-            .reply(start + 10, enqueue.op, Reply::Enqueued { nonce, term, retry_after: None })
-            .request();
-        note(&machine, start + 11);
+        let nonce = enqueue.nonce();
+        record(&machine, start + 1);
+
+        let entry = Reply::Enqueued { nonce, term: span(TTL), retry_after: None };
+        let claim = machine.reply(start + 10, enqueue.op, entry).request();
+        record(&machine, start + 11);
         machine.reply(start + 20, claim.op, Reply::NotYet { retry_after: None }).request();
-        note(&machine, start + 21);
-        let stranger = granted(tenure_core::Nonce::from_bytes([9; 16]), 1, TERM);
-        let release = machine.reply(start + 30, enqueue.op, stranger).request();
-        note(&machine, start + 31);
+        record(&machine, start + 21);
+
+        // A grant for another nonce adds a cleanup to the state.
+        let foreign_grant = granted(tenure_core::Nonce::from_bytes([9; 16]), 1, TTL);
+        let release = machine.reply(start + 30, enqueue.op, foreign_grant).request();
+        record(&machine, start + 31);
         machine.fail(start + 40, release.op, Failure::NotSent);
-        note(&machine, start + 41);
+        record(&machine, start + 41);
+
         let claim = machine.at(start + 50, Input::Hint).request();
         let promise = tenure_core::Promise::Place;
         let reply = Reply::Granted { nonce, token: token(1), promise };
         machine.push(start + 60, Input::Reply { op: claim.op, reply, as_of: None });
-        note(&machine, start + 61);
+        record(&machine, start + 61);
         states
     };
     assert_eq!(states(1_000), states(77_000));

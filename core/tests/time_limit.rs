@@ -1,4 +1,4 @@
-//! `TimeLimit`: S44.
+//! Limiting how long a lease is held, with `TimeLimit` (S44).
 
 use core::time::Duration;
 
@@ -8,7 +8,8 @@ use crate::common::{config, ms, span, token};
 
 const REACHED: Event = Event::Lost { reason: LossReason::TimeLimit };
 
-fn term(until: u64) -> Basis {
+/// Returns the validity of a lease whose deadline is `until`, in milliseconds.
+fn valid_until(until: u64) -> Basis {
     Basis::Term { until: ms(until) }
 }
 
@@ -17,10 +18,10 @@ fn stopping(until: u64) -> Event {
 }
 
 fn acquired(until: u64) -> Event {
-    Event::Acquired { token: token(7), basis: term(until) }
+    Event::Acquired { token: token(7), basis: valid_until(until) }
 }
 
-/// A limit of 10 s that was granted at 1 s. It warns at 9 s, and ends at 11 s.
+/// Returns a limit of 10 s that was granted at 1 s. It warns at 9 s, and ends at 11 s.
 fn counting() -> TimeLimit {
     let mut limit = TimeLimit::new(span(10_000), None, &config().build().unwrap()).unwrap();
     assert_eq!((limit.due(), limit.end()), (None, Instant::NEVER));
@@ -47,7 +48,7 @@ fn the_grace_period_is_shorter_than_the_limit() {
 }
 
 #[test]
-fn it_warns_once_and_ends_once() {
+fn limit_warns_once_and_ends_once() {
     let mut limit = counting();
     assert_eq!((limit.due(), limit.poll(ms(8_999))), (Some(ms(9_000)), None));
     assert_eq!(limit.poll(ms(9_000)), Some(stopping(11_000)));
@@ -59,24 +60,27 @@ fn it_warns_once_and_ends_once() {
 }
 
 #[test]
-fn it_only_shortens_a_validity() {
+fn limit_only_shortens_a_validity() {
     let mut limit = counting();
-    assert_eq!((limit.cap(term(10_999)), limit.cap(term(11_001))), (term(10_999), term(11_000)));
+    assert_eq!(
+        (limit.cap(valid_until(10_999)), limit.cap(valid_until(11_001))),
+        (valid_until(10_999), valid_until(11_000))
+    );
     let session = Basis::Session { last_ok: ms(12_000) };
     assert_eq!(limit.cap(session), session);
 
-    let recovered = |until| Event::Recovered { basis: term(until) };
+    let recovered = |until| Event::Recovered { basis: valid_until(until) };
     assert_eq!(limit.filter(ms(5_000), Event::AtRisk), Some(Event::AtRisk));
     assert_eq!(limit.filter(ms(6_000), recovered(18_000)), Some(recovered(11_000)));
     assert_eq!(limit.filter(ms(7_000), stopping(12_000)), Some(stopping(11_000)));
 }
 
 #[test]
-fn it_counts_from_the_last_grant() {
+fn limit_counts_from_the_last_grant() {
     let mut limit = counting();
     limit.pause(ms(8_999));
     assert_eq!((limit.due(), limit.poll(ms(50_000))), (None, None));
-    assert_eq!(limit.cap(term(60_000)), term(60_000));
+    assert_eq!(limit.cap(valid_until(60_000)), valid_until(60_000));
     limit.start(ms(50_000));
     assert_eq!((limit.due(), limit.end()), (Some(ms(58_000)), ms(60_000)));
 }
@@ -100,7 +104,8 @@ fn a_warning_that_is_due_cannot_be_postponed() {
 fn after_the_warning_only_an_earlier_deadline_is_reported() {
     let mut limit = counting();
     assert_eq!(limit.poll(ms(9_000)), Some(stopping(11_000)));
-    for event in [Event::AtRisk, Event::Recovered { basis: term(20_000) }, stopping(11_000)] {
+    for event in [Event::AtRisk, Event::Recovered { basis: valid_until(20_000) }, stopping(11_000)]
+    {
         assert_eq!(limit.filter(ms(9_100), event), None);
     }
     assert_eq!(limit.filter(ms(9_100), stopping(10_999)), Some(stopping(10_999)));
@@ -109,7 +114,7 @@ fn after_the_warning_only_an_earlier_deadline_is_reported() {
 }
 
 #[test]
-fn it_ends_with_the_lease_and_starts_again_with_the_next_grant() {
+fn limit_ends_with_the_lease_and_restarts_with_the_next_grant() {
     for end in [Event::Lost { reason: LossReason::Gone }, Event::Released { confirmed: true }] {
         let mut limit = counting();
         assert_eq!(limit.filter(ms(2_000), end), Some(end));
@@ -146,7 +151,8 @@ fn extreme_limits_do_not_wrap() {
 #[test]
 fn another_grant_gives_more_time_only_before_the_warning_is_due() {
     for (now, end) in [(8_999, 18_999), (9_000, 11_000), (12_000, 11_000)] {
-        let (mut polled, unpolled) = (counting(), counting());
+        let mut polled = counting();
+        let unpolled = counting();
         polled.poll(ms(now));
         for mut limit in [polled, unpolled] {
             assert_eq!(limit.filter(ms(now), acquired(30_000)), Some(acquired(end)));

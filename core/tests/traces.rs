@@ -1,9 +1,10 @@
-//! A trace of (now, input) → outputs, stored with postcard, replays byte for byte.
+//! A trace of inputs and outputs that is stored with postcard replays exactly.
 #![cfg(feature = "serde")]
 
 use crate::common::*;
 use tenure_core::{Failure, Input, Instant, Lease, LeaseConfig, Nonce, Output, Reply, Token, Wait};
 
+/// The time and the input of one `handle`, and the outputs that follow it.
 type Step = (Instant, Input, Vec<Output>);
 
 fn outputs(lease: &mut Lease) -> Vec<Output> {
@@ -17,14 +18,16 @@ fn outputs(lease: &mut Lease) -> Vec<Output> {
     }
 }
 
+/// Passes each input to a new machine at its time in milliseconds, and returns the trace.
 fn record(inputs: impl IntoIterator<Item = (u64, Input)>) -> (LeaseConfig, Vec<Step>) {
     let config = config().build().unwrap();
     let mut lease = Lease::new(config, 7);
-    let steps = inputs.into_iter().map(|(millis, input)| {
+    let mut steps = Vec::new();
+    for (millis, input) in inputs {
         lease.handle(ms(millis), input);
-        (ms(millis), input, outputs(&mut lease))
-    });
-    (config, steps.collect())
+        steps.push((ms(millis), input, outputs(&mut lease)));
+    }
+    (config, steps)
 }
 
 #[test]
@@ -37,11 +40,11 @@ fn a_stored_trace_replays() {
     let reply = |sequence, reply| Input::Reply { op: op(sequence), reply, as_of: None };
     let (config, recorded) = record([
         (0, Input::Acquire { entropy: [1; 16], wait: Wait::Forever }),
-        (5, reply(1, granted(nonce, 41, TERM))),
+        (5, reply(1, granted(nonce, 41, TTL))),
         (4_000, Input::Tick),
         (4_001, Input::Failed { op: op(2), failure: Failure::Unknown }),
         (4_500, Input::Tick),
-        (4_501, reply(3, Reply::Renewed { term: span(TERM) })),
+        (4_501, reply(3, Reply::Renewed { term: span(TTL) })),
         (4_600, Input::SessionLost { nonce: Nonce::from_bytes([3; 16]) }),
         (4_700, Input::Hint),
         (5_000, Input::Release),
@@ -75,9 +78,9 @@ fn retry_refusals_is_recorded_without_another_field() {
 }
 
 #[test]
-fn strangers_bytes_make_no_invalid_value() {
+fn deserialising_rejects_invalid_values() {
     let bytes = postcard::to_stdvec(&0_u64).unwrap();
     assert!(postcard::from_bytes::<Token>(&bytes).is_err());
-    let bytes = postcard::to_stdvec(&LeaseConfig::builder().term(span(0))).unwrap();
+    let bytes = postcard::to_stdvec(&LeaseConfig::builder().ttl(span(0))).unwrap();
     assert!(postcard::from_bytes::<LeaseConfig>(&bytes).is_err());
 }

@@ -1,4 +1,4 @@
-//! What the vocabulary says of itself, and its edges.
+//! The text formats and the limits of the core's small public types.
 
 use core::time::Duration;
 use tenure_core::{
@@ -22,7 +22,7 @@ fn a_nonce_is_32_hexadecimal_digits() {
 }
 
 #[test]
-fn an_instant_beyond_all_clocks_is_none() {
+fn checked_add_is_none_on_overflow() {
     let span = Duration::from_micros(7);
     assert_eq!(Instant::from_micros(5).checked_add(span), Some(Instant::from_micros(12)));
     assert_eq!(Instant::NEVER.checked_add(span), None);
@@ -38,7 +38,7 @@ fn checked_add_is_none_if_the_span_itself_overflows() {
 }
 
 #[test]
-fn names_and_errors_say_what_they_are() {
+fn ids_and_errors_have_readable_text() {
     let op = OpId { instance: 1, generation: 2, sequence: 3 };
     assert_eq!(op.to_string(), "1.2.3");
     assert_eq!(Drift::from_ppm(50).to_string(), "50 ppm");
@@ -46,7 +46,8 @@ fn names_and_errors_say_what_they_are() {
     assert_eq!(value, u64::MAX);
     assert!(Token::try_from(0).unwrap_err().to_string().starts_with("0 is not a fencing token"));
 
-    let (older, newer) = (Token::MIN, Token::MAX);
+    let older = Token::MIN;
+    let newer = Token::MAX;
     let mut fence = Fence::restored(newer);
     let stale = fence.admit_in_order(older, 1).unwrap_err();
     assert_eq!(stale.to_string(), "stale token 1: 9223372036854775807 is installed");
@@ -59,20 +60,21 @@ fn names_and_errors_say_what_they_are() {
 }
 
 #[test]
-fn the_longest_term_is_a_year_and_the_bounds_belong_to_the_range() {
+fn config_limits_are_inclusive() {
     assert_eq!(LeaseConfig::MAX_TTL, Duration::from_secs(365 * 24 * 3600));
-    let longest = LeaseConfig::builder().term(LeaseConfig::MAX_TTL);
+    let longest = LeaseConfig::builder().ttl(LeaseConfig::MAX_TTL);
     assert!(longest.build().is_ok());
-    assert!(longest.term(LeaseConfig::MAX_TTL + Duration::from_nanos(1)).build().is_err());
+    assert!(longest.ttl(LeaseConfig::MAX_TTL + Duration::from_nanos(1)).build().is_err());
     let shortest_pause = Duration::from_millis(1);
     assert!(LeaseConfig::builder().poll_pause(shortest_pause, shortest_pause).build().is_ok());
 }
 
 #[test]
-fn a_configuration_may_use_all_the_room_there_is() {
+fn grace_may_use_all_of_the_remaining_ttl() {
+    // The TTL, minus a third of it, two attempt timeouts and the pause between the attempts.
     let exact = Duration::from_millis(192_000 - 64_000 - 10_000 - 750);
     let config = LeaseConfig::builder()
-        .term(Duration::from_millis(192_000))
+        .ttl(Duration::from_millis(192_000))
         .attempt_timeout(Duration::from_millis(5_000))
         .drift(Drift::from_ppm(0))
         .quantum(Duration::ZERO)
@@ -82,7 +84,7 @@ fn a_configuration_may_use_all_the_room_there_is() {
 }
 
 #[test]
-fn the_nodes_of_a_quorum_are_polled_and_promise_a_term() {
+fn quorum_always_polls_and_expects_a_ttl() {
     let config = LeaseConfig::builder().waiting(Waiting::Block).assurance(Assurance::Session);
     let quorum = Quorum::<3>::new(config.build().unwrap(), 1);
     assert_eq!(quorum.config().waiting(), Waiting::Poll);

@@ -4,30 +4,31 @@ use tenure_core::{Assurance, Failure, LeaseConfig, LeaseConfigBuilder, Waiting};
 
 use crate::common::{ms, span};
 
+/// Returns settings with a TTL of one hour.
 fn hour() -> LeaseConfigBuilder {
-    LeaseConfig::builder().term(span(3_600_000))
+    LeaseConfig::builder().ttl(span(3_600_000))
 }
 
 #[test]
-fn it_is_the_shortest_that_fits_the_store_and_the_attempt_timeout() {
+fn waiter_ttl_is_the_shortest_that_fits_the_store_and_the_timeout() {
     for (builder, shortest, ttl) in [
         (hour(), 0, 16_000),
         (hour(), 20_000, 20_000),
         (hour().quantum(span(3_000)), 0, 21_000),
         (hour().attempt_timeout(span(20_000)), 0, 62_000),
         (hour().attempt_timeout(span(10)), 0, 3_000),
-        (hour().term(span(1_500)), 0, 1_500),
+        (hour().ttl(span(1_500)), 0, 1_500),
         (hour().assurance(Assurance::Session), 0, 3_600_000),
     ] {
         let config = builder.build().unwrap();
         let short = config.for_waiter(span(shortest));
-        assert_eq!((short.term(), short.attempt_timeout()), (span(ttl), config.attempt_timeout()));
+        assert_eq!((short.ttl(), short.attempt_timeout()), (span(ttl), config.attempt_timeout()));
     }
 }
 
 #[test]
-fn the_queue_of_whole_permits_is_shorter_only_in_a_fast_store() {
-    let ttl = |it: LeaseConfigBuilder| it.build().unwrap().for_permit_queue(span(0)).term();
+fn permit_queue_has_the_shortest_ttl_only_in_a_fast_store() {
+    let ttl = |it: LeaseConfigBuilder| it.build().unwrap().for_permit_queue(span(0)).ttl();
     assert_eq!(
         [hour(), hour().attempt_timeout(span(20_000))].map(ttl),
         [span(3_000), span(62_000)]
@@ -38,7 +39,7 @@ fn the_queue_of_whole_permits_is_shorter_only_in_a_fast_store() {
 fn slots_get_short_entries_in_a_queue_if_that_halves_the_ttl() {
     let queued = hour().waiting(Waiting::Queue);
     let is_short = |it: LeaseConfigBuilder| it.build().unwrap().for_slot_wait(span(0)).is_some();
-    assert_eq!([queued, queued.term(span(30_000)), hour()].map(is_short), [true, false, false]);
+    assert_eq!([queued, queued.ttl(span(30_000)), hour()].map(is_short), [true, false, false]);
 }
 
 #[test]
@@ -61,6 +62,6 @@ fn a_request_that_had_its_whole_timeout_is_not_cut_short() {
 
 #[test]
 fn a_lock_that_already_has_the_ttl_of_the_queue_keeps_its_attempt_timeout() {
-    let config = hour().term(span(3_000)).attempt_timeout(span(100)).build().unwrap();
+    let config = hour().ttl(span(3_000)).attempt_timeout(span(100)).build().unwrap();
     assert_eq!(config.for_permit_queue(span(0)).attempt_timeout(), span(100));
 }

@@ -35,7 +35,8 @@ use crate::{
 ///     Reply, RequestKind, Token, Wait,
 /// };
 ///
-/// let (config, now) = (LeaseConfig::default(), Instant::from_micros(1));
+/// let config = LeaseConfig::default();
+/// let now = Instant::from_micros(1);
 ///
 /// // The candidate requests the lease like any other lock, and the store grants it.
 /// let mut candidate = Election::new(config, 1);

@@ -43,7 +43,8 @@ const PLAUSIBLE_FUTURE: u64 = 10 * 365 * 86_400;
 /// use core::time::Duration;
 /// use tenure_core::{PeriodCheck, PeriodStep, Schedule};
 ///
-/// let (hour, now) = (Duration::from_secs(3_600), Duration::from_secs(9_000));
+/// let hour = Duration::from_secs(3_600);
+/// let now = Duration::from_secs(9_000);
 /// let mut check = PeriodCheck::new(Schedule::every(hour), now)?;
 /// assert_eq!(check.poll(), PeriodStep::Raise { seconds: 1 });
 /// check.handle(now, Some(7_200)); // the fence rejects the token: the previous hour is done

@@ -1,4 +1,4 @@
-//! A machine on a clock of milliseconds, and the store's side of it, one message at a time.
+//! A test driver for a `Lease`. Times are in milliseconds, and each test plays the store's part.
 #![allow(dead_code, missing_docs, reason = "each test file uses a part")]
 
 pub(crate) mod quorum;
@@ -10,12 +10,15 @@ use tenure_core::{
     Promise, Reply, RequestKind, Token, Wait,
 };
 
-pub(crate) const TERM: u64 = 12_000;
+/// The configured TTL, in milliseconds.
+pub(crate) const TTL: u64 = 12_000;
 
+/// Returns the instant `millis` milliseconds after the clock's origin.
 pub(crate) fn ms(millis: u64) -> Instant {
     Instant::from_micros(millis * 1_000)
 }
 
+/// Returns a duration of `millis` milliseconds.
 pub(crate) const fn span(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
@@ -24,10 +27,11 @@ pub(crate) fn token(value: u64) -> Token {
     Token::new(value).unwrap()
 }
 
-/// Term 12 s, grace 2 s, no drift, quantum and margin, so that deadlines are round numbers.
+/// Returns settings with a TTL of 12 s and a grace period of 2 s. There is no drift, quantum or
+/// margin, so that deadlines are round numbers.
 pub(crate) fn config() -> LeaseConfigBuilder {
     LeaseConfig::builder()
-        .term(span(TERM))
+        .ttl(span(TTL))
         .grace(span(2_000))
         .drift(tenure_core::Drift::from_ppm(0))
         .quantum(Duration::ZERO)
@@ -47,55 +51,58 @@ impl Request {
     }
 }
 
-/// What one `handle` brought.
+/// Everything that `poll` returned, up to and including the `Wait`.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Said {
+pub(crate) struct Outputs {
     pub(crate) events: Vec<Event>,
     pub(crate) requests: Vec<Request>,
     pub(crate) wait: Option<Instant>,
 }
 
-impl Said {
-    /// The one request, and no event.
+impl Outputs {
+    /// Asserts that there is exactly one request and no event, and returns the request.
     #[track_caller]
     pub(crate) fn request(&self) -> Request {
         assert!(self.events.is_empty(), "{self:?}");
         self.only_request()
     }
 
-    /// The one request, whatever the events.
+    /// Asserts that there is exactly one request, and returns it. Events are ignored.
     #[track_caller]
     pub(crate) fn only_request(&self) -> Request {
         assert_eq!(self.requests.len(), 1, "{self:?}");
         self.requests[0]
     }
 
+    /// Asserts that there is no event and no request.
     #[track_caller]
-    pub(crate) fn nothing(&self) {
+    pub(crate) fn assert_empty(&self) {
         assert!(self.events.is_empty() && self.requests.is_empty(), "{self:?}");
     }
 
     #[track_caller]
-    pub(crate) fn events(&self, expected: &[Event]) {
+    pub(crate) fn assert_events(&self, expected: &[Event]) {
         assert_eq!(self.events, expected, "{self:?}");
     }
 }
 
+/// A `Lease` and its clock.
 pub(crate) struct Machine {
     pub(crate) lease: Lease,
+    /// The time of the last `handle`.
     last: Instant,
-    patience: Patience,
+    steps: StepLimit,
 }
 
-/// Fails a test that would run for ever.
-pub(crate) struct Patience(u32);
+/// Counts down the steps that a test may take, so that an endless loop fails instead of hanging.
+pub(crate) struct StepLimit(u32);
 
-impl Patience {
+impl StepLimit {
     pub(crate) const NEW: Self = Self(100_000);
 
     #[track_caller]
-    pub(crate) fn wear(&mut self) {
-        self.0 = self.0.checked_sub(1).expect("it goes on for ever");
+    pub(crate) fn count(&mut self) {
+        self.0 = self.0.checked_sub(1).expect("the test has exceeded its step limit");
     }
 }
 
@@ -104,84 +111,85 @@ impl Machine {
         Self {
             lease: Lease::new(config.build().unwrap(), 7),
             last: Instant::ZERO,
-            patience: Patience::NEW,
+            steps: StepLimit::NEW,
         }
     }
 
-    /// One `handle`, drained.
-    pub(crate) fn at(&mut self, millis: u64, input: Input) -> Said {
+    /// Passes `input` to the machine at `millis`, and returns its outputs.
+    pub(crate) fn at(&mut self, millis: u64, input: Input) -> Outputs {
         self.push(millis, input);
         self.drain()
     }
 
-    /// One `handle`, not drained.
+    /// Passes `input` to the machine at `millis`, without polling.
     pub(crate) fn push(&mut self, millis: u64, input: Input) {
-        self.patience.wear();
+        self.steps.count();
         self.last = ms(millis);
         self.lease.handle(self.last, input);
     }
 
-    pub(crate) fn drain(&mut self) -> Said {
-        let mut said = Said::default();
+    /// Polls until `Wait`, and checks that every timeout and timer is in the future.
+    pub(crate) fn drain(&mut self) -> Outputs {
+        let mut outputs = Outputs::default();
         for _ in 0..100 {
             match self.lease.poll() {
-                Output::Event { event, .. } => said.events.push(event),
+                Output::Event { event, .. } => outputs.events.push(event),
                 Output::Request { op, kind, respond_by } => {
                     assert!(respond_by > self.last);
-                    said.requests.push(Request { op, kind, respond_by });
+                    outputs.requests.push(Request { op, kind, respond_by });
                 }
                 Output::Wait(wait) => {
                     assert!(wait.is_none_or(|wait| wait > self.last), "{wait:?} {:?}", self.last);
-                    said.wait = wait;
-                    return said;
+                    outputs.wait = wait;
+                    return outputs;
                 }
             }
         }
         panic!("poll never waits");
     }
 
-    pub(crate) fn acquire(&mut self, millis: u64, wait: Wait) -> Said {
+    pub(crate) fn acquire(&mut self, millis: u64, wait: Wait) -> Outputs {
         self.acquire_with(millis, wait, 1)
     }
 
-    pub(crate) fn acquire_with(&mut self, millis: u64, wait: Wait, entropy: u8) -> Said {
+    pub(crate) fn acquire_with(&mut self, millis: u64, wait: Wait, entropy: u8) -> Outputs {
         self.at(millis, Input::Acquire { entropy: [entropy; 16], wait })
     }
 
-    pub(crate) fn reply(&mut self, millis: u64, op: OpId, reply: Reply) -> Said {
+    pub(crate) fn reply(&mut self, millis: u64, op: OpId, reply: Reply) -> Outputs {
         self.at(millis, Input::Reply { op, reply, as_of: None })
     }
 
-    pub(crate) fn fail(&mut self, millis: u64, op: OpId, failure: Failure) -> Said {
+    pub(crate) fn fail(&mut self, millis: u64, op: OpId, failure: Failure) -> Outputs {
         self.at(millis, Input::Failed { op, failure })
     }
 
-    pub(crate) fn tick(&mut self, millis: u64) -> Said {
+    pub(crate) fn tick(&mut self, millis: u64) -> Outputs {
         self.at(millis, Input::Tick)
     }
 
-    /// Ticks exactly when told to, until something is said.
+    /// Advances the clock from timer to timer until there is an event or a request. Returns that
+    /// time and the outputs.
     #[track_caller]
-    pub(crate) fn run(&mut self) -> (u64, Said) {
+    pub(crate) fn run(&mut self) -> (u64, Outputs) {
         for _ in 0..1_000 {
-            let said = self.drain();
-            let wait = said.wait.expect("an alarm");
+            let wait = self.drain().wait.expect("a timer is set");
             let millis = wait.as_micros().div_ceil(1_000);
-            let said = self.tick(millis);
-            if !said.events.is_empty() || !said.requests.is_empty() {
-                return (millis, said);
+            let outputs = self.tick(millis);
+            if !outputs.events.is_empty() || !outputs.requests.is_empty() {
+                return (millis, outputs);
             }
         }
-        panic!("nothing ever happens");
+        panic!("no event or request after 1,000 timers");
     }
 
-    /// Acquired at `millis`, with an instant answer; returns the nonce.
+    /// Acquires the lease at `millis` with the token `value`, and returns the nonce.
     #[track_caller]
     pub(crate) fn hold(&mut self, millis: u64, value: u64) -> Nonce {
-        let asked = self.acquire(millis, Wait::Forever).request();
-        let said = self.reply(millis, asked.op, granted(asked.nonce(), value, TERM));
-        assert!(matches!(said.events[..], [Event::Acquired { .. }]), "{said:?}");
-        asked.nonce()
+        let request = self.acquire(millis, Wait::Forever).request();
+        let outputs = self.reply(millis, request.op, granted(request.nonce(), value, TTL));
+        assert!(matches!(outputs.events[..], [Event::Acquired { .. }]), "{outputs:?}");
+        request.nonce()
     }
 
     pub(crate) fn held(&self, millis: u64) -> bool {
@@ -189,8 +197,9 @@ impl Machine {
     }
 }
 
-pub(crate) fn granted(nonce: Nonce, value: u64, term: u64) -> Reply {
-    Reply::Granted { nonce, token: token(value), promise: Promise::Term(span(term)) }
+/// Returns a grant with the token `value` and a TTL of `ttl` milliseconds.
+pub(crate) fn granted(nonce: Nonce, value: u64, ttl: u64) -> Reply {
+    Reply::Granted { nonce, token: token(value), promise: Promise::Term(span(ttl)) }
 }
 
 pub(crate) fn busy() -> Reply {

@@ -1,6 +1,6 @@
-//! A quorum on a clock of milliseconds, and its nodes' side of it.
+//! A test driver for a `Quorum`. Times are in milliseconds, and each test plays the nodes' part.
 
-use super::{Patience, TERM, ms, span, token};
+use super::{StepLimit, TTL, ms, span, token};
 use core::time::Duration;
 use tenure_core::{
     Drift, Event, Failure, Instant, LeaseConfig, NodeReply, NodeRequest, Nonce, OpId, Quorum,
@@ -15,101 +15,121 @@ pub(crate) struct Request {
     pub(crate) respond_by: Instant,
 }
 
+/// Everything that `poll` returned, up to and including the `Wait`.
 #[derive(Debug, Default)]
-pub(crate) struct Said {
+pub(crate) struct Outputs {
     pub(crate) events: Vec<Event>,
     pub(crate) requests: Vec<Request>,
     pub(crate) wait: Option<Instant>,
 }
 
-impl Said {
+impl Outputs {
+    /// Asserts that there is no event and no request.
     #[track_caller]
-    pub(crate) fn nothing(&self) {
+    pub(crate) fn assert_empty(&self) {
         assert!(self.events.is_empty() && self.requests.is_empty(), "{self:?}");
     }
 
+    /// Returns the node of each request, in order.
     pub(crate) fn nodes(&self) -> Vec<usize> {
-        self.requests.iter().map(|asked| asked.node).collect()
+        self.requests.iter().map(|request| request.node).collect()
     }
 }
 
+/// A `Quorum` and its clock.
 pub(crate) struct Machine<const N: usize> {
     pub(crate) quorum: Quorum<N>,
+    /// The time of the last `handle`.
     pub(crate) last: Instant,
-    pub(crate) patience: Patience,
+    pub(crate) steps: StepLimit,
 }
 
 impl<const N: usize> Machine<N> {
     pub(crate) fn new() -> Self {
         let config = LeaseConfig::builder()
-            .term(span(TERM))
+            .ttl(span(TTL))
             .grace(span(2_000))
             .drift(Drift::from_ppm(0))
             .quantum(Duration::ZERO)
             .margin(Duration::ZERO);
         let quorum = Quorum::new(config.build().unwrap(), 7);
-        Self { quorum, last: Instant::ZERO, patience: Patience::NEW }
+        Self { quorum, last: Instant::ZERO, steps: StepLimit::NEW }
     }
 
-    pub(crate) fn at(&mut self, millis: u64, input: QuorumInput) -> Said {
-        self.patience.wear();
+    /// Passes `input` to the machine at `millis`, and returns its outputs.
+    pub(crate) fn at(&mut self, millis: u64, input: QuorumInput) -> Outputs {
+        self.steps.count();
         self.last = ms(millis);
         self.quorum.handle(self.last, input);
         self.drain()
     }
 
-    pub(crate) fn drain(&mut self) -> Said {
-        let mut said = Said::default();
+    /// Polls until `Wait`, and checks that every timeout and timer is in the future.
+    pub(crate) fn drain(&mut self) -> Outputs {
+        let mut outputs = Outputs::default();
         for _ in 0..200 {
             match self.quorum.poll() {
-                QuorumOutput::Event { event, .. } => said.events.push(event),
+                QuorumOutput::Event { event, .. } => outputs.events.push(event),
                 QuorumOutput::Request { node, op, kind, respond_by } => {
                     assert!(respond_by > self.last);
-                    said.requests.push(Request { node: usize::from(node), op, kind, respond_by });
+                    outputs.requests.push(Request {
+                        node: usize::from(node),
+                        op,
+                        kind,
+                        respond_by,
+                    });
                 }
                 QuorumOutput::Wait(wait) => {
                     assert!(wait.is_none_or(|wait| wait > self.last), "{wait:?} {:?}", self.last);
-                    said.wait = wait;
-                    return said;
+                    outputs.wait = wait;
+                    return outputs;
                 }
             }
         }
         panic!("poll never waits");
     }
 
-    pub(crate) fn reply(&mut self, millis: u64, op: OpId, reply: NodeReply) -> Said {
+    pub(crate) fn reply(&mut self, millis: u64, op: OpId, reply: NodeReply) -> Outputs {
         self.at(millis, QuorumInput::Reply { op, reply })
     }
 
-    pub(crate) fn fail(&mut self, millis: u64, op: OpId, failure: Failure) -> Said {
+    pub(crate) fn fail(&mut self, millis: u64, op: OpId, failure: Failure) -> Outputs {
         self.at(millis, QuorumInput::Failed { op, failure })
     }
 
+    /// Starts an acquire, and returns the request to each node.
     pub(crate) fn acquire(&mut self, millis: u64, wait: Wait) -> Vec<Request> {
-        let said = self.at(millis, QuorumInput::Acquire { entropy: [1; 16], wait });
-        assert_eq!(said.nodes(), (0..N).collect::<Vec<_>>(), "all at once");
-        said.requests
+        let outputs = self.at(millis, QuorumInput::Acquire { entropy: [1; 16], wait });
+        assert_eq!(
+            outputs.nodes(),
+            (0..N).collect::<Vec<_>>(),
+            "the first attempt goes to all nodes"
+        );
+        outputs.requests
     }
 
-    pub(crate) fn run(&mut self) -> (u64, Said) {
+    /// Advances the clock from timer to timer until there is an event or a request. Returns that
+    /// time and the outputs.
+    pub(crate) fn run(&mut self) -> (u64, Outputs) {
         for _ in 0..1_000 {
-            let wait = self.drain().wait.expect("an alarm");
+            let wait = self.drain().wait.expect("a timer is set");
             let millis = wait.as_micros().div_ceil(1_000);
-            let said = self.at(millis, QuorumInput::Tick);
-            if !said.events.is_empty() || !said.requests.is_empty() {
-                return (millis, said);
+            let outputs = self.at(millis, QuorumInput::Tick);
+            if !outputs.events.is_empty() || !outputs.requests.is_empty() {
+                return (millis, outputs);
             }
         }
-        panic!("nothing ever happens");
+        panic!("no event or request after 1,000 timers");
     }
 
-    /// How long it is from `now` until the nodes are asked for the lock again, and the requests. Releases are
-    /// answered.
-    pub(crate) fn look_again(&mut self, now: u64) -> (u64, Vec<Request>) {
+    /// Runs until the next attempt, and acknowledges releases meanwhile. Returns the pause since
+    /// `now`, and the attempt's `Lock` requests.
+    pub(crate) fn next_attempt(&mut self, now: u64) -> (u64, Vec<Request>) {
         loop {
-            let (at, said) = self.run();
-            let is_lock = |asked: &Request| matches!(asked.kind, NodeRequest::Lock { .. });
-            let (locks, releases): (Vec<_>, Vec<_>) = said.requests.into_iter().partition(is_lock);
+            let (at, outputs) = self.run();
+            let is_lock = |request: &Request| matches!(request.kind, NodeRequest::Lock { .. });
+            let (locks, releases): (Vec<_>, Vec<_>) =
+                outputs.requests.into_iter().partition(is_lock);
             for release in releases {
                 self.reply(at, release.op, NodeReply::Released);
             }
@@ -123,20 +143,21 @@ impl<const N: usize> Machine<N> {
         self.quorum.held(ms(millis)).is_some()
     }
 
-    /// Held by the first majority of nodes; the others have not answered.
+    /// Acquires the lease on the first majority of the nodes, and returns the nonce. The other
+    /// nodes do not reply.
     pub(crate) fn hold(&mut self, millis: u64) -> Nonce {
-        let asked = self.acquire(millis, Wait::Forever);
+        let requests = self.acquire(millis, Wait::Forever);
         let mut events = Vec::new();
-        for asked in &asked[..=N / 2] {
-            events.extend(self.reply(millis, asked.op, accepted(asked)).events);
+        for request in &requests[..=N / 2] {
+            events.extend(self.reply(millis, request.op, accepted(request)).events);
         }
         assert!(matches!(events[..], [Event::Acquired { .. }]), "{events:?}");
-        nonce_of(&asked[0])
+        nonce_of(&requests[0])
     }
 }
 
-pub(crate) fn nonce_of(asked: &Request) -> Nonce {
-    match asked.kind {
+pub(crate) fn nonce_of(request: &Request) -> Nonce {
+    match request.kind {
         NodeRequest::Lock { nonce, .. }
         | NodeRequest::Raise { nonce, .. }
         | NodeRequest::Renew { nonce, .. }
@@ -145,19 +166,22 @@ pub(crate) fn nonce_of(asked: &Request) -> Nonce {
     }
 }
 
-pub(crate) fn guess_of(asked: &Request) -> Token {
-    let NodeRequest::Lock { guess, .. } = asked.kind else { panic!("{asked:?}") };
+pub(crate) fn guess_of(request: &Request) -> Token {
+    let NodeRequest::Lock { guess, .. } = request.kind else { panic!("{request:?}") };
     guess
 }
 
-pub(crate) fn accepted(asked: &Request) -> NodeReply {
-    let (nonce, guess) = (nonce_of(asked), guess_of(asked));
-    NodeReply::Locked { nonce, term: span(TERM), accepted: true, counter: Some(guess) }
+/// Returns the reply of a node that grants the lock and accepts the guessed token.
+pub(crate) fn accepted(request: &Request) -> NodeReply {
+    let nonce = nonce_of(request);
+    let guess = guess_of(request);
+    NodeReply::Locked { nonce, term: span(TTL), accepted: true, counter: Some(guess) }
 }
 
-pub(crate) fn locked(asked: &Request, counter: u64) -> NodeReply {
+/// Returns the reply of a node that grants the lock, but whose `counter` is too high for the guess.
+pub(crate) fn locked(request: &Request, counter: u64) -> NodeReply {
     let counter = Some(token(counter));
-    NodeReply::Locked { nonce: nonce_of(asked), term: span(TERM), accepted: false, counter }
+    NodeReply::Locked { nonce: nonce_of(request), term: span(TTL), accepted: false, counter }
 }
 
 pub(crate) fn busy(counter: u64) -> NodeReply {
