@@ -1,13 +1,12 @@
-//! A stand-in for SQL Server in tests.
+//! A mock SQL Server for tests, since no real one is available where they run.
 //!
-//! There is no SQL Server to be had where the tests run. What speaks the protocol here is Microsoft's own
-//! `mssql-mock-tds`, and it was taught the statements of Tenure's dialect, each by its text, and what they
-//! come to in a small [model](Model) of a database. So it shows that the client library, the adapter and
-//! the reading of answers work together, with connections that break and servers that are killed. **It
-//! does not execute SQL**: whether the texts do what the model does is only seen on a real server, where
-//! `TENURE_SQLSERVER_URL` names one.
+//! Microsoft's `mssql-mock-tds` implements the protocol. The mock recognises each statement of
+//! Tenure's dialect by its text, and applies its effect to a small [model](Model) of a database.
+//! This shows that the client library, the adapter and the reply parsing work together, also when
+//! connections break and servers are killed. **It does not execute SQL**: only a real server, named
+//! by `TENURE_SQLSERVER_URL`, shows whether the statements do what the model does.
 //!
-//! Left out are locks on rows, and so all that waits for one, and rollbacks of anything but a lock.
+//! The model has no row locks, so nothing waits for one. A rollback only frees application locks.
 
 mod model;
 mod process;
@@ -25,19 +24,19 @@ pub use model::{Mirroring, Model};
 pub use process::{VARIABLE, served};
 use tokio::sync::oneshot;
 
-/// Who may log in, and how.
+/// The user and password that the mock accepts, as written in a URL.
 pub const LOGIN: &str = "tenure:pass%40word";
 
-/// A server in a thread of this process. It ends with the value.
+/// A mock server on a thread of this process. Dropping it stops the server.
 #[derive(Debug)]
 pub struct MockServer {
     port: u16,
     model: Model,
-    _end: oneshot::Sender<()>,
+    _shutdown: oneshot::Sender<()>,
 }
 
 impl MockServer {
-    /// Starts one without any tables.
+    /// Starts a server without any tables.
     ///
     /// # Errors
     ///
@@ -45,45 +44,46 @@ impl MockServer {
     pub fn start() -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let port = listener.local_addr()?.port();
-        let (model, (end, ended)) = (Model::default(), oneshot::channel());
+        let model = Model::default();
+        let (shutdown, dropped) = oneshot::channel();
         let served = model.clone();
         thread::spawn(move || {
             process::block_on(async {
                 tokio::select! {
                     served = serve::serve(listener, served) => served,
-                    _ = ended => Ok(()),
+                    _ = dropped => Ok(()),
                 }
             })
         });
-        Ok(Self { port, model, _end: end })
+        Ok(Self { port, model, _shutdown: shutdown })
     }
 
-    /// Where it listens on 127.0.0.1.
+    /// Returns its port on 127.0.0.1.
     #[must_use]
     pub const fn port(&self) -> u16 {
         self.port
     }
 
-    /// What it knows.
+    /// Returns its database model.
     #[must_use]
     pub const fn model(&self) -> &Model {
         &self.model
     }
 
-    /// The address of its database, for this scheme.
+    /// Returns the URL of its database, with this scheme.
     #[must_use]
     pub fn url(&self, scheme: &str) -> String {
         url(scheme, self.port)
     }
 }
 
-/// The address of a stand-in's database.
+/// Returns the URL of the database of the mock server on `port`.
 #[must_use]
 pub fn url(scheme: &str, port: u16) -> String {
     format!("{scheme}://{LOGIN}@127.0.0.1:{port}/locks?encrypt=false")
 }
 
-/// The database's file in a folder.
+/// Returns the path of the database file in `folder`.
 fn file(folder: &Path) -> PathBuf {
     folder.join("database")
 }

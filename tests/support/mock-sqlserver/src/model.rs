@@ -1,8 +1,12 @@
+//! An in-memory model of a database. It recognises each of Tenure's statements by its text, and
+//! does in Rust what the statement would do.
+
 use std::{
     collections::{BTreeMap, HashMap},
     fmt, fs,
     fs::File,
     io::{self, Write as _},
+    ops::RangeInclusive,
     path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
@@ -16,36 +20,51 @@ use tenure_store::{Clock as _, SystemClock};
 
 use crate::wire::Value;
 
-/// The rows, or the number of an error; `Err(None)` is for a text that it was not taught.
-pub(crate) type Outcome = Result<Vec<Vec<Value>>, Option<u32>>;
+/// The key of the row that holds the first token for new names. Pruning raises that token.
+const FLOOR: &[u8] = Key::FLOOR.as_bytes();
 
-/// What a database of SQL Server would hold, as far as Tenure's statements go.
+/// The error of a pinned statement that runs in the wrong session.
+const NOT_PINNED: Outcome = Err(Some(50_019));
+
+/// The transaction manager's request that begins a transaction.
+const BEGIN_TRANSACTION: u16 = 5;
+
+/// How many leases one prune statement examines.
+const PRUNE_PAGE: usize = 500;
+
+type Rows = Vec<Vec<Value>>;
+
+/// A statement's rows, or its error number. `Err(None)` means that the statement is unknown.
+pub(crate) type Outcome = Result<Rows, Option<u32>>;
+
+/// The tables and application locks of a mock database. Clones share them.
 #[derive(Clone, Default)]
 pub struct Model(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
-    prepared: bool,
+    /// Whether the schema has been created.
+    initialised: bool,
     mirroring: Mirroring,
-    /// Distinguishes this database from that of another stand-in.
+    /// Distinguishes this database from that of another mock server.
     name: String,
     leases: HashMap<Vec<u8>, Lease>,
     counters: HashMap<Vec<u8>, Counter>,
     /// The names of the leases and counters, by key.
     names: HashMap<Vec<u8>, Vec<u8>>,
     fences: HashMap<Vec<u8>, i64>,
-    /// What readers left at the fences. Not kept in the file.
+    /// The notes that readers left at the fences. Not saved to the file.
     notes: HashMap<Vec<u8>, Option<ReadNote>>,
-    /// The holder records, by key, kind of lock and token. Not kept in the file.
-    holders: BTreeMap<(Vec<u8>, usize, i64), Vec<u8>>,
+    /// The holder records. Not saved to the file.
+    holders: BTreeMap<HolderId, Vec<u8>>,
     leaders: HashMap<Vec<u8>, Leader>,
-    /// Who has which application lock: a session, and whether by its transaction.
-    locks: HashMap<String, (u64, bool)>,
+    /// The owners of the application locks, by lock name.
+    locks: HashMap<String, Owner>,
     /// The last number given to a session or a transaction.
     last_number: u64,
-    /// What the next statement is answered with.
+    /// The error number with which the next statement fails.
     failure: Option<u32>,
-    /// Where the tables are kept, if they are to outlive the process.
+    /// The log of table changes, if the tables must outlive the process.
     file: Option<File>,
 }
 
@@ -81,7 +100,30 @@ struct Leader {
     value: Vec<u8>,
 }
 
-/// A connection. Dropped, it frees what it has.
+/// The owner of an application lock.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Owner {
+    /// The session with this number.
+    Session(u64),
+    /// The current transaction of the session with this number.
+    Transaction(u64),
+}
+
+/// The primary key of a holder record.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct HolderId {
+    key: Vec<u8>,
+    kind: LockKind,
+    token: i64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum LockKind {
+    Lease,
+    AppLock,
+}
+
+/// A client's connection. Dropping it frees its application locks.
 pub(crate) struct Session {
     model: Model,
     number: u64,
@@ -89,17 +131,17 @@ pub(crate) struct Session {
 }
 
 impl Model {
-    /// One whose tables are in this file, and were perhaps before.
-    pub(crate) fn kept_in(path: &Path) -> io::Result<Self> {
+    /// Loads the tables from the file at `path`, if it exists, and appends later changes to it.
+    pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let mut state = State::default();
         for line in fs::read_to_string(path).unwrap_or_default().lines() {
-            state.recall(line);
+            state.apply(line);
         }
         state.file = Some(File::options().create(true).append(true).open(path)?);
         Ok(Self(Arc::new(Mutex::new(state))))
     }
 
-    /// The next statement fails with the error of this number, and changes nothing.
+    /// Makes the next statement fail with this error number, without any effect.
     pub fn fail_next(&self, number: u32) {
         self.state().failure = Some(number);
     }
@@ -109,7 +151,7 @@ impl Model {
         self.state().mirroring = mirroring;
     }
 
-    /// Sets the name of the server and database. All stand-ins start with the same one.
+    /// Sets the name of the server and database. All mock servers start with the same one.
     pub fn set_name(&self, name: &str) {
         name.clone_into(&mut self.state().name);
     }
@@ -126,16 +168,17 @@ impl Model {
         self.state().holders.len()
     }
 
-    /// Whether somebody has the application lock of this name.
+    /// Returns whether the application lock with this name is held.
     #[must_use]
     pub fn is_locked(&self, lock: &str) -> bool {
         self.state().locks.contains_key(lock)
     }
 
-    /// A client that is none of Tenure takes an application lock, or frees it.
+    /// Acquires or releases an application lock, as a client other than Tenure would.
     pub fn set_locked(&self, lock: &str, on: bool) {
         if on {
-            self.state().locks.insert(lock.to_owned(), (0, false));
+            // Real sessions are numbered from 1.
+            self.state().locks.insert(lock.to_owned(), Owner::Session(0));
         } else {
             self.state().locks.remove(lock);
         }
@@ -152,20 +195,22 @@ impl Model {
 }
 
 impl Session {
-    /// What `tenure store init` makes.
+    /// Creates the schema, as `tenure store init` does.
     pub(crate) fn prepare(&self) {
-        self.model.state().keep(format_args!("prepared"));
+        self.model.state().commit(format_args!("prepared"));
     }
 
-    /// A request of the transaction manager: 5 begins, 7 commits and 8 rolls back.
+    /// Handles a request to the transaction manager: begin, commit or rollback. Each frees the
+    /// locks of the previous transaction.
     pub(crate) fn transact(&self, request: u16) {
         let mut state = self.model.state();
-        let transaction = (request == 5).then(|| state.next_number());
-        state.locks.retain(|_, owner| *owner != (self.number, true));
+        let transaction =
+            if request == BEGIN_TRANSACTION { Some(state.next_number()) } else { None };
+        state.locks.retain(|_, owner| *owner != Owner::Transaction(self.number));
         *self.transaction.lock().unwrap_or_else(PoisonError::into_inner) = transaction;
     }
 
-    /// By the text, as it is in the dialect.
+    /// Executes the dialect's statement that has this text.
     pub(crate) fn execute(&self, text: &str, values: &[Value]) -> Outcome {
         let mut state = self.model.state();
         if text == "SELECT 1;" {
@@ -175,13 +220,17 @@ impl Session {
             return Err(Some(number));
         }
         if text == FACTS {
-            let prepared = i64::from(state.prepared);
-            return row([16, 0, 1, 0, 0, 0, prepared, prepared]);
+            // A writable SQL Server 2022 (version 16) with safe settings. The last two columns say
+            // whether the lease and counter tables exist.
+            let initialised = i64::from(state.initialised);
+            return row([16, 0, 1, 0, 0, 0, initialised, initialised]);
         }
+
         let [acquire, renew, release, inspect] = lease::STATEMENTS;
         let [proclaim, look] = leader::STATEMENTS;
         let [lock, probe, unlock, test, lock_in_transaction, count] = applock::STATEMENTS;
         let [prune_leases, next_counter, prune_counter] = prune::STATEMENTS;
+
         match values {
             [Value::Bytes(after)] if text == prune_leases => Ok(vec![state.prune_leases(after)]),
             [Value::Bytes(after)] if text == next_counter => {
@@ -190,14 +239,14 @@ impl Session {
             [Value::Text(name), Value::Bytes(key)] if text == prune_counter => {
                 one(state.prune_counter(name, key).into())
             }
-            [Value::Bytes(key), Value::Bytes(name), Value::Bytes(nonce), Value::Integer(term)]
+            [Value::Bytes(key), Value::Bytes(name), Value::Bytes(nonce), Value::Integer(ttl)]
                 if text == acquire =>
             {
-                state.name(key, name);
-                Ok(vec![state.acquire(key, nonce, *term)])
+                state.record_name(key, name);
+                Ok(vec![state.acquire(key, nonce, *ttl)])
             }
-            [Value::Bytes(key), Value::Bytes(nonce), Value::Integer(term)] if text == renew => {
-                one(state.renew(key, nonce, *term))
+            [Value::Bytes(key), Value::Bytes(nonce), Value::Integer(ttl)] if text == renew => {
+                one(state.renew(key, nonce, *ttl))
             }
             [Value::Bytes(key), Value::Bytes(nonce)] if text == release => {
                 one(state.release(key, nonce))
@@ -214,15 +263,19 @@ impl Session {
                 Value::Integer(edition),
                 Value::Bytes(value),
             ] if text == proclaim => {
-                let (nonce, value) = (nonce.clone(), value.clone());
-                let leader = Leader { token: *token, nonce, edition: *edition, value };
+                let leader = Leader {
+                    token: *token,
+                    nonce: nonce.clone(),
+                    edition: *edition,
+                    value: value.clone(),
+                };
                 if state.proclaim(key, leader) { one(1) } else { Ok(Vec::new()) }
             }
             [Value::Bytes(key)] if text == look => Ok(Vec::from_iter(state.look(key))),
             [Value::Text(name), Value::Bytes(key), Value::Bytes(bytes), Value::Bytes(nonce)]
                 if text == lock =>
             {
-                state.name(key, bytes);
+                state.record_name(key, bytes);
                 Ok(vec![state.lock(self.number, name, key, nonce)])
             }
             [] if text == MIRRORING => match state.mirroring {
@@ -233,7 +286,8 @@ impl Session {
             [] if text == applock::PLACE => Ok(vec![vec![Value::Bytes(state.name.clone().into())]]),
             [] if text == applock::PIN => {
                 let id = self.number.cast_signed();
-                if state.take(&marker(id), (self.number, false)) { one(id) } else { NOT_PINNED }
+                let pinned = state.try_lock(&marker(id), Owner::Session(self.number));
+                if pinned { one(id) } else { NOT_PINNED }
             }
             [
                 Value::Text(name),
@@ -242,21 +296,21 @@ impl Session {
                 Value::Bytes(nonce),
                 Value::Integer(id),
             ] if text == applock::PINNED_ACQUIRE => {
-                state.name(key, bytes);
-                if state.locks.get(&marker(*id)) != Some(&(self.number, false)) {
+                state.record_name(key, bytes);
+                if state.locks.get(&marker(*id)) != Some(&Owner::Session(self.number)) {
                     return NOT_PINNED;
                 }
                 Ok(vec![state.lock(self.number, name, key, nonce)])
             }
             [Value::Text(name), Value::Bytes(key), Value::Bytes(nonce)] if text == probe => {
-                one(state.has(self.number, name, key, nonce).into())
+                one(state.holds(self.number, name, key, nonce).into())
             }
             [Value::Text(name), Value::Bytes(key), Value::Bytes(nonce)] if text == unlock => {
-                let ours = state.has(self.number, name, key, nonce);
-                if ours {
+                let is_holder = state.holds(self.number, name, key, nonce);
+                if is_holder {
                     state.locks.remove(name);
                 }
-                one((!ours).into())
+                one((!is_holder).into())
             }
             [Value::Text(name), Value::Bytes(key)] if text == test => {
                 let free = !state.locks.contains_key(name);
@@ -264,21 +318,23 @@ impl Session {
                 Ok(vec![vec![Value::Integer(free.into()), last.into()]])
             }
             [Value::Text(name)] if text == lock_in_transaction => {
-                let granted = state.take(name, (self.number, true));
+                let granted = state.try_lock(name, Owner::Transaction(self.number));
                 row([if granted { 0 } else { -1 }, self.transaction(&mut state)])
             }
             [] if text == applock::TRANSACTION => one(self.transaction(&mut state)),
             [Value::Bytes(key), Value::Bytes(bytes)] if text == count => {
-                state.name(key, bytes);
+                state.record_name(key, bytes);
                 let nonce = state.counters.get(key).map(|counter| counter.nonce.clone());
-                one(state.count(key, &nonce.unwrap_or_default()))
+                one(state.next_token(key, &nonce.unwrap_or_default()))
             }
-            _ => {
-                state.operate(text, values).or_else(|| state.check_reader(text, values)).ok_or(None)
-            }
+            _ => state
+                .execute_admin(text, values)
+                .or_else(|| state.check_reader(text, values))
+                .ok_or(None),
         }
     }
 
+    /// Returns the ID of the open transaction. Without one, each statement gets a new ID.
     fn transaction(&self, state: &mut State) -> i64 {
         let transaction = *self.transaction.lock().unwrap_or_else(PoisonError::into_inner);
         transaction.unwrap_or_else(|| state.next_number()).cast_signed()
@@ -287,14 +343,14 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        self.model.state().locks.retain(|_, (session, _)| *session != self.number);
+        self.model.state().locks.retain(|_, owner| {
+            let (Owner::Session(session) | Owner::Transaction(session)) = *owner;
+            session != self.number
+        });
     }
 }
 
-const FLOOR: &[u8] = Key::FLOOR.as_bytes();
-
-const NOT_PINNED: Outcome = Err(Some(50_019));
-
+/// Returns the name of the application lock that marks a pinned session.
 fn marker(session: i64) -> String {
     format!("tenure:session:{session}")
 }
@@ -313,25 +369,28 @@ impl State {
         self.last_number
     }
 
-    fn acquire(&mut self, key: &[u8], nonce: &[u8], term: i64) -> Vec<Value> {
+    fn acquire(&mut self, key: &[u8], nonce: &[u8], ttl: i64) -> Vec<Value> {
         let now = now();
         let token = match self.leases.get(key) {
             Some(lease) if lease.expires_at > now => {
-                let ours = i64::from(lease.nonce == nonce);
-                return [ours, lease.token, lease.expires_at - now].map(Value::Integer).to_vec();
+                let is_holder = i64::from(lease.nonce == nonce);
+                return [is_holder, lease.token, lease.expires_at - now]
+                    .map(Value::Integer)
+                    .to_vec();
             }
             Some(lease) => lease.token + 1,
             None => self.lease_floor(),
         };
-        self.set_lease(key, token, nonce, now + term);
+        self.set_lease(key, token, nonce, now + ttl);
         vec![Value::Integer(1), Value::Integer(token), Value::Null]
     }
 
-    fn renew(&mut self, key: &[u8], nonce: &[u8], term: i64) -> i64 {
+    fn renew(&mut self, key: &[u8], nonce: &[u8], ttl: i64) -> i64 {
         let now = now();
         let lease = self.leases.get(key).filter(|lease| lease.nonce == nonce);
         let Some(lease) = lease.filter(|lease| lease.expires_at > now) else { return 0 };
-        let (token, expires_at) = (lease.token, lease.expires_at.max(now + term));
+        let token = lease.token;
+        let expires_at = lease.expires_at.max(now + ttl);
         self.set_lease(key, token, nonce, expires_at);
         1
     }
@@ -344,54 +403,60 @@ impl State {
     }
 
     fn inspect(&self, key: &[u8]) -> Option<Vec<Value>> {
-        let (now, lease) = (now(), self.leases.get(key)?);
-        (lease.expires_at > now)
-            .then(|| [lease.token, lease.expires_at - now].map(Value::Integer).to_vec())
+        let now = now();
+        let lease = self.leases.get(key).filter(|lease| lease.expires_at > now)?;
+        Some(vec![Value::Integer(lease.token), Value::Integer(lease.expires_at - now)])
     }
 
     fn set_lease(&mut self, key: &[u8], token: i64, nonce: &[u8], expires_at: i64) {
-        self.keep(format_args!("lease {} {token} {} {expires_at}", Hex(key), Hex(nonce)));
+        self.commit(format_args!("lease {} {token} {} {expires_at}", Hex(key), Hex(nonce)));
     }
 
-    /// Not kept: a leader whose server is restarted shows its value again.
+    /// Publishes a leader's value if it holds the lease and no newer value is published. Values are
+    /// not saved to the file, since a leader publishes its value again after a server restart.
     fn proclaim(&mut self, key: &[u8], leader: Leader) -> bool {
         let leads = self.leases.get(key).is_some_and(|lease| {
             (lease.token, &lease.nonce) == (leader.token, &leader.nonce) && lease.expires_at > now()
         });
-        let shown = self.leaders.get(key).map_or((0, 0), |shown| (shown.token, shown.edition));
-        let taken = leads && shown <= (leader.token, leader.edition);
-        if taken {
+        let published =
+            self.leaders.get(key).map_or((0, 0), |current| (current.token, current.edition));
+        let accepted = leads && published <= (leader.token, leader.edition);
+        if accepted {
             self.leaders.insert(key.to_owned(), leader);
         }
-        taken
+        accepted
     }
 
     fn look(&self, key: &[u8]) -> Option<Vec<Value>> {
-        let (lease, leader) = (self.leases.get(key)?, self.leaders.get(key)?);
+        let lease = self.leases.get(key)?;
+        let leader = self.leaders.get(key)?;
         let left = lease.expires_at - now();
-        (left > 0 && lease.token == leader.token).then(|| {
-            vec![
-                Value::Integer(left),
-                Value::Integer(leader.token),
-                Value::Bytes(leader.nonce.clone()),
-                Value::Integer(leader.edition),
-                Value::Bytes(leader.value.clone()),
-            ]
-        })
+        if left <= 0 || lease.token != leader.token {
+            return None;
+        }
+        Some(vec![
+            Value::Integer(left),
+            Value::Integer(leader.token),
+            Value::Bytes(leader.nonce.clone()),
+            Value::Integer(leader.edition),
+            Value::Bytes(leader.value.clone()),
+        ])
     }
 
+    /// Raises a fence to at least `token`, and returns its highest token.
     fn raise(&mut self, key: &[u8], token: i64) -> i64 {
         let highest = self.fences.get(key).map_or(token, |highest| token.max(*highest));
-        self.keep(format_args!("fence {} {highest}", Hex(key)));
+        self.commit(format_args!("fence {} {highest}", Hex(key)));
         highest
     }
 
     /// Executes a reader's fence check, or returns `None` for another statement.
-    fn check_reader(&mut self, text: &str, values: &[Value]) -> Option<Vec<Vec<Value>>> {
+    fn check_reader(&mut self, text: &str, values: &[Value]) -> Option<Rows> {
         let [Value::Bytes(key), Value::Integer(offered), ..] = values else { return None };
         let reader = ReadToken::new(offered.cast_unsigned())?;
         let highest = self.fences.get(key).and_then(|highest| Token::new(highest.cast_unsigned()));
         let mut model = SharedFence::restored(highest, self.notes.get(key).copied().flatten());
+
         let is = |step| matches!(step, Step::Send(statement) if statement.text() == text);
         let verdict = if is(fence::admit_read(b"", reader).1) {
             model.admit_read(reader)
@@ -401,17 +466,27 @@ impl State {
         } else {
             return None;
         };
+
         self.notes.insert(key.clone(), model.note());
         one(verdict.map_or_else(|stale| stale.highest.get().cast_signed(), |()| *offered)).ok()
     }
 
     /// Executes an operator's statement, or returns `None` for another one.
-    fn operate(&mut self, text: &str, values: &[Value]) -> Option<Vec<Vec<Value>>> {
-        let (key, token) = (Key::FLOOR, Token::MIN);
+    fn execute_admin(&mut self, text: &str, values: &[Value]) -> Option<Rows> {
+        // Only the texts are compared, so the statements are built from placeholders.
+        let key = Key::FLOOR;
+        let token = Token::MIN;
         let is = |statement: Statement<'_>| statement.text() == text;
-        let kind = |statement: &dyn Fn(AdminStatements) -> Statement<'static>| {
-            [admin::LEASES, admin::APPLOCKS].into_iter().position(|all| is(statement(all)))
+        let kind_of = |statement: &dyn Fn(AdminStatements) -> Statement<'static>| {
+            if is(statement(admin::LEASES)) {
+                Some(LockKind::Lease)
+            } else if is(statement(admin::APPLOCKS)) {
+                Some(LockKind::AppLock)
+            } else {
+                None
+            }
         };
+
         match values {
             [Value::Bytes(from)] if is(admin::LEASES.locks(key).ok()?) => {
                 return Some(self.list(from));
@@ -430,70 +505,88 @@ impl State {
                 if is(admin::LEASES.reset_fence(key, token, token)) =>
             {
                 if self.fences.get(fence) == Some(expected) {
-                    self.keep(format_args!("fence {} {new}", Hex(fence)));
+                    self.commit(format_args!("fence {} {new}", Hex(fence)));
                     return one(*new).ok();
                 }
             }
             [Value::Bytes(lock), Value::Integer(held), Value::Bytes(info)] => {
-                let kind = kind(&|all| all.record_holder(key, token, b""))?;
-                self.holders.insert((lock.clone(), kind, *held), info.clone());
+                let kind = kind_of(&|all| all.record_holder(key, token, b""))?;
+                self.holders
+                    .insert(HolderId { key: lock.clone(), kind, token: *held }, info.clone());
             }
             [Value::Bytes(lock), Value::Integer(first), Value::Integer(last)] => {
-                let kind = kind(&|all| all.delete_holders(key, token, token))?;
-                let range = (lock.clone(), kind, *first)..=(lock.clone(), kind, *last);
+                let kind = kind_of(&|all| all.delete_holders(key, token, token))?;
+                let holder = |token| HolderId { key: lock.clone(), kind, token };
+                let range = holder(*first)..=holder(*last);
                 self.holders.retain(|id, _| !range.contains(id));
             }
             [Value::Bytes(from), Value::Bytes(to)] => {
-                let selects = kind(&|all| all.holders(key, key));
-                let kind = selects.or_else(|| kind(&|all| all.prune_holders(key, key)))?;
-                let named =
-                    |id: &(Vec<u8>, usize, i64)| id.1 == kind && (from..=to).contains(&&id.0);
-                if selects.is_some() {
-                    let rows = self.holders.iter().filter(|(id, _)| named(id)).map(|(id, info)| {
-                        vec![
-                            Value::Bytes(id.0.clone()),
-                            Value::Integer(id.2),
-                            Value::Bytes(info.clone()),
-                        ]
-                    });
-                    return Some(rows.collect());
+                if let Some(kind) = kind_of(&|all| all.holders(key, key)) {
+                    return Some(self.list_holders(kind, from..=to));
                 }
-                let kept =
-                    |lock| [self.leases.contains_key(lock), self.counters.contains_key(lock)][kind];
-                let pruned = self.holders.keys().filter(|id| named(id) && !kept(&id.0));
-                for id in pruned.cloned().collect::<Vec<_>>() {
-                    self.holders.remove(&id);
-                }
+                let kind = kind_of(&|all| all.prune_holders(key, key))?;
+                self.prune_holders(kind, from..=to);
             }
             _ => return None,
         }
         Some(Vec::new())
     }
 
-    fn list(&self, from: &[u8]) -> Vec<Vec<Value>> {
+    fn list_holders(&self, kind: LockKind, keys: RangeInclusive<&Vec<u8>>) -> Rows {
+        self.holders
+            .iter()
+            .filter(|(id, _)| id.kind == kind && keys.contains(&&id.key))
+            .map(|(id, info)| {
+                vec![
+                    Value::Bytes(id.key.clone()),
+                    Value::Integer(id.token),
+                    Value::Bytes(info.clone()),
+                ]
+            })
+            .collect()
+    }
+
+    /// Removes the holder records of those locks in `keys` that no longer have a row.
+    fn prune_holders(&mut self, kind: LockKind, keys: RangeInclusive<&Vec<u8>>) {
+        self.holders.retain(|id, _| {
+            let selected = id.kind == kind && keys.contains(&&id.key);
+            let lock_exists = match kind {
+                LockKind::Lease => self.leases.contains_key(&id.key),
+                LockKind::AppLock => self.counters.contains_key(&id.key),
+            };
+            !selected || lock_exists
+        });
+    }
+
+    /// Returns one page of leases in key order, starting at `from`. Free leases have no name.
+    fn list(&self, from: &[u8]) -> Rows {
         let leases = self.leases.iter().filter(|(key, _)| key.as_slice() >= from);
         let page = leases.collect::<BTreeMap<_, _>>().into_iter().take(AdminStatements::PAGE);
         page.map(|(key, lease)| {
             let left = lease.expires_at - now();
-            let name =
-                self.names.get(key).filter(|_| left > 0).cloned().map_or(Value::Null, Value::Bytes);
+            let name = match self.names.get(key) {
+                Some(name) if left > 0 => Value::Bytes(name.clone()),
+                _ => Value::Null,
+            };
             let [token, left, shared] = [lease.token, left, 0].map(Value::Integer);
             vec![Value::Bytes(key.clone()), name, token, left, shared, Value::Null]
         })
         .collect()
     }
 
+    /// Acquires an application lock for a session. Returns the result code of `sp_getapplock` (0 if
+    /// granted, -1 if busy) and the latest token.
     fn lock(&mut self, session: u64, name: &str, key: &[u8], nonce: &[u8]) -> Vec<Value> {
         let last = self.counters.get(key).map(|counter| counter.token);
-        if self.take(name, (session, false)) {
-            [0, self.count(key, nonce)].map(Value::Integer).to_vec()
+        if self.try_lock(name, Owner::Session(session)) {
+            [0, self.next_token(key, nonce)].map(Value::Integer).to_vec()
         } else {
-            let result = if self.has(session, name, key, nonce) { 0 } else { -1 };
+            let result = if self.holds(session, name, key, nonce) { 0 } else { -1 };
             vec![Value::Integer(result), last.into()]
         }
     }
 
-    fn take(&mut self, name: &str, owner: (u64, bool)) -> bool {
+    fn try_lock(&mut self, name: &str, owner: Owner) -> bool {
         let free = !self.locks.contains_key(name);
         if free {
             self.locks.insert(name.to_owned(), owner);
@@ -501,23 +594,24 @@ impl State {
         free
     }
 
-    fn has(&self, session: u64, name: &str, key: &[u8], nonce: &[u8]) -> bool {
-        self.locks.get(name) == Some(&(session, false))
+    /// Returns whether `session` holds the application lock under this nonce.
+    fn holds(&self, session: u64, name: &str, key: &[u8], nonce: &[u8]) -> bool {
+        self.locks.get(name) == Some(&Owner::Session(session))
             && self.counters.get(key).is_some_and(|counter| counter.nonce == nonce)
     }
 
-    fn count(&mut self, key: &[u8], nonce: &[u8]) -> i64 {
+    fn next_token(&mut self, key: &[u8], nonce: &[u8]) -> i64 {
         let token = self
             .counters
             .get(key)
             .map_or_else(|| self.counter_floor(), |counter| counter.token + 1);
-        self.keep(format_args!("counter {} {token} {}", Hex(key), Hex(nonce)));
+        self.commit(format_args!("counter {} {token} {}", Hex(key), Hex(nonce)));
         token
     }
 
-    fn name(&mut self, key: &[u8], name: &[u8]) {
+    fn record_name(&mut self, key: &[u8], name: &[u8]) {
         if !self.names.contains_key(key) {
-            self.keep(format_args!("name {} {}", Hex(key), Hex(name)));
+            self.commit(format_args!("name {} {}", Hex(key), Hex(name)));
         }
     }
 
@@ -529,16 +623,19 @@ impl State {
         self.counters.get(FLOOR).map_or(1, |floor| floor.token)
     }
 
+    /// Removes the expired leases of one page. Returns their number and the page's last key.
     fn prune_leases(&mut self, after: &[u8]) -> Vec<Value> {
         let rows = self.leases.iter().filter(|(key, _)| key.as_slice() > after);
         let mut rows: Vec<_> =
             rows.map(|(key, row)| (key.clone(), row.token, row.expires_at)).collect();
         rows.sort();
-        rows.truncate(500);
-        let (last, mut removed) = (rows.last().map(|(key, ..)| key.clone()), 0);
+        rows.truncate(PRUNE_PAGE);
+        let last = rows.last().map(|(key, ..)| key.clone());
+
+        let mut removed = 0;
         for (key, token, _) in rows.into_iter().filter(|(.., expires_at)| *expires_at <= now()) {
             self.set_lease(FLOOR, self.lease_floor().max(token + 1), &[], 0);
-            self.keep(format_args!("prune lease {}", Hex(&key)));
+            self.commit(format_args!("prune lease {}", Hex(&key)));
             removed += 1;
         }
         vec![Value::Integer(removed), last.map_or(Value::Null, Value::Bytes)]
@@ -551,27 +648,30 @@ impl State {
     }
 
     fn prune_counter(&mut self, name: &str, key: &[u8]) -> bool {
-        let free = self.counters.get(key).filter(|_| !self.locks.contains_key(name));
-        let Some(counter) = free else { return false };
+        if self.locks.contains_key(name) {
+            return false;
+        }
+        let Some(counter) = self.counters.get(key) else { return false };
         let floor = self.counter_floor().max(counter.token + 1);
-        self.keep(format_args!("counter {} {floor} ", Hex(FLOOR)));
-        self.keep(format_args!("prune counter {}", Hex(key)));
+        self.commit(format_args!("counter {} {floor} ", Hex(FLOOR)));
+        self.commit(format_args!("prune counter {}", Hex(key)));
         true
     }
 
-    /// Every change of a table is a line of its file.
-    fn keep(&mut self, line: fmt::Arguments<'_>) {
+    /// Applies a change to the tables, and appends it to the file as one line.
+    fn commit(&mut self, line: fmt::Arguments<'_>) {
         let line = line.to_string();
-        self.recall(&line);
+        self.apply(&line);
         if let Some(file) = &mut self.file {
             let _ = writeln!(file, "{line}");
         }
     }
 
-    fn recall(&mut self, line: &str) {
+    /// Applies one line of the file to the tables.
+    fn apply(&mut self, line: &str) {
         let number = |text: &str| text.parse().unwrap_or(i64::MAX);
         match *line.split(' ').collect::<Vec<_>>() {
-            ["prepared"] => self.prepared = true,
+            ["prepared"] => self.initialised = true,
             ["lease", key, token, nonce, expires_at] => {
                 let (token, expires_at) = (number(token), number(expires_at));
                 self.leases.insert(bytes(key), Lease { token, nonce: bytes(nonce), expires_at });
@@ -580,14 +680,20 @@ impl State {
                 let counter = Counter { token: number(token), nonce: bytes(nonce) };
                 self.counters.insert(bytes(key), counter);
             }
-            ["name", key, name] => drop(self.names.insert(bytes(key), bytes(name))),
+            ["name", key, name] => {
+                self.names.insert(bytes(key), bytes(name));
+            }
             ["prune", "lease", key] => {
                 self.leases.remove(&bytes(key));
                 self.leaders.remove(&bytes(key));
             }
-            ["prune", "counter", key] => drop(self.counters.remove(&bytes(key))),
-            ["fence", key, highest] => drop(self.fences.insert(bytes(key), number(highest))),
-            // The last one, of which a killed process wrote a part.
+            ["prune", "counter", key] => {
+                self.counters.remove(&bytes(key));
+            }
+            ["fence", key, highest] => {
+                self.fences.insert(bytes(key), number(highest));
+            }
+            // A killed process may have left the last line incomplete.
             _ => {}
         }
     }

@@ -10,24 +10,24 @@ use tokio::runtime;
 
 use crate::{Model, file, serve::serve};
 
-/// Set to `PORT FOLDER`, it makes a program that calls [`served`] such a server.
+/// The environment variable that makes [`served`] run a mock server. Its value is `PORT FOLDER`.
 pub const VARIABLE: &str = "TENURE_MOCK_SQLSERVER";
 
-/// Whether this process was started to be a stand-in for SQL Server, which has ended then. For the
-/// beginning of `main`: a test can kill and restart its own program.
+/// Runs a mock server until it ends if [`VARIABLE`] is set, and returns whether it was set. Call it
+/// at the start of `main`, so that a test can run its own program as a server to kill and restart.
 #[must_use]
 pub fn served() -> bool {
-    let Ok(place) = env::var(VARIABLE) else { return false };
-    if let Err(error) = serve_at(&place) {
+    let Ok(spec) = env::var(VARIABLE) else { return false };
+    if let Err(error) = serve_at(&spec) {
         eprintln!("{error}");
     }
     true
 }
 
-fn serve_at(place: &str) -> Result<(), Box<dyn Error>> {
-    let (port, folder) = place.split_once(' ').ok_or("PORT FOLDER was expected")?;
+fn serve_at(spec: &str) -> Result<(), Box<dyn Error>> {
+    let (port, folder) = spec.split_once(' ').ok_or("PORT FOLDER was expected")?;
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port.parse()?))?;
-    let model = Model::kept_in(&file(Path::new(folder)))?;
+    let model = Model::open(&file(Path::new(folder)))?;
     println!("serves");
     Ok(block_on(serve(listener, model))?)
 }

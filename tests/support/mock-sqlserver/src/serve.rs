@@ -16,16 +16,16 @@ use tokio::{
 
 use crate::{
     model::{Model, Outcome, Session},
-    wire::{Value, executed, login, message},
+    wire::{Value, parse_execute_sql, parse_login, read_message},
 };
 
 /// "Login failed for user."
 const LOGIN_FAILED: u32 = 18_456;
 
-/// "Incorrect syntax": said to whatever it was not taught.
-const NOT_TAUGHT: u32 = 102;
+/// "Incorrect syntax": the reply to any request that the mock does not recognise.
+const UNRECOGNISED: u32 = 102;
 
-/// Until it is dropped.
+/// Accepts connections until the future is dropped.
 pub(crate) async fn serve(listener: StdListener, model: Model) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
@@ -35,35 +35,35 @@ pub(crate) async fn serve(listener: StdListener, model: Model) -> io::Result<()>
         tokio::spawn(async move {
             let _ = stream.set_nodelay(true);
             let session = model.session();
-            // Its end frees what it has.
-            let _ = converse(stream, &session).await;
+            // Dropping the session frees its locks.
+            let _ = serve_connection(stream, &session).await;
         });
     }
 }
 
-async fn converse(mut stream: TcpStream, session: &Session) -> io::Result<()> {
-    let mut known = false;
+async fn serve_connection(mut stream: TcpStream, session: &Session) -> io::Result<()> {
+    let mut logged_in = false;
     loop {
-        let (kind, body) = message(&mut stream).await?;
+        let (kind, body) = read_message(&mut stream).await?;
         let answer = match PacketType::try_from(kind).map_err(io::Error::other)? {
             PacketType::PreLogin => build_prelogin_response().to_vec(),
             PacketType::Login7 => {
-                let (user, password) = login(&body).unwrap_or_default();
-                known = user == "tenure" && password == "pass@word";
+                let (user, password) = parse_login(&body).unwrap_or_default();
+                logged_in = user == "tenure" && password == "pass@word";
                 let mut tokens = build_login_ack();
                 tokens.extend_from_slice(&build_done_token(0));
                 // A real server does not repeat the password, but a proxy might.
                 let text = format!("Login failed for user '{user}' with '{password}'.");
-                if known { packet(&tokens) } else { error_with_text(LOGIN_FAILED, &text) }
+                if logged_in { packet(&tokens) } else { error_with_text(LOGIN_FAILED, &text) }
             }
-            _ if !known => error(LOGIN_FAILED),
+            _ if !logged_in => error(LOGIN_FAILED),
             PacketType::SqlBatch => {
                 let text = parse_sql_batch(&body).map_err(io::Error::other)?;
                 batch(&text, session)
             }
-            PacketType::RpcRequest => match executed(&body) {
+            PacketType::RpcRequest => match parse_execute_sql(&body) {
                 Some((text, values)) => rows(session.execute(&text, &values)),
-                None => error(NOT_TAUGHT),
+                None => error(UNRECOGNISED),
             },
             PacketType::TransactionManager => {
                 let request = parse_transaction_manager_request(&body).unwrap_or(0);
@@ -71,7 +71,7 @@ async fn converse(mut stream: TcpStream, session: &Session) -> io::Result<()> {
                 packet(&build_transaction_manager_response(request))
             }
             PacketType::FedAuthToken | PacketType::TabularResult | PacketType::Attention => {
-                error(NOT_TAUGHT)
+                error(UNRECOGNISED)
             }
         };
         stream.write_all(&answer).await?;
@@ -79,11 +79,11 @@ async fn converse(mut stream: TcpStream, session: &Session) -> io::Result<()> {
 }
 
 fn batch(text: &str, session: &Session) -> Vec<u8> {
-    // `parse_sql_batch` has taken off the white space at its ends.
+    // `parse_sql_batch` has trimmed the text.
     if SCHEMA.iter().any(|batch| batch.trim() == text) {
         session.prepare();
     } else if text != SESSION.trim() && text != SCHEMA_END.trim() {
-        return error(NOT_TAUGHT);
+        return error(UNRECOGNISED);
     }
     packet(&build_done_token(0))
 }
@@ -92,7 +92,7 @@ fn rows(outcome: Outcome) -> Vec<u8> {
     let rows = match outcome {
         Ok(rows) if rows.is_empty() => return packet(&build_done_token(0)),
         Ok(rows) => rows,
-        Err(number) => return error(number.unwrap_or(NOT_TAUGHT)),
+        Err(number) => return error(number.unwrap_or(UNRECOGNISED)),
     };
     let kinds: Vec<_> = (0..rows[0].len()).map(|index| kind(&rows, index)).collect();
     let row = |cells: Vec<Value>| Row::new(cells.into_iter().zip(&kinds).map(value).collect());
@@ -134,7 +134,7 @@ fn error_with_text(number: u32, text: &str) -> Vec<u8> {
     build_query_result(&QueryResponse::error_only(error)).to_vec()
 }
 
-/// In as many packets as it takes.
+/// Splits `tokens` into as many packets as needed.
 fn packet(tokens: &[u8]) -> Vec<u8> {
     let mut packets = Vec::new();
     let parts = tokens.chunks(MAX_PACKET_SIZE - PACKET_HEADER_SIZE);

@@ -1,4 +1,4 @@
-//! Messages of TDS, as far as `mssql-mock-tds` does not read them. See
+//! Parses the TDS messages that `mssql-mock-tds` does not. See
 //! <https://learn.microsoft.com/openspecs/windows_protocols/ms-tds>.
 
 use std::io;
@@ -6,8 +6,10 @@ use std::io;
 use mssql_mock_tds::protocol::PACKET_HEADER_SIZE;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
-/// One message of a client: what kind it is, and all its packets without their headers.
-pub(crate) async fn message(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<(u8, Vec<u8>)> {
+/// Reads one client message, and returns its type and the joined payloads of its packets.
+pub(crate) async fn read_message(
+    stream: &mut (impl AsyncRead + Unpin),
+) -> io::Result<(u8, Vec<u8>)> {
     let mut body = Vec::new();
     loop {
         let mut header = [0; PACKET_HEADER_SIZE];
@@ -24,17 +26,25 @@ pub(crate) async fn message(stream: &mut (impl AsyncRead + Unpin)) -> io::Result
     }
 }
 
-/// Who wants to log in, and the password.
-pub(crate) fn login(body: &[u8]) -> Option<(String, String)> {
-    let text = |place: usize, plain: fn(u8) -> u8| {
-        let number = |place| Some(usize::from(u16::from_le_bytes(bytes(body, place)?)));
-        let (start, units) = (number(place)?, number(place + 2)?);
+/// Returns the user name and password of a LOGIN7 message.
+pub(crate) fn parse_login(body: &[u8]) -> Option<(String, String)> {
+    // The positions of the fields that give each text's offset and its length in UTF-16 units.
+    const USER_FIELD: usize = 40;
+    const PASSWORD_FIELD: usize = 44;
+
+    let number = |offset| Some(usize::from(u16::from_le_bytes(bytes(body, offset)?)));
+    let text = |field: usize, decode: fn(u8) -> u8| {
+        let start = number(field)?;
+        let units = number(field + 2)?;
         let text: Vec<u8> =
-            body.get(start..start + 2 * units)?.iter().copied().map(plain).collect();
+            body.get(start..start + 2 * units)?.iter().copied().map(decode).collect();
         utf16(&text)
     };
-    // Each byte of the password has its halves changed, and then some bits.
-    Some((text(40, |byte| byte)?, text(44, |byte| (byte ^ 0xa5).rotate_left(4))?))
+
+    let user = text(USER_FIELD, |byte| byte)?;
+    // The client swaps the nibbles of each byte of the password, then XORs it with 0xa5.
+    let password = text(PASSWORD_FIELD, |byte| (byte ^ 0xa5).rotate_left(4))?;
+    Some((user, password))
 }
 
 /// A value of a parameter or of a row.
@@ -52,12 +62,12 @@ impl From<Option<i64>> for Value {
     }
 }
 
-/// What a call of `sp_executesql` is to execute, and with which values.
-pub(crate) fn executed(body: &[u8]) -> Option<(String, Vec<Value>)> {
+/// Returns the statement and parameter values of a call to `sp_executesql`.
+pub(crate) fn parse_execute_sql(body: &[u8]) -> Option<(String, Vec<Value>)> {
     let mut reader = Reader(body);
     let headers = u32::from_le_bytes(reader.array()?);
     reader.take(usize::try_from(headers).ok()?.checked_sub(4)?)?;
-    // By its number, which is 10; and no options.
+    // The procedure is named by its ID, 10, and has no option flags.
     if reader.array()? != [0xff, 0xff, 10, 0, 0, 0] {
         return None;
     }
@@ -90,30 +100,33 @@ impl<'a> Reader<'a> {
         match kind {
             // INTN
             0x26 => {
-                let [_longest, length] = self.array()?;
+                let [_max_length, length] = self.array()?;
                 let digits = self.take(length.into())?;
                 if digits.is_empty() {
                     return Some(Value::Null);
                 }
                 Some(Value::Integer(i64::from_le_bytes(digits.try_into().ok()?)))
             }
-            // NVARCHAR, which also says its collation
+            // NVARCHAR, whose type includes a collation of five bytes
             0xe7 => {
-                let longest = self.array()?;
+                let max_length = self.array()?;
                 self.take(5)?;
-                self.long(longest)?.map_or(Some(Value::Null), |text| utf16(&text).map(Value::Text))
+                self.variable_length(max_length)?
+                    .map_or(Some(Value::Null), |text| utf16(&text).map(Value::Text))
             }
             // VARBINARY
             0xa5 => {
-                let longest = self.array()?;
-                Some(self.long(longest)?.map_or(Value::Null, Value::Bytes))
+                let max_length = self.array()?;
+                Some(self.variable_length(max_length)?.map_or(Value::Null, Value::Bytes))
             }
             _ => None,
         }
     }
 
-    fn long(&mut self, longest: [u8; 2]) -> Option<Option<Vec<u8>>> {
-        if longest != [0xff, 0xff] {
+    /// Reads a value of variable length, which comes in chunks if its type is `(max)`. The inner
+    /// `None` is SQL's null.
+    fn variable_length(&mut self, max_length: [u8; 2]) -> Option<Option<Vec<u8>>> {
+        if max_length != [0xff, 0xff] {
             let length = u16::from_le_bytes(self.array()?);
             return if length == u16::MAX {
                 Some(None)
@@ -134,8 +147,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn bytes<const N: usize>(body: &[u8], place: usize) -> Option<[u8; N]> {
-    body.get(place..place + N)?.try_into().ok()
+fn bytes<const N: usize>(body: &[u8], offset: usize) -> Option<[u8; N]> {
+    body.get(offset..offset + N)?.try_into().ok()
 }
 
 fn utf16(text: &[u8]) -> Option<String> {

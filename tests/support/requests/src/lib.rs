@@ -1,4 +1,4 @@
-//! Requests to a store, as a machine makes them. Attempts go by a number.
+//! Test helpers that send a store the requests of a state machine. A number identifies an attempt.
 #![allow(
     clippy::expect_used,
     clippy::missing_errors_doc,

@@ -4,61 +4,65 @@ use tenure_core::{Input, Nonce, Promise, Reply, RequestKind, Token};
 use tenure_store::{Call, LockName, Notices, Store, StoreError};
 use tokio::sync::mpsc;
 
-/// What every lease is asked for.
+/// The TTL of every requested lease.
 pub const TERM: Duration = Duration::from_secs(30);
 
-/// What a machine allows for an answer, far above what any takes.
+/// The timeout for a reply. It is far longer than any reply takes.
 pub const TIME_LEFT: Duration = Duration::from_secs(60);
 
-/// The lock of this name.
+/// Returns the lock name for `name`.
 #[must_use]
 pub fn name(name: &str) -> LockName {
     LockName::new(name).unwrap()
 }
 
-/// The nonce of an attempt.
+/// Returns the nonce of attempt `number`.
 #[must_use]
 pub const fn nonce(number: u8) -> Nonce {
     Nonce::from_bytes([number; 16])
 }
 
-/// Takes the lease, if it is free.
+/// Returns an acquire request that does not wait.
 #[must_use]
 pub const fn acquire(number: u8) -> RequestKind {
     RequestKind::Acquire { nonce: nonce(number), term: TERM, block: false }
 }
 
-/// Takes it when it is free.
+/// Returns an acquire request that waits until the lock is free.
 #[must_use]
 pub const fn wait(number: u8) -> RequestKind {
     RequestKind::Acquire { nonce: nonce(number), term: TERM, block: true }
 }
 
-/// Keeps it.
+/// Returns a renew request.
 #[must_use]
 pub const fn renew(number: u8) -> RequestKind {
     RequestKind::Renew { nonce: nonce(number), term: TERM }
 }
 
-/// Gives it back.
+/// Returns a release request.
 #[must_use]
 pub const fn release(number: u8) -> RequestKind {
     RequestKind::Release { nonce: nonce(number) }
 }
 
-/// The token of this number.
+/// Returns the token with this number.
 #[must_use]
 pub fn token(number: u64) -> Token {
     Token::new(number).unwrap()
 }
 
-/// The attempt has the lease for a whole term, under the token `of`.
+/// Returns the reply that grants attempt `number` a lease for the full TTL, with this token.
 #[must_use]
-pub fn granted(number: u8, of: u64) -> Reply {
-    Reply::Granted { nonce: nonce(number), token: token(of), promise: Promise::Term(TERM) }
+pub fn granted(number: u8, token_number: u64) -> Reply {
+    Reply::Granted {
+        nonce: nonce(number),
+        token: token(token_number),
+        promise: Promise::Term(TERM),
+    }
 }
 
-/// Asks, and waits for the answer.
+/// Sends a request and returns the reply.
 pub async fn ask(
     store: &impl Store,
     lock: &LockName,
@@ -67,7 +71,7 @@ pub async fn ask(
     soon(ask_within(store, lock, request, Some(TIME_LEFT))).await
 }
 
-/// The same, for a machine that waits so long.
+/// Sends a request with the timeout `time_left`, and returns the reply.
 pub async fn ask_within(
     store: &impl Store,
     lock: &LockName,
@@ -77,7 +81,7 @@ pub async fn ask_within(
     tell(store, lock, request, time_left, &Notices::new(|_| {})).await
 }
 
-/// The same, for one that hears what the store says unasked.
+/// Works like [`ask_within`], and delivers the store's notifications to `notices`.
 pub async fn tell(
     store: &impl Store,
     lock: &LockName,
@@ -87,22 +91,22 @@ pub async fn tell(
 ) -> Result<Reply, StoreError> {
     let call = Call { lock, request, time_left, notices };
     let answer = store.execute(call).await;
-    // It may come without waiting, and a loop around it must let others run.
+    // The reply may be ready at once, and a loop around this call must let other tasks run.
     tokio::time::sleep(Duration::from_millis(1)).await;
     answer.map(|answer| answer.reply)
 }
 
-/// Notices, and where they arrive.
+/// Returns a sink for a store's notifications, and the channel on which they arrive.
 #[must_use]
 pub fn notices() -> (Notices, mpsc::UnboundedReceiver<Input>) {
-    let (deliver, arrive) = mpsc::unbounded_channel();
+    let (sender, receiver) = mpsc::unbounded_channel();
     let notices = Notices::new(move |input| {
-        let _ = deliver.send(input);
+        let _ = sender.send(input);
     });
-    (notices, arrive)
+    (notices, receiver)
 }
 
-/// What must come to pass, in far more time than it takes.
-pub async fn soon<T>(coming: impl Future<Output = T>) -> T {
-    tokio::time::timeout(TIME_LEFT, coming).await.expect("it must come to pass")
+/// Awaits `future`, and panics if it takes longer than [`TIME_LEFT`].
+pub async fn soon<T>(future: impl Future<Output = T>) -> T {
+    tokio::time::timeout(TIME_LEFT, future).await.expect("timed out")
 }

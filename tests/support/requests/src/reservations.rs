@@ -13,16 +13,18 @@ use tokio::{
 use self::Step::{Busy, Expire, Granted, Leave, NotListed, Release, WakeUpAfter};
 use crate::{TERM, acquire, name, nonce, notices, release, soon, tell};
 
-/// A caller that only tries.
+/// A caller that tries once and does not wait.
 const TRY: usize = 0;
-/// A waiter that has just come.
+/// A waiter that has just arrived.
 const NEW: usize = 1;
 const OLD: usize = 2;
 const OLDER: usize = 3;
 /// The oldest waiter. It has no watch, so a release would not wake it.
 const UNWOKEN: usize = 4;
+/// How long each caller has waited, by the indices above.
 const AGES_MS: [Option<u32>; 5] = [None, Some(0), Some(60_000), Some(120_000), Some(180_000)];
 
+/// An expected event. Its numbers are the indices of callers.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Granted(usize),
@@ -31,7 +33,7 @@ enum Step {
     Leave(usize),
     /// The first caller is woken when the second leaves.
     WakeUpAfter(usize, usize),
-    /// The caller is granted the lock in the end.
+    /// The caller is granted the lock after the reservation has expired.
     Expire(usize),
     NotListed,
 }
@@ -95,27 +97,28 @@ async fn run_case<S: Store>(
     steps: &[Step],
     others: usize,
 ) -> Result<(), Step> {
-    let mut callers: Vec<_> = (0..stores.len()).map(|at| Caller::new(&stores[at], at)).collect();
+    let mut callers: Vec<_> =
+        (0..stores.len()).map(|index| Caller::new(&stores[index], index)).collect();
     for caller in &callers[NEW..UNWOKEN] {
         caller.ask(lock, RequestKind::Watch { nonce: nonce(caller.number) }).await;
     }
 
     for &step in [Granted(TRY), Busy(OLD)].iter().chain(steps) {
         let has_happened = match step {
-            Granted(at) => callers[at].is_granted(lock, others).await,
-            Busy(at) => !callers[at].is_granted(lock, others).await,
-            Release(at) => {
-                callers[at].ask(lock, release(callers[at].number)).await == Reply::Released
+            Granted(index) => callers[index].is_granted(lock, others).await,
+            Busy(index) => !callers[index].is_granted(lock, others).await,
+            Release(index) => {
+                callers[index].ask(lock, release(callers[index].number)).await == Reply::Released
             }
-            Leave(at) => callers[at].leave(lock).await,
+            Leave(index) => callers[index].leave(lock).await,
             WakeUpAfter(woken, leaver) => {
                 callers[leaver].leave(lock).await;
                 let wake_up = tokio::time::timeout(TERM, callers[woken].wake_ups.recv()).await;
                 wake_up == Ok(Some(Input::Hint))
             }
-            Expire(at) => {
+            Expire(index) => {
                 sleep(Seniority::TTL + Duration::from_millis(100)).await;
-                callers[at].is_granted(lock, others).await
+                callers[index].is_granted(lock, others).await
             }
             NotListed => {
                 let page = stores[0].admin().unwrap().list(b"", None).await.unwrap();
@@ -132,11 +135,11 @@ async fn run_case<S: Store>(
 }
 
 impl<'s, S: Store> Caller<'s, S> {
-    fn new(store: &'s S, at: usize) -> Self {
-        let number = u8::try_from(at + 1).unwrap();
+    fn new(store: &'s S, index: usize) -> Self {
+        let number = u8::try_from(index + 1).unwrap();
         // An ID above `i64::MAX` must work too.
         let id = u64::MAX - u64::from(number);
-        let seniority = AGES_MS[at].map(|age_ms| Seniority { id, age_ms, reserves: age_ms > 0 });
+        let seniority = AGES_MS[index].map(|age_ms| Seniority { id, age_ms, reserves: age_ms > 0 });
 
         let (notices, wake_ups) = notices();
         Self { store, number, notices: notices.with_seniority(seniority), wake_ups }
@@ -150,7 +153,7 @@ impl<'s, S: Store> Caller<'s, S> {
         self.ask(lock, RequestKind::Unwatch { nonce: nonce(self.number) }).await == Reply::Released
     }
 
-    /// Asks for `lock`, right after this many `others`.
+    /// Acquires `lock` right after this many `others`, and returns whether it was granted.
     async fn is_granted(&self, lock: &LockName, others: usize) -> bool {
         let others = (0..others).map(async |other| {
             crate::ask(self.store, &name(&format!("lock:{other}")), acquire(0)).await.unwrap()

@@ -5,7 +5,7 @@ use tenure_store::{ErrorKind, FenceError, HolderInfo, LockName, LockStatus, Stor
 
 use crate::requests::{acquire, ask, name, nonce, release, token};
 
-/// A holder's description, with this label.
+/// Returns a holder's description with this label.
 #[must_use]
 pub fn holder(label: &str) -> HolderInfo {
     HolderInfo::new("web-1".into(), 7, Some(label.into()), SystemTime::UNIX_EPOCH)
@@ -13,7 +13,8 @@ pub fn holder(label: &str) -> HolderInfo {
 
 /// Returns every page of a listing, and checks that none has more than 1,000 locks.
 pub async fn list_all(store: &impl Store, prefix: &[u8]) -> Vec<LockStatus> {
-    let (mut locks, mut cursor) = (Vec::new(), None);
+    let mut locks = Vec::new();
+    let mut cursor = None;
     loop {
         let page = store.admin().unwrap().list(prefix, cursor.as_deref()).await.unwrap();
         assert!(page.locks.len() <= 1000);
@@ -28,21 +29,23 @@ pub async fn list_all(store: &impl Store, prefix: &[u8]) -> Vec<LockStatus> {
 /// Checks that only the records of current grants and of the latest one remain, and that pruning
 /// removes them. `count` counts the rows of the table of holders.
 pub async fn records_do_not_pile_up(store: &impl Store, count: impl AsyncFn() -> i64) {
-    let (admin, lock, other) = (store.admin().unwrap(), name("piles"), name("piles-other"));
+    let admin = store.admin().unwrap();
+    let lock = name("piles");
+    let other = name("piles-other");
     let labels = async |lock| {
         let grants = admin.status(lock).await.unwrap().grants;
         grants.into_iter().map(|grant| grant.info.unwrap().label.unwrap()).collect::<Vec<_>>()
     };
-    identified(store, &other, 9).await;
+    acquire_with_label(store, &other, 9).await;
     for number in 1..4 {
-        identified(store, &lock, number).await;
+        acquire_with_label(store, &lock, number).await;
         assert_eq!((labels(&lock).await, count().await), (vec![number.to_string()], 2));
         ask(store, &lock, release(number)).await.unwrap();
     }
     if let Some(readers) = store.shared() {
         // Two readers stay while others come and go, before and between them.
         for number in 1..7 {
-            identified(&readers, &lock, number).await;
+            acquire_with_label(&readers, &lock, number).await;
             if number != 2 && number != 4 {
                 ask(&readers, &lock, release(number)).await.unwrap();
             }
@@ -62,7 +65,9 @@ pub async fn records_do_not_pile_up(store: &impl Store, count: impl AsyncFn() ->
 
 /// Checks a store whose database has the first release's schema, and again after `upgrade`.
 pub async fn works_before_the_upgrade(store: &impl Store, upgrade: impl AsyncFnOnce()) {
-    let (admin, fences, lock) = (store.admin().unwrap(), store.fences().unwrap(), name("old"));
+    let admin = store.admin().unwrap();
+    let fences = store.fences().unwrap();
+    let lock = name("old");
     let Ok(Reply::Granted { token: held, .. }) = ask(store, &lock, acquire(1)).await else {
         panic!("no exclusive lock");
     };
@@ -71,16 +76,17 @@ pub async fn works_before_the_upgrade(store: &impl Store, upgrade: impl AsyncFnO
     assert_eq!(list_all(store, b"").await.len(), 1);
     assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 0);
 
-    let (readers, reader) = (store.shared().unwrap(), ReadToken::new(6).unwrap());
-    let of_fence = |result| match result {
+    let readers = store.shared().unwrap();
+    let reader = ReadToken::new(6).unwrap();
+    let store_error = |result| match result {
         Err(FenceError::Store(error)) => error,
         other => panic!("{other:?}"),
     };
     for error in [
         ask(&readers, &name("new"), acquire(2)).await.unwrap_err(),
         admin.record_holder(&lock, nonce(1), held, &holder("a")).await.unwrap_err(),
-        of_fence(fences.install_read(b"old", reader).await),
-        of_fence(fences.admit_read(b"old", reader).await),
+        store_error(fences.install_read(b"old", reader).await),
+        store_error(fences.admit_read(b"old", reader).await),
     ] {
         assert_eq!(error.kind(), ErrorKind::NotInitialised, "{error}");
         assert!(error.to_string().contains("`tenure store init URL`"), "{error}");
@@ -89,14 +95,14 @@ pub async fn works_before_the_upgrade(store: &impl Store, upgrade: impl AsyncFnO
     upgrade().await;
     assert!(matches!(ask(&readers, &lock, acquire(2)).await, Ok(Reply::Busy { .. })));
     assert_eq!(ask(store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert!(identified(&readers, &lock, 2).await > held);
+    assert!(acquire_with_label(&readers, &lock, 2).await > held);
     let stale = fences.install_read(b"old", ReadToken::new(4).unwrap()).await;
     assert!(matches!(stale, Err(FenceError::Stale(_))), "{stale:?}");
     fences.install_read(b"old", reader).await.unwrap();
 }
 
 /// Acquires `lock`, and records `number` as its holder's label.
-async fn identified(store: &impl Store, lock: &LockName, number: u8) -> Token {
+async fn acquire_with_label(store: &impl Store, lock: &LockName, number: u8) -> Token {
     let Ok(Reply::Granted { token, .. }) = ask(store, lock, acquire(number)).await else {
         panic!("{lock} was not granted to {number}");
     };

@@ -53,7 +53,8 @@ pub async fn obeys_only_the_holder(store: &impl Store) {
 
 /// Checks that a lease expires, and that a renewal with a shorter TTL does not shorten it.
 pub async fn expires_and_is_never_shortened(store: &impl Store) {
-    let (lock, term) = (name("nightly"), Duration::from_micros(1));
+    let lock = name("nightly");
+    let term = Duration::from_micros(1);
     ask(store, &lock, RequestKind::Acquire { nonce: nonce(1), term, block: false }).await.unwrap();
     soon(async { while ask(store, &lock, acquire(2)).await.unwrap() != granted(2, 2) {} }).await;
     assert_eq!(ask(store, &lock, renew(1)).await.unwrap(), Reply::Gone);
@@ -101,10 +102,11 @@ pub async fn reconnects_after_a_cut(store: &impl Store, proxy: &Proxy) {
 
 /// Checks that a connection is replaced after an acquire of `nightly` has timed out on it.
 pub async fn reconnects_after_silence(store: &impl Store, proxy: &Proxy) {
-    let (lock, timeout) = (name("nightly"), Duration::from_millis(50));
+    let lock = name("nightly");
+    let timeout = Duration::from_millis(50);
     proxy.swallow(true);
     let heard = proxy.heard();
-    let asked = async {
+    let acquiring = async {
         // The caller's timeout starts after the store's, which may therefore pass first.
         tokio::select! {
             biased;
@@ -112,7 +114,7 @@ pub async fn reconnects_after_silence(store: &impl Store, proxy: &Proxy) {
             () = async { tokio::time::sleep(timeout).await } => {}
         }
     };
-    tokio::join!(soon(heard), asked);
+    tokio::join!(soon(heard), acquiring);
     proxy.swallow(false);
     assert_eq!(ask(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
 }

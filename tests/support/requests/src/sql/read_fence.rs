@@ -12,7 +12,8 @@ pub async fn follows_the_shared_fence(fences: &dyn Fences) {
         "w9223372036854775806 i9223372036854775807 a9223372036854775807 i1",
     ];
     for history in histories {
-        let (mut model, resource) = (SharedFence::new(), history.as_bytes());
+        let mut model = SharedFence::new();
+        let resource = history.as_bytes();
         for (index, step) in history.split(' ').enumerate() {
             let (kind, number) = step.split_at(1);
             let token = token(number.parse().unwrap());

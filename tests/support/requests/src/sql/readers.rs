@@ -16,6 +16,10 @@ const VECTORS: &str = include_str!("../../../../../adapters/dialects/tests/reade
 const STRETCH: i64 = 1000;
 const SECOND: i64 = 1_000_000;
 
+// The positions in a reader list's entry, which is `nonce:token:expiry`.
+const TOKEN_FIELD: usize = 1;
+const EXPIRY_FIELD: usize = 2;
+
 /// The row of a lock that readers hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "tests build it")]
@@ -43,61 +47,69 @@ pub async fn follows_the_vectors(
         let [case, stored, now, request, outcome, list, expiry] = columns[..] else {
             panic!("{line}");
         };
-        let (now, real_now): (i64, _) = (now.parse().unwrap(), micros_since_epoch());
-        let real = |time: i64| real_now + (time - now) * STRETCH;
-        let unreal = |time: i64| now + ((time - real_now) / STRETCH).div_euclid(SECOND) * SECOND;
+        let now: i64 = now.parse().unwrap();
+        let real_now = micros_since_epoch();
+        // These convert between the vector's times and the real clock's.
+        let to_real = |time: i64| real_now + (time - now) * STRETCH;
+        let to_vector = |time: i64| now + ((time - real_now) / STRETCH).div_euclid(SECOND) * SECOND;
         let request: Vec<_> = request.split(' ').collect();
 
-        let highest = fields(stored, 1).max().unwrap_or(1);
-        let latest = if outcome == "malformed" { None } else { fields(stored, 2).max() };
+        let highest = fields(stored, TOKEN_FIELD).max().unwrap_or(1);
+        let latest = if outcome == "malformed" { None } else { fields(stored, EXPIRY_FIELD).max() };
         let before = StoredRow {
             token: request.get(3).map_or(highest, |next| next.parse::<i64>().unwrap() - 1),
-            readers: map_expiries(stored, |time| Some(real(time))),
-            expires_at: real(latest.unwrap_or(if stored == "-" { now } else { now + SECOND })),
+            readers: map_expiries(stored, |time| Some(to_real(time))),
+            expires_at: to_real(latest.unwrap_or(if stored == "-" { now } else { now + SECOND })),
         };
         write(case, &before).await;
 
-        let told = execute(store, case, &request).await;
+        let actual = execute(store, case, &request).await;
         let expected = match outcome.split(' ').collect::<Vec<_>>()[..] {
             ["joined" | "listed", token] => format!("granted {token}"),
             ["full" | "malformed", ..] if request[0] == "acquire" => "busy".into(),
             ["malformed"] => "gone".into(),
             _ => outcome.into(),
         };
-        assert_eq!(told, expected, "{case}");
+        assert_eq!(actual, expected, "{case}");
 
         let mut after = read(case).await;
-        if let Some(row) = after.as_mut().filter(|row| row.expires_at == before.expires_at + 1) {
+        if outcome.starts_with("listed")
+            && let Some(row) = &mut after
+            && row.expires_at == before.expires_at + 1
+        {
             // On MySQL, a repeated acquire adds a microsecond, so that it waits for the disk.
-            row.expires_at -= i64::from(outcome.starts_with("listed"));
+            row.expires_at -= 1;
         }
+        // `=` means that the row is unchanged, and `-` that it is free.
         if list == "=" || list == "-" {
             assert_eq!(after, (list == "=").then_some(before), "{case}");
             continue;
         }
         // A store may keep expired entries, which do not count.
         let StoredRow { token, readers, expires_at } = after.unwrap();
-        let readers = map_expiries(&readers, |time| (time > real_now).then(|| unreal(time)));
-        assert_eq!((&*readers, &*unreal(expires_at).to_string()), (list, expiry), "{case}");
+        let readers = map_expiries(&readers, |time| (time > real_now).then(|| to_vector(time)));
+        assert_eq!((&*readers, &*to_vector(expires_at).to_string()), (list, expiry), "{case}");
         assert_eq!(token, before.token + i64::from(outcome.starts_with("joined")), "{case}");
     }
 }
 
 /// Lets 128 readers on several clients acquire, renew and release one lock at once, without retries.
 pub async fn concurrent_readers_all_succeed(stores: &[impl Store]) {
-    let (writer, lock) = (&stores[0], name("crowd"));
+    let writer = &stores[0];
+    let lock = name("crowd");
     let readers: Vec<_> = stores.iter().map(|store| store.shared().unwrap()).collect();
     let all = async |request: fn(u8) -> RequestKind| {
         let mut requests = JoinSet::new();
         for (number, store) in (0..128).zip(readers.iter().cycle()) {
-            let (store, lock) = (Arc::clone(store), lock.clone());
+            let store = Arc::clone(store);
+            let lock = lock.clone();
             let mut request = request(number);
             if let RequestKind::Acquire { term, .. } | RequestKind::Renew { term, .. } =
                 &mut request
             {
                 *term = TERM * 100;
             }
-            requests.spawn(async move { ask_patiently(&store, &lock, request).await });
+            requests.spawn(async move { ask_with_retries(&store, &lock, request).await });
         }
         requests.join_all().await
     };
@@ -117,7 +129,7 @@ pub async fn concurrent_readers_all_succeed(stores: &[impl Store]) {
 }
 
 /// Asks again only after the timeout for a locked row, which a slow disk can cause.
-async fn ask_patiently(store: &impl Store, lock: &LockName, request: RequestKind) -> Reply {
+async fn ask_with_retries(store: &impl Store, lock: &LockName, request: RequestKind) -> Reply {
     loop {
         match ask(store, lock, request).await {
             Err(error) if matches!(error.code(), Some("55P03" | "1205")) => {}
