@@ -1,4 +1,4 @@
-//! What only SQLite has. The behaviour suite covers the rest, with several processes.
+//! SQLite-specific tests. The behaviour suite covers the rest, with several processes.
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
 use std::{fs, path::PathBuf, time::Duration};
@@ -18,7 +18,8 @@ async fn store() -> (TempDir, PathBuf, SqliteStore) {
 
 #[tokio::test]
 async fn a_lock_is_a_row_whose_counter_rises_with_every_write() {
-    let ((_folder, path, store), lock) = (store().await, name("nightly"));
+    let (_folder, path, store) = store().await;
+    let lock = name("nightly");
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     ask(&store, &lock, renew(1)).await.unwrap();
     let query = "SELECT writes, token, nonce, term FROM tenure_records WHERE id = 'nightly'";
@@ -29,8 +30,9 @@ async fn a_lock_is_a_row_whose_counter_rises_with_every_write() {
 
 #[cfg(target_os = "linux")]
 #[tokio::test]
-async fn a_single_attempt_follows_a_dead_holder_after_its_ttl() {
-    let ((_folder, path, store), lock) = (store().await, name("nightly"));
+async fn a_single_attempt_reclaims_a_dead_holders_lock_after_its_ttl() {
+    let (_folder, path, store) = store().await;
+    let lock = name("nightly");
     let term = Duration::from_millis(100);
     ask(&store, &lock, RequestKind::Acquire { nonce: nonce(1), term, block: false }).await.unwrap();
     tokio::time::sleep(2 * term).await;
@@ -49,7 +51,7 @@ async fn a_single_attempt_follows_a_dead_holder_after_its_ttl() {
 async fn a_transaction_is_fenced_by_the_stores_own_fence() {
     let (_folder, path, store) = store().await;
     let mut connection = Connection::open(path).unwrap();
-    let mut offer = |number, commits| {
+    let mut write_with_token = |number, commits| {
         let transaction = connection.transaction().unwrap();
         admit(&transaction, "orders", token(number))?;
         if commits {
@@ -57,19 +59,20 @@ async fn a_transaction_is_fenced_by_the_stores_own_fence() {
         }
         Ok::<_, FenceError>(())
     };
-    offer(9, false).unwrap();
-    offer(5, true).unwrap();
-    offer(5, true).unwrap();
+    write_with_token(9, false).unwrap();
+    write_with_token(5, true).unwrap();
+    write_with_token(5, true).unwrap();
     let fences = store.fences().unwrap();
     assert_eq!(fences.admit(b"orders", token(4)).await.unwrap_err().kind(), ErrorKind::StaleToken);
     fences.install(b"orders", token(6)).await.unwrap();
-    assert_eq!(offer(5, true).unwrap_err().kind(), ErrorKind::StaleToken);
+    assert_eq!(write_with_token(5, true).unwrap_err().kind(), ErrorKind::StaleToken);
 }
 
 #[tokio::test]
 async fn a_long_transaction_is_a_temporary_refusal_in_either_journal_mode() {
     for mode in ["delete", "wal"] {
-        let ((_folder, path, store), lock) = (store().await, name("nightly"));
+        let (_folder, path, store) = store().await;
+        let lock = name("nightly");
         let other = Connection::open(&path).unwrap();
         other.execute_batch(&format!("PRAGMA journal_mode = {mode}; BEGIN IMMEDIATE")).unwrap();
         let error = ask(&store, &lock, acquire(1)).await.unwrap_err();
@@ -84,7 +87,8 @@ async fn a_long_transaction_is_a_temporary_refusal_in_either_journal_mode() {
 
 #[tokio::test]
 async fn a_holder_notices_that_the_file_was_replaced() {
-    let ((_folder, path, store), lock) = (store().await, name("nightly"));
+    let (_folder, path, store) = store().await;
+    let lock = name("nightly");
     ask(&store, &lock, acquire(1)).await.unwrap();
     fs::remove_file(&path).unwrap();
     ask(&store, &lock, renew(1)).await.unwrap_err();
@@ -102,11 +106,14 @@ async fn a_listing_has_pages_and_only_held_locks() {
     Connection::open(path).unwrap().execute(fill, []).unwrap();
     ask(&store, &name("job/hashed"), acquire(1)).await.unwrap();
     store.fences().unwrap().install(b"job-1", token(1)).await.unwrap();
-    let (mut names, mut cursor, mut pages) = (Vec::new(), None, 0);
+    let mut names = Vec::new();
+    let mut cursor = None;
+    let mut pages = 0;
     while pages == 0 || cursor.is_some() {
         let page = store.admin().unwrap().list(b"job", cursor.as_deref()).await.unwrap();
         names.extend(page.locks.into_iter().map(|lock| lock.name));
-        (cursor, pages) = (page.next, pages + 1);
+        cursor = page.next;
+        pages += 1;
     }
     assert_eq!((pages, names.len()), (3, 901));
     assert!(names.contains(&name("job/hashed")));

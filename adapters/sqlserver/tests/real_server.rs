@@ -1,7 +1,7 @@
-//! What only a real SQL Server can show: that its transactions do what the texts rely on.
+//! Tests that need a real SQL Server: its transactions must behave as the statements assume.
 //!
-//! `TENURE_SQLSERVER_URL=sqlserver://USER:PASSWORD@127.0.0.1:PORT/DB?trustServerCertificate=true cargo test
-//! -p tenure-sqlserver --test real_server -- --ignored`
+//! `TENURE_SQLSERVER_URL=sqlserver://USER:PASSWORD@127.0.0.1:PORT/DB?trustServerCertificate=true
+//! cargo test -p tenure-sqlserver --test real_server -- --ignored`
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
@@ -21,18 +21,19 @@ use tenure_sqlserver::{
 use tenure_store::FenceError;
 use tokio::time::timeout;
 
-const NEEDS: &str = "TENURE_SQLSERVER_URL names no database";
+const MISSING_URL: &str = "TENURE_SQLSERVER_URL names no database";
 
-/// A connection of the caller's own. The tables are there.
+/// Creates the tables, and connects as an application would.
 async fn client() -> TdsClient {
-    let url = env::var("TENURE_SQLSERVER_URL").expect(NEEDS);
+    let url = env::var("TENURE_SQLSERVER_URL").expect(MISSING_URL);
     init(&url).await.unwrap();
-    let (login, place) = url.split_once("://").unwrap().1.rsplit_once('@').unwrap();
-    let (server, database) = place.split_once('/').unwrap();
+    let (login, target) = url.split_once("://").unwrap().1.rsplit_once('@').unwrap();
+    let (server, database) = target.split_once('/').unwrap();
     let source = format!("tcp:{}", server.replace(':', ","));
     let mut context = ClientContext::with_data_source(&source);
     let (user, password) = login.split_once(':').unwrap();
-    (context.user_name, context.password) = (user.to_owned(), password.to_owned());
+    context.user_name = user.to_owned();
+    context.password = password.to_owned();
     context.database = database.split('?').next().unwrap().to_owned();
     context.encryption_options = EncryptionOptions {
         mode: EncryptionSetting::Required,
@@ -46,7 +47,7 @@ async fn begin(client: &mut TdsClient) {
     client.begin_transaction(TransactionIsolationLevel::ReadCommitted, None).await.unwrap();
 }
 
-/// A resource of this run alone, and two tokens.
+/// Returns a resource name that is unique to this run, and an older and a newer token.
 fn resource(name: &str) -> (String, Token, Token) {
     let resource = format!("{name}-{}", std::process::id());
     (resource, Token::new(33).unwrap(), Token::new(34).unwrap())
@@ -54,8 +55,9 @@ fn resource(name: &str) -> (String, Token, Token) {
 
 #[tokio::test]
 #[ignore = "needs TENURE_SQLSERVER_URL"]
-async fn no_newer_holder_is_installed_before_an_admitted_write_is_committed() {
-    let (mut old, mut new) = (client().await, client().await);
+async fn install_waits_until_an_admitted_write_commits() {
+    let mut old = client().await;
+    let mut new = client().await;
     let (resource, older, newer) = resource("orders");
     begin(&mut old).await;
     fence::admit(&mut old, resource.as_bytes(), older).await.unwrap();
@@ -87,7 +89,7 @@ async fn plain_sql_has_the_same_fence() {
     assert_eq!(diagnostics.errors[0].number, tenure_dialects::sqlserver::STALE);
 }
 
-/// As JDBC does after `setAutoCommit(false)`.
+/// JDBC uses implicit transactions after `setAutoCommit(false)`.
 #[tokio::test]
 #[ignore = "needs TENURE_SQLSERVER_URL"]
 async fn admit_begins_an_implicit_transaction_that_one_commit_ends() {

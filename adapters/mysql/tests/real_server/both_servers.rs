@@ -135,7 +135,8 @@ async fn users_with_least_privileges_notice_each_others_counter_when_they_conten
         // On MySQL the first login uses the full caching_sha2_password exchange.
         let url = get_lock_url(&server, &format!("{database}:password"), database);
         stores.push(MySqlGetLockStore::connect(&url).await.unwrap());
-        let (leases, lock) = (MySqlStore::connect(&url).await.unwrap(), name("lease"));
+        let leases = MySqlStore::connect(&url).await.unwrap();
+        let lock = name("lease");
         ask(&leases, &lock, acquire(1)).await.unwrap();
         let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };
         leases.leaders().unwrap().proclaim(&lock, leader, b"here").await.unwrap();

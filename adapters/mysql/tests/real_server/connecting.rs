@@ -1,4 +1,4 @@
-//! What a connection finds, refuses and says.
+//! Tests of connecting: the self-check's findings, refused servers and error messages.
 
 use std::{
     fs,
@@ -36,7 +36,7 @@ async fn a_good_server_has_no_findings() {
 }
 
 #[tokio::test]
-async fn without_its_tables_it_says_how_to_make_them() {
+async fn missing_tables_error_suggests_init() {
     let database = Database::bare().await;
     let Err(ConnectError::Unreachable(error)) = MySqlStore::connect(&database.url()).await else {
         panic!()
@@ -46,7 +46,7 @@ async fn without_its_tables_it_says_how_to_make_them() {
 }
 
 #[tokio::test]
-async fn nobody_there_is_not_sent() {
+async fn an_unreachable_server_is_not_sent() {
     let url = "mysql://user:secret@127.0.0.1:1/d";
     for error in [MySqlStore::connect(url).await.err(), init(url).await.err()] {
         let Some(ConnectError::Unreachable(error)) = error else { panic!("{error:?}") };
@@ -64,11 +64,12 @@ async fn a_server_without_tls_is_a_tls_error() {
     assert!(error.to_string().contains("does not offer TLS"), "{error}");
 }
 
-/// Connects to what the test's own server has.
-fn through(server: &Server) -> String {
+/// Returns the URL of the default database on a test's own server.
+fn server_url(server: &Server) -> String {
     url(server.port(), "mysql")
 }
 
+/// Asserts that both stores refuse the server as unsafe, and returns their messages.
 async fn refusal(url: &str) -> [String; 2] {
     let connected =
         [MySqlStore::connect(url).await.err(), MySqlGetLockStore::connect(url).await.err()];
@@ -79,7 +80,7 @@ async fn refusal(url: &str) -> [String; 2] {
 }
 
 #[tokio::test]
-async fn what_a_crash_loses_lowers_the_guarantee() {
+async fn crash_unsafe_settings_lower_the_guarantee() {
     let server = mariadb::start(&[
         "--innodb-flush-log-at-trx-commit=2",
         "--log-bin=log",
@@ -87,8 +88,8 @@ async fn what_a_crash_loses_lowers_the_guarantee() {
         "--skip-innodb-doublewrite",
     ])
     .unwrap();
-    init(&through(&server)).await.unwrap();
-    let store = MySqlStore::connect(&through(&server)).await.unwrap();
+    init(&server_url(&server)).await.unwrap();
+    let store = MySqlStore::connect(&server_url(&server)).await.unwrap();
     assert_eq!(store.guarantees().fencing, Fencing::LostWithData);
     let findings: Vec<_> = store.guarantees().findings.iter().map(ToString::to_string).collect();
     assert_eq!(findings.len(), 3, "{findings:?}");
@@ -99,15 +100,15 @@ async fn what_a_crash_loses_lowers_the_guarantee() {
 }
 
 #[tokio::test]
-async fn a_server_that_takes_no_writes_is_refused() {
+async fn a_read_only_server_is_refused() {
     let server = mariadb::start(&["--read-only"]).unwrap();
-    for text in refusal(&through(&server)).await {
+    for text in refusal(&server_url(&server)).await {
         assert!(text.contains("read_only"), "{text}");
     }
 }
 
 #[tokio::test]
-async fn a_table_that_is_not_of_innodb_is_refused() {
+async fn a_non_innodb_table_is_refused() {
     let database = Database::new().await;
     let alter = "ALTER TABLE tenure_v1_fence ENGINE = MyISAM";
     database.client().await.query_drop(alter).await.unwrap();
@@ -119,14 +120,14 @@ async fn a_table_that_is_not_of_innodb_is_refused() {
 #[tokio::test]
 async fn replicas_lower_the_guarantee_and_are_refused_themselves() {
     let primary = mariadb::start(&["--server-id=1", "--log-bin=log", "--sync-binlog=1"]).unwrap();
-    let url = through(&primary);
+    let url = server_url(&primary);
     init(&url).await.unwrap();
     let store = MySqlStore::connect(&url).await.unwrap();
     assert_eq!(store.guarantees().failover, Failover::Impossible);
 
     let replica = mariadb::start(&["--server-id=2"]).unwrap();
     let mut admin = follow(&primary, &replica).await;
-    for text in refusal(&through(&replica)).await {
+    for text in refusal(&server_url(&replica)).await {
         assert!(text.contains("connect to the primary"), "{text}");
     }
     soon(async {
@@ -135,18 +136,18 @@ async fn replicas_lower_the_guarantee_and_are_refused_themselves() {
     .await;
 
     admin.query_drop("STOP SLAVE").await.unwrap();
-    let [text, _] = refusal(&through(&replica)).await;
+    let [text, _] = refusal(&server_url(&replica)).await;
     assert!(text.contains("RESET REPLICA ALL"), "{text}");
     admin.query_drop("RESET REPLICA ALL").await.unwrap();
-    init(&through(&replica)).await.unwrap();
-    MySqlStore::connect(&through(&replica)).await.unwrap();
-    // One of several connections, which have names.
+    init(&server_url(&replica)).await.unwrap();
+    MySqlStore::connect(&server_url(&replica)).await.unwrap();
+    // A named connection of multi-source replication also makes it a replica.
     admin.query_drop("CHANGE MASTER 'dc2' TO MASTER_HOST = '127.0.0.1'").await.unwrap();
-    refusal(&through(&replica)).await;
+    refusal(&server_url(&replica)).await;
 }
 
 #[tokio::test]
-async fn a_cluster_keeps_leases_and_refuses_locks_of_connections() {
+async fn a_galera_cluster_allows_leases_and_refuses_get_lock() {
     let server = mariadb::start(&[
         "--wsrep-on=ON",
         "--wsrep-provider=/usr/lib/galera/libgalera_smm.so",
@@ -157,7 +158,7 @@ async fn a_cluster_keeps_leases_and_refuses_locks_of_connections() {
         "--innodb-autoinc-lock-mode=2",
     ])
     .unwrap();
-    let url = through(&server);
+    let url = server_url(&server);
     soon(async { while init(&url).await.is_err() {} }).await;
     let store = MySqlStore::connect(&url).await.unwrap();
     assert_eq!(store.guarantees().failover, Failover::MayLose);
@@ -172,9 +173,9 @@ async fn a_cluster_keeps_leases_and_refuses_locks_of_connections() {
 }
 
 #[tokio::test]
-async fn a_proxy_keeps_leases_and_is_refused_locks_of_connections() {
+async fn a_proxy_allows_leases_and_refuses_get_lock() {
     let database = Database::new().await;
-    let url = database.url_at(greeter(database.port(), Arc::new(true.into())).await);
+    let url = database.url_at(start_id_proxy(database.port(), Arc::new(true.into())).await);
     let store = MySqlStore::connect(&url).await.unwrap();
     assert!(store.guarantees().findings[0].text.contains("proxy"));
     let connected = MySqlGetLockStore::connect(&url).await;
@@ -187,7 +188,8 @@ async fn a_proxy_keeps_leases_and_is_refused_locks_of_connections() {
 async fn a_proxy_is_refused_when_get_lock_reconnects() {
     let database = Database::new().await;
     let own_ids = Arc::new(AtomicBool::new(false));
-    let proxy = Proxy::start(greeter(database.port(), Arc::clone(&own_ids)).await).await.unwrap();
+    let proxy =
+        Proxy::start(start_id_proxy(database.port(), Arc::clone(&own_ids)).await).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     own_ids.store(true, Ordering::Relaxed);
     proxy.cut();
@@ -199,7 +201,7 @@ async fn a_proxy_is_refused_when_get_lock_reconnects() {
 }
 
 /// A proxy that sends its own connection IDs, as multiplexing proxies do, while `own_ids` is set.
-async fn greeter(server: u16, own_ids: Arc<AtomicBool>) -> u16 {
+async fn start_id_proxy(server: u16, own_ids: Arc<AtomicBool>) -> u16 {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
     tokio::spawn(async move {
@@ -209,9 +211,14 @@ async fn greeter(server: u16, own_ids: Arc<AtomicBool>) -> u16 {
             tokio::spawn(async move {
                 let mut greeting = [0; 1024];
                 let length = server.read(&mut greeting).await.unwrap();
-                // Behind the header, the protocol's version, and the server's, which ends with a zero.
-                let version = greeting[5..].iter().position(|byte| *byte == 0).unwrap();
-                greeting[5 + version + 1] ^= u8::from(own_id);
+                // The connection ID follows the header, the protocol version and the server's
+                // NUL-terminated version.
+                const VERSION_START: usize = 5;
+                let version_len =
+                    greeting[VERSION_START..].iter().position(|byte| *byte == 0).unwrap();
+                if own_id {
+                    greeting[VERSION_START + version_len + 1] ^= 1;
+                }
                 client.write_all(&greeting[..length]).await.unwrap();
                 let _ = copy_bidirectional(&mut client, &mut server).await;
             });
@@ -220,9 +227,9 @@ async fn greeter(server: u16, own_ids: Arc<AtomicBool>) -> u16 {
     port
 }
 
-/// Our own connections say what they need, whatever the server's defaults.
+/// Tenure's connections set the variables that they need, whatever the server's defaults are.
 #[tokio::test]
-async fn weak_defaults_of_the_server_do_not_count() {
+async fn weak_server_defaults_are_overridden() {
     let server = mariadb::start(&[
         "--autocommit=0",
         "--transaction-isolation=SERIALIZABLE",
@@ -231,10 +238,10 @@ async fn weak_defaults_of_the_server_do_not_count() {
         "--max-statement-time=0.001",
     ])
     .unwrap();
-    let url = through(&server);
+    let url = server_url(&server);
     init(&url).await.unwrap();
-    let (store, get_lock) =
-        (MySqlStore::connect(&url).await.unwrap(), MySqlGetLockStore::connect(&url).await.unwrap());
+    let store = MySqlStore::connect(&url).await.unwrap();
+    let get_lock = MySqlGetLockStore::connect(&url).await.unwrap();
     let lock = name("a");
     for request in [acquire(1), renew(1)] {
         ask(&store, &lock, request).await.unwrap();
@@ -243,33 +250,33 @@ async fn weak_defaults_of_the_server_do_not_count() {
     let second = MySqlStore::connect(&url).await.unwrap();
     let busy = ask(&second, &lock, acquire(2)).await.unwrap();
     assert!(matches!(busy, Reply::Busy { .. }), "the first was committed: {busy:?}");
-    // Longer than the server's defaults let a connection be silent.
+    // Stay idle for longer than the server's default `wait_timeout`.
     tokio::time::sleep(Duration::from_millis(1500)).await;
     assert_eq!(ask(&get_lock, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
 }
 
 #[tokio::test]
-async fn a_user_with_the_rights_of_the_readme_can_do_everything() {
+async fn the_documented_privileges_are_sufficient() {
     let database = Database::new().await;
     let readme = include_str!("../../README.md");
-    let rights = readme.split("CREATE USER").nth(1).unwrap().split("```").next().unwrap();
-    let mut rights = rights.split_inclusive(";\n");
+    let statements = readme.split("CREATE USER").nth(1).unwrap().split("```").next().unwrap();
+    let mut statements = statements.split_inclusive(";\n");
     let mut admin = database.client().await;
-    admin.query_drop(format!("CREATE USER{}", rights.next().unwrap())).await.unwrap();
+    admin.query_drop(format!("CREATE USER{}", statements.next().unwrap())).await.unwrap();
     let url = database.url().replace("root@", "locker:password@");
     let error = MySqlStore::connect(&url).await.unwrap_err().to_string();
     assert!(error.contains("no right to the database"), "{error}");
-    for right in rights {
-        admin.query_drop(right).await.unwrap();
+    for statement in statements {
+        admin.query_drop(statement).await.unwrap();
     }
 
     let store = MySqlStore::connect(&url).await.unwrap();
-    let unseen = |store: &MySqlStore| {
+    let lacks_monitor_privilege = |store: &MySqlStore| {
         store.guarantees().findings.iter().any(|finding| finding.text.contains("REPLICA MONITOR"))
     };
-    assert!(unseen(&store));
+    assert!(lacks_monitor_privilege(&store));
     admin.query_drop("GRANT REPLICA MONITOR ON *.* TO locker").await.unwrap();
-    assert!(!unseen(&MySqlStore::connect(&url).await.unwrap()));
+    assert!(!lacks_monitor_privilege(&MySqlStore::connect(&url).await.unwrap()));
     let get_lock = MySqlGetLockStore::connect(&url).await.unwrap();
     let lock = name(database.name());
     for request in [acquire(1), renew(1), release(1)] {
@@ -292,9 +299,9 @@ async fn a_user_with_the_rights_of_the_readme_can_do_everything() {
 }
 
 #[tokio::test]
-async fn tls_and_logins_are_as_the_address_says() {
+async fn tls_and_login_follow_the_address() {
     let folder = tempfile::tempdir().unwrap();
-    // The server reads them as a user of its own.
+    // The server runs as another user, and must be able to read the files.
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let file = |name: &str, content: String| {
         let path = folder.path().join(name);
@@ -305,8 +312,8 @@ async fn tls_and_logins_are_as_the_address_says() {
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
     let root = file("root.pem", issuer.pem());
-    let stranger = rcgen::generate_simple_self_signed(["stranger".to_owned()]).unwrap();
-    let stranger = file("stranger.pem", stranger.cert.pem());
+    let foreign = rcgen::generate_simple_self_signed(["foreign".to_owned()]).unwrap();
+    let foreign = file("foreign.pem", foreign.cert.pem());
     let [(cert, key), (own_cert, own_key)] = ["localhost", "locker"].map(|name| {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new([name.to_owned()]).unwrap();
@@ -320,8 +327,8 @@ async fn tls_and_logins_are_as_the_address_says() {
         &format!("--ssl-key={key}"),
     ])
     .unwrap();
-    init(&through(&server)).await.unwrap();
-    let mut admin = client(&through(&server)).await;
+    init(&server_url(&server)).await.unwrap();
+    let mut admin = client(&server_url(&server)).await;
     for statement in [
         "CREATE USER app IDENTIFIED BY 'hunter2'",
         "CREATE USER private REQUIRE SSL",
@@ -352,7 +359,7 @@ async fn tls_and_logins_are_as_the_address_says() {
     // A certificate option turns TLS on, and a CA is always checked.
     for mode in ["", "ssl-mode=required&"] {
         connect("private", "localhost", &format!("{mode}ssl-ca={root}")).await.unwrap();
-        let error = connect("private", "localhost", &format!("{mode}ssl-ca={stranger}")).await;
+        let error = connect("private", "localhost", &format!("{mode}ssl-ca={foreign}")).await;
         let error = error.unwrap_err();
         assert!(error.starts_with("the TLS handshake") && error.contains("ssl-ca=FILE"), "{error}");
     }

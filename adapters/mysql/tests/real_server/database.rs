@@ -1,4 +1,4 @@
-//! A database of one test's own.
+//! A separate database for each test.
 
 use std::sync::{
     Arc, Mutex, PoisonError, Weak,
@@ -14,21 +14,21 @@ use tenure_servers::{Server, mariadb};
 
 use crate::asking::soon;
 
-/// On a server that the tests share.
+/// A database on a server that the tests share.
 pub(crate) struct Database {
     server: Arc<Server>,
     name: String,
 }
 
 impl Database {
-    /// With the tables.
+    /// Creates a database with Tenure's tables.
     pub(crate) async fn new() -> Self {
         let database = Self::bare().await;
         init(&database.url()).await.unwrap();
         database
     }
 
-    /// Without.
+    /// Creates an empty database.
     pub(crate) async fn bare() -> Self {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
         let server = shared();
@@ -50,7 +50,7 @@ impl Database {
         self.url_at(self.port())
     }
 
-    /// Through a proxy.
+    /// Returns the database's URL with another port, such as a proxy's.
     pub(crate) fn url_at(&self, port: u16) -> String {
         url(port, &self.name)
     }
@@ -59,13 +59,13 @@ impl Database {
         MySqlStore::connect(&self.url()).await.unwrap()
     }
 
-    /// A plain client.
+    /// Connects a plain client.
     pub(crate) async fn client(&self) -> Conn {
         client(&self.url()).await
     }
 
-    /// Until somebody waits for a row. Not by `information_schema.INNODB_TRX`, which shows what it
-    /// showed before for as long as somebody asks again within 100 ms.
+    /// Waits until a session is blocked on a row lock. This avoids `information_schema.INNODB_TRX`,
+    /// whose cache is not refreshed as long as it is read every 100 ms.
     pub(crate) async fn waits_for_row(&self) {
         let mut watcher = self.client().await;
         let table = format!(" of table `{}`.", self.name);
@@ -87,7 +87,7 @@ pub(crate) fn url(port: u16, database: &str) -> String {
     format!("mysql://root@127.0.0.1:{port}/{database}")
 }
 
-/// A plain client.
+/// Connects a plain client.
 pub(crate) async fn client(url: &str) -> Conn {
     let opts = OptsBuilder::from_opts(Opts::from_url(url).unwrap()).prefer_socket(false);
     Conn::new(opts).await.unwrap()
@@ -103,7 +103,7 @@ pub(crate) fn parameters(statement: &Statement<'_>) -> Vec<mysql_async::Value> {
     values.collect()
 }
 
-/// Has a server follow another one, and returns a client of it.
+/// Makes `replica` replicate from `primary`, and returns a client of the replica.
 pub(crate) async fn follow(primary: &Server, replica: &Server) -> Conn {
     let mut client = client(&url(replica.port(), "mysql")).await;
     let port = primary.port();
@@ -113,7 +113,7 @@ pub(crate) async fn follow(primary: &Server, replica: &Server) -> Conn {
     client
 }
 
-/// One server for all the tests that run at a time.
+/// Returns the server that concurrent tests share, and starts it if needed.
 fn shared() -> Arc<Server> {
     static SHARED: Mutex<Weak<Server>> = Mutex::new(Weak::new());
     let mut shared = SHARED.lock().unwrap_or_else(PoisonError::into_inner);

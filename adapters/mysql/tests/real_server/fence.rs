@@ -1,4 +1,4 @@
-//! The check for data in the server.
+//! Tests of the fence for data in MySQL.
 
 use std::fmt::Debug;
 
@@ -47,11 +47,12 @@ async fn no_older_holder_writes_after_a_newer_was_installed() {
     tx.rollback().await.unwrap();
 }
 
-/// A write that was admitted and is not yet committed holds the installer up, and is then seen by it.
+/// An admitted write blocks the install until it commits, and the new holder then sees it.
 #[tokio::test]
 async fn an_installer_sees_every_write_that_was_admitted_before() {
     let database = Database::new().await;
-    let (mut old, mut new) = (database.client().await, database.client().await);
+    let mut old = database.client().await;
+    let mut new = database.client().await;
     old.query_drop(ORDERS).await.unwrap();
     database.store().await.fences().unwrap().admit(b"orders", token(33)).await.unwrap();
 
@@ -73,12 +74,12 @@ async fn an_installer_sees_every_write_that_was_admitted_before() {
     assert_eq!(tokio::join!(installing, committing).0, Some(1));
 }
 
-/// The other order: an installation that is not yet committed holds the old holder's write up, and then
-/// refuses it.
+/// The opposite order: an uncommitted install blocks the old holder's write, and then rejects it.
 #[tokio::test]
-async fn a_write_that_meets_an_installation_is_refused() {
+async fn a_write_during_an_install_is_refused() {
     let database = Database::new().await;
-    let (mut old, mut new) = (database.client().await, database.client().await);
+    let mut old = database.client().await;
+    let mut new = database.client().await;
     database.store().await.fences().unwrap().admit(b"orders", token(33)).await.unwrap();
 
     let mut installing = new.start_transaction(TxOpts::default()).await.unwrap();
@@ -96,9 +97,9 @@ async fn a_write_that_meets_an_installation_is_refused() {
     assert_eq!(tokio::join!(writing, committing).0, (33, 34));
 }
 
-/// Others have their renewals in the connection that waits.
+/// The store retries instead of waiting at the server, because renewals share its connection.
 #[tokio::test]
-async fn a_store_asks_again_while_a_write_that_was_admitted_is_not_committed() {
+async fn install_retries_while_an_admitted_write_is_uncommitted() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
@@ -107,7 +108,7 @@ async fn a_store_asks_again_while_a_write_that_was_admitted_is_not_committed() {
     fence::admit(&mut writing, b"orders", token(33)).await.unwrap();
     let (installed, ()) =
         tokio::join!(store.fences().unwrap().install(b"orders", token(34)), async {
-            // The statement is prepared, and then the server waits in vain.
+            // The first reply prepares the statement, and the second is a lock wait timeout.
             soon(proxy.answered()).await;
             soon(proxy.answered()).await;
             writing.commit().await.unwrap();
@@ -118,8 +119,9 @@ async fn a_store_asks_again_while_a_write_that_was_admitted_is_not_committed() {
 #[tokio::test]
 async fn plain_sql_has_the_same_fence() {
     let database = Database::new().await;
-    let (mut client, store) = (database.client().await, database.store().await);
-    let mut offer = async |offered: u32| {
+    let mut client = database.client().await;
+    let store = database.store().await;
+    let mut admit = async |offered: u32| {
         let raise = format!(
             "INSERT INTO tenure_v1_fence (key_hash, name, token)
             VALUES (UNHEX(SHA2('größe', 256)), 'größe', LAST_INSERT_ID({offered}))
@@ -129,15 +131,15 @@ async fn plain_sql_has_the_same_fence() {
         let verdict = format!("SELECT LAST_INSERT_ID() = {offered}");
         client.query_first::<bool, _>(verdict).await.unwrap().unwrap()
     };
-    assert!(offer(34).await);
+    assert!(admit(34).await);
     assert_eq!(stale(store.fences().unwrap().admit("größe".as_bytes(), token(33)).await), (33, 34));
     store.fences().unwrap().install("größe".as_bytes(), token(35)).await.unwrap();
-    assert!(!offer(34).await);
-    assert!(offer(35).await);
+    assert!(!admit(34).await);
+    assert!(admit(35).await);
 }
 
 #[tokio::test]
-async fn the_schema_may_be_created_again_and_by_many_at_once() {
+async fn init_is_repeatable_and_safe_to_run_concurrently() {
     let database = Database::bare().await;
     let url = database.url();
     for created in futures_util::future::join_all((0..8).map(|_| init(&url))).await {

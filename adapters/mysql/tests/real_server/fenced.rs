@@ -77,7 +77,8 @@ async fn tokens_are_compared_exactly() {
 #[tokio::test]
 async fn a_wait_is_short_and_leaves_the_timeout_of_the_session() {
     let database = Database::new().await;
-    let (mut old, mut client) = (database.client().await, database.client().await);
+    let mut old = database.client().await;
+    let mut client = database.client().await;
     assert_eq!(attempt(&mut old, Stage::Install, 33).await, Ok("commit"));
     client.query_drop("SET innodb_lock_wait_timeout = 777").await.unwrap();
 

@@ -1,4 +1,4 @@
-//! What a lock of `GET_LOCK` does.
+//! Tests of the `GET_LOCK` store.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -21,8 +21,8 @@ use crate::{
     database::{self, Database, parameters},
 };
 
-fn held(number: u8, of: u64) -> Reply {
-    Reply::Granted { nonce: nonce(number), token: token(of), promise: Promise::Session }
+fn held(number: u8, token_number: u64) -> Reply {
+    Reply::Granted { nonce: nonce(number), token: token(token_number), promise: Promise::Session }
 }
 
 fn busy(holder: u64) -> Reply {
@@ -38,25 +38,25 @@ impl Database {
         MySqlGetLockStore::connect(&self.url()).await.unwrap()
     }
 
-    /// A name that no other test on this server locks: they belong to no database.
+    /// Returns a lock name that is unique to this test, since `GET_LOCK` names are server-wide.
     fn lock(&self, name: &str) -> String {
         format!("{}/{name}", self.name())
     }
 }
 
-/// What a plain client hears.
-async fn hear(client: &mut Conn, function: &str, name: &str) -> Option<i64> {
+/// Calls a lock function from a plain client, and returns its result.
+async fn call(client: &mut Conn, function: &str, name: &str) -> Option<i64> {
     let lock = UserLock::of(name.as_bytes()).to_string();
     client.exec_first(format!("SELECT {function}"), (lock,)).await.unwrap().unwrap()
 }
 
-const TAKE: &str = "GET_LOCK(?, 0)";
-const GIVE: &str = "RELEASE_LOCK(?)";
+const GET_LOCK: &str = "GET_LOCK(?, 0)";
+const RELEASE_LOCK: &str = "RELEASE_LOCK(?)";
 const HOLDER: &str = "IS_USED_LOCK(?)";
 
 async fn becomes_free(client: &mut Conn, name: &str) {
     soon(async {
-        while hear(client, HOLDER, name).await.is_some() {
+        while call(client, HOLDER, name).await.is_some() {
             tokio::task::yield_now().await;
         }
     })
@@ -66,7 +66,8 @@ async fn becomes_free(client: &mut Conn, name: &str) {
 #[tokio::test]
 async fn a_lock_is_taken_kept_and_freed() {
     let database = Database::new().await;
-    let (store, other) = (database.get_lock().await, database.get_lock().await);
+    let store = database.get_lock().await;
+    let other = database.get_lock().await;
     let lock = name(&database.lock("a"));
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
@@ -88,31 +89,33 @@ async fn a_lock_is_taken_kept_and_freed() {
 }
 
 #[tokio::test]
-async fn a_plain_client_of_the_same_name_excludes_and_is_excluded() {
+async fn excludes_a_plain_client_that_locks_the_same_name() {
     let database = Database::new().await;
-    let (store, mut client) = (database.get_lock().await, database.client().await);
+    let store = database.get_lock().await;
+    let mut client = database.client().await;
     let hashed = "CONCAT('tenure:', LEFT(SHA2('Nächtlich', 256), 56))";
     for (name, sql) in [("nightly", "'nightly'"), ("Nächtlich", hashed)] {
         let lock = crate::asking::name(name);
-        let took = format!("SELECT GET_LOCK({sql}, 0)");
-        assert_eq!(client.query_first(took).await.unwrap(), Some(1));
+        let get_lock = format!("SELECT GET_LOCK({sql}, 0)");
+        assert_eq!(client.query_first(get_lock).await.unwrap(), Some(1));
         assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), busy(0));
         let Inspection::Held { token: None, .. } = store.inspect(&lock).await.unwrap() else {
             panic!("not a plain client's")
         };
-        let gave = format!("SELECT RELEASE_LOCK({sql})");
-        assert_eq!(client.query_first(gave).await.unwrap(), Some(1));
+        let release_lock = format!("SELECT RELEASE_LOCK({sql})");
+        assert_eq!(client.query_first(release_lock).await.unwrap(), Some(1));
         assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
-        assert_eq!(hear(&mut client, TAKE, name).await, Some(0));
+        assert_eq!(call(&mut client, GET_LOCK, name).await, Some(0));
         ask(&store, &lock, release(1)).await.unwrap();
-        assert_eq!(hear(&mut client, TAKE, name).await, Some(1));
+        assert_eq!(call(&mut client, GET_LOCK, name).await, Some(1));
     }
 }
 
 #[tokio::test]
 async fn names_are_any_bytes_up_to_4096() {
     let database = Database::new().await;
-    let (store, other) = (database.get_lock().await, database.get_lock().await);
+    let store = database.get_lock().await;
+    let other = database.get_lock().await;
     let longest = "x".repeat(4096 - database.lock("").len());
     let names = ["x", "X", "x ", "\0", "größe \u{1f512}", "'; --", "%_\\", &longest];
     let locks = names.map(|text| name(&database.lock(text)));
@@ -127,32 +130,34 @@ async fn names_are_any_bytes_up_to_4096() {
 }
 
 #[tokio::test]
-async fn an_acquire_that_is_dropped_anywhere_leaves_nothing() {
+async fn an_acquire_dropped_at_any_point_leaves_no_lock() {
     let database = Database::new().await;
-    let (store, text) = (database.get_lock().await, database.lock("a"));
+    let store = database.get_lock().await;
+    let text = database.lock("a");
     let mut client = database.client().await;
     for polls in 0..40 {
         let lock = name(&text);
-        let mut asked = Box::pin(ask(&store, &lock, acquire(1)));
+        let mut acquiring = Box::pin(ask(&store, &lock, acquire(1)));
         for _ in 0..polls {
-            if futures_util::poll!(&mut asked).is_ready() {
+            if futures_util::poll!(&mut acquiring).is_ready() {
                 break;
             }
             tokio::task::yield_now().await;
         }
-        drop(asked);
+        drop(acquiring);
         assert_eq!(ask(&store, &lock, disconnect(1)).await.unwrap(), Reply::Released);
-        assert_eq!(hear(&mut client, HOLDER, &text).await, None);
+        assert_eq!(call(&mut client, HOLDER, &text).await, None);
     }
 }
 
-/// Its grant is on the way when nobody waits for it any more, and nobody asks for its end.
+/// The caller drops the acquire while the grant is in flight, and sends no release.
 #[tokio::test]
-async fn what_is_granted_to_nobody_is_given_back() {
+async fn an_abandoned_grant_is_released() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    let (text, mut client) = (database.lock("a"), database.client().await);
+    let text = database.lock("a");
+    let mut client = database.client().await;
     let lock = name(&text);
     proxy.hold(true);
     tokio::select! {
@@ -160,24 +165,25 @@ async fn what_is_granted_to_nobody_is_given_back() {
         () = soon(proxy.heard()) => {}
         _ = ask(&store, &lock, acquire(1)) => panic!("answers are held"),
     }
-    soon(async { while hear(&mut client, HOLDER, &text).await.is_none() {} }).await;
+    soon(async { while call(&mut client, HOLDER, &text).await.is_none() {} }).await;
     proxy.hold(false);
     becomes_free(&mut client, &text).await;
 }
 
 #[tokio::test]
-async fn locks_end_with_their_connection_and_everybody_in_it_is_told() {
+async fn a_lost_connection_notifies_all_of_its_holders() {
     let database = Database::new().await;
-    let (store, mut client) = (database.get_lock().await, database.client().await);
-    let (notices, mut arrive) = notices();
+    let store = database.get_lock().await;
+    let mut client = database.client().await;
+    let (notices, mut received) = notices();
     let locks = [1, 2].map(|number| (number, database.lock(&number.to_string())));
     for (number, lock) in &locks {
         tell(&store, &name(lock), acquire(*number), Some(TIME_LEFT), &notices).await.unwrap();
     }
-    let holder = hear(&mut client, HOLDER, &locks[0].1).await.unwrap();
+    let holder = call(&mut client, HOLDER, &locks[0].1).await.unwrap();
     client.query_drop(format!("KILL {holder}")).await.unwrap();
     let lost: HashSet<_> =
-        [soon(arrive.recv()).await.unwrap(), soon(arrive.recv()).await.unwrap()].into();
+        [soon(received.recv()).await.unwrap(), soon(received.recv()).await.unwrap()].into();
     assert_eq!(lost, [1, 2].map(|number| Input::SessionLost { nonce: nonce(number) }).into());
     for (number, lock) in &locks {
         becomes_free(&mut client, lock).await;
@@ -189,38 +195,40 @@ async fn locks_end_with_their_connection_and_everybody_in_it_is_told() {
 }
 
 #[tokio::test]
-async fn a_connection_that_does_not_answer_is_closed() {
+async fn an_unresponsive_connection_is_closed() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    let (first, second) = (database.lock("a"), name(&database.lock("b")));
-    let (notices, mut arrive) = notices();
+    let first = database.lock("a");
+    let second = name(&database.lock("b"));
+    let (notices, mut received) = notices();
     ask(&store, &name(&first), acquire(1)).await.unwrap();
     tell(&store, &second, acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
     let _child = IdleChild::with_connections_to(proxy.port());
     proxy.swallow(true);
-    let shortly = Duration::from_millis(50);
-    assert!(timeout(shortly, ask(&store, &name(&first), renew(1))).await.is_err());
-    let closed = ask_within(&store, &name(&first), disconnect(1), Some(shortly)).await;
+    let short_timeout = Duration::from_millis(50);
+    assert!(timeout(short_timeout, ask(&store, &name(&first), renew(1))).await.is_err());
+    let closed = ask_within(&store, &name(&first), disconnect(1), Some(short_timeout)).await;
     assert_eq!(closed.unwrap(), Reply::Released);
-    assert_eq!(soon(arrive.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
+    assert_eq!(soon(received.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
     let mut client = database.client().await;
     let freed = timeout(SILENCE * 2 / 3, becomes_free(&mut client, &first)).await;
     freed.expect("the lock was left to the server's idle timeout");
 }
 
 #[tokio::test]
-async fn a_connection_that_takes_longer_than_one_has_time_is_opened_for_the_next() {
+async fn a_slow_connect_outlives_its_request_and_serves_the_next() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    let (lock, connections) = (name(&database.lock("a")), proxy.connections());
+    let lock = name(&database.lock("a"));
+    let connections = proxy.connections();
     proxy.hold(true);
     proxy.cut();
-    let shortly = Some(Duration::from_millis(50));
+    let short_timeout = Some(Duration::from_millis(50));
     soon(async {
         while proxy.connections() == connections {
-            ask_within(&store, &lock, acquire(1), shortly).await.unwrap_err();
+            ask_within(&store, &lock, acquire(1), short_timeout).await.unwrap_err();
         }
     })
     .await;
@@ -229,7 +237,7 @@ async fn a_connection_that_takes_longer_than_one_has_time_is_opened_for_the_next
     assert_eq!(proxy.connections(), connections + 1);
 }
 
-/// Its connections stay, and somebody else gets the same locks from its successor.
+/// A demoted server keeps its connections, while the new primary grants the same locks to others.
 #[tokio::test]
 async fn locks_of_a_server_that_was_demoted_are_lost() {
     let server = mariadb::start(&[]).unwrap();
@@ -240,19 +248,20 @@ async fn locks_of_a_server_that_was_demoted_are_lost() {
     admin.query_drop("GRANT SELECT, INSERT, UPDATE ON tenure_v1_counter TO app").await.unwrap();
     let store = MySqlGetLockStore::connect(&url.replace("root@", "app@")).await.unwrap();
     let root = MySqlGetLockStore::connect(&url).await.unwrap();
-    let (lock, (notices, mut arrive)) = (name("a"), notices());
+    let lock = name("a");
+    let (notices, mut received) = notices();
 
-    // Whoever asks for its own lock hears of it.
+    // A holder learns of the demotion when it renews.
     ask(&store, &lock, acquire(1)).await.unwrap();
     admin.query_drop("SET GLOBAL read_only = 1").await.unwrap();
     assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
     // The store closes its connection, and the server frees the lock some time later.
     becomes_free(&mut admin, "a").await;
-    // Root could write.
+    // Root is refused too, although `read_only` lets it write.
     ask(&root, &lock, acquire(1)).await.unwrap_err();
     becomes_free(&mut admin, "a").await;
 
-    // So does everybody else when somebody is refused one.
+    // When an acquire is refused, the connection's other holders are notified.
     admin.query_drop("SET GLOBAL read_only = 0").await.unwrap();
     let answer = tell(&store, &lock, acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
     assert_eq!(answer, held(2, 2));
@@ -260,7 +269,7 @@ async fn locks_of_a_server_that_was_demoted_are_lost() {
     let lost = soon(async {
         loop {
             ask(&store, &name("b"), acquire(3)).await.unwrap_err();
-            if let Ok(lost) = arrive.try_recv() {
+            if let Ok(lost) = received.try_recv() {
                 return lost;
             }
         }
@@ -268,56 +277,61 @@ async fn locks_of_a_server_that_was_demoted_are_lost() {
     assert_eq!(lost.await, Input::SessionLost { nonce: nonce(2) });
 }
 
-/// Nobody asks for anything, and no connection is seen to end.
+/// The holder sends no request, and its connection appears to stay open.
 #[tokio::test]
 async fn a_holder_that_is_cut_off_notices_by_itself() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    let (notices, mut arrive) = notices();
+    let (notices, mut received) = notices();
     let lock = name(&database.lock("a"));
     tell(&store, &lock, acquire(1), Some(TIME_LEFT), &notices).await.unwrap();
     proxy.swallow(true);
-    assert_eq!(soon(arrive.recv()).await, Some(Input::SessionLost { nonce: nonce(1) }));
+    assert_eq!(soon(received.recv()).await, Some(Input::SessionLost { nonce: nonce(1) }));
 }
 
-/// As when it is stopped, or its host is gone: it says nothing, and its connection stays open.
+/// A stopped client, or one whose host is gone, sends nothing while its connection stays open.
 #[tokio::test]
-async fn the_server_frees_what_a_silent_client_has() {
+async fn the_server_frees_the_locks_of_a_silent_client() {
     let database = Database::new().await;
-    let (mut silent, mut client) = (database.client().await, database.client().await);
+    let mut silent = database.client().await;
+    let mut client = database.client().await;
     silent.query_drop(SESSION).await.unwrap();
     let silence = silent.query_first("SELECT @@wait_timeout").await.unwrap();
     assert_eq!(silence, Some(SILENCE.as_secs()));
     silent.query_drop("SET SESSION wait_timeout = 1").await.unwrap();
     let lock = database.lock("a");
-    assert_eq!(hear(&mut silent, TAKE, &lock).await, Some(1));
+    assert_eq!(call(&mut silent, GET_LOCK, &lock).await, Some(1));
     becomes_free(&mut client, &lock).await;
 }
 
 #[tokio::test]
-async fn a_grant_without_its_token_is_given_back() {
+async fn a_lock_is_released_if_no_token_can_be_drawn() {
     let database = Database::new().await;
-    let (store, text) = (database.get_lock().await, database.lock("a"));
-    let (lock, mut client) = (name(&text), database.client().await);
+    let store = database.get_lock().await;
+    let text = database.lock("a");
+    let lock = name(&text);
+    let mut client = database.client().await;
     let limit = "ALTER TABLE tenure_v1_counter ADD CHECK (token < 2)";
     client.query_drop(limit).await.unwrap();
     ask(&store, &lock, acquire(1)).await.unwrap();
     ask(&store, &lock, release(1)).await.unwrap();
     let error = ask(&store, &lock, acquire(2)).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
-    assert_eq!(hear(&mut client, HOLDER, &text).await, None);
+    assert_eq!(call(&mut client, HOLDER, &text).await, None);
 }
 
-/// Each has what the other wants. Since we do not wait, nobody loses anything.
+/// Each holds the lock that the other wants. Tenure does not wait, so the server aborts neither.
 #[tokio::test]
 async fn a_plain_client_that_waits_for_us_is_no_deadlock() {
     let database = Database::new().await;
-    let (store, ours, theirs) =
-        (database.get_lock().await, database.lock("ours"), database.lock("theirs"));
-    let (mut client, mut watcher) = (database.client().await, database.client().await);
+    let store = database.get_lock().await;
+    let ours = database.lock("ours");
+    let theirs = database.lock("theirs");
+    let mut client = database.client().await;
+    let mut watcher = database.client().await;
     ask(&store, &name(&ours), acquire(1)).await.unwrap();
-    assert_eq!(hear(&mut client, TAKE, &theirs).await, Some(1));
+    assert_eq!(call(&mut client, GET_LOCK, &theirs).await, Some(1));
     let waits = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
         WHERE DB = DATABASE() AND STATE = 'User lock'";
     let waiting = client.exec_first::<Option<i64>, _, _>("SELECT GET_LOCK(?, 60)", (&ours,));
@@ -329,14 +343,15 @@ async fn a_plain_client_that_waits_for_us_is_no_deadlock() {
         ask(&store, &name(&ours), release(1)).await.unwrap();
     });
     assert_eq!(waited.unwrap(), Some(Some(1)));
-    assert_eq!(hear(&mut client, GIVE, &theirs).await, Some(1));
+    assert_eq!(call(&mut client, RELEASE_LOCK, &theirs).await, Some(1));
 }
 
 /// The server would grant a lock twice to clients whose statements a proxy sends on one connection.
 #[tokio::test]
 async fn a_shared_or_switched_connection_is_granted_no_lock() {
     let database = Database::new().await;
-    let (lock, mut shared) = (database.lock("a"), database.client().await);
+    let lock = database.lock("a");
+    let mut shared = database.client().await;
     let id = shared.id();
     for (handshake_id, expected) in [(id + 1, -1), (id, 1), (id, -1)] {
         let (_, Step::Send(statement)) = try_lock(lock.as_bytes(), handshake_id) else { panic!() };
@@ -378,7 +393,7 @@ async fn a_thousand_locks_are_held_by_one_connection() {
         if request == acquire(1) {
             tokio::select! {
                 biased;
-                _ = &mut crowd => panic!("who has a lock waited for all who want one"),
+                _ = &mut crowd => panic!("a renewal waited behind all the acquires"),
                 kept = ask(&store, &held, renew(2)) => {
                     assert_eq!(kept.unwrap(), Reply::Renewed { term: TERM });
                 }
@@ -392,11 +407,13 @@ async fn a_thousand_locks_are_held_by_one_connection() {
 }
 
 #[tokio::test]
-async fn who_releases_what_it_still_waits_for_never_gets_it() {
+async fn a_release_cancels_a_pending_acquire() {
     let database = Database::new().await;
-    let (store, lock) = (database.get_lock().await, name(&database.lock("a")));
-    let asked = (ask(&store, &lock, acquire(1)), ask(&store, &lock, release(1)));
-    let (given_up, released) = tokio::join!(asked.0, asked.1);
+    let store = database.get_lock().await;
+    let lock = name(&database.lock("a"));
+    let acquiring = ask(&store, &lock, acquire(1));
+    let releasing = ask(&store, &lock, release(1));
+    let (given_up, released) = tokio::join!(acquiring, releasing);
     assert_eq!(given_up.unwrap_err().failure(), Failure::NotSent);
     assert_eq!(released.unwrap(), Reply::Gone);
     assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), held(2, 1));

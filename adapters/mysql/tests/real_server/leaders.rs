@@ -1,4 +1,4 @@
-//! What a leader shows beside its lock, as far as it is the server's own. The rest is in `tests/behaviour`.
+//! MySQL-specific tests of leader values. The rest are in `tests/behaviour`.
 
 use tenure_core::{Failure, Leader};
 use tenure_mysql::{MySqlGetLockStore, MySqlStore, init, mysql_async::prelude::Queryable as _};
@@ -7,9 +7,8 @@ use tenure_store::Store as _;
 
 use crate::{asking::*, database::Database};
 
-/// They lack one table.
 #[tokio::test]
-async fn tables_of_an_earlier_release_have_locks_and_no_elections() {
+async fn without_the_leader_table_locks_work_and_elections_fail() {
     let database = Database::new().await;
     database.client().await.query_drop("DROP TABLE tenure_v1_leader").await.unwrap();
     let lease = database.store().await;
@@ -34,11 +33,12 @@ async fn a_lease_and_a_get_lock_of_one_name_are_two_elections() {
 }
 
 #[tokio::test]
-async fn a_value_that_fits_into_no_packet_is_refused_and_ends_no_connection() {
+async fn an_oversized_value_is_refused_and_keeps_the_connection() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    let (lock, leaders) = (name(&"x".repeat(4096)), store.leaders().unwrap());
+    let lock = name(&"x".repeat(4096));
+    let leaders = store.leaders().unwrap();
     ask(&store, &lock, acquire(1)).await.unwrap();
     let connections = proxy.connections();
     let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };

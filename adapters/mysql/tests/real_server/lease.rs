@@ -1,4 +1,4 @@
-//! What a lease of the table does.
+//! Tests of the lease store.
 
 use tenure_core::{Failure, Leader, Promise, Reply, RequestKind, Token};
 use tenure_dialects::mysql::SESSION;
@@ -14,7 +14,7 @@ use crate::{
     database::{self, Database},
 };
 
-const LATER: Failure = Failure::Refused { permanent: false, retry_after: None };
+const TEMPORARY: Failure = Failure::Refused { permanent: false, retry_after: None };
 
 #[tokio::test]
 async fn a_lease_is_taken_kept_and_freed() {
@@ -30,42 +30,44 @@ async fn a_lease_is_taken_kept_and_freed() {
 }
 
 #[tokio::test]
-async fn asked_again_the_same_attempt_gets_the_same_grant_and_no_longer_term() {
+async fn a_repeated_acquire_returns_the_same_grant_without_extending_it() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
-    let asked = |term| RequestKind::Acquire { nonce: nonce(1), term, block: false };
+    let store = database.store().await;
+    let lock = name("nightly");
+    let request = |term| RequestKind::Acquire { nonce: nonce(1), term, block: false };
     let grant =
         |term| Reply::Granted { nonce: nonce(1), token: Token::MIN, promise: Promise::Term(term) };
-    assert_eq!(ask(&store, &lock, asked(TERM)).await.unwrap(), grant(TERM));
+    assert_eq!(ask(&store, &lock, request(TERM)).await.unwrap(), grant(TERM));
     let mut client = database.client().await;
     let record = "SELECT token, HEX(nonce), TIMESTAMPDIFF(MICROSECOND, '1970-01-01', expires_at) \
                   FROM tenure_v1_lease";
     let mut expected: (i64, String, i64) = client.query_first(record).await.unwrap().unwrap();
     for term in [TERM, TERM * 100] {
-        assert_eq!(ask(&store, &lock, asked(term)).await.unwrap(), grant(term));
+        assert_eq!(ask(&store, &lock, request(term)).await.unwrap(), grant(term));
         // A repeat adds a microsecond, so that it waits for the disk.
         expected.2 += 1;
         assert_eq!(client.query_first(record).await.unwrap().as_ref(), Some(&expected));
     }
 }
 
-/// The second one starts while the first, of the same nonce, is not committed: it must wait for it, and
-/// say the same.
+/// The second request starts before the first, with the same nonce, has committed. It must wait for
+/// the first and return the same grant.
 #[tokio::test]
-async fn two_copies_of_one_request_that_meet_get_one_grant() {
-    assert_eq!(acquire_that_meets_a_grant_of(1).await, granted(1, 2));
+async fn concurrent_copies_of_an_acquire_get_one_grant() {
+    assert_eq!(acquire_during_grant_to(1).await, granted(1, 2));
 }
 
 #[tokio::test]
 async fn a_race_that_is_lost_is_busy() {
-    let reply = acquire_that_meets_a_grant_of(2).await;
+    let reply = acquire_during_grant_to(2).await;
     assert!(matches!(reply, Reply::Busy { holder, .. } if holder == Token::new(2)), "{reply:?}");
 }
 
-/// Acquires under nonce 1 while a grant with token 2 is not committed.
-async fn acquire_that_meets_a_grant_of(number: u8) -> Reply {
+/// Acquires under nonce 1 while a grant to attempt `number`, with token 2, is uncommitted.
+async fn acquire_during_grant_to(number: u8) -> Reply {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
+    let store = database.store().await;
+    let lock = name("nightly");
     ask(&store, &lock, acquire(9)).await.unwrap();
     ask(&store, &lock, release(9)).await.unwrap();
     let mut client = database.client().await;
@@ -76,15 +78,15 @@ async fn acquire_that_meets_a_grant_of(number: u8) -> Reply {
     )
     .await
     .unwrap();
-    let (second, ()) = tokio::join!(insist(&store, &lock, acquire(1)), async {
+    let (second, ()) = tokio::join!(ask_with_retries(&store, &lock, acquire(1)), async {
         database.waits_for_row().await;
         tx.commit().await.unwrap();
     });
     second.unwrap()
 }
 
-/// Asks until a row is free: the server refuses who has waited for a second, and a machine may be slow.
-async fn insist(
+/// Retries until the row is unlocked. The server waits only a second, and the machine may be slow.
+async fn ask_with_retries(
     store: &MySqlStore,
     lock: &LockName,
     request: RequestKind,
@@ -92,7 +94,7 @@ async fn insist(
     soon(async {
         loop {
             match ask(store, lock, request).await {
-                Err(error) if error.failure() == LATER => {}
+                Err(error) if error.failure() == TEMPORARY => {}
                 answer => return answer,
             }
         }
@@ -101,13 +103,13 @@ async fn insist(
 }
 
 #[tokio::test]
-async fn only_the_holder_keeps_and_frees() {
+async fn only_holder_can_renew_and_release() {
     let database = Database::new().await;
     sql::lease::obeys_only_the_holder(&database.store().await).await;
 }
 
 #[tokio::test]
-async fn a_term_ends_by_itself_and_a_renewal_never_shortens_it() {
+async fn a_lease_expires_and_a_renewal_never_shortens_it() {
     let database = Database::new().await;
     sql::lease::expires_and_is_never_shortened(&database.store().await).await;
 }
@@ -119,9 +121,10 @@ async fn names_are_any_bytes_up_to_4096() {
 }
 
 #[tokio::test]
-async fn any_nonce_is_found_again() {
+async fn nonces_may_contain_any_byte() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
+    let store = database.store().await;
+    let lock = name("nightly");
     for number in [0, b' ', b'\'', 0x80, 0xff] {
         assert!(matches!(
             ask(&store, &lock, acquire(number)).await.unwrap(),
@@ -133,34 +136,36 @@ async fn any_nonce_is_found_again() {
 }
 
 #[tokio::test]
-async fn a_peer_that_is_stuck_halfway_is_a_refusal_and_not_silence() {
+async fn a_locked_row_causes_a_refusal_instead_of_a_hang() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
+    let store = database.store().await;
+    let lock = name("nightly");
     ask(&store, &lock, acquire(1)).await.unwrap();
     let mut client = database.client().await;
     let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
     tx.query_drop("SELECT 1 FROM tenure_v1_lease FOR UPDATE").await.unwrap();
     for request in [acquire(2), renew(1), release(1)] {
         let error = ask(&store, &lock, request).await.unwrap_err();
-        assert_eq!(error.failure(), LATER, "{error}");
+        assert_eq!(error.failure(), TEMPORARY, "{error}");
         assert!(error.to_string().contains("1205"), "{error}");
     }
     tx.commit().await.unwrap();
     assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
-/// Each has what the other wants next. The server ends one of the two statements, and says so.
+/// The server resolves a deadlock by aborting one statement. A trigger raises that error here.
 #[tokio::test]
-async fn a_deadlock_was_not_executed() {
+async fn a_deadlock_is_a_temporary_refusal() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
+    let store = database.store().await;
+    let lock = name("nightly");
     ask(&store, &lock, acquire(1)).await.unwrap();
     let mut client = database.client().await;
     let refused = "CREATE TRIGGER upset BEFORE UPDATE ON tenure_v1_lease FOR EACH ROW
         SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213, MESSAGE_TEXT = 'Deadlock found'";
     client.query_drop(refused).await.unwrap();
     let error = ask(&store, &lock, release(1)).await.unwrap_err();
-    assert_eq!(error.failure(), LATER, "{error}");
+    assert_eq!(error.failure(), TEMPORARY, "{error}");
     client.query_drop("DROP TRIGGER upset").await.unwrap();
     assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
@@ -177,7 +182,7 @@ async fn acquire_and_release_are_one_round_trip_each() {
     ask(&store, &lock, renew(1)).await.unwrap();
     assert_eq!(proxy.round_trips() - before, 2);
     ask(&store, &lock, acquire(2)).await.unwrap();
-    assert_eq!(proxy.round_trips() - before, 4, "who comes second looks at who has it");
+    assert_eq!(proxy.round_trips() - before, 4, "a busy acquire also reads the holder");
     ask(&store, &lock, release(1)).await.unwrap();
     assert_eq!(proxy.round_trips() - before, 5);
 }
@@ -190,8 +195,8 @@ async fn a_thousand_locks_share_four_connections() {
     let checked = proxy.connections() - 1;
     let locks: Vec<_> = (0..1000).map(|number| name(&format!("lock {number}"))).collect();
     for request in [acquire(1), renew(1), release(1)] {
-        let asked = locks.iter().map(|lock| ask(&store, lock, request));
-        for reply in futures_util::future::join_all(asked).await {
+        let pending = locks.iter().map(|lock| ask(&store, lock, request));
+        for reply in futures_util::future::join_all(pending).await {
             assert!(!matches!(reply.unwrap(), Reply::Busy { .. } | Reply::Gone));
         }
     }
@@ -199,7 +204,7 @@ async fn a_thousand_locks_share_four_connections() {
 }
 
 #[tokio::test]
-async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
+async fn a_cut_connection_fails_as_unknown_and_reconnects() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
@@ -207,14 +212,15 @@ async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
 }
 
 #[tokio::test]
-async fn a_connection_that_was_killed_is_unknown_and_then_made_anew() {
+async fn a_killed_connection_fails_as_unknown_and_reconnects() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
+    let store = database.store().await;
+    let lock = name("nightly");
     ask(&store, &lock, acquire(1)).await.unwrap();
     let mut client = database.client().await;
     let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
     tx.query_drop("SELECT 1 FROM tenure_v1_lease FOR UPDATE").await.unwrap();
-    let (reply, ()) = tokio::join!(insist(&store, &lock, renew(1)), async {
+    let (reply, ()) = tokio::join!(ask_with_retries(&store, &lock, renew(1)), async {
         let mut killer = database.client().await;
         let waiter = "SELECT ID FROM information_schema.PROCESSLIST
             WHERE DB = DATABASE() AND INFO LIKE 'UPDATE%'";
@@ -234,15 +240,16 @@ async fn a_connection_that_was_killed_is_unknown_and_then_made_anew() {
 }
 
 #[tokio::test]
-async fn a_server_that_fell_silent_is_left_for_a_new_connection() {
+async fn reconnects_when_the_server_falls_silent() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
     sql::lease::reconnects_after_silence(&store, &proxy).await;
 }
 
-/// Its connections stay, and root may write there as before, while somebody else gets the same leases from its
-/// successor. That executes the statements too, if the log is of them, and is read-only at the time.
+/// A demoted server keeps its connections and still lets root write, while its successor grants the
+/// same leases to others. With a statement-based log, the successor must also be able to replay
+/// Tenure's statements while it is still read-only.
 #[tokio::test]
 async fn a_server_that_was_demoted_keeps_no_leases() {
     let options = ["--server-id=1", "--log-bin=log", "--binlog-format=STATEMENT"];
@@ -252,7 +259,8 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
     let proxy = Proxy::start(primary.port()).await.unwrap();
     let url = database::url(proxy.port(), "mysql");
     init(&url).await.unwrap();
-    let (store, lock) = (MySqlStore::connect(&url).await.unwrap(), name("nightly"));
+    let store = MySqlStore::connect(&url).await.unwrap();
+    let lock = name("nightly");
     ask(&store, &lock, acquire(1)).await.unwrap();
     ask(&store, &lock, release(1)).await.unwrap();
     ask(&store, &lock, acquire(2)).await.unwrap();
@@ -285,14 +293,14 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
     admin.query_drop("SET GLOBAL read_only = 1").await.unwrap();
     for (store, request) in stores.iter().zip([renew(2), acquire(3), release(2)]) {
         let error = ask(store, &lock, request).await.unwrap_err();
-        assert_eq!(error.failure(), LATER, "{error}");
+        assert_eq!(error.failure(), TEMPORARY, "{error}");
     }
     let error = store.leaders().unwrap().proclaim(&lock, leader, b"here").await.unwrap_err();
-    assert_eq!(error.failure(), LATER, "{error}");
+    assert_eq!(error.failure(), TEMPORARY, "{error}");
     fences.reset_period(&lock, token(9), token(5)).await.unwrap_err();
     let mut tx = admin.start_transaction(TxOpts::default()).await.unwrap();
     fence::install(&mut tx, b"orders", token(3)).await.unwrap_err();
-    // The server's name may lead to its successor by now.
+    // The store reconnects, since the host name may resolve to the successor by now.
     let connections = proxy.connections();
     soon(async {
         while proxy.connections() == connections {
@@ -302,13 +310,14 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
     .await;
 }
 
-/// A dropped future is no reason to lose a connection: the statement goes on, and is answered to nobody.
+/// Dropping a future keeps its connection: the statement completes and its reply is discarded.
 #[tokio::test]
-async fn an_answer_that_nobody_waits_for_is_read() {
+async fn a_dropped_request_completes_and_keeps_its_connection() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    let (lock, connections) = (name("nightly"), proxy.connections());
+    let lock = name("nightly");
+    let connections = proxy.connections();
     proxy.hold(true);
     tokio::select! {
         biased;

@@ -1,4 +1,4 @@
-//! Logins with `mysql_clear_password`, against a stand-in that goes no further than the login.
+//! Tests logins with `mysql_clear_password`, against a mock server that only handles the login.
 
 use std::{
     fs,
@@ -13,10 +13,12 @@ use tenure_store::ErrorKind;
 use tenure_support::tls;
 use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
 
+/// The handshake packet of a MySQL 8.4 server that offers TLS.
 const GREETING: &[u8] =
     b"\n8.4.0\0\x01\0\0\0scramble\0\xdf\xff\x2d\x02\0\x2f\0\x15\0\0\0\0\0\0\0\0\0\0\
                           morescramble\0mysql_native_password\0";
 
+/// Sends a short packet with this sequence number.
 fn send(stream: &mut impl Write, number: u8, body: &[u8]) -> io::Result<()> {
     stream.write_all(
         &[&[body.len().try_into().map_err(io::Error::other)?, 0, 0, number], body].concat(),
@@ -64,7 +66,8 @@ async fn the_token_is_sent_only_with_the_option_and_to_a_verified_server() {
         (ca, false, "add enable-cleartext-plugin=true"),
         ("enable-cleartext-plugin=true".into(), false, "no trusted CA"),
     ] {
-        let (listener, config) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::clone(&config));
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let config = Arc::clone(&config);
         let at = listener.local_addr().unwrap();
         let server = thread::spawn(|| serve(listener, config));
         let url = format!("mysql://app:s3cr3t@{at}/app?ssl-mode=verify-identity&{options}");

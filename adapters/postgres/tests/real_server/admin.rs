@@ -33,12 +33,13 @@ async fn the_upgrade_does_not_queue_behind_a_long_transaction_and_is_done_once()
 }
 
 #[tokio::test]
-async fn a_user_without_rights_on_the_holders_has_readers_and_a_status() {
+async fn a_user_without_access_to_the_holder_table_has_readers_and_a_status() {
     let database = Database::new().await;
     let url = database
         .url_of_role("old", "GRANT SELECT, INSERT, UPDATE ON tenure_v1_lease TO ROLE")
         .await;
-    let (store, lock) = (PostgresStore::connect(&url).await.unwrap(), name("a"));
+    let store = PostgresStore::connect(&url).await.unwrap();
+    let lock = name("a");
     assert_eq!(ask(&store.shared().unwrap(), &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let admin = store.admin().unwrap();
     assert!(admin.status(&lock).await.unwrap().shared);
@@ -67,7 +68,8 @@ async fn a_listing_pages_through_100_000_held_locks() {
             FROM generate_series(1, 101000) AS n",
         )
         .await;
-    let (store, awkward) = (database.store().await, b"\\%\xff\0_");
+    let store = database.store().await;
+    let awkward = b"\\%\xff\0_";
     let lock = tenure_store::LockName::new(awkward).unwrap();
     ask(&store.shared().unwrap(), &lock, acquire(1)).await.unwrap();
     let jobs = sql::list_all(&store, b"job-").await;
@@ -82,7 +84,8 @@ async fn a_listing_pages_through_100_000_held_locks() {
 #[tokio::test]
 async fn a_break_frees_only_the_unexpired_lease_with_that_name_and_token() {
     let database = Database::new().await;
-    let (store, [a, b]) = (database.store().await, ["a", "b"].map(name));
+    let store = database.store().await;
+    let [a, b] = ["a", "b"].map(name);
     let break_lock =
         async |number| store.admin().unwrap().break_lock(&a, token(number)).await.unwrap();
     ask(&store, &a, acquire(1)).await.unwrap();
@@ -100,7 +103,8 @@ async fn a_break_frees_only_the_unexpired_lease_with_that_name_and_token() {
 #[tokio::test]
 async fn the_refusal_to_break_an_advisory_lock_names_its_session() {
     let database = Database::new().await;
-    let (store, lock) = (PostgresAdvisoryStore::connect(&database.url()).await.unwrap(), name("a"));
+    let store = PostgresAdvisoryStore::connect(&database.url()).await.unwrap();
+    let lock = name("a");
     let token = held(1, ask(&store, &lock, acquire(1)).await);
     let error = store.admin().unwrap().break_lock(&lock, token).await.unwrap_err();
     let holder = "SELECT max(pid)::bigint FROM pg_locks JOIN pg_database ON oid = database \

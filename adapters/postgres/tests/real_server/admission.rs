@@ -34,19 +34,19 @@ async fn holds_back_until_it_sends(store: &dyn Store) {
 }
 
 #[tokio::test]
-async fn of_exclusive_leases() {
+async fn exclusive_acquires_are_held_back_until_sent() {
     let database = Database::new().await;
     holds_back_until_it_sends(&database.store().await).await;
 }
 
 #[tokio::test]
-async fn of_readers() {
+async fn shared_acquires_are_held_back_until_sent() {
     let database = Database::new().await;
     holds_back_until_it_sends(&database.store().await.shared().unwrap()).await;
 }
 
 #[tokio::test]
-async fn of_advisory_locks() {
+async fn advisory_acquires_are_held_back_until_sent() {
     let database = Database::new().await;
     let store = PostgresAdvisoryStore::connect(&database.url()).await.unwrap();
     holds_back_until_it_sends(&store).await;

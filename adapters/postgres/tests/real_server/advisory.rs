@@ -1,4 +1,4 @@
-//! What an advisory lock does.
+//! Tests of the advisory lock store.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -17,7 +17,7 @@ use crate::{
 
 const BUSY: Reply = Reply::Busy { retry_after: None, holder: None };
 
-/// The attempt has the lock. Gives its token.
+/// Asserts that `reply` grants a session lock to attempt `number`, and returns its token.
 #[track_caller]
 pub(crate) fn held(number: u8, reply: Result<Reply, StoreError>) -> Token {
     match reply {
@@ -44,14 +44,14 @@ impl Database {
     }
 }
 
-/// Whether a plain client can have the lock.
+/// Returns whether a client other than Tenure can acquire the lock.
 async fn is_free(client: &Client, name: &str) -> bool {
     let number = Key::of(name.as_bytes()).number();
     let tried = "SELECT pg_try_advisory_lock($1) AND pg_advisory_unlock($1)";
     client.query_one(tried, &[&number]).await.unwrap().get(0)
 }
 
-/// Until the lock is free.
+/// Waits until the lock is free.
 async fn becomes_free(client: &Client, name: &str) {
     soon(async {
         while !is_free(client, name).await {
@@ -61,7 +61,7 @@ async fn becomes_free(client: &Client, name: &str) {
     .await;
 }
 
-/// Until no session has anything to do.
+/// Waits until all other sessions of the database are idle.
 async fn becomes_idle(client: &Client, database: &Database) {
     let busy = "SELECT FROM pg_stat_activity \
                 WHERE datname = $1 AND state <> 'idle' AND pid <> pg_backend_pid()";
@@ -73,8 +73,8 @@ async fn becomes_idle(client: &Client, database: &Database) {
     .await;
 }
 
-/// Until this many backends wait for a lock.
-async fn wait_there(client: &Client, database: &Database, count: i64) {
+/// Waits until exactly `count` backends are waiting for an advisory lock.
+async fn wait_for_waiters(client: &Client, database: &Database, count: i64) {
     let waiting =
         "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'advisory' AND datname = $1";
     let waiting =
@@ -90,7 +90,9 @@ async fn wait_there(client: &Client, database: &Database, count: i64) {
 #[tokio::test]
 async fn a_lock_is_taken_kept_and_freed() {
     let database = Database::new().await;
-    let (store, other, lock) = (database.advisory().await, database.advisory().await, name("a"));
+    let store = database.advisory().await;
+    let other = database.advisory().await;
+    let lock = name("a");
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     let first = held(1, ask(&store, &lock, acquire(1)).await);
     assert_eq!(held(1, ask(&store, &lock, acquire(1)).await), first, "asked again");
@@ -110,42 +112,43 @@ async fn a_lock_is_taken_kept_and_freed() {
     assert!(held(2, ask(&other, &lock, acquire(2)).await) > first);
 }
 
-/// Of what names a holder's token, nothing stays in a session that holds other locks as well.
+/// Releasing a lock removes its token's markers from a session that holds other locks too.
 #[tokio::test]
 async fn each_lock_of_a_session_has_its_own_token() {
     let database = Database::new().await;
     let store = database.advisory().await;
     let client = database.client().await;
     let locks = ["a", "b", "c"].map(name);
-    let shown = async || {
-        let mut shown = Vec::new();
+    let inspected = async || {
+        let mut inspected = Vec::new();
         for lock in &locks {
-            shown.push(match store.inspect(lock).await.unwrap() {
+            inspected.push(match store.inspect(lock).await.unwrap() {
                 Inspection::Held { token, .. } => token,
                 Inspection::Free | _ => None,
             });
         }
-        shown
+        inspected
     };
     let mut tokens = Vec::new();
     for lock in &locks {
         tokens.push(Some(held(1, ask(&store, lock, acquire(1)).await)));
     }
-    assert_eq!(shown().await, tokens);
+    assert_eq!(inspected().await, tokens);
     ask(&store, &locks[1], release(1)).await.unwrap();
     ask(&store, &locks[2], disconnect(1)).await.unwrap();
-    assert_eq!(shown().await, [tokens[0], None, None]);
+    assert_eq!(inspected().await, [tokens[0], None, None]);
     ask(&store, &locks[0], release(1)).await.unwrap();
     let left = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND database = \
                 (SELECT oid FROM pg_database WHERE datname = current_database())";
     assert_eq!(client.query_one(left, &[]).await.unwrap().get::<_, i64>(0), 0);
 }
 
-/// A leader may hold its lock for years, while others come and go.
+/// A leader may hold its lock for years, while the sequence advances far beyond its token.
 #[tokio::test]
-async fn a_token_is_seen_whole() {
+async fn inspect_reports_all_bits_of_an_old_token() {
     let database = Database::new().await;
-    let (store, lock) = (database.advisory().await, name("a"));
+    let store = database.advisory().await;
+    let lock = name("a");
     let far = token((1 << 40) - 1);
     let client = database.client().await;
     client
@@ -164,15 +167,17 @@ async fn a_token_is_seen_whole() {
     assert_eq!(seen, Some(token));
 }
 
-/// What is asked in two steps is in a session that a lock could be waited for in.
+/// A fence check takes two steps, so a blocking acquire must not get into its session between them.
 #[tokio::test]
-async fn who_waits_for_a_lock_holds_up_no_fence() {
+async fn a_waiting_acquire_does_not_block_a_fence_check() {
     let database = Database::new().await;
-    let (store, other, lock) = (database.advisory().await, database.advisory().await, name("a"));
+    let store = database.advisory().await;
+    let other = database.advisory().await;
+    let lock = name("a");
     let client = database.client().await;
     ask(&other, &lock, acquire(1)).await.unwrap();
     client.batch_execute("BEGIN; SELECT tenure_admit('orders', 2)").await.unwrap();
-    // The server refuses who has waited for half a second, and a machine may be slow.
+    // The server gives up after waiting for half a second, so retry on a slow machine.
     let admitting = async {
         loop {
             match store.admit(b"orders", token(1)).await {
@@ -181,7 +186,7 @@ async fn who_waits_for_a_lock_holds_up_no_fence() {
             }
         }
     };
-    let asked = async {
+    let checked = async {
         tokio::join!(admitting, async {
             database.waits_for_row().await;
             client.batch_execute("COMMIT").await.unwrap();
@@ -189,15 +194,16 @@ async fn who_waits_for_a_lock_holds_up_no_fence() {
     };
     tokio::select! {
         biased;
-        (admitted, ()) = asked => assert!(matches!(admitted, Err(FenceError::Stale(_))), "{admitted:?}"),
+        (admitted, ()) = checked => assert!(matches!(admitted, Err(FenceError::Stale(_))), "{admitted:?}"),
         waited = ask_within(&store, &lock, wait(2), None) => panic!("{waited:?}"),
     }
 }
 
 #[tokio::test]
-async fn a_plain_client_of_the_same_number_excludes_and_is_excluded() {
+async fn excludes_a_plain_client_that_locks_the_same_number() {
     let database = Database::new().await;
-    let (store, lock) = (database.advisory().await, name("nightly"));
+    let store = database.advisory().await;
+    let lock = name("nightly");
     let client = database.client().await;
     let number =
         "('x' || left(encode(sha256(convert_to('nightly', 'UTF8')), 'hex'), 16))::bit(64)::bigint";
@@ -217,22 +223,23 @@ async fn a_plain_client_of_the_same_number_excludes_and_is_excluded() {
 }
 
 #[tokio::test]
-async fn who_waits_is_answered_when_the_lock_is_free() {
+async fn a_waiter_is_granted_the_lock_on_release() {
     let database = Database::new().await;
-    let (store, lock) = (database.advisory().await, name("a"));
+    let store = database.advisory().await;
+    let lock = name("a");
     let client = database.client().await;
     ask(&store, &lock, acquire(1)).await.unwrap();
     let waiting = ask_within(&store, &lock, wait(2), None);
     let (waited, ()) = tokio::join!(waiting, async {
-        wait_there(&client, &database, 1).await;
+        wait_for_waiters(&client, &database, 1).await;
         assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
         ask(&store, &lock, release(1)).await.unwrap();
     });
     held(2, waited);
-    let shortly = Some(Duration::from_millis(300));
+    let short_timeout = Some(Duration::from_millis(300));
     let (first, second) = tokio::join!(
-        ask_within(&store, &lock, wait(3), shortly),
-        ask_within(&store, &lock, wait(4), shortly)
+        ask_within(&store, &lock, wait(3), short_timeout),
+        ask_within(&store, &lock, wait(4), short_timeout)
     );
     assert_eq!(
         (first.unwrap(), second.unwrap()),
@@ -262,9 +269,9 @@ async fn a_wait_without_a_timeout_fails_if_the_server_falls_silent() {
     assert_eq!(result.unwrap().unwrap_err().failure(), Failure::Unknown);
 }
 
-/// Two hundred in one process take one connection at the server, and are served in their order.
+/// 200 waiters in one process share one server connection, and are served in order.
 #[tokio::test]
-async fn a_crowd_waits_in_line_on_one_connection() {
+async fn many_waiters_queue_on_one_connection() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
@@ -282,26 +289,27 @@ async fn a_crowd_waits_in_line_on_one_connection() {
 }
 
 #[tokio::test]
-async fn a_wait_that_is_given_up_leaves_nothing() {
+async fn a_cancelled_wait_leaves_no_lock_or_waiter() {
     let database = Database::new().await;
-    let (store, lock) = (database.advisory().await, name("a"));
+    let store = database.advisory().await;
+    let lock = name("a");
     let client = database.client().await;
     ask(&store, &lock, acquire(1)).await.unwrap();
 
-    // Its future is dropped.
+    // Cancel by dropping the future.
     tokio::select! {
         _ = ask_within(&store, &lock, wait(2), None) => panic!("answered"),
-        () = wait_there(&client, &database, 1) => {}
+        () = wait_for_waiters(&client, &database, 1) => {}
     }
-    wait_there(&client, &database, 0).await;
+    wait_for_waiters(&client, &database, 0).await;
 
-    // Or it is not, and the machine asks for its end.
+    // Cancel by a request, while the future is still polled.
     for undo in [disconnect(3), release(3)] {
         let waiting = ask_within(&store, &lock, wait(3), None);
         let (waited, ()) = tokio::join!(waiting, async {
-            wait_there(&client, &database, 1).await;
+            wait_for_waiters(&client, &database, 1).await;
             ask(&store, &lock, undo).await.unwrap();
-            wait_there(&client, &database, 0).await;
+            wait_for_waiters(&client, &database, 0).await;
         });
         waited.unwrap_err();
     }
@@ -310,58 +318,61 @@ async fn a_wait_that_is_given_up_leaves_nothing() {
     assert!(is_free(&client, "a").await);
 }
 
-/// Its cancellation gets lost, and a backend that waits for a lock reads nothing from its connection.
+/// The cancel request is lost, and a backend that waits for a lock does not read its connection.
 #[tokio::test]
-async fn a_waiter_that_vanished_is_noticed_by_the_server() {
+async fn the_server_notices_a_disconnected_waiter() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    let (holder, lock) = (database.advisory().await, name("a"));
+    let holder = database.advisory().await;
+    let lock = name("a");
     let client = database.client().await;
     ask(&holder, &lock, acquire(1)).await.unwrap();
     tokio::select! {
         _ = ask_within(&store, &lock, wait(2), None) => panic!("answered"),
-        () = wait_there(&client, &database, 1) => proxy.refuse(true),
+        () = wait_for_waiters(&client, &database, 1) => proxy.refuse(true),
     }
-    wait_there(&client, &database, 0).await;
+    wait_for_waiters(&client, &database, 0).await;
 }
 
 #[tokio::test]
-async fn an_acquire_that_is_dropped_anywhere_leaves_nothing() {
+async fn an_acquire_dropped_at_any_point_leaves_no_lock() {
     let database = Database::new().await;
-    let (store, lock) = (database.advisory().await, name("a"));
+    let store = database.advisory().await;
+    let lock = name("a");
     let client = database.client().await;
     for polls in 0..40 {
-        // The next token is beyond what any session can trust, and takes a second statement.
+        // Move the sequence past the reserved block, so that the acquire needs a second statement.
         client
             .batch_execute("SELECT setval('tenure_v1_token', token + 1) FROM tenure_v1_reserve")
             .await
             .unwrap();
-        let mut asked = Box::pin(ask(&store, &lock, acquire(1)));
+        let mut request = Box::pin(ask(&store, &lock, acquire(1)));
         for _ in 0..polls {
-            if futures_util::poll!(&mut asked).is_ready() {
+            if futures_util::poll!(&mut request).is_ready() {
                 break;
             }
             tokio::task::yield_now().await;
         }
-        drop(asked);
+        drop(request);
         ask(&store, &lock, disconnect(1)).await.unwrap();
         becomes_free(&client, "a").await;
     }
 }
 
-/// It is undone, and then finds out that it was refused and undoes it itself. Somebody else has the lock by
-/// then.
+/// A disconnect undoes the acquire. Then the acquire learns that it failed and undoes itself again,
+/// when another client already holds the lock.
 #[tokio::test]
-async fn what_is_undone_twice_is_nobody_elses() {
+async fn a_second_undo_does_not_free_another_holders_lock() {
     let database = Database::new().await;
-    let (store, lock) = (database.advisory().await, name("a"));
+    let store = database.advisory().await;
+    let lock = name("a");
     let client = database.client().await;
     let other = database.advisory().await;
     for request in [acquire(2), release(2)] {
         ask(&other, &lock, request).await.unwrap();
     }
-    // Who has a reserve already needs no other.
+    // This fails `store`'s next acquire. `other` already knows its reserved block of tokens.
     client.batch_execute("ALTER TABLE tenure_v1_reserve RENAME TO gone").await.unwrap();
     let mut refused = Box::pin(ask(&store, &lock, acquire(1)));
     assert!(futures_util::poll!(&mut refused).is_pending());
@@ -373,17 +384,17 @@ async fn what_is_undone_twice_is_nobody_elses() {
 }
 
 #[tokio::test]
-async fn a_lock_ends_with_its_session_and_everybody_in_it_is_told() {
+async fn a_lost_session_notifies_all_of_its_holders() {
     let database = Database::new().await;
     let store = database.advisory().await;
-    let (notices, mut arrive) = notices();
+    let (notices, mut received) = notices();
     for number in [1, 2] {
         let lock = name(&format!("lock {number}"));
         tell(&store, &lock, acquire(number), Some(TIME_LEFT), &notices).await.unwrap();
     }
     database.end_holders().await;
     let lost: HashSet<_> =
-        [soon(arrive.recv()).await.unwrap(), soon(arrive.recv()).await.unwrap()].into();
+        [soon(received.recv()).await.unwrap(), soon(received.recv()).await.unwrap()].into();
     assert_eq!(lost, [1, 2].map(|number| Input::SessionLost { nonce: nonce(number) }).into());
     let client = database.client().await;
     for number in [1, 2] {
@@ -398,37 +409,38 @@ async fn a_lock_ends_with_its_session_and_everybody_in_it_is_told() {
 }
 
 #[tokio::test]
-async fn a_session_that_does_not_answer_is_closed() {
+async fn an_unresponsive_session_is_closed() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("a");
-    let (notices, mut arrive) = notices();
+    let (notices, mut received) = notices();
     tell(&store, &lock, acquire(1), Some(TIME_LEFT), &notices).await.unwrap();
     tell(&store, &name("b"), acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
     #[cfg(unix)]
     let _child = IdleChild::with_connections_to(proxy.port());
     proxy.swallow(true);
-    let shortly = Duration::from_millis(50);
-    assert!(timeout(shortly, ask(&store, &lock, renew(1))).await.is_err());
-    let closed = ask_within(&store, &lock, disconnect(1), Some(shortly)).await;
+    let short_timeout = Duration::from_millis(50);
+    assert!(timeout(short_timeout, ask(&store, &lock, renew(1))).await.is_err());
+    let closed = ask_within(&store, &lock, disconnect(1), Some(short_timeout)).await;
     assert_eq!(closed.unwrap(), Reply::Released);
-    assert_eq!(soon(arrive.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
+    assert_eq!(soon(received.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
     becomes_free(&database.client().await, "a").await;
 }
 
 #[tokio::test]
-async fn a_session_that_takes_longer_than_one_has_time_is_opened_for_the_next() {
+async fn a_slow_connect_outlives_its_request_and_serves_the_next() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    let (lock, connections) = (name("a"), proxy.connections());
+    let lock = name("a");
+    let connections = proxy.connections();
     proxy.hold(true);
     proxy.cut();
-    let shortly = Some(Duration::from_millis(50));
+    let short_timeout = Some(Duration::from_millis(50));
     soon(async {
         while proxy.connections() == connections {
-            ask_within(&store, &lock, acquire(1), shortly).await.unwrap_err();
+            ask_within(&store, &lock, acquire(1), short_timeout).await.unwrap_err();
         }
     })
     .await;
@@ -438,9 +450,10 @@ async fn a_session_that_takes_longer_than_one_has_time_is_opened_for_the_next() 
 }
 
 #[tokio::test]
-async fn a_grant_without_its_token_is_given_back() {
+async fn a_lock_is_released_if_no_token_can_be_drawn() {
     let database = Database::new().await;
-    let (store, lock) = (database.advisory().await, name("a"));
+    let store = database.advisory().await;
+    let lock = name("a");
     let client = database.client().await;
     client.batch_execute("ALTER TABLE tenure_v1_reserve ADD CHECK (token < 1)").await.unwrap();
     for request in [acquire(2), wait(3)] {
@@ -450,9 +463,10 @@ async fn a_grant_without_its_token_is_given_back() {
 }
 
 #[tokio::test]
-async fn a_crash_skips_what_was_reserved() {
+async fn tokens_skip_the_reserved_block_after_a_crash() {
     let mut server = postgres::start(&[]).unwrap();
-    let (url, lock) = (database::url(server.port(), "postgres"), name("a"));
+    let url = database::url(server.port(), "postgres");
+    let lock = name("a");
     init(&url).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&url).await.unwrap();
     let mut first = None;
@@ -461,7 +475,7 @@ async fn a_crash_skips_what_was_reserved() {
         assert_eq!(token, *first.get_or_insert(token) + count);
         ask(&store, &lock, release(1)).await.unwrap();
     }
-    // What a crash does to a sequence whose last numbers were not on the disk.
+    // Reset the sequence, as a crash does if its latest values were not on disk.
     let client = database::client(&url).await;
     client.batch_execute("SELECT setval('tenure_v1_token', 1); CHECKPOINT").await.unwrap();
     server.restart().unwrap();
@@ -469,27 +483,28 @@ async fn a_crash_skips_what_was_reserved() {
     assert_eq!(held(2, ask(&store, &lock, acquire(2)).await), token(first.unwrap() + 10_000));
 }
 
-/// A commit that waits does so for ever here, for a standby that never comes.
+/// A synchronous commit waits forever here, because no standby ever connects.
 #[tokio::test]
 async fn a_reserve_waits_for_its_commit_and_its_tokens_do_not() {
     let settings = [("synchronous_standby_names", "*"), ("synchronous_commit", "local")];
     let server = postgres::start(&settings).unwrap();
-    let (url, lock) = (database::url(server.port(), "postgres"), name("a"));
+    let url = database::url(server.port(), "postgres");
+    let lock = name("a");
     init(&url).await.unwrap();
     let client = database::client(&url).await;
     client.batch_execute("SELECT tenure_next_token()").await.unwrap();
     let url = format!("{url}?options=-c%20synchronous_commit%3Don%20-c%20tenure.reserved%3D10000");
     let store = PostgresAdvisoryStore::connect(&url).await.unwrap();
     let waiting = "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
-    let waits = async |request, patience| {
+    let waits = async |request, time_left| {
         tokio::select! {
-            answer = ask_within(&store, &lock, request, patience) => { held(1, answer); false }
+            answer = ask_within(&store, &lock, request, time_left) => { held(1, answer); false }
             () = async { while client.query(waiting, &[]).await.unwrap().is_empty() {} } => true,
         }
     };
-    for (request, patience) in [(acquire(1), None), (wait(1), None), (wait(1), Some(TERM))] {
+    for (request, time_left) in [(acquire(1), None), (wait(1), None), (wait(1), Some(TERM))] {
         for _ in 0..40 {
-            assert!(!waits(request, patience).await, "{request:?}");
+            assert!(!waits(request, time_left).await, "{request:?}");
             ask(&store, &lock, release(1)).await.unwrap();
         }
     }
@@ -498,23 +513,25 @@ async fn a_reserve_waits_for_its_commit_and_its_tokens_do_not() {
 }
 
 #[tokio::test]
-async fn grants_under_way_together_ask_for_one_reserve() {
+async fn concurrent_grants_reserve_only_one_block() {
     let database = Database::new().await;
-    let (store, client) = (database.advisory().await, database.client().await);
+    let store = database.advisory().await;
+    let client = database.client().await;
     let locks = [1, 2, 3, 4, 5, 6].map(|number| (number, name(&format!("lock {number}"))));
     join_all(locks.iter().map(async |(number, lock)| {
         held(*number, ask(&store, lock, acquire(*number)).await);
     }))
     .await;
     let drawn = client.query_one("SELECT last_value FROM tenure_v1_token", &[]).await.unwrap();
-    // Each draws with its lock and once more; whoever makes the reserve draws a third time.
+    // Each grant draws twice. The one that reserves the block draws a third time.
     assert!(drawn.get::<_, i64>(0) <= 6 + 6 + 1);
 }
 
 #[tokio::test]
-async fn tokens_rise_beyond_what_was_reserved() {
+async fn tokens_keep_rising_past_the_reserved_block() {
     let database = Database::new().await;
-    let (store, other) = (database.advisory().await, database.advisory().await);
+    let store = database.advisory().await;
+    let other = database.advisory().await;
     let client = database.client().await;
     client
         .batch_execute("SELECT tenure_next_token(), setval('tenure_v1_token', 9995)")
@@ -538,7 +555,7 @@ async fn tokens_rise_beyond_what_was_reserved() {
 async fn acquire_and_release_are_one_round_trip_each() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
-    // The very first grant of a database makes a reserve on the way.
+    // A database's first grant also reserves a block of tokens, so reserve it beforehand.
     database.client().await.batch_execute("SELECT tenure_next_token()").await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("a");

@@ -32,9 +32,9 @@ async fn replies(store: &PostgresStore, requests: &[(&str, RequestKind)]) -> Vec
 }
 
 #[track_caller]
-fn assert_busy(reply: Reply, of: u64) {
+fn assert_busy(reply: Reply, holder_token: u64) {
     let Reply::Busy { retry_after: Some(left), holder } = reply else { panic!("{reply:?}") };
-    assert!(holder == Some(token(of)) && left <= TERM && !left.is_zero(), "{reply:?}");
+    assert!(holder == Some(token(holder_token)) && left <= TERM && !left.is_zero(), "{reply:?}");
 }
 
 async fn remaining(store: &PostgresStore, lock: &str) -> Duration {
@@ -84,7 +84,8 @@ async fn each_acquire_of_a_batch_gets_its_own_reply() {
 #[tokio::test]
 async fn a_batch_sees_grants_that_commit_while_it_runs() {
     let database = Database::new().await;
-    let (store, other) = (database.store().await, database.client().await);
+    let store = database.store().await;
+    let other = database.client().await;
     let grant = "BEGIN; INSERT INTO tenure_v1_lease \
                  SELECT sha256(name::bytea), name, 7, decode(repeat('01', 16), 'hex'), \
                  now() + interval '1h' FROM unnest('{mine,theirs}'::text[]) AS name";
@@ -106,13 +107,13 @@ async fn each_release_of_a_batch_gets_its_own_reply_and_wakes_a_waiter() {
     for lock in ["a", "b", "theirs", "other"] {
         ask(&store, &name(lock), acquire(1)).await.unwrap();
     }
-    let (notices, mut arrive) = notices();
+    let (notices, mut received) = notices();
     tell(&store, &name("b"), RequestKind::Watch { nonce: nonce(5) }, None, &notices).await.unwrap();
     let requests =
         [("a", release(1)), ("theirs", release(2)), ("b", release(1)), ("none", release(1))];
     let expected = [Reply::Released, Reply::Gone, Reply::Released, Reply::Gone];
     assert_eq!(replies(&store, &requests).await, expected);
-    assert_eq!(soon(arrive.recv()).await, Some(Input::Hint));
+    assert_eq!(soon(received.recv()).await, Some(Input::Hint));
     let free = "FROM tenure_v1_lease WHERE nonce IS NULL AND expires_at < now()";
     assert_eq!(database.number(&format!("SELECT count(*) {free}")).await, 2);
     assert_eq!(database.number(&format!("SELECT count(DISTINCT xmin::text) {free}")).await, 1);
@@ -127,7 +128,9 @@ async fn a_batch_renews_only_live_leases_of_their_holders() {
         ask(&store, lock, acquire(1)).await.unwrap();
     }
     database.run(&format!("{EXPIRE} = 'expired'")).await;
-    let (long, short) = (TERM * 100, Duration::from_micros(1));
+    let long = TERM * 100;
+    let short = Duration::from_micros(1);
+    // Each row is an index into `locks`, the holder's nonce and the TTL.
     let renewals = [(0, 1, long), (1, 1, short), (2, 2, long), (3, 1, long), (5, 1, long)]
         .map(|(lock, holder, term)| Renewal { lock: &locks[lock], nonce: nonce(holder), term });
     let got = store.renewals().unwrap().renew(&renewals, TIME_LEFT).await;
@@ -144,7 +147,8 @@ async fn a_batch_renews_only_live_leases_of_their_holders() {
 #[tokio::test]
 async fn a_locked_row_or_an_invalid_request_fails_alone() {
     let database = Database::new().await;
-    let (store, other) = (database.store().await, database.client().await);
+    let store = database.store().await;
+    let other = database.client().await;
     for lock in ["held", "free", "full"] {
         ask(&store, &name(lock), acquire(1)).await.unwrap();
     }

@@ -1,4 +1,4 @@
-//! What a connection finds, refuses and says.
+//! Tests of connecting: the self-check's findings, refused servers and error messages.
 
 use std::{fs, time::Duration};
 
@@ -28,7 +28,7 @@ async fn a_good_server_has_no_findings() {
 }
 
 #[tokio::test]
-async fn without_its_tables_it_says_how_to_make_them() {
+async fn missing_tables_error_suggests_init() {
     let database = Database::bare().await;
     let Err(ConnectError::Unreachable(error)) = PostgresStore::connect(&database.url()).await
     else {
@@ -39,7 +39,7 @@ async fn without_its_tables_it_says_how_to_make_them() {
 }
 
 #[tokio::test]
-async fn nobody_there_is_not_sent() {
+async fn an_unreachable_server_is_not_sent() {
     let url = "postgres://user:secret@127.0.0.1:1/d";
     for error in [PostgresStore::connect(url).await.err(), init(url).await.err()] {
         let Some(ConnectError::Unreachable(error)) = error else { panic!("{error:?}") };
@@ -49,24 +49,25 @@ async fn nobody_there_is_not_sent() {
     }
 }
 
-/// Another way to reach what the test's own server has.
-fn through(server: &Server) -> String {
+/// Returns the URL of the default database on a test's own server.
+fn server_url(server: &Server) -> String {
     url(server.port(), "postgres")
 }
 
-/// Two hosts in one address.
+/// Returns a URL with two hosts.
 fn url_of_two(first: u16, second: u16, database: &str) -> String {
     url(second, database).replace("127.0.0.1", &format!("127.0.0.1:{first},127.0.0.1"))
 }
 
 #[tokio::test]
-async fn a_standby_is_refused_or_passed_over() {
+async fn a_standby_is_refused_or_skipped() {
     let standby = postgres::start_with(&[("standby.signal", "")], &[]).unwrap();
-    let Err(ConnectError::Unsafe(text)) = PostgresStore::connect(&through(&standby)).await else {
+    let Err(ConnectError::Unsafe(text)) = PostgresStore::connect(&server_url(&standby)).await
+    else {
         panic!()
     };
     assert!(text.contains("every host"), "{text}");
-    let Err(ConnectError::Unsafe(_)) = PostgresAdvisoryStore::connect(&through(&standby)).await
+    let Err(ConnectError::Unsafe(_)) = PostgresAdvisoryStore::connect(&server_url(&standby)).await
     else {
         panic!()
     };
@@ -74,11 +75,12 @@ async fn a_standby_is_refused_or_passed_over() {
     init(&url_of_two(standby.port(), primary.port(), "postgres")).await.unwrap();
 }
 
-/// A name may lead to a standby for a while, and then to the primary.
+/// A host name may resolve to a standby for a while, and then to the primary.
 #[tokio::test]
-async fn a_server_that_takes_no_writes_is_left() {
+async fn reconnects_after_a_server_was_read_only() {
     let database = Database::new().await;
-    let (store, advisory) = (database.store().await, database.advisory().await);
+    let store = database.store().await;
+    let advisory = database.advisory().await;
     let client = database.client().await;
     let others =
         "FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()";
@@ -97,17 +99,17 @@ async fn a_server_that_takes_no_writes_is_left() {
 }
 
 async fn refused_for_now(store: &impl Store) {
-    let later = Some(Failure::Refused { permanent: false, retry_after: None });
+    let temporary = Some(Failure::Refused { permanent: false, retry_after: None });
     let refused =
         async || ask(store, &name("a"), acquire(1)).await.err().map(|error| error.failure());
-    soon(async { while refused().await != later {} }).await;
+    soon(async { while refused().await != temporary {} }).await;
 }
 
-/// It cannot even listen. Who waits does not connect anew for each request.
+/// A standby rejects even `LISTEN`. Waiters must not reconnect for each request.
 #[tokio::test]
-async fn a_server_that_became_a_standby_is_asked_in_one_session() {
+async fn requests_to_a_demoted_server_share_a_session() {
     let mut server = postgres::start(&[]).unwrap();
-    init(&through(&server)).await.unwrap();
+    init(&server_url(&server)).await.unwrap();
     let proxy = Proxy::start(server.port()).await.unwrap();
     let store = PostgresStore::connect(&url(proxy.port(), "postgres")).await.unwrap();
     ask(&store, &name("a"), RequestKind::Watch { nonce: nonce(1) }).await.unwrap();
@@ -119,9 +121,9 @@ async fn a_server_that_became_a_standby_is_asked_in_one_session() {
     assert!(proxy.connections() - before < 10, "{}", proxy.connections() - before);
 }
 
-/// It takes connections and says nothing, as if it stood still. Others are gone as silently.
+/// The first host accepts connections and never replies, like a frozen or vanished server.
 #[tokio::test]
-async fn a_host_that_says_nothing_keeps_nobody_from_the_next() {
+async fn a_silent_host_does_not_block_the_next_host() {
     let database = Database::new().await;
     let first = Proxy::start(database.port()).await.unwrap();
     let url = url_of_two(first.port(), database.port(), database.name());
@@ -131,7 +133,7 @@ async fn a_host_that_says_nothing_keeps_nobody_from_the_next() {
     soon(async { while ask(&store, &name("a"), acquire(1)).await.is_err() {} }).await;
 }
 
-/// Each connection would else wait for those that are gone.
+/// Otherwise each new connection would wait for the dead hosts.
 #[tokio::test]
 async fn the_host_that_answered_last_is_tried_first() {
     let database = Database::new().await;
@@ -143,18 +145,18 @@ async fn the_host_that_answered_last_is_tried_first() {
 }
 
 #[tokio::test]
-async fn what_a_crash_loses_lowers_the_guarantee() {
+async fn crash_unsafe_settings_lower_the_guarantee() {
     let server = postgres::start(&[
         ("fsync", "off"),
         ("full_page_writes", "off"),
         ("synchronous_commit", "off"),
     ])
     .unwrap();
-    init(&through(&server)).await.unwrap();
-    let client = client(&through(&server)).await;
+    init(&server_url(&server)).await.unwrap();
+    let client = client(&server_url(&server)).await;
     client.batch_execute("ALTER TABLE tenure_v1_lease SET UNLOGGED").await.unwrap();
     client.batch_execute("ALTER TABLE tenure_v1_intact SET LOGGED").await.unwrap();
-    let store = PostgresStore::connect(&through(&server)).await.unwrap();
+    let store = PostgresStore::connect(&server_url(&server)).await.unwrap();
     assert_eq!(store.guarantees().fencing, Fencing::LostWithData);
     let findings: Vec<_> = store.guarantees().findings.iter().map(ToString::to_string).collect();
     assert_eq!(findings.len(), 4, "{findings:?}");
@@ -164,9 +166,9 @@ async fn what_a_crash_loses_lowers_the_guarantee() {
     }
 }
 
-/// Our own sessions wait for the disk, and do not refuse each other, whatever the server's defaults.
+/// Tenure's sessions commit durably and avoid serialisation failures, whatever the defaults are.
 #[tokio::test]
-async fn weak_defaults_of_the_server_do_not_count() {
+async fn weak_server_defaults_are_overridden() {
     let server = postgres::start(&[
         ("synchronous_commit", "off"),
         ("default_transaction_isolation", "serializable"),
@@ -175,29 +177,29 @@ async fn weak_defaults_of_the_server_do_not_count() {
         ("lock_timeout", "1s"),
     ])
     .unwrap();
-    init(&through(&server)).await.unwrap();
-    let store = PostgresStore::connect(&through(&server)).await.unwrap();
-    let advisory = PostgresAdvisoryStore::connect(&through(&server)).await.unwrap();
+    init(&server_url(&server)).await.unwrap();
+    let store = PostgresStore::connect(&server_url(&server)).await.unwrap();
+    let advisory = PostgresAdvisoryStore::connect(&server_url(&server)).await.unwrap();
     for guarantees in [store.guarantees(), advisory.guarantees()] {
         assert_eq!((guarantees.fencing, guarantees.findings.len()), (Fencing::Durable, 0));
     }
     let lock = name("a");
     ask(&advisory, &lock, acquire(1)).await.unwrap();
-    let patience = Some(Duration::from_millis(2500));
-    let waited = ask_within(&advisory, &lock, wait(2), patience).await.unwrap();
+    let time_left = Some(Duration::from_millis(2500));
+    let waited = ask_within(&advisory, &lock, wait(2), time_left).await.unwrap();
     assert_eq!(waited, Reply::Busy { retry_after: None, holder: None }, "it waited to the end");
-    let for_ever = ask_within(&advisory, &lock, wait(3), None);
-    assert!(timeout(Duration::from_millis(1500), for_ever).await.is_err(), "or without an end");
+    let forever = ask_within(&advisory, &lock, wait(3), None);
+    assert!(timeout(Duration::from_millis(1500), forever).await.is_err(), "or without an end");
     assert_eq!(ask(&advisory, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
 }
 
 #[tokio::test]
-async fn what_a_failover_does_is_known_by_the_standbys() {
+async fn failover_guarantee_depends_on_synchronous_standbys() {
     let server =
         postgres::start(&[("synchronous_standby_names", "*"), ("synchronous_commit", "local")])
             .unwrap();
-    init(&through(&server)).await.unwrap();
-    let url = through(&server);
+    init(&server_url(&server)).await.unwrap();
+    let url = server_url(&server);
     let failover = async |options: &str| {
         let store = PostgresStore::connect(&format!("{url}{options}")).await.unwrap();
         store.guarantees().failover
@@ -245,9 +247,8 @@ async fn the_lease_table_works_behind_a_pooler_without_wake_ups() {
     }
 }
 
-/// The grants that the docs give.
 #[tokio::test]
-async fn a_user_with_the_rights_of_the_docs_and_no_others_will_do() {
+async fn the_documented_privileges_are_sufficient() {
     let database = Database::new().await;
     let admin = database.client().await;
     let role = format!("locker_{}", database.name());
@@ -282,7 +283,7 @@ async fn a_user_with_the_rights_of_the_docs_and_no_others_will_do() {
     advisory.inspect(&lock).await.unwrap();
     store.install(b"orders", token(1)).await.unwrap();
 
-    // Here the tables are somebody else's; elsewhere it needs no more than CREATE, also the second time.
+    // `init` fails on another user's tables. In an empty database it needs only CREATE, even twice.
     let create = format!("GRANT CREATE ON SCHEMA public TO {role}");
     for grants in ["", &create] {
         admin.batch_execute(grants).await.unwrap();
@@ -299,11 +300,11 @@ async fn a_user_with_the_rights_of_the_docs_and_no_others_will_do() {
 }
 
 #[tokio::test]
-async fn tls_and_logins_are_as_the_address_says() {
+async fn tls_and_login_follow_the_address() {
     let folder = tempfile::tempdir().unwrap();
     let authority = Authority::new();
     let (certificate, key) = authority.issue("localhost");
-    let (strange, strange_key) = Authority::new().issue("locker");
+    let (foreign, foreign_key) = Authority::new().issue("locker");
     let (identity, identity_key) = authority.issue("locker");
     let file = |name: &str, content: &str| {
         let path = folder.path().join(name);
@@ -313,8 +314,8 @@ async fn tls_and_logins_are_as_the_address_says() {
     let root = file("root.pem", &authority.pem());
     let cert = file("identity.pem", &identity);
     let cert_key = file("identity.key", &identity_key);
-    let wrong = file("strange.pem", &strange);
-    let wrong_key = file("strange.key", &strange_key);
+    let wrong = file("foreign.pem", &foreign);
+    let wrong_key = file("foreign.key", &foreign_key);
     let rules = "host all postgres 127.0.0.1/32 trust\n\
                  hostssl all locker 127.0.0.1/32 cert\n\
                  host all all 127.0.0.1/32 scram-sha-256\n";
@@ -329,8 +330,8 @@ async fn tls_and_logins_are_as_the_address_says() {
     )
     .unwrap();
     let port = server.port();
-    init(&through(&server)).await.unwrap();
-    client(&through(&server))
+    init(&server_url(&server)).await.unwrap();
+    client(&server_url(&server))
         .await
         .batch_execute(
             "CREATE ROLE locker LOGIN; CREATE ROLE app LOGIN PASSWORD 'hunter2'; \
@@ -352,7 +353,7 @@ async fn tls_and_logins_are_as_the_address_says() {
     let error = connect("app:hunter3", "127.0.0.1", "").await.unwrap_err();
     assert!(error.contains("user and password") && !error.contains("hunter3"), "{error}");
 
-    // Of the server's certificate as much is checked as was asked for.
+    // The server's certificate is verified as strictly as `sslmode` requires.
     let trusted = format!("sslrootcert={root}");
     connect("postgres", "localhost", &format!("sslmode=verify-full&{trusted}")).await.unwrap();
     connect("postgres", "127.0.0.1", &format!("sslmode=verify-ca&{trusted}")).await.unwrap();
@@ -367,7 +368,7 @@ async fn tls_and_logins_are_as_the_address_says() {
     let error = connect("postgres", "localhost", "sslmode=verify-full").await.unwrap_err();
     assert!(error.contains("TLS handshake") && error.contains("sslrootcert=FILE"), "{error}");
 
-    // Our own.
+    // Client certificates.
     let own = format!("{full}&sslcert={cert}&sslkey={cert_key}");
     connect("locker", "localhost", &own).await.unwrap();
     let error = connect("locker", "localhost", &full).await.unwrap_err();
@@ -376,7 +377,7 @@ async fn tls_and_logins_are_as_the_address_says() {
     connect("locker", "localhost", &forged).await.unwrap_err();
 }
 
-/// Who signs certificates.
+/// A certificate authority.
 struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
@@ -390,7 +391,7 @@ impl Authority {
         self.0.pem()
     }
 
-    /// A certificate for this host or user, and its key.
+    /// Returns a certificate for this host or user, and its key.
     fn issue(&self, name: &str) -> (String, String) {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new([name.to_owned()]).unwrap();

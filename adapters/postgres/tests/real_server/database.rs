@@ -1,4 +1,4 @@
-//! A database of one test's own.
+//! A separate database for each test.
 
 use std::sync::{
     Arc, Mutex, PoisonError, Weak,
@@ -13,21 +13,21 @@ use tenure_servers::{Server, postgres};
 
 use crate::asking::soon;
 
-/// On a server that the tests share.
+/// A database on a server that the tests share.
 pub(crate) struct Database {
     server: Arc<Server>,
     name: String,
 }
 
 impl Database {
-    /// With the tables.
+    /// Creates a database with Tenure's tables.
     pub(crate) async fn new() -> Self {
         let database = Self::bare().await;
         init(&database.url()).await.unwrap();
         database
     }
 
-    /// Without.
+    /// Creates an empty database.
     pub(crate) async fn bare() -> Self {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
         let server = shared();
@@ -49,7 +49,7 @@ impl Database {
         self.url_at(self.port())
     }
 
-    /// Through a proxy.
+    /// Returns the database's URL with another port, such as a proxy's.
     pub(crate) fn url_at(&self, port: u16) -> String {
         url(port, &self.name)
     }
@@ -58,14 +58,14 @@ impl Database {
         PostgresStore::connect(&self.url()).await.unwrap()
     }
 
-    /// Has the server end every session that holds an advisory lock of this database.
+    /// Terminates every session that holds an advisory lock in this database.
     pub(crate) async fn end_holders(&self) {
         let end = "SELECT pg_terminate_backend(pid) FROM pg_locks JOIN pg_database ON oid = database \
                    WHERE locktype = 'advisory' AND datname = current_database()";
         self.client().await.execute(end, &[]).await.unwrap();
     }
 
-    /// Until somebody waits for a row.
+    /// Waits until a session is blocked on a lock, such as a row lock.
     pub(crate) async fn waits_for_row(&self) {
         let client = self.client().await;
         let waiting =
@@ -105,7 +105,7 @@ impl Database {
         .await;
     }
 
-    /// A plain client.
+    /// Connects a plain client.
     pub(crate) async fn client(&self) -> Client {
         client(&self.url()).await
     }
@@ -115,14 +115,14 @@ pub(crate) fn url(port: u16, database: &str) -> String {
     format!("postgres://postgres@127.0.0.1:{port}/{database}")
 }
 
-/// A plain client.
+/// Connects a plain client.
 pub(crate) async fn client(url: &str) -> Client {
     let (client, connection) = connect(url, NoTls).await.unwrap();
     tokio::spawn(connection);
     client
 }
 
-/// One server for all the tests that run at a time.
+/// Returns the server that concurrent tests share, and starts it if needed.
 fn shared() -> Arc<Server> {
     static SHARED: Mutex<Weak<Server>> = Mutex::new(Weak::new());
     let mut shared = SHARED.lock().unwrap_or_else(PoisonError::into_inner);

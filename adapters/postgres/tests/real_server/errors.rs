@@ -76,16 +76,16 @@ async fn missing_tables_and_privileges_and_a_read_only_server_are_explained() {
     let database = Database::bare().await;
     let words = ["tenure store init", "search path"];
     assert_refused(&database.url(), ErrorKind::NotInitialised, Some("42P01"), words).await;
-    let stranger = database.url_of_role("nobody", "").await;
+    let unprivileged = database.url_of_role("nobody", "").await;
     database.run("REVOKE CREATE ON SCHEMA public FROM PUBLIC").await;
-    let error = init(&stranger).await.unwrap_err();
+    let error = init(&unprivileged).await.unwrap_err();
     assert_eq!((error.kind(), error.code()), (ErrorKind::Permission, Some("42501")));
 
     init(&database.url()).await.unwrap();
     let read_only = format!("{}?options=-cdefault_transaction_read_only%3Don", database.url());
     for (url, kind, code, words) in [
         (
-            stranger,
+            unprivileged,
             ErrorKind::Permission,
             "42501",
             ["permission denied for table", "SELECT, INSERT"],

@@ -1,4 +1,4 @@
-//! The check for data in Postgres.
+//! Tests of the fence for data in PostgreSQL.
 
 use std::time::Duration;
 
@@ -39,11 +39,12 @@ async fn no_older_holder_writes_after_a_newer_was_installed() {
     fence::admit(&tx, b"orders", token(34)).await.unwrap();
 }
 
-/// A write that was admitted and is not yet committed holds the installer up, and is then seen by it.
+/// An admitted write blocks the install until it commits, and the new holder then sees it.
 #[tokio::test]
 async fn an_installer_sees_every_write_that_was_admitted_before() {
     let database = Database::new().await;
-    let (mut old, mut new) = (database.client().await, database.client().await);
+    let mut old = database.client().await;
+    let mut new = database.client().await;
     old.batch_execute("CREATE TABLE orders (total bigint)").await.unwrap();
 
     let writing = old.transaction().await.unwrap();
@@ -62,12 +63,12 @@ async fn an_installer_sees_every_write_that_was_admitted_before() {
     assert_eq!(tokio::join!(installing, committing).0, 1);
 }
 
-/// The other order: an installation that is not yet committed holds the old holder's write up, and then
-/// refuses it.
+/// The opposite order: an uncommitted install blocks the old holder's write, and then rejects it.
 #[tokio::test]
-async fn a_write_that_meets_an_installation_is_refused() {
+async fn a_write_during_an_install_is_refused() {
     let database = Database::new().await;
-    let (mut old, mut new) = (database.client().await, database.client().await);
+    let mut old = database.client().await;
+    let mut new = database.client().await;
     let store = database.store().await;
     store.admit(b"orders", token(33)).await.unwrap();
 
@@ -84,11 +85,12 @@ async fn a_write_that_meets_an_installation_is_refused() {
     assert_eq!(tokio::join!(writing, committing).0, (33, 34));
 }
 
-/// Others have their locks in the session that waits.
+/// The store retries instead of waiting at the server, because other locks share its session.
 #[tokio::test]
-async fn a_store_asks_again_while_a_write_that_was_admitted_is_not_committed() {
+async fn install_retries_while_an_admitted_write_is_uncommitted() {
     let database = Database::new().await;
-    let (store, advisory) = (database.store().await, database.advisory().await);
+    let store = database.store().await;
+    let advisory = database.advisory().await;
     let client = database.client().await;
     client.batch_execute("BEGIN; SELECT tenure_admit('orders', 1)").await.unwrap();
     let begun = Instant::now();
@@ -99,8 +101,8 @@ async fn a_store_asks_again_while_a_write_that_was_admitted_is_not_committed() {
         let Err(FenceError::Store(error)) = refused else {
             panic!("a write that was admitted is overtaken")
         };
-        let later = Failure::Refused { permanent: false, retry_after: None };
-        assert_eq!(error.failure(), later, "{error}");
+        let temporary = Failure::Refused { permanent: false, retry_after: None };
+        assert_eq!(error.failure(), temporary, "{error}");
     }
     let installing = store.install(b"orders", token(2));
     let (installed, committed) = tokio::join!(installing, client.batch_execute("COMMIT"));
@@ -111,7 +113,8 @@ async fn a_store_asks_again_while_a_write_that_was_admitted_is_not_committed() {
 #[tokio::test]
 async fn plain_sql_has_the_same_fence() {
     let database = Database::new().await;
-    let (client, store) = (database.client().await, database.store().await);
+    let client = database.client().await;
+    let store = database.store().await;
     client.execute("SELECT tenure_install('größe', 34)", &[]).await.unwrap();
     assert_eq!(stale(store.admit("größe".as_bytes(), token(33)).await), (33, 34));
     store.install("größe".as_bytes(), token(35)).await.unwrap();
@@ -124,13 +127,13 @@ async fn plain_sql_has_the_same_fence() {
     }
     client.execute("SELECT tenure_admit('größe', 35)", &[]).await.unwrap();
     for bad in ["0", "-1", "NULL"] {
-        let asked = format!("SELECT tenure_admit('größe', {bad})");
-        assert!(client.execute(&asked, &[]).await.is_err(), "{bad}");
+        let query = format!("SELECT tenure_admit('größe', {bad})");
+        assert!(client.execute(&query, &[]).await.is_err(), "{bad}");
     }
 }
 
 #[tokio::test]
-async fn the_schema_may_be_created_again_and_by_many_at_once() {
+async fn init_is_repeatable_and_safe_to_run_concurrently() {
     let database = Database::bare().await;
     let url = database.url();
     let many = (0..8).map(|_| init(&url));

@@ -102,7 +102,9 @@ async fn paused_holder(database: &Database, name: &str) -> (Client, i32) {
 #[tokio::test]
 async fn a_holder_that_was_paused_before_or_between_its_transactions_is_rejected() {
     let (database, mut client) = orders().await;
-    let (late, between, newest) = (Lease::new(32), Lease::new(33), Lease::new(34));
+    let late = Lease::new(32);
+    let between = Lease::new(33);
+    let newest = Lease::new(34);
     between.fenced().run(&mut client, increment).await.unwrap();
     newest.fenced().run(&mut client, increment).await.unwrap();
 
@@ -184,7 +186,8 @@ async fn a_wait_ends_after_two_ttls_and_names_the_backend() {
 #[tokio::test]
 async fn a_blocker_whose_row_is_not_committed_is_a_guess() {
     let (database, mut client) = orders().await;
-    let (bystander, old) = (database.client().await, database.client().await);
+    let bystander = database.client().await;
+    let old = database.client().await;
     bystander.batch_execute("BEGIN; UPDATE orders SET total = 1").await.unwrap();
     bystander.batch_execute("SELECT FROM tenure_v1_fence").await.unwrap();
     let elsewhere = Database::new().await;
@@ -217,7 +220,8 @@ async fn the_block_keeps_the_timeouts_of_its_session() {
 #[tokio::test]
 async fn an_idle_timeout_lets_the_successor_in() {
     let (database, mut client) = orders().await;
-    let (old, mut other) = (Lease::new(33), database.client().await);
+    let old = Lease::new(33);
+    let mut other = database.client().await;
     old.fenced().run(&mut client, increment).await.unwrap();
 
     let paused = old.fenced().idle_timeout(Duration::from_secs(3));
@@ -300,7 +304,7 @@ async fn a_block_that_fails_rolls_back_and_the_token_stays_installed() {
 }
 
 #[tokio::test]
-async fn a_block_that_swallows_an_error_or_ends_its_transaction_is_no_success() {
+async fn a_block_that_swallows_an_error_or_ends_its_transaction_fails() {
     let (database, mut client) = orders().await;
     let lease = Lease::new(34);
     for statement in ["SELECT 1 / 0", "ROLLBACK", "ROLLBACK; BEGIN; UPDATE orders SET total = 9"] {
@@ -340,7 +344,8 @@ async fn a_disconnect_during_the_commit_leaves_the_outcome_unknown() {
 #[tokio::test]
 async fn sixty_calls_take_one_connection_at_a_time() {
     let (database, client) = orders().await;
-    let (lease, pool) = (Lease::new(34), tokio::sync::Mutex::new(client));
+    let lease = Lease::new(34);
+    let pool = tokio::sync::Mutex::new(client);
 
     let call = async |_| {
         let fenced = lease.fenced().wait_for_turn().await?;
@@ -357,7 +362,8 @@ async fn sixty_calls_take_one_connection_at_a_time() {
 async fn a_nested_call_is_refused_on_the_same_database_only() {
     let (database, mut client) = orders().await;
     let (other_database, mut elsewhere) = orders().await;
-    let (lease, mut second) = (Lease::new(34), database.client().await);
+    let lease = Lease::new(34);
+    let mut second = database.client().await;
 
     let outer = lease.fenced().run(&mut client, async |tx| {
         let error = lease.fenced().run(&mut second, never).await.unwrap_err();
@@ -372,7 +378,8 @@ async fn a_nested_call_is_refused_on_the_same_database_only() {
 #[tokio::test]
 async fn a_nested_call_in_another_task_times_out() {
     let (database, mut client) = orders().await;
-    let (lease, mut second) = (Arc::new(Lease::new(34)), database.client().await);
+    let lease = Arc::new(Lease::new(34));
+    let mut second = database.client().await;
 
     let inner_lease = Arc::clone(&lease);
     let inner = async move { inner_lease.fenced().timeout(SHORT).run(&mut second, never).await };
@@ -385,7 +392,8 @@ async fn a_nested_call_in_another_task_times_out() {
 #[tokio::test]
 async fn a_cancelled_call_rolls_back_and_frees_the_queue() {
     let (database, mut client) = orders().await;
-    let (lease, has_written) = (Lease::new(34), Notify::new());
+    let lease = Lease::new(34);
+    let has_written = Notify::new();
 
     let cancelled = lease.fenced().run(&mut client, async |tx| {
         increment(tx).await?;

@@ -1,13 +1,12 @@
-//! What a leader shows beside its lock, as far as it is Postgres' own. The rest is in `tests/behaviour`.
+//! PostgreSQL-specific tests of leader values. The rest are in `tests/behaviour`.
 
 use tenure_postgres::{PostgresAdvisoryStore, init};
 use tenure_store::Store as _;
 
 use crate::{advisory::held, asking::*, database::Database};
 
-/// They lack one table.
 #[tokio::test]
-async fn tables_of_an_earlier_release_have_locks_and_no_elections() {
+async fn without_the_leader_table_locks_work_and_elections_fail() {
     let database = Database::new().await;
     database.client().await.batch_execute("DROP TABLE tenure_v1_leader").await.unwrap();
     let lease = database.store().await;

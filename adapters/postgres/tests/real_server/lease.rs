@@ -1,4 +1,4 @@
-//! What a lease of the table does.
+//! Tests of the lease store.
 
 use std::{
     sync::{
@@ -27,13 +27,14 @@ async fn a_lease_is_taken_kept_and_freed() {
 }
 
 #[tokio::test]
-async fn asked_again_the_same_attempt_gets_the_same_grant_and_no_longer_term() {
+async fn a_repeated_acquire_returns_the_same_grant_without_extending_it() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
-    let asked = |term| RequestKind::Acquire { nonce: nonce(1), term, block: false };
+    let store = database.store().await;
+    let lock = name("nightly");
+    let request = |term| RequestKind::Acquire { nonce: nonce(1), term, block: false };
     let grant =
         |term| Reply::Granted { nonce: nonce(1), token: Token::MIN, promise: Promise::Term(term) };
-    assert_eq!(ask(&store, &lock, asked(TERM)).await.unwrap(), grant(TERM));
+    assert_eq!(ask(&store, &lock, request(TERM)).await.unwrap(), grant(TERM));
     let client = database.client().await;
     let record = async || {
         let row =
@@ -42,16 +43,17 @@ async fn asked_again_the_same_attempt_gets_the_same_grant_and_no_longer_term() {
         (row.get::<_, String>(0), row.get::<_, i64>(1), row.get::<_, Vec<u8>>(2))
     };
     let before = record().await;
-    assert_eq!(ask(&store, &lock, asked(TERM * 100)).await.unwrap(), grant(TERM * 100));
+    assert_eq!(ask(&store, &lock, request(TERM * 100)).await.unwrap(), grant(TERM * 100));
     assert_eq!(record().await, before);
 }
 
-/// The second one starts while the first, of the same nonce, is not committed: it must wait for it, and
-/// say the same.
+/// The second request starts before the first, with the same nonce, has committed. It must wait for
+/// the first and return the same grant.
 #[tokio::test]
-async fn two_copies_of_one_request_that_meet_get_one_grant() {
+async fn concurrent_copies_of_an_acquire_get_one_grant() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
+    let store = database.store().await;
+    let lock = name("nightly");
     ask(&store, &lock, acquire(9)).await.unwrap();
     ask(&store, &lock, release(9)).await.unwrap();
     let mut client = database.client().await;
@@ -74,7 +76,8 @@ async fn two_copies_of_one_request_that_meet_get_one_grant() {
 #[tokio::test]
 async fn a_race_that_is_lost_is_busy() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
+    let store = database.store().await;
+    let lock = name("nightly");
     ask(&store, &lock, acquire(9)).await.unwrap();
     ask(&store, &lock, release(9)).await.unwrap();
     let mut client = database.client().await;
@@ -93,13 +96,13 @@ async fn a_race_that_is_lost_is_busy() {
 }
 
 #[tokio::test]
-async fn only_the_holder_keeps_and_frees() {
+async fn only_holder_can_renew_and_release() {
     let database = Database::new().await;
     sql::lease::obeys_only_the_holder(&database.store().await).await;
 }
 
 #[tokio::test]
-async fn a_term_ends_by_itself_and_a_renewal_never_shortens_it() {
+async fn a_lease_expires_and_a_renewal_never_shortens_it() {
     let database = Database::new().await;
     sql::lease::expires_and_is_never_shortened(&database.store().await).await;
 }
@@ -111,21 +114,22 @@ async fn names_are_any_bytes_up_to_4096() {
 }
 
 #[tokio::test]
-async fn a_peer_that_is_stuck_halfway_is_a_refusal_and_not_silence() {
+async fn a_locked_row_causes_a_refusal_instead_of_a_hang() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("nightly"));
+    let store = database.store().await;
+    let lock = name("nightly");
     ask(&store, &lock, acquire(1)).await.unwrap();
     let mut client = database.client().await;
     let tx = client.transaction().await.unwrap();
     tx.execute("SELECT FROM tenure_v1_lease FOR UPDATE", &[]).await.unwrap();
     for request in [renew(1), release(1)] {
-        let asked = ask_within(&store, &lock, request, Some(Duration::from_millis(100)));
-        let error = asked.await.unwrap_err();
-        let later = Failure::Refused { permanent: false, retry_after: None };
-        assert_eq!(error.failure(), later, "{error}");
+        let pending = ask_within(&store, &lock, request, Some(Duration::from_millis(100)));
+        let error = pending.await.unwrap_err();
+        let temporary = Failure::Refused { permanent: false, retry_after: None };
+        assert_eq!(error.failure(), temporary, "{error}");
         assert!(error.to_string().contains("pg_stat_activity"), "{error}");
     }
-    // Nothing is left in the session of how long it waits.
+    // The short lock timeout does not stay set in the session.
     tx.commit().await.unwrap();
     assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
@@ -153,8 +157,8 @@ async fn a_thousand_locks_share_one_connection() {
     let connections = proxy.connections();
     let locks: Vec<_> = (0..1000).map(|number| name(&format!("lock {number}"))).collect();
     for request in [acquire(1), renew(1), release(1)] {
-        let asked = locks.iter().map(|lock| ask(&store, lock, request));
-        for reply in join_all(asked).await {
+        let pending = locks.iter().map(|lock| ask(&store, lock, request));
+        for reply in join_all(pending).await {
             assert!(!matches!(reply.unwrap(), Reply::Busy { .. } | Reply::Gone));
         }
     }
@@ -164,14 +168,15 @@ async fn a_thousand_locks_share_one_connection() {
 #[tokio::test]
 async fn renewals_that_are_due_together_share_commits_and_are_answered_each() {
     let database = Database::new().await;
-    let (store, mut client) = (database.store().await, database.client().await);
+    let store = database.store().await;
+    let mut client = database.client().await;
     let locks: Vec<_> = (0..1000).map(|number| name(&number.to_string())).collect();
     join_all(locks.iter().map(|lock| ask(&store, lock, acquire(1)))).await;
     let renewals = store.renewals().unwrap();
-    let asked: Vec<_> =
+    let pending: Vec<_> =
         locks.iter().map(|lock| Renewal { lock, nonce: nonce(1), term: TERM * 2 }).collect();
     let renewed = Reply::Renewed { term: TERM * 2 };
-    for reply in renewals.renew(&asked, TIME_LEFT).await {
+    for reply in renewals.renew(&pending, TIME_LEFT).await {
         assert_eq!(reply.unwrap(), renewed);
     }
     let commits = "SELECT count(DISTINCT xmin::text) FROM tenure_v1_lease \
@@ -184,11 +189,11 @@ async fn renewals_that_are_due_together_share_commits_and_are_answered_each() {
     let tx = client.transaction().await.unwrap();
     let stuck = "SELECT FROM tenure_v1_lease WHERE name::int BETWEEN 2 AND 21 FOR UPDATE";
     tx.execute(stuck, &[]).await.unwrap();
-    // Whoever waits for 20 rows in turn still tells all others in time.
+    // The batch waits for 20 locked rows one after another, and still answers the others in time.
     let time_left = Duration::from_secs(8);
-    let answers = timeout(time_left, renewals.renew(&asked, time_left)).await.unwrap();
-    for (place, answer) in answers.into_iter().enumerate() {
-        match place {
+    let answers = timeout(time_left, renewals.renew(&pending, time_left)).await.unwrap();
+    for (index, answer) in answers.into_iter().enumerate() {
+        match index {
             1 => assert_eq!(answer.unwrap(), Reply::Gone),
             2..=21 => assert!(answer.unwrap_err().to_string().contains("pg_stat_activity")),
             _ => assert_eq!(answer.unwrap(), renewed),
@@ -197,22 +202,24 @@ async fn renewals_that_are_due_together_share_commits_and_are_answered_each() {
 }
 
 #[tokio::test]
-async fn a_release_wakes_who_watches_and_nobody_else() {
+async fn a_release_wakes_only_the_watchers_of_its_lock() {
     let database = Database::new().await;
-    let (store, lock, other) = (database.store().await, name("nightly"), name("other"));
-    let (holder, _) = (database.store().await, ());
+    let store = database.store().await;
+    let lock = name("nightly");
+    let other = name("other");
+    let holder = database.store().await;
     ask(&holder, &lock, acquire(1)).await.unwrap();
     ask(&holder, &other, acquire(2)).await.unwrap();
-    let (notices, mut arrive) = notices();
+    let (notices, mut received) = notices();
     let watch = |number| RequestKind::Watch { nonce: nonce(number) };
     let unwatch = |number| RequestKind::Unwatch { nonce: nonce(number) };
     let watching = tell(&store, &lock, watch(3), Some(TIME_LEFT), &notices).await.unwrap();
     assert_eq!(watching, Reply::Watching);
     ask(&holder, &other, release(2)).await.unwrap();
     ask(&holder, &lock, release(1)).await.unwrap();
-    assert_eq!(soon(arrive.recv()).await, Some(Input::Hint));
+    assert_eq!(soon(received.recv()).await, Some(Input::Hint));
 
-    // Anything else on the channel is not understood, and does no harm.
+    // Other payloads on the channel are ignored.
     let client = database.client().await;
     for junk in ["", "junk", &"0".repeat(64)] {
         client.execute("SELECT pg_notify('tenure_v1', $1)", &[&junk]).await.unwrap();
@@ -221,26 +228,26 @@ async fn a_release_wakes_who_watches_and_nobody_else() {
     ask(&holder, &lock, acquire(4)).await.unwrap();
     ask(&holder, &lock, release(4)).await.unwrap();
     ask(&store, &lock, acquire(5)).await.unwrap();
-    assert!(arrive.try_recv().is_err());
+    assert!(received.try_recv().is_err());
 }
 
 #[tokio::test]
-async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
+async fn a_cut_connection_fails_as_unknown_and_reconnects() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("nightly");
-    let (watched, mut arrive) = notices();
+    let (watched, mut received) = notices();
     let watch = RequestKind::Watch { nonce: nonce(9) };
     tell(&store, &lock, watch, Some(TIME_LEFT), &watched).await.unwrap();
     sql::lease::reconnects_after_a_cut(&store, &proxy).await;
-    assert_eq!(soon(arrive.recv()).await, Some(Input::Hint), "a wake-up may have been missed");
+    assert_eq!(soon(received.recv()).await, Some(Input::Hint), "a wake-up may have been missed");
     ask(&store, &lock, release(1)).await.unwrap();
-    assert_eq!(soon(arrive.recv()).await, Some(Input::Hint), "it listens again");
+    assert_eq!(soon(received.recv()).await, Some(Input::Hint), "it listens again");
 }
 
 #[tokio::test]
-async fn a_server_that_fell_silent_is_left_for_a_new_connection() {
+async fn reconnects_when_the_server_falls_silent() {
     let database = Database::new().await;
     let proxy = Proxy::start(database.port()).await.unwrap();
     let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();

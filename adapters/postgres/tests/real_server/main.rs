@@ -1,4 +1,4 @@
-//! What the stores do on a real server.
+//! Tests the stores on a real PostgreSQL server.
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 

@@ -17,8 +17,10 @@ async fn a_waiter_lets_the_holder_create_an_index_concurrently() {
     let server = postgres::start(&[("deadlock_timeout", "400ms")]).unwrap();
     let url = url(server.port(), "postgres");
     init(&url).await.unwrap();
-    let (store, lock) = (PostgresAdvisoryStore::connect(&url).await.unwrap(), name("migrate"));
-    let (holder, number) = (client(&url).await, Key::of(b"migrate").number());
+    let store = PostgresAdvisoryStore::connect(&url).await.unwrap();
+    let lock = name("migrate");
+    let holder = client(&url).await;
+    let number = Key::of(b"migrate").number();
     holder.batch_execute("CREATE TABLE t (a bigint)").await.unwrap();
     holder.execute("SELECT pg_advisory_lock($1)", &[&number]).await.unwrap();
     let migration = async {

@@ -1,4 +1,4 @@
-//! A semaphore's permit in one statement.
+//! Tests of acquiring a semaphore's permit in one statement.
 
 use futures_util::future::join_all;
 use tenure_core::{Input, PermitLease, PermitReply, Reply, RequestKind, SlotGrant};
@@ -7,18 +7,30 @@ use tenure_store::{Call, Inspection, Store as _, StoreError};
 
 use crate::{asking::*, database::Database};
 
-/// The limit, the first slot to look at, and whether the caller holds the queue.
-type Search = (u32, u32, bool);
+/// How a request searches for a free slot.
+#[derive(Clone, Copy)]
+pub(crate) struct Search {
+    limit: u32,
+    first_slot: u32,
+    holds_queue: bool,
+}
+
+impl Search {
+    pub(crate) const fn new(limit: u32, first_slot: u32) -> Self {
+        Self { limit, first_slot, holds_queue: false }
+    }
+}
 
 /// Sends `request` for the semaphore `a`. A renewal is for the search's first slot.
 pub(crate) async fn send(
     store: &PostgresStore,
-    (limit, first, holds_queue): Search,
+    Search { limit, first_slot, holds_queue }: Search,
     request: RequestKind,
 ) -> Result<PermitReply, StoreError> {
-    let (lock, notices) = (&name("a"), &notices().0);
+    let lock = &name("a");
+    let notices = &notices().0;
     let call = Call { lock, request, time_left: Some(TIME_LEFT), notices };
-    let permit = PermitLease::new(limit, first, holds_queue).request(request);
+    let permit = PermitLease::new(limit, first_slot, holds_queue).request(request);
     store.permits().unwrap().execute_permit(call, permit).await
 }
 
@@ -47,7 +59,8 @@ async fn is_free(store: &PostgresStore, lock: &str) -> bool {
 #[tokio::test]
 async fn permits_share_the_slots_and_the_name_with_separate_leases() {
     let database = Database::new().await;
-    let (store, search) = (database.store().await, (3, 1, false));
+    let store = database.store().await;
+    let search = Search::new(3, 1);
     assert_eq!(ask(&store, &name("a~slot~2"), acquire(9)).await.unwrap(), granted(9, 1));
     assert_eq!(take(&store, search, 1).await, (1, 1, 1));
     assert_eq!(take(&store, search, 2).await, (2, 0, 1));
@@ -66,7 +79,7 @@ async fn permits_share_the_slots_and_the_name_with_separate_leases() {
     ask(&store, &name("a~turnstile"), acquire(9)).await.unwrap();
     assert_eq!(take(&store, search, 2).await, (2, 0, 1));
     assert!(is_free(&store, "a~slot~1").await);
-    assert!(is_busy(&store, (3, 1, true), 3).await);
+    assert!(is_busy(&store, Search { holds_queue: true, ..search }, 3).await);
     ask(&store, &name("a~turnstile"), release(9)).await.unwrap();
     assert_eq!(take(&store, search, 3).await, (3, 1, 2));
 
@@ -90,19 +103,21 @@ async fn the_last_free_slot_is_for_the_holder_of_the_queue() {
     let database = Database::new().await;
     let store = database.store().await;
     ask(&store, &name("a~queue~2"), acquire(9)).await.unwrap();
-    assert_eq!(take(&store, (2, 0, false), 1).await, (1, 0, 1));
-    assert!(is_busy(&store, (2, 0, false), 2).await);
-    assert_eq!(take(&store, (2, 0, true), 2).await, (2, 1, 1));
+    let search = Search::new(2, 0);
+    assert_eq!(take(&store, search, 1).await, (1, 0, 1));
+    assert!(is_busy(&store, search, 2).await);
+    assert_eq!(take(&store, Search { holds_queue: true, ..search }, 2).await, (2, 1, 1));
 }
 
 #[tokio::test]
 async fn a_renewal_extends_both_parts_and_is_gone_without_either() {
     let database = Database::new().await;
-    let (store, search) = (database.store().await, (2, 1, false));
+    let store = database.store().await;
+    let search = Search::new(2, 1);
     let for_a_day = RequestKind::Renew { nonce: nonce(1), term: TERM * 2_880 };
     let extended = "SELECT count(*) FROM tenure_v1_lease WHERE expires_at > now() + '1 hour'";
     take(&store, search, 1).await;
-    assert_eq!(reply(&store, (2, 0, false), renew(1)).await, Reply::Gone);
+    assert_eq!(reply(&store, Search::new(2, 0), renew(1)).await, Reply::Gone);
     for request in [for_a_day, renew(1)] {
         assert!(matches!(reply(&store, search, request).await, Reply::Renewed { .. }));
         assert_eq!(database.number(extended).await, 2);
@@ -123,14 +138,15 @@ async fn a_renewal_extends_both_parts_and_is_gone_without_either() {
     }
     // An expired slot is free, with a new token.
     database.run("UPDATE tenure_v1_lease SET expires_at = now()").await;
-    assert_eq!(take(&store, (2, 0, false), 1).await, (4, 0, 2));
+    assert_eq!(take(&store, Search::new(2, 0), 1).await, (4, 0, 2));
 }
 
 #[tokio::test]
 async fn an_acquire_whose_slot_is_taken_meanwhile_takes_another_or_nothing() {
     for (limit, expected) in [(2, Some(1)), (1, None)] {
         let database = Database::new().await;
-        let (store, rival) = (database.store().await, database.client().await);
+        let store = database.store().await;
+        let rival = database.client().await;
         let insert = "BEGIN; INSERT INTO tenure_v1_lease \
             VALUES (sha256('a~slot~0'), 'a~slot~0', 1, 'rival', now() + '1 hour')";
         rival.batch_execute(insert).await.unwrap();
@@ -138,7 +154,7 @@ async fn an_acquire_whose_slot_is_taken_meanwhile_takes_another_or_nothing() {
             database.waits_for_row().await;
             rival.batch_execute("COMMIT").await.unwrap();
         };
-        let (reply, ()) = tokio::join!(until_answered(&store, (limit, 0, false)), commit);
+        let (reply, ()) = tokio::join!(until_answered(&store, Search::new(limit, 0)), commit);
         assert_eq!(reply.slot.map(|slot| slot.number), expected, "{reply:?}");
         assert_eq!(is_free(&store, "a").await, expected.is_none());
     }
@@ -147,8 +163,10 @@ async fn an_acquire_whose_slot_is_taken_meanwhile_takes_another_or_nothing() {
 #[tokio::test]
 async fn a_repeat_that_overtakes_its_own_commit_takes_no_second_slot() {
     let database = Database::new().await;
-    let (store, first) = (database.store().await, database.client().await);
-    let (reader, slot) = (nonce(1), PermitLease::slot_nonce(nonce(1)));
+    let store = database.store().await;
+    let first = database.client().await;
+    let reader = nonce(1);
+    let slot = PermitLease::slot_nonce(nonce(1));
     let script = format!(
         "BEGIN; SELECT tenure_v1_share('acquire', sha256('a'), 'a', decode('{reader}', 'hex'), 3600000000, 1000);
          INSERT INTO tenure_v1_lease VALUES (sha256('a~slot~1'), 'a~slot~1', 7, decode('{slot}', 'hex'), now() + '1 hour')"
@@ -158,13 +176,13 @@ async fn a_repeat_that_overtakes_its_own_commit_takes_no_second_slot() {
         database.waits_for_row().await;
         first.batch_execute("COMMIT").await.unwrap();
     };
-    let (reply, ()) = tokio::join!(until_answered(&store, (2, 0, false)), commit);
+    let (reply, ()) = tokio::join!(until_answered(&store, Search::new(2, 0)), commit);
     let slot = Some(SlotGrant { number: 1, token: token(7) });
     assert_eq!(reply, PermitReply { reply: granted(1, 1), slot });
     assert!(is_free(&store, "a~slot~0").await);
 }
 
-/// On a slow machine, the wait for a row can time out.
+/// Retries an acquire until it gets a reply. On a slow machine, the wait for a row can time out.
 async fn until_answered(store: &PostgresStore, search: Search) -> PermitReply {
     soon(async {
         loop {
@@ -181,7 +199,7 @@ async fn concurrent_clients_fill_every_slot() {
     let database = Database::new().await;
     let stores = join_all((0..8).map(|_| database.store())).await;
     let slot = async |(number, store)| loop {
-        if let Ok(reply) = send(store, (6, 0, false), acquire(number)).await {
+        if let Ok(reply) = send(store, Search::new(6, 0), acquire(number)).await {
             return reply.slot.map(|slot| slot.number);
         }
     };
@@ -197,9 +215,12 @@ async fn concurrent_clients_fill_every_slot() {
 #[tokio::test]
 async fn a_release_wakes_the_waiters_for_a_permit_and_for_its_slot() {
     let database = Database::new().await;
-    let (store, search) = (database.store().await, (2, 1, false));
-    let (lock, request) = (&name("a"), RequestKind::Watch { nonce: nonce(5) });
-    let ((for_permit, mut permit_hints), (for_slot, mut slot_hints)) = (notices(), notices());
+    let store = database.store().await;
+    let search = Search::new(2, 1);
+    let lock = &name("a");
+    let request = RequestKind::Watch { nonce: nonce(5) };
+    let (for_permit, mut permit_hints) = notices();
+    let (for_slot, mut slot_hints) = notices();
     let call = Call { lock, request, time_left: Some(TIME_LEFT), notices: &for_permit };
     let watch = PermitLease::new(2, 0, false).request(request);
     store.permits().unwrap().execute_permit(call, watch).await.unwrap();

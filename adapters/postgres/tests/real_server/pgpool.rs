@@ -69,7 +69,8 @@ async fn every_statement_goes_to_the_primary() {
     use_lock(&advisory).await;
     use_lock(&advisory.shared().unwrap()).await;
 
-    let (mut client, lock) = (client(&at(&pool)).await, name("a"));
+    let mut client = client(&at(&pool)).await;
+    let lock = name("a");
     assert!(matches!(ask(&advisory, &lock, wait(2)).await, Ok(Reply::Granted { .. })));
     let transaction = client.transaction().await.unwrap();
     assert!(PgXactLock::try_acquire(&transaction, &lock).await.unwrap().is_none());
@@ -85,10 +86,12 @@ async fn every_statement_goes_to_the_primary() {
 async fn nothing_listens_whichever_process_id_is_announced() {
     let primary = primary().await;
     let standby = postgres::standby_of(&primary).unwrap();
-    let (first, second) = ((&primary, 1), (&standby, 1));
+    let first = (&primary, 1);
+    let second = (&standby, 1);
     for backends in [&[first][..], &[first, second], &[second, first]] {
         let pool = pgpool::start(backends, "num_init_children = 1").unwrap();
-        let (folder, port) = (pool.folder().display(), pool.port());
+        let folder = pool.folder().display();
+        let port = pool.port();
         let socket = format!("postgres://postgres@/app?host={folder}&port={port}");
         for url in [at(&pool), at(&pool), socket] {
             watch(&PostgresStore::connect(&url).await.unwrap()).await;
@@ -127,12 +130,13 @@ async fn advisory_locks_need_session_mode_of_a_second_pooler_on_either_side() {
     let server = primary().await;
     let bouncer = |to: &Server| postgres::pool(to.port(), &[("pool_mode", "transaction")]).unwrap();
     let pgpool = |to: &Server| pgpool::start(&[(to, 1)], "").unwrap();
-    let inner = (pgpool(&server), bouncer(&server));
-    for outer in [bouncer(&inner.0), pgpool(&inner.1)] {
+    let inner_pgpool = pgpool(&server);
+    let inner_bouncer = bouncer(&server);
+    for outer in [bouncer(&inner_pgpool), pgpool(&inner_bouncer)] {
         let connected = PostgresAdvisoryStore::connect(&at(&outer)).await;
         assert!(matches!(connected, Err(ConnectError::Unsafe(_))), "{connected:?}");
     }
-    let sessions = postgres::pool(inner.0.port(), &[("pool_mode", "session")]).unwrap();
+    let sessions = postgres::pool(inner_pgpool.port(), &[("pool_mode", "session")]).unwrap();
     use_lock(&PostgresAdvisoryStore::connect(&at(&sessions)).await.unwrap()).await;
 }
 

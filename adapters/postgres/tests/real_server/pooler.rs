@@ -60,7 +60,8 @@ async fn a_session_pooler_keeps_wake_ups_and_advisory_locks() {
     let leases = PostgresStore::connect(&url).await.unwrap();
     assert_eq!(leases.profile().waiting, Waiting::PollAndWatch);
     join_all((1..=4).map(async |number| {
-        let (store, lock) = (PostgresAdvisoryStore::connect(&url).await.unwrap(), name("a"));
+        let store = PostgresAdvisoryStore::connect(&url).await.unwrap();
+        let lock = name("a");
         held(number, ask_within(&store, &lock, wait(number), None).await);
         assert_eq!(ask(&store, &lock, release(number)).await.unwrap(), Reply::Released);
     }))

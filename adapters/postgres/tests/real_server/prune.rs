@@ -42,7 +42,8 @@ fn leader(token: Token) -> Leader {
 #[tokio::test]
 async fn free_leases_go_and_held_leases_and_fences_stay() {
     let database = Database::new().await;
-    let (store, advisory) = (database.store().await, database.advisory().await);
+    let store = database.store().await;
+    let advisory = database.advisory().await;
     assert_eq!(prune(&store).await, 0);
     for lock in ["held", "expired"].map(name) {
         ask(&store, &lock, acquire(1)).await.unwrap();
@@ -92,8 +93,9 @@ async fn only_the_pruning_user_needs_another_privilege() {
 #[tokio::test]
 async fn pruning_waits_for_an_acquire_that_has_read_the_old_floor() {
     let database = Database::new().await;
-    let (slow, fast, gate) =
-        (database.store().await, database.store().await, database.client().await);
+    let slow = database.store().await;
+    let fast = database.store().await;
+    let gate = database.client().await;
     let url = database.url_of_role("pruner", &format!("{CLIENT}{PRUNER}")).await;
     let pruner = PostgresStore::connect(&url).await.unwrap();
     gate.batch_execute(
@@ -124,7 +126,8 @@ async fn pruning_waits_for_no_idle_writer_reader_or_user_of_another_table() {
     use_once(&store, "free").await;
     let snapshot = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM tenure_v1_lease;
                     SELECT tenure_admit('a', 1)";
-    let (idle, reader) = (database.client().await, database.client().await);
+    let idle = database.client().await;
+    let reader = database.client().await;
     idle.batch_execute("BEGIN; UPDATE tenure_v1_lease SET name = name WHERE name = 'locked'")
         .await
         .unwrap();
@@ -136,7 +139,8 @@ async fn pruning_waits_for_no_idle_writer_reader_or_user_of_another_table() {
 #[tokio::test]
 async fn a_lease_that_is_used_during_pruning_keeps_its_row() {
     let database = Database::new().await;
-    let (store, writer) = (database.store().await, database.client().await);
+    let store = database.store().await;
+    let writer = database.client().await;
     use_once(&store, "a").await;
     let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ; DELETE FROM tenure_v1_lease WHERE false";
     let later = database.client().await;
@@ -156,7 +160,8 @@ async fn a_lease_that_is_used_during_pruning_keeps_its_row() {
 #[tokio::test]
 async fn an_acquire_whose_snapshot_is_older_than_the_floor_fails() {
     let database = Database::new().await;
-    let (store, client) = (database.store().await, database.client().await);
+    let store = database.store().await;
+    let client = database.client().await;
     let rows = [batches::acquire(b"a", nonce(2), TERM, 0).unwrap()];
     let (_, Step::Send(alone)) = lease::start(b"a", acquire(2), TERM) else { panic!() };
     let (_, Step::Send(batch)) = batches::acquire_many(&rows, b"a", TERM, drop) else { panic!() };
@@ -220,7 +225,8 @@ async fn tokens_rise_while_clients_lock_and_prune_at_once() {
 #[tokio::test]
 async fn the_advisory_store_removes_the_leader_values_of_free_locks() {
     let database = Database::new().await;
-    let (store, leases) = (database.advisory().await, database.store().await);
+    let store = database.advisory().await;
+    let leases = database.store().await;
     for lock in ["held", "free"].map(name) {
         let drawn = held(1, ask(&store, &lock, acquire(1)).await);
         store.proclaim(&lock, leader(drawn), b"here").await.unwrap();

@@ -42,7 +42,8 @@ async fn concurrent_readers_are_never_busy_and_lose_no_lease() {
 #[tokio::test]
 async fn a_list_that_a_writer_left_behind_does_not_count_and_pruning_keeps_tokens_rising() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("a"));
+    let store = database.store().await;
+    let lock = name("a");
     let readers = store.shared().unwrap();
     assert_eq!(ask(&readers, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     database.run("UPDATE tenure_v1_lease SET expires_at = now()").await;
@@ -61,11 +62,13 @@ async fn a_list_that_a_writer_left_behind_does_not_count_and_pruning_keeps_token
 #[tokio::test]
 async fn a_release_or_a_break_wakes_all_readers_and_a_writer() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("a"));
-    let (readers, admin) = (store.shared().unwrap(), store.admin().unwrap());
-    let mut arrivals = Vec::new();
+    let store = database.store().await;
+    let lock = name("a");
+    let readers = store.shared().unwrap();
+    let admin = store.admin().unwrap();
+    let mut receivers = Vec::new();
     for number in 10..13 {
-        let (notices, arrive) = notices();
+        let (notices, received) = notices();
         let watch = RequestKind::Watch { nonce: nonce(number) };
         let watching = if number == 12 {
             tell(&store, &lock, watch, None, &notices).await
@@ -73,11 +76,11 @@ async fn a_release_or_a_break_wakes_all_readers_and_a_writer() {
             tell(&readers, &lock, watch, None, &notices).await
         };
         assert_eq!(watching.unwrap(), Reply::Watching);
-        arrivals.push(arrive);
+        receivers.push(received);
     }
     let mut all_wake = async || {
-        for arrive in &mut arrivals {
-            assert_eq!(soon(arrive.recv()).await, Some(Input::Hint));
+        for received in &mut receivers {
+            assert_eq!(soon(received.recv()).await, Some(Input::Hint));
         }
     };
     ask(&store, &lock, acquire(1)).await.unwrap();
@@ -92,7 +95,9 @@ async fn a_release_or_a_break_wakes_all_readers_and_a_writer() {
 async fn advisory_readers_and_plain_clients_exclude_each_other() {
     let database = Database::new().await;
     let store = PostgresAdvisoryStore::connect(&database.url()).await.unwrap();
-    let (readers, lock, plain) = (store.shared().unwrap(), name("a"), database.client().await);
+    let readers = store.shared().unwrap();
+    let lock = name("a");
+    let plain = database.client().await;
     let call = async |function: &str| -> bool {
         let call = format!("SELECT pg_{function}($1)");
         plain.query_one(&call, &[&Key::of(b"a").number()]).await.unwrap().get(0)
@@ -138,7 +143,8 @@ async fn the_fence_for_readers_gives_the_verdicts_of_the_core() {
 #[tokio::test]
 async fn readers_are_fenced_in_plain_sql_and_in_their_own_transactions() {
     let database = Database::new().await;
-    let (plain, mut client) = (database.client().await, database.client().await);
+    let plain = database.client().await;
+    let mut client = database.client().await;
     for (function, token, accepted) in [
         ("install", 2, true),
         ("install_read", 1, false),
@@ -163,7 +169,8 @@ async fn readers_are_fenced_in_plain_sql_and_in_their_own_transactions() {
     }
     plain.batch_execute("SELECT tenure_admit_read('größe', NULL)").await.unwrap_err();
 
-    let (resource, reader) = ("größe".as_bytes(), ReadToken::new(6).unwrap());
+    let resource = "größe".as_bytes();
+    let reader = ReadToken::new(6).unwrap();
     let tx = client.transaction().await.unwrap();
     fence::install_read(&tx, resource, reader).await.unwrap();
     tx.commit().await.unwrap();

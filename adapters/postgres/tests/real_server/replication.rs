@@ -1,4 +1,4 @@
-//! A primary with a synchronous standby: a result counts only if the standby has it.
+//! Tests a primary with a synchronous standby, where a result counts only if the standby has it.
 
 use std::{fmt::Debug, net::Ipv4Addr};
 
@@ -29,7 +29,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// By default, its sessions are sent no warnings.
+    /// Starts a cluster whose sessions receive no warnings by default.
     async fn start() -> Self {
         let settings = [("synchronous_standby_names", "*"), ("client_min_messages", "error")];
         let primary = postgres::start(&settings).unwrap();
@@ -95,7 +95,8 @@ fn assert_unreplicated(error: &StoreError) {
 #[tokio::test]
 async fn a_repeated_acquire_is_granted_only_once_the_standby_has_it() {
     let mut cluster = Cluster::start().await;
-    let (store, lock) = (cluster.store().await, name("a"));
+    let store = cluster.store().await;
+    let lock = name("a");
     assert_eq!(store.guarantees().failover, Failover::Keeps);
     cluster.standby.kill();
     // The first commit is visible after this, and the second finds its own nonce.
@@ -132,7 +133,8 @@ async fn a_repeated_acquire_waits_for_the_standby_in_a_batch() {
 #[tokio::test]
 async fn an_unreplicated_renewal_extends_nothing() {
     let mut cluster = Cluster::start().await;
-    let (store, locks) = (cluster.store().await, ["a", "b"].map(name));
+    let store = cluster.store().await;
+    let locks = ["a", "b"].map(name);
     for lock in &locks {
         ask(&store, lock, acquire(1)).await.unwrap();
     }
@@ -150,7 +152,8 @@ async fn an_unreplicated_renewal_extends_nothing() {
 #[tokio::test]
 async fn readers_wait_for_the_standby() {
     let mut cluster = Cluster::start().await;
-    let (readers, lock) = (cluster.store().await.shared().unwrap(), name("a"));
+    let readers = cluster.store().await.shared().unwrap();
+    let lock = name("a");
     cluster.standby.kill();
     for request in [acquire(1), acquire(1), renew(1)] {
         cluster.assert_unknown(ask(&readers, &lock, request)).await;
@@ -163,7 +166,7 @@ async fn permits_wait_for_the_standby() {
     let store = cluster.store().await;
     cluster.standby.kill();
     for request in [acquire(1), acquire(1), renew(1)] {
-        cluster.assert_unknown(permits::send(&store, (1, 0, false), request)).await;
+        cluster.assert_unknown(permits::send(&store, permits::Search::new(1, 0), request)).await;
     }
 }
 
@@ -171,7 +174,8 @@ async fn permits_wait_for_the_standby() {
 #[tokio::test]
 async fn fences_and_leader_values_wait_for_the_standby() {
     let mut cluster = Cluster::start().await;
-    let (store, lock) = (cluster.store().await, name("a"));
+    let store = cluster.store().await;
+    let lock = name("a");
     let advisory = PostgresAdvisoryStore::connect(&cluster.url()).await.unwrap();
     ask(&store, &lock, acquire(1)).await.unwrap();
     cluster.standby.kill();
@@ -196,7 +200,8 @@ async fn fences_and_leader_values_wait_for_the_standby() {
 #[tokio::test]
 async fn a_reset_of_a_period_waits_for_the_standby() {
     let mut cluster = Cluster::start().await;
-    let (store, lock) = (cluster.store().await, name("a"));
+    let store = cluster.store().await;
+    let lock = name("a");
     let advisory = PostgresAdvisoryStore::connect(&cluster.url()).await.unwrap();
     store.install(b"a~done", token(9)).await.unwrap();
     cluster.standby.kill();
@@ -208,8 +213,10 @@ async fn a_reset_of_a_period_waits_for_the_standby() {
 #[tokio::test]
 async fn no_advisory_token_comes_from_an_unreplicated_block() {
     let mut cluster = Cluster::start().await;
-    let (store, lock) = (PostgresAdvisoryStore::connect(&cluster.url()).await.unwrap(), name("a"));
-    let (leases, mut client) = (cluster.store().await, cluster.client().await);
+    let store = PostgresAdvisoryStore::connect(&cluster.url()).await.unwrap();
+    let lock = name("a");
+    let leases = cluster.store().await;
+    let mut client = cluster.client().await;
     cluster.standby.kill();
     // The first session has reserved a block after this, and must not use it.
     for lock in ["a", "b"].map(name) {
@@ -241,7 +248,8 @@ async fn the_warning_is_seen_through_pgbouncer() {
 async fn a_pooler_that_drops_notices_lowers_the_guarantee() {
     let cluster = Cluster::start().await;
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-    let (port, server) = (listener.local_addr().unwrap().port(), cluster.primary.port());
+    let port = listener.local_addr().unwrap().port();
+    let server = cluster.primary.port();
     tokio::spawn(async move {
         while let Ok((client, _)) = listener.accept().await {
             tokio::spawn(forward_without_notices(client, server));
@@ -261,7 +269,9 @@ async fn forward_without_notices(client: TcpStream, server: u16) -> io::Result<(
         TcpStream::connect((Ipv4Addr::LOCALHOST, server)).await?.into_split();
     tokio::spawn(async move { io::copy(&mut from_client, &mut to_server).await });
     loop {
-        let (kind, length) = (from_server.read_u8().await?, from_server.read_u32().await?);
+        let kind = from_server.read_u8().await?;
+        let length = from_server.read_u32().await?;
+        // The length includes its own four bytes. `N` is the type of a notice.
         let mut body = vec![0; length as usize - 4];
         from_server.read_exact(&mut body).await?;
         if kind != b'N' {

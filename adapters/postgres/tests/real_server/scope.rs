@@ -20,12 +20,13 @@ async fn refusal(url: &str) -> String {
 #[tokio::test]
 async fn a_second_counter_is_refused_for_advisory_locks_only() {
     let database = Database::new().await;
-    let (admin, other) = (database.client().await, other_schema(&database).await);
+    let admin = database.client().await;
+    let other = other_schema(&database).await;
     init(&other).await.unwrap();
     let role = format!("stranger_{}", database.name());
     admin.batch_execute(&format!("CREATE ROLE {role} LOGIN")).await.unwrap();
-    let without_rights = database.url().replace("postgres@", &format!("{role}@"));
-    for url in [&database.url(), &other, &without_rights] {
+    let unprivileged = database.url().replace("postgres@", &format!("{role}@"));
+    for url in [&database.url(), &other, &unprivileged] {
         let text = refusal(url).await;
         assert!(text.contains("DROP SEQUENCE") && text.contains("other, public"), "{text}");
     }
@@ -66,7 +67,8 @@ async fn init_adds_no_counter_beside_one_that_is_in_use() {
 #[tokio::test]
 async fn a_counter_created_later_is_noticed_by_the_next_session() {
     let database = Database::new().await;
-    let (store, lock) = (database.advisory().await, name("a"));
+    let store = database.advisory().await;
+    let lock = name("a");
     held(1, ask(&store, &lock, acquire(1)).await);
     let second = "CREATE SCHEMA other; CREATE SEQUENCE other.tenure_v1_token";
     database.client().await.batch_execute(second).await.unwrap();
@@ -76,7 +78,8 @@ async fn a_counter_created_later_is_noticed_by_the_next_session() {
 
 #[tokio::test]
 async fn a_transaction_lock_takes_its_token_from_the_only_counter_of_its_database() {
-    let (database, elsewhere) = (Database::new().await, Database::new().await);
+    let database = Database::new().await;
+    let elsewhere = Database::new().await;
     init(&other_schema(&database).await).await.unwrap();
     let mut client = database.client().await;
     let tx = client.transaction().await.unwrap();

@@ -31,7 +31,9 @@ async fn the_schema_as_text_serves_both_stores() {
 #[tokio::test]
 async fn an_expired_lease_is_gone_even_for_its_holder() {
     let database = Database::new().await;
-    let (store, lock, other) = (database.store().await, name("a"), name("other"));
+    let store = database.store().await;
+    let lock = name("a");
+    let other = name("other");
     for lock in [&lock, &other] {
         assert_eq!(ask(&store, lock, acquire(1)).await.unwrap(), granted(1, 1));
     }
@@ -48,7 +50,9 @@ async fn an_expired_lease_is_gone_even_for_its_holder() {
 #[tokio::test]
 async fn an_acquire_waits_for_no_held_row_and_extends_no_lease() {
     let database = Database::new().await;
-    let (store, lock, other) = (database.store().await, name("a"), database.client().await);
+    let store = database.store().await;
+    let lock = name("a");
+    let other = database.client().await;
     let grant = "BEGIN; INSERT INTO tenure_v1_lease VALUES \
                  (sha256('a'), 'a', 7, decode(repeat('01', 16), 'hex'), now() + interval '1h')";
     other.batch_execute(grant).await.unwrap();
@@ -66,8 +70,9 @@ async fn an_acquire_waits_for_no_held_row_and_extends_no_lease() {
 #[tokio::test]
 async fn only_the_latest_value_of_the_holder_is_published() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("a"));
-    let leader = |of, edition| Leader { nonce: nonce(1), token: token(of), edition };
+    let store = database.store().await;
+    let lock = name("a");
+    let leader = |number, edition| Leader { nonce: nonce(1), token: token(number), edition };
     ask(&store, &lock, acquire(1)).await.unwrap();
     store.proclaim(&lock, leader(2, 1), b"not the holder").await.unwrap_err();
     for _ in 0..2 {
@@ -88,13 +93,17 @@ async fn only_the_latest_value_of_the_holder_is_published() {
 
 #[tokio::test]
 async fn similar_advisory_locks_are_not_mistaken_for_the_lock() {
-    let (database, elsewhere) = (Database::new().await, Database::new().await);
-    let (store, lock) = (database.advisory().await, name("a"));
+    let database = Database::new().await;
+    let elsewhere = Database::new().await;
+    let store = database.advisory().await;
+    let lock = name("a");
     // Any mark then stands for a valid token.
     database.run("SELECT setval('tenure_v1_token', 1::bigint << 42)").await;
     let number = Key::of(b"a").number();
-    let (high, low) = (number >> 32, number as i32);
-    let (near, far) = (database.client().await, elsewhere.client().await);
+    let high = number >> 32;
+    let low = number as i32;
+    let near = database.client().await;
+    let far = elsewhere.client().await;
     let similar = format!(
         "SELECT pg_advisory_lock(({number}) # 1), pg_advisory_lock(({number}) # (1::bigint << 32)), \
          pg_advisory_lock({high}, {low})"
@@ -105,8 +114,8 @@ async fn similar_advisory_locks_are_not_mistaken_for_the_lock() {
 
     // None of these is the mark of a token: another session's, a two-key lock, another family's.
     let mark = format!("SELECT pg_advisory_lock_shared(({number}) # 2)");
-    let stranger = database.client().await;
-    stranger.batch_execute(&mark).await.unwrap();
+    let other_session = database.client().await;
+    other_session.batch_execute(&mark).await.unwrap();
     let others = format!(
         "SELECT pg_advisory_lock({number}), pg_advisory_lock_shared({high}, 5), \
          pg_advisory_lock_shared(5)"
@@ -139,7 +148,9 @@ async fn the_sequence_is_moved_past_the_reserve_only_after_a_crash() {
 #[tokio::test]
 async fn a_long_wait_ends_without_the_lock() {
     let database = Database::new().await;
-    let (store, holder, lock) = (database.advisory().await, database.advisory().await, name("a"));
+    let store = database.advisory().await;
+    let holder = database.advisory().await;
+    let lock = name("a");
     held(1, ask(&holder, &lock, acquire(1)).await);
     let waited = soon(ask_within(&store, &lock, wait(2), Some(Duration::from_millis(1500)))).await;
     assert_eq!(waited.unwrap(), Reply::Busy { retry_after: None, holder: None });

@@ -1,14 +1,16 @@
-//! Locks of the caller's own transaction.
+//! Tests of locks that belong to the caller's transaction.
 
 use tenure_postgres::{PgRowLock, PgXactLock};
 
 use crate::{asking::*, database::Database};
 
 #[tokio::test]
-async fn an_advisory_lock_is_gone_with_its_transaction() {
+async fn an_advisory_lock_ends_with_its_transaction() {
     let database = Database::new().await;
-    let (mut one, mut two) = (database.client().await, database.client().await);
-    let (store, lock) = (database.store().await, name("a"));
+    let mut one = database.client().await;
+    let mut two = database.client().await;
+    let store = database.store().await;
+    let lock = name("a");
     let first = one.transaction().await.unwrap();
     let held = PgXactLock::try_acquire(&first, &lock).await.unwrap().unwrap();
     let before = held.token(&store).await.unwrap();
@@ -21,10 +23,11 @@ async fn an_advisory_lock_is_gone_with_its_transaction() {
 }
 
 #[tokio::test]
-async fn a_transaction_that_is_gone_has_no_token() {
+async fn a_terminated_transaction_gets_no_token() {
     let database = Database::new().await;
     let mut one = database.client().await;
-    let (store, lock) = (database.store().await, name("a"));
+    let store = database.store().await;
+    let lock = name("a");
     let tx = one.transaction().await.unwrap();
     let held = PgXactLock::try_acquire(&tx, &lock).await.unwrap().unwrap();
     database.end_holders().await;
@@ -32,9 +35,10 @@ async fn a_transaction_that_is_gone_has_no_token() {
 }
 
 #[tokio::test]
-async fn a_row_is_locked_for_one() {
+async fn a_row_lock_is_exclusive() {
     let database = Database::new().await;
-    let (mut one, mut two) = (database.client().await, database.client().await);
+    let mut one = database.client().await;
+    let mut two = database.client().await;
     let store = database.store().await;
     one.batch_execute(
         "CREATE TABLE orders (id bigint, total bigint); INSERT INTO orders VALUES (7, 42)",
@@ -58,13 +62,15 @@ async fn a_row_is_locked_for_one() {
 }
 
 #[tokio::test]
-async fn of_several_rows_each_transaction_locks_one() {
+async fn each_transaction_locks_a_different_row() {
     let database = Database::new().await;
-    let (mut one, mut two) = (database.client().await, database.client().await);
+    let mut one = database.client().await;
+    let mut two = database.client().await;
     let jobs = "CREATE TABLE jobs (id bigint); INSERT INTO jobs VALUES (1), (2), (3)";
     one.batch_execute(jobs).await.unwrap();
     let select = "SELECT id FROM jobs ORDER BY id FOR UPDATE SKIP LOCKED";
-    let (first, second) = (one.transaction().await.unwrap(), two.transaction().await.unwrap());
+    let first = one.transaction().await.unwrap();
+    let second = two.transaction().await.unwrap();
     for (tx, id) in [(&first, 1), (&second, 2)] {
         let (_, row) = PgRowLock::try_acquire(tx, select, &[]).await.unwrap().unwrap();
         assert_eq!(row.get::<_, i64>(0), id);

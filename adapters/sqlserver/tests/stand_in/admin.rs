@@ -1,4 +1,4 @@
-//! Holder records and listing, as far as the client decides them.
+//! Tests the client's part of holder records and listing.
 
 use tenure_core::RequestKind;
 use tenure_store::Store as _;

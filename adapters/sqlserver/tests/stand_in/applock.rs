@@ -1,4 +1,4 @@
-//! What an application lock does.
+//! Tests of the application lock store.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -11,8 +11,8 @@ use tenure_store::{Inspection, Store as _};
 
 use crate::{applocks, asking::*, server};
 
-fn held(number: u8, of: u64) -> Reply {
-    Reply::Granted { nonce: nonce(number), token: token(of), promise: Promise::Session }
+fn held(number: u8, token_number: u64) -> Reply {
+    Reply::Granted { nonce: nonce(number), token: token(token_number), promise: Promise::Session }
 }
 
 fn busy(holder: u64) -> Reply {
@@ -40,7 +40,7 @@ async fn becomes(server: &MockServer, lock: &str, locked: bool) {
     .await;
 }
 
-/// A store, and the proxy before its server.
+/// Connects a store through a proxy, and returns both.
 async fn proxied(server: &MockServer) -> (SqlServerAppLockStore, Proxy) {
     let proxy = Proxy::start(server.port()).await.unwrap();
     let url = url("sqlserver+applock", proxy.port());
@@ -50,7 +50,9 @@ async fn proxied(server: &MockServer) -> (SqlServerAppLockStore, Proxy) {
 #[tokio::test]
 async fn a_lock_is_taken_kept_and_freed() {
     let server = server().await;
-    let (store, other, lock) = (applocks(&server).await, applocks(&server).await, name("a"));
+    let store = applocks(&server).await;
+    let other = applocks(&server).await;
+    let lock = name("a");
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), held(1, 1), "asked again");
@@ -71,7 +73,7 @@ async fn a_lock_is_taken_kept_and_freed() {
 }
 
 #[tokio::test]
-async fn a_plain_client_of_the_same_name_excludes_and_is_excluded() {
+async fn excludes_a_plain_client_that_locks_the_same_name() {
     let server = server().await;
     let store = applocks(&server).await;
     let hashed = "tenure:fc9d10309bf5e8294c9994114a7f8c5fcba2939390c40c932d36b11b";
@@ -85,28 +87,30 @@ async fn a_plain_client_of_the_same_name_excludes_and_is_excluded() {
 }
 
 #[tokio::test]
-async fn an_acquire_that_is_dropped_anywhere_leaves_nothing() {
+async fn an_acquire_dropped_at_any_point_leaves_no_lock() {
     let server = server().await;
-    let (store, lock) = (applocks(&server).await, name("a"));
+    let store = applocks(&server).await;
+    let lock = name("a");
     for polls in 0..40 {
-        let mut asked = Box::pin(ask(&store, &lock, acquire(1)));
+        let mut acquiring = Box::pin(ask(&store, &lock, acquire(1)));
         for _ in 0..polls {
-            if futures_util::poll!(&mut asked).is_ready() {
+            if futures_util::poll!(&mut acquiring).is_ready() {
                 break;
             }
             tokio::task::yield_now().await;
         }
-        drop(asked);
+        drop(acquiring);
         assert_eq!(ask(&store, &lock, disconnect(1)).await.unwrap(), Reply::Released);
         becomes_free(&server, "a").await;
     }
 }
 
-/// Its grant is on the way when nobody waits for it any more, and nobody asks for its end.
+/// The caller drops the acquire while the grant is in flight, and sends no release.
 #[tokio::test]
-async fn what_is_granted_to_nobody_is_given_back() {
+async fn an_abandoned_grant_is_released() {
     let server = server().await;
-    let ((store, proxy), lock) = (proxied(&server).await, name("a"));
+    let (store, proxy) = proxied(&server).await;
+    let lock = name("a");
     proxy.hold(true);
     tokio::select! {
         biased;
@@ -119,17 +123,17 @@ async fn what_is_granted_to_nobody_is_given_back() {
 }
 
 #[tokio::test]
-async fn locks_end_with_their_session_and_everybody_in_it_is_told() {
+async fn a_lost_session_notifies_all_of_its_holders() {
     let server = server().await;
     let (store, proxy) = proxied(&server).await;
-    let (notices, mut arrive) = notices();
+    let (notices, mut received) = notices();
     let locks = [(1, "a"), (2, "b")];
     for (number, lock) in locks {
         tell(&store, &name(lock), acquire(number), Some(TIME_LEFT), &notices).await.unwrap();
     }
     proxy.cut();
     let lost: HashSet<_> =
-        [soon(arrive.recv()).await.unwrap(), soon(arrive.recv()).await.unwrap()].into();
+        [soon(received.recv()).await.unwrap(), soon(received.recv()).await.unwrap()].into();
     assert_eq!(lost, [1, 2].map(|number| Input::SessionLost { nonce: nonce(number) }).into());
     for (number, lock) in locks {
         becomes_free(&server, lock).await;
@@ -141,33 +145,34 @@ async fn locks_end_with_their_session_and_everybody_in_it_is_told() {
 }
 
 #[tokio::test]
-async fn a_session_that_does_not_answer_is_closed() {
+async fn an_unresponsive_session_is_closed() {
     let server = server().await;
     let (store, proxy) = proxied(&server).await;
-    let (notices, mut arrive) = notices();
+    let (notices, mut received) = notices();
     ask(&store, &name("a"), acquire(1)).await.unwrap();
     tell(&store, &name("b"), acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
     #[cfg(unix)]
     let _child = IdleChild::with_connections_to(proxy.port());
     proxy.swallow(true);
-    let shortly = Some(Duration::from_millis(50));
-    let closed = ask_within(&store, &name("a"), disconnect(1), shortly).await;
+    let short_timeout = Some(Duration::from_millis(50));
+    let closed = ask_within(&store, &name("a"), disconnect(1), short_timeout).await;
     assert_eq!(closed.unwrap(), Reply::Released);
-    assert_eq!(soon(arrive.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
+    assert_eq!(soon(received.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
     becomes_free(&server, "a").await;
 }
 
 #[tokio::test]
-async fn a_session_that_takes_longer_than_one_has_time_is_opened_for_the_next() {
+async fn a_slow_connect_outlives_its_request_and_serves_the_next() {
     let server = server().await;
-    let ((store, proxy), lock) = (proxied(&server).await, name("a"));
+    let (store, proxy) = proxied(&server).await;
+    let lock = name("a");
     let connections = proxy.connections();
     proxy.hold(true);
     proxy.cut();
-    let shortly = Some(Duration::from_millis(50));
+    let short_timeout = Some(Duration::from_millis(50));
     soon(async {
         while proxy.connections() == connections {
-            ask_within(&store, &lock, acquire(1), shortly).await.unwrap_err();
+            ask_within(&store, &lock, acquire(1), short_timeout).await.unwrap_err();
         }
     })
     .await;
@@ -176,16 +181,17 @@ async fn a_session_that_takes_longer_than_one_has_time_is_opened_for_the_next() 
     assert_eq!(proxy.connections(), connections + 1);
 }
 
-/// It may have been granted, and nobody can ask from another session.
+/// The lock may have been granted, and no other session can find out.
 #[tokio::test]
 async fn an_unknown_outcome_ends_the_session() {
     let server = server().await;
-    let (store, (notices, mut arrive)) = (applocks(&server).await, notices());
+    let store = applocks(&server).await;
+    let (notices, mut received) = notices();
     tell(&store, &name("a"), acquire(1), Some(TIME_LEFT), &notices).await.unwrap();
     server.model().fail_next(596);
     let error = ask(&store, &name("b"), acquire(2)).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Unknown);
-    assert_eq!(soon(arrive.recv()).await, Some(Input::SessionLost { nonce: nonce(1) }));
+    assert_eq!(soon(received.recv()).await, Some(Input::SessionLost { nonce: nonce(1) }));
     becomes_free(&server, "a").await;
 }
 
@@ -193,7 +199,8 @@ async fn an_unknown_outcome_ends_the_session() {
 async fn each_request_is_one_round_trip_and_a_thousand_locks_are_held_by_one_session() {
     let server = server().await;
     let (store, proxy) = proxied(&server).await;
-    let (mut before, connections) = (proxy.round_trips(), proxy.connections());
+    let mut before = proxy.round_trips();
+    let connections = proxy.connections();
     for request in [acquire(1), acquire(2), renew(1), release(1)] {
         ask(&store, &name("a"), request).await.unwrap();
         assert_eq!(proxy.round_trips() - before, 1, "{request:?}");
@@ -207,7 +214,7 @@ async fn each_request_is_one_round_trip_and_a_thousand_locks_are_held_by_one_ses
         if request == acquire(1) {
             tokio::select! {
                 biased;
-                _ = &mut crowd => panic!("who has a lock waited for all who want one"),
+                _ = &mut crowd => panic!("a renewal waited behind all the acquires"),
                 kept = async {
                     becomes_locked(&server, "0").await;
                     ask(&store, &held, renew(2)).await
@@ -222,11 +229,13 @@ async fn each_request_is_one_round_trip_and_a_thousand_locks_are_held_by_one_ses
 }
 
 #[tokio::test]
-async fn who_releases_what_it_still_waits_for_never_gets_it() {
+async fn a_release_cancels_a_pending_acquire() {
     let server = server().await;
-    let (store, lock) = (applocks(&server).await, name("a"));
-    let asked = (ask(&store, &lock, acquire(1)), ask(&store, &lock, release(1)));
-    let (given_up, released) = tokio::join!(asked.0, asked.1);
+    let store = applocks(&server).await;
+    let lock = name("a");
+    let acquiring = ask(&store, &lock, acquire(1));
+    let releasing = ask(&store, &lock, release(1));
+    let (given_up, released) = tokio::join!(acquiring, releasing);
     assert_eq!(given_up.unwrap_err().failure(), Failure::NotSent);
     assert_eq!(released.unwrap(), Reply::Gone);
     assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), held(2, 1));

@@ -1,4 +1,4 @@
-//! Logins, TLS, and what a store says of itself.
+//! Tests of logins, TLS and the guarantees that a store reports.
 
 use tenure_core::Failure;
 use tenure_mock_sqlserver::{Mirroring, MockServer};
@@ -17,7 +17,7 @@ async fn a_good_server_has_no_findings() {
 }
 
 #[tokio::test]
-async fn without_its_tables_it_says_how_to_make_them() {
+async fn missing_tables_error_suggests_init() {
     let server = MockServer::start().unwrap();
     for error in [
         SqlServerStore::connect(&server.url("sqlserver")).await.unwrap_err(),
@@ -30,7 +30,7 @@ async fn without_its_tables_it_says_how_to_make_them() {
     }
 }
 
-/// The stand-in repeats the password in its error.
+/// The mock server repeats the password in its error.
 #[tokio::test]
 async fn no_secret_is_shown() {
     let server = server().await;
@@ -39,7 +39,8 @@ async fn no_secret_is_shown() {
     assert!(error.to_string().contains("does not accept this user and password"), "{error}");
     assert!(error.to_string().contains("Login failed for user 'tenure' with '***'"), "{error}");
     assert_eq!((error.kind(), error.code()), (ErrorKind::Authentication, Some("18456")));
-    let (leases, applocks) = (leases(&server).await, applocks(&server).await);
+    let leases = leases(&server).await;
+    let applocks = applocks(&server).await;
     for shown in [format!("{error} {error:?}"), format!("{leases:?} {applocks:?}")] {
         for secret in ["secret", "pass@word", "pass%40word", "tenure:"] {
             assert!(!shown.contains(secret), "{shown}");
@@ -47,9 +48,9 @@ async fn no_secret_is_shown() {
     }
 }
 
-/// A server without TLS is not talked to unless the address says so.
+/// A server without TLS is refused unless the address has `encrypt=false`.
 #[tokio::test]
-async fn a_connection_is_encrypted_unless_it_need_not_be() {
+async fn encryption_is_required_by_default() {
     let server = server().await;
     let url = server.url("sqlserver").replace("?encrypt=false", "");
     let error = SqlServerStore::connect(&url).await.unwrap_err();
@@ -62,7 +63,8 @@ async fn a_database_that_may_be_mirrored_may_lose_a_lease() {
     let server = server().await;
     for mirroring in [Mirroring::On, Mirroring::Hidden] {
         server.model().set_mirroring(mirroring);
-        let (leases, applocks) = (leases(&server).await, applocks(&server).await);
+        let leases = leases(&server).await;
+        let applocks = applocks(&server).await;
         for guarantees in [leases.guarantees(), applocks.guarantees()] {
             assert_eq!(guarantees.failover, Failover::MayLose, "{mirroring:?}");
             assert!(guarantees.findings[0].text.contains("mirrored"), "{guarantees}");
@@ -121,7 +123,8 @@ async fn an_error_has_its_kind_and_the_servers_number_and_text() {
         let ConnectError::Unreachable(connecting) = connecting else { panic!("{connecting}") };
         server.model().fail_next(number);
         for error in [connecting, ask(&store, &name("a"), acquire(1)).await.unwrap_err()] {
-            let (text, number) = (error.to_string(), number.to_string());
+            let text = error.to_string();
+            let number = number.to_string();
             assert_eq!((error.kind(), error.code()), (kind, Some(&*number)), "{text}");
             assert!(text.contains(&number) && text.ends_with("The stand-in's own text."), "{text}");
         }
@@ -141,12 +144,14 @@ async fn the_schema_text_is_all_that_a_database_needs() {
 
 #[tokio::test]
 async fn the_password_file_is_read_for_each_connection() {
-    let (server, file) = (server().await, tempfile::NamedTempFile::new().unwrap());
+    let server = server().await;
+    let file = tempfile::NamedTempFile::new().unwrap();
     let proxy = tenure_servers::Proxy::start(server.port()).await.unwrap();
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port()).replace(":pass%40word", "");
     std::fs::write(&file, "pass@word").unwrap();
     let url = format!("{url}&password_file={}", file.path().display());
-    let (store, lock) = (SqlServerStore::connect(&url).await.unwrap(), name("a"));
+    let store = SqlServerStore::connect(&url).await.unwrap();
+    let lock = name("a");
     std::fs::write(&file, "secret").unwrap();
     proxy.cut();
     let refusal = soon(async {

@@ -1,4 +1,4 @@
-//! What a lease of the lease table does.
+//! Tests of the lease store.
 
 use std::time::Duration;
 
@@ -10,12 +10,14 @@ use tenure_sqlserver::SqlServerStore;
 use crate::{asking::*, leases, server};
 
 #[tokio::test]
-async fn only_the_holder_keeps_and_frees() {
+async fn only_holder_can_renew_and_release() {
     let server = server().await;
     sql::lease::is_acquired_renewed_and_released(&leases(&server).await).await;
     sql::lease::obeys_only_the_holder(&leases(&server).await).await;
 
-    let (store, other, lock) = (leases(&server).await, leases(&server).await, name("a"));
+    let store = leases(&server).await;
+    let other = leases(&server).await;
+    let lock = name("a");
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let busy = ask(&other, &lock, acquire(2)).await.unwrap();
     assert!(matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(1))), "{busy:?}");
@@ -32,21 +34,22 @@ async fn names_are_any_bytes_up_to_4096() {
 #[tokio::test]
 async fn an_error_says_whether_it_was_executed() {
     let server = server().await;
-    let (store, lock) = (leases(&server).await, name("a"));
-    let later = Failure::Refused { permanent: false, retry_after: None };
-    let never = Failure::Refused { permanent: true, retry_after: None };
-    for (number, failure) in [(1222, later), (229, never), (596, Failure::Unknown)] {
+    let store = leases(&server).await;
+    let lock = name("a");
+    let temporary = Failure::Refused { permanent: false, retry_after: None };
+    let permanent = Failure::Refused { permanent: true, retry_after: None };
+    for (number, failure) in [(1222, temporary), (229, permanent), (596, Failure::Unknown)] {
         server.model().fail_next(number);
         let error = ask(&store, &lock, acquire(1)).await.unwrap_err();
         assert_eq!(error.failure(), failure, "{number}: {error}");
         assert!(!error.to_string().contains("secrets"), "the server's own words: {error}");
     }
-    // After the last one the connection was not used again.
+    // The last error closed the connection, so this request opens a new one.
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
 }
 
 #[tokio::test]
-async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
+async fn a_cut_connection_fails_as_unknown_and_reconnects() {
     let server = server().await;
     let proxy = Proxy::start(server.port()).await.unwrap();
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port());
@@ -54,25 +57,26 @@ async fn a_connection_that_was_cut_is_unknown_and_then_made_anew() {
 }
 
 #[tokio::test]
-async fn a_server_that_fell_silent_is_left_for_a_new_connection() {
+async fn reconnects_when_the_server_falls_silent() {
     let server = server().await;
     let proxy = Proxy::start(server.port()).await.unwrap();
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port());
-    let (store, lock) = (SqlServerStore::connect(&url).await.unwrap(), name("nightly"));
+    let store = SqlServerStore::connect(&url).await.unwrap();
+    let lock = name("nightly");
     sql::lease::reconnects_after_silence(&store, &proxy).await;
 
-    // Where nobody drops the request, the store gives up by itself.
+    // If the caller does not drop the request, the store times out by itself.
     proxy.swallow(true);
-    let shortly = Duration::from_millis(100);
-    let unanswered = soon(ask_within(&store, &lock, acquire(1), Some(shortly))).await;
+    let short_timeout = Duration::from_millis(100);
+    let unanswered = soon(ask_within(&store, &lock, acquire(1), Some(short_timeout))).await;
     assert_eq!(unanswered.unwrap_err().failure(), Failure::Unknown);
     proxy.swallow(false);
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
 }
 
-/// The server's name may lead to the primary one by now.
+/// The host name may resolve to the primary by now.
 #[tokio::test]
-async fn a_secondary_replica_is_left_for_a_new_connection() {
+async fn reconnects_after_reaching_a_secondary_replica() {
     let server = server().await;
     let proxy = Proxy::start(server.port()).await.unwrap();
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port());

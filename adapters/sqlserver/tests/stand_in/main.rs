@@ -1,5 +1,5 @@
-//! The stores on a stand-in for SQL Server, which speaks its protocol and does not execute SQL. What is
-//! only true of a real one is in `tests/real_server.rs`.
+//! Tests the stores on a mock SQL Server, which implements the protocol but does not execute SQL.
+//! The tests that need a real server are in `tests/real_server.rs`.
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
@@ -14,7 +14,7 @@ use tenure_asking as asking;
 use tenure_mock_sqlserver::MockServer;
 use tenure_sqlserver::{SqlServerAppLockStore, SqlServerStore, init};
 
-/// One with its tables.
+/// Starts a mock server and creates the tables.
 async fn server() -> MockServer {
     let server = MockServer::start().unwrap();
     init(&server.url("sqlserver")).await.unwrap();

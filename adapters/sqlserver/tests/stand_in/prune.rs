@@ -1,4 +1,4 @@
-//! Pruning, as far as the client decides it. The stand-in only models the statements.
+//! Tests the client's part of pruning. The mock server only models the statements.
 
 use tenure_core::Reply;
 use tenure_store::Store;

@@ -1,4 +1,4 @@
-//! Locks and fences of the caller's own transaction.
+//! Tests of locks and fences within the caller's transaction.
 
 use tenure_core::Reply;
 use tenure_mock_sqlserver::MockServer;
@@ -30,10 +30,11 @@ async fn begin(client: &mut TdsClient) {
 }
 
 #[tokio::test]
-async fn an_application_lock_is_gone_with_its_transaction() {
+async fn an_application_lock_ends_with_its_transaction() {
     let server = server().await;
-    let (mut one, mut two, store) =
-        (client(&server).await, client(&server).await, leases(&server).await);
+    let mut one = client(&server).await;
+    let mut two = client(&server).await;
+    let store = leases(&server).await;
     let lock = name("a");
     begin(&mut one).await;
     begin(&mut two).await;
@@ -49,9 +50,10 @@ async fn an_application_lock_is_gone_with_its_transaction() {
 }
 
 #[tokio::test]
-async fn a_transaction_that_is_gone_has_no_token() {
+async fn an_ended_transaction_gets_no_token() {
     let server = server().await;
-    let (mut client, store) = (client(&server).await, leases(&server).await);
+    let mut client = client(&server).await;
+    let store = leases(&server).await;
     begin(&mut client).await;
     let held = SqlServerXactLock::try_acquire(&mut client, &name("a")).await.unwrap().unwrap();
     client.rollback_transaction(None, None).await.unwrap();
@@ -60,12 +62,15 @@ async fn a_transaction_that_is_gone_has_no_token() {
     assert!(held.token(&mut client, &store).await.is_err(), "another transaction");
 }
 
-/// The token is counted before it is known that the transaction is over, and a session has the lock.
+/// The counter advances before the transaction is found to have ended. By then a session holds the
+/// lock.
 #[tokio::test]
-async fn a_late_token_takes_nothing_from_who_has_the_lock() {
+async fn a_late_token_request_does_not_disturb_the_new_holder() {
     let server = server().await;
-    let (mut client, store) = (client(&server).await, leases(&server).await);
-    let (sessions, lock) = (applocks(&server).await, name("a"));
+    let mut client = client(&server).await;
+    let store = leases(&server).await;
+    let sessions = applocks(&server).await;
+    let lock = name("a");
     begin(&mut client).await;
     let held = SqlServerXactLock::try_acquire(&mut client, &lock).await.unwrap().unwrap();
     client.rollback_transaction(None, None).await.unwrap();
@@ -94,7 +99,7 @@ async fn a_row_is_locked_only_by_a_statement_that_locks() {
         let tried = SqlServerRowLock::try_acquire(&mut client, &name("a"), select, vec![]).await;
         assert!(tried.unwrap_err().to_string().contains("NOWAIT"));
     }
-    // Somebody else has the row.
+    // Error 1222 means that another transaction has locked the row.
     server.model().fail_next(1222);
     let select = "SELECT 1 FROM orders WITH (UPDLOCK, HOLDLOCK, ROWLOCK, NOWAIT) WHERE id = 7";
     let tried = SqlServerRowLock::try_acquire(&mut client, &name("a"), select, vec![]).await;
@@ -102,7 +107,7 @@ async fn a_row_is_locked_only_by_a_statement_that_locks() {
 }
 
 #[tokio::test]
-async fn a_stale_token_is_told_with_the_highest() {
+async fn a_stale_token_error_reports_the_highest_token() {
     let server = server().await;
     let mut client = client(&server).await;
     begin(&mut client).await;
@@ -114,9 +119,9 @@ async fn a_stale_token_is_told_with_the_highest() {
     }
 }
 
-/// As while a write that was admitted is not committed.
+/// A fence's row is locked while an admitted write is uncommitted.
 #[tokio::test]
-async fn a_fence_that_is_locked_is_asked_again() {
+async fn install_retries_while_the_fence_is_locked() {
     let server = server().await;
     let store = leases(&server).await;
     server.model().fail_next(1222);

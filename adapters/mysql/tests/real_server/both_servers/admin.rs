@@ -25,7 +25,8 @@ async fn the_first_releases_schema_keeps_working_and_init_upgrades_it_in_use() {
 #[tokio::test]
 async fn concurrent_upgrades_do_not_deadlock() {
     let database = Database::new().await;
-    let (url, mut client) = (database.url(), database.client().await);
+    let url = database.url();
+    let mut client = database.client().await;
     for _ in 0..8 {
         client.query_drop(DOWNGRADE).await.unwrap();
         // Each starts a little later, so that some create tables while another alters them.
@@ -74,7 +75,8 @@ async fn a_listing_pages_through_100_000_held_locks() {
 #[tokio::test]
 async fn a_break_frees_only_the_unexpired_lease_with_that_name_and_token() {
     let database = Database::new().await;
-    let (store, [a, b]) = (database.store().await, ["a", "b"].map(name));
+    let store = database.store().await;
+    let [a, b] = ["a", "b"].map(name);
     let break_lock =
         async |number| store.admin().unwrap().break_lock(&a, token(number)).await.unwrap();
     ask(&store, &a, acquire(1)).await.unwrap();
@@ -107,7 +109,8 @@ async fn get_lock_locks_are_listed_by_their_own_names_and_are_not_broken() {
     assert_eq!(listed[0], admin.status(&listed[0].name).await.unwrap());
 
     let error = admin.break_lock(&held[0], token(1)).await.unwrap_err();
-    let (text, session) = (error.to_string(), listed[0].grants[0].holder.as_ref().unwrap());
+    let text = error.to_string();
+    let session = listed[0].grants[0].holder.as_ref().unwrap();
     assert_eq!(error.kind(), ErrorKind::Unsupported);
     assert!(text.contains("KILL") && text.contains(session), "{text}");
 }

@@ -57,7 +57,9 @@ async fn a_failed_connect_says_why() {
     soon(async { while admin.query_first(open).await.unwrap() != Some(1) {} }).await;
     soon(async {
         while others.len() < 9 {
-            others.extend(Conn::new(opts.clone()).await);
+            if let Ok(connection) = Conn::new(opts.clone()).await {
+                others.push(connection);
+            }
         }
     })
     .await;
@@ -85,7 +87,8 @@ async fn an_unknown_user_is_named_as_a_cause_whichever_plugin_the_server_asks_fo
 #[tokio::test]
 async fn a_failed_request_or_reconnect_says_why() {
     let database = Database::new().await;
-    let (mut admin, user) = (database.client().await, database.name());
+    let mut admin = database.client().await;
+    let user = database.name();
     let setup = format!(
         "CREATE USER {user} IDENTIFIED BY 'hunter2';
         GRANT SELECT, INSERT, UPDATE ON tenure_v1_lease TO {user};
@@ -95,7 +98,8 @@ async fn a_failed_request_or_reconnect_says_why() {
     admin.query_drop(setup).await.unwrap();
     let proxy = Proxy::start(database.port()).await.unwrap();
     let url = database.url_at(proxy.port()).replace("root@", &format!("{user}:hunter2@"));
-    let (store, lock) = (MySqlStore::connect(&url).await.unwrap(), name("a"));
+    let store = MySqlStore::connect(&url).await.unwrap();
+    let lock = name("a");
 
     let error = store.leaders().unwrap().look(&lock).await.unwrap_err();
     assert_eq!((error.kind(), error.code()), (ErrorKind::Permission, Some("1142")), "{error}");
@@ -118,7 +122,8 @@ async fn the_schema_text_is_all_that_a_database_needs() {
     for _ in 0..2 {
         migrator.query_drop(tenure_mysql::schema_sql()).await.unwrap();
     }
-    let (store, lock) = (database.store().await, name(database.name()));
+    let store = database.store().await;
+    let lock = name(database.name());
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     assert_eq!(store.leaders().unwrap().look(&lock).await.unwrap(), None);
     store.fences().unwrap().install(b"a", token(1)).await.unwrap();

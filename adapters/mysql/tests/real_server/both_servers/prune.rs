@@ -19,18 +19,21 @@ use crate::{
     database::{Database, parameters},
 };
 
+/// Acquires `lock`, and returns the token.
 async fn take(store: &impl Store, lock: &str) -> u64 {
     let reply = ask(store, &name(lock), acquire(1)).await.unwrap();
     let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
     token.get()
 }
 
+/// Acquires and releases `lock`, and returns the token.
 async fn cycle(store: &impl Store, lock: &str) -> u64 {
     let token = take(store, lock).await;
     assert_eq!(ask(store, &name(lock), release(1)).await.unwrap(), Reply::Released);
     token
 }
 
+/// Acquires `lock`, and publishes a leader's value for it.
 async fn lead(store: &impl Store, lock: &str) {
     let leader = Leader { nonce: nonce(1), token: token(take(store, lock).await), edition: 1 };
     store.leaders().unwrap().proclaim(&name(lock), leader, b"here").await.unwrap();
@@ -58,6 +61,7 @@ async fn open_gate(admin: &mut Conn) {
     admin.query_drop("DO RELEASE_LOCK(DATABASE())").await.unwrap();
 }
 
+/// Waits until a connection to this database is in `state`.
 async fn until_state(admin: &mut Conn, state: &str) {
     let query = "SELECT 1 FROM information_schema.PROCESSLIST WHERE DB = DATABASE() AND STATE = ?";
     soon(async {
@@ -76,7 +80,8 @@ async fn until_state(admin: &mut Conn, state: &str) {
 #[tokio::test]
 async fn free_leases_go_and_held_leases_and_fences_stay() {
     let database = Database::new().await;
-    let (store, mut admin) = (database.store().await, database.client().await);
+    let store = database.store().await;
+    let mut admin = database.client().await;
     lead(&store, "held").await;
     assert_eq!(prune(&store).await, 0);
     assert_eq!(names(&mut admin, "lease").await, ["held"], "nothing to remove needs no floor");
@@ -152,7 +157,8 @@ async fn a_name_that_is_hashed_is_not_looked_up_as_it_is() {
 async fn an_acquire_that_has_read_the_floor_holds_up_the_prune() {
     for has_floor in [false, true] {
         let database = Database::new().await;
-        let (store, pruner) = (database.store().await, database.store().await);
+        let store = database.store().await;
+        let pruner = database.store().await;
         let mut admin = database.client().await;
         if has_floor {
             cycle(&store, "earlier").await;
@@ -184,7 +190,8 @@ async fn an_acquire_that_has_read_the_floor_holds_up_the_prune() {
 #[tokio::test]
 async fn what_changes_during_a_prune_stays() {
     let database = Database::new().await;
-    let (store, mut admin) = (database.store().await, database.client().await);
+    let store = database.store().await;
+    let mut admin = database.client().await;
     cycle(&store, "earlier").await;
     prune(&store).await;
     for lock in ["free", "held again", "used again"] {
@@ -216,7 +223,8 @@ async fn what_changes_during_a_prune_stays() {
 #[tokio::test]
 async fn without_a_floor_a_slow_acquire_delays_no_new_name() {
     let database = Database::new().await;
-    let (slow, other) = (database.store().await, database.store().await);
+    let slow = database.store().await;
+    let other = database.store().await;
     let mut admin = database.client().await;
     close_gate(&mut admin, "slow").await;
     let lock = name("slow");
@@ -239,25 +247,29 @@ async fn tokens_rise_while_clients_and_prunes_run_together() {
 
 async fn contend<S: Store>(database: &Database, connect: impl AsyncFn() -> S) {
     let locks = [0, 1, 2].map(|number| name(&format!("{}/{number}", database.name())));
-    let (highest, running) = (RefCell::new([0; 3]), Cell::new(true));
+    let highest = RefCell::new([0; 3]);
+    let running = Cell::new(true);
     let client = async |number: u8| {
         let store = connect().await;
-        let insist = async |lock, request: RequestKind| loop {
+        let ask_with_retries = async |lock, request: RequestKind| loop {
             match ask(&store, lock, request).await {
                 Err(error) if is_temporary(error.failure()) => {}
                 reply => return reply.unwrap(),
             }
         };
         for index in (0..locks.len()).cycle().skip(number.into()).take(40) {
-            if let Reply::Granted { token, .. } = insist(&locks[index], acquire(number)).await {
+            if let Reply::Granted { token, .. } =
+                ask_with_retries(&locks[index], acquire(number)).await
+            {
                 let before = std::mem::replace(&mut highest.borrow_mut()[index], token.get());
                 assert!(token.get() > before, "{token:?} after {before}");
-                assert_eq!(insist(&locks[index], release(number)).await, Reply::Released);
+                assert_eq!(ask_with_retries(&locks[index], release(number)).await, Reply::Released);
             }
         }
     };
     let pruner = async || {
-        let (store, mut removed) = (connect().await, 0);
+        let store = connect().await;
+        let mut removed = 0;
         while running.get() {
             removed += prune(&store).await;
         }
@@ -278,7 +290,8 @@ const fn is_temporary(failure: Failure) -> bool {
 #[tokio::test]
 async fn only_the_pruner_needs_more_privileges_and_no_table_is_added() {
     let database = Database::new().await;
-    let (mut admin, user) = (database.client().await, database.name());
+    let mut admin = database.client().await;
+    let user = database.name();
     let setup = format!(
         "DROP TABLE tenure_v1_leader, tenure_v1_counter, tenure_v1_fence; CREATE USER {user};
         GRANT SELECT, INSERT, UPDATE ON tenure_v1_lease TO {user}"
@@ -314,7 +327,8 @@ ON DUPLICATE KEY UPDATE
 #[tokio::test]
 async fn a_client_that_knows_no_floor_still_shares_the_lock() {
     let database = Database::new().await;
-    let (store, mut old) = (database.store().await, database.client().await);
+    let store = database.store().await;
+    let mut old = database.client().await;
     old.query_drop(SESSION).await.unwrap();
     cycle(&store, "earlier").await;
     prune(&store).await;

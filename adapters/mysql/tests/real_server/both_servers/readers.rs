@@ -52,7 +52,8 @@ async fn delayed(
     request: RequestKind,
     meanwhile: impl AsyncFnOnce(),
 ) -> Option<Reply> {
-    let (mut client, mut buffer) = (database.client().await, Box::<Buffer>::default());
+    let mut client = database.client().await;
+    let mut buffer = Box::<Buffer>::default();
     let operation = Operation::new(lock.as_bytes(), request).unwrap();
     let read = operation.read();
     let row: Row = client.exec_first(read.text(), parameters(&read)).await.unwrap().unwrap();
@@ -77,8 +78,11 @@ async fn delayed(
 #[tokio::test]
 async fn a_slow_reader_is_not_starved_by_others_that_change_the_list() {
     let database = Database::new().await;
-    let (readers, lock) = (database.store().await.shared().unwrap(), name("a"));
-    let joins = async |number| _ = ask(&readers, &lock, acquire(number)).await.unwrap();
+    let readers = database.store().await.shared().unwrap();
+    let lock = name("a");
+    let joins = async |number| {
+        ask(&readers, &lock, acquire(number)).await.unwrap();
+    };
     joins(1).await;
     assert_eq!(
         delayed(&database, "a", acquire(9), async || joins(2).await).await,
@@ -98,8 +102,10 @@ async fn a_write_that_was_overtaken_changes_nothing() {
     let database = Database::new().await;
     let store = database.store().await;
     let readers = store.shared().unwrap();
-    let read = async |lock, request| _ = ask(&readers, &name(lock), request).await.unwrap();
-    let writer_takes_over = async |lock| {
+    let read = async |lock, request| {
+        ask(&readers, &name(lock), request).await.unwrap();
+    };
+    let writer_reclaims = async |lock| {
         let expire = "UPDATE tenure_v1_lease SET expires_at = '2000-01-01' WHERE name = ?";
         database.client().await.exec_drop(expire, (lock,)).await.unwrap();
         let reply = ask(&store, &name(lock), acquire(9)).await;
@@ -107,7 +113,7 @@ async fn a_write_that_was_overtaken_changes_nothing() {
     };
     // The writer leaves the list behind.
     assert_eq!(
-        delayed(&database, "create", acquire(1), async || writer_takes_over("create").await).await,
+        delayed(&database, "create", acquire(1), async || writer_reclaims("create").await).await,
         None
     );
     for (lock, request) in
@@ -116,7 +122,7 @@ async fn a_write_that_was_overtaken_changes_nothing() {
         read(lock, acquire(1)).await;
         read(lock, acquire(2)).await;
         assert_eq!(
-            delayed(&database, lock, request, async || writer_takes_over(lock).await).await,
+            delayed(&database, lock, request, async || writer_reclaims(lock).await).await,
             None,
             "{lock}"
         );
@@ -155,8 +161,10 @@ async fn the_fence_for_readers_gives_the_verdicts_of_the_core() {
 #[tokio::test]
 async fn a_reader_is_fenced_in_its_own_transaction_and_locks_nothing() {
     let database = Database::new().await;
-    let (store, mut client) = (database.store().await, database.client().await);
-    let (fences, reader) = (store.fences().unwrap(), ReadToken::new(6).unwrap());
+    let store = database.store().await;
+    let mut client = database.client().await;
+    let fences = store.fences().unwrap();
+    let reader = ReadToken::new(6).unwrap();
     let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
     fence::install_read(&mut tx, b"a", reader).await.unwrap();
     tx.commit().await.unwrap();

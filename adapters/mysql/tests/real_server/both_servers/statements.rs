@@ -18,15 +18,17 @@ use crate::{
 
 const EXPIRE: &str = "UPDATE tenure_v1_lease SET expires_at = '2001-01-01'";
 
-fn leader(number: u8, of: u64, edition: u32) -> Leader {
-    Leader { nonce: nonce(number), token: token(of), edition }
+fn leader(number: u8, token_number: u64, edition: u32) -> Leader {
+    Leader { nonce: nonce(number), token: token(token_number), edition }
 }
 
 #[tokio::test]
 async fn a_request_changes_only_its_own_unexpired_lease() {
     let database = Database::new().await;
-    let (store, mut admin) = (database.store().await, database.client().await);
-    let (lock, other) = (name("a"), name("b"));
+    let store = database.store().await;
+    let mut admin = database.client().await;
+    let lock = name("a");
+    let other = name("b");
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let row = "SELECT token, nonce, CAST(expires_at AS CHAR) FROM tenure_v1_lease";
     let before: Option<(i64, Vec<u8>, String)> = admin.query_first(row).await.unwrap();
@@ -52,7 +54,8 @@ async fn a_request_changes_only_its_own_unexpired_lease() {
 #[tokio::test]
 async fn a_repeated_acquire_changes_its_row_and_keeps_its_token() {
     let database = Database::new().await;
-    let (store, mut admin) = (database.store().await, database.client().await);
+    let store = database.store().await;
+    let mut admin = database.client().await;
     let readers = store.shared().unwrap();
     let mut expiry = async |lock: &str| -> i64 {
         let select = "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', expires_at) \
@@ -89,7 +92,7 @@ async fn only_the_holders_latest_value_is_published() {
 async fn publish(store: &impl Store, database: &Database) {
     let [lock, other] = ["a", "b"].map(|lock| name(&format!("{}/{lock}", database.name())));
     let leaders = store.leaders().unwrap();
-    let shown = async |lock| leaders.look(lock).await.unwrap().map(|one| (one.leader, one.value));
+    let visible = async |lock| leaders.look(lock).await.unwrap().map(|one| (one.leader, one.value));
     ask(store, &lock, acquire(1)).await.unwrap();
     ask(store, &other, acquire(1)).await.unwrap();
     leaders.proclaim(&lock, leader(1, 2, 1), b"wrong token").await.unwrap_err();
@@ -97,21 +100,22 @@ async fn publish(store: &impl Store, database: &Database) {
         leaders.proclaim(&lock, leader(1, 1, 5), b"five").await.unwrap();
     }
     leaders.proclaim(&lock, leader(1, 1, 4), b"four").await.unwrap_err();
-    assert_eq!(shown(&lock).await, Some((leader(1, 1, 5), b"five".to_vec())));
-    assert_eq!(shown(&other).await, None);
+    assert_eq!(visible(&lock).await, Some((leader(1, 1, 5), b"five".to_vec())));
+    assert_eq!(visible(&other).await, None);
 
     ask(store, &lock, release(1)).await.unwrap();
     leaders.proclaim(&lock, leader(1, 1, 6), b"released").await.unwrap_err();
     ask(store, &lock, acquire(2)).await.unwrap();
-    assert_eq!(shown(&lock).await, None);
+    assert_eq!(visible(&lock).await, None);
     leaders.proclaim(&lock, leader(2, 2, 1), b"next").await.unwrap();
-    assert_eq!(shown(&lock).await, Some((leader(2, 2, 1), b"next".to_vec())));
+    assert_eq!(visible(&lock).await, Some((leader(2, 2, 1), b"next".to_vec())));
 }
 
 #[tokio::test]
-async fn a_value_waits_for_an_uncommitted_takeover_and_is_then_refused() {
+async fn a_value_waits_for_an_uncommitted_reclaim_and_is_then_refused() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("a"));
+    let store = database.store().await;
+    let lock = name("a");
     ask(&store, &lock, acquire(1)).await.unwrap();
     let mut admin = database.client().await;
     let mut tx = admin.start_transaction(TxOpts::default()).await.unwrap();
@@ -131,7 +135,7 @@ async fn a_get_lock_shows_only_its_own_holders_token() {
     let database = Database::new().await;
     let store = MySqlGetLockStore::connect(&database.url()).await.unwrap();
     let [a, b] = ["a", "b"].map(|lock| format!("{}/{lock}", database.name()));
-    let shown = async |lock| match store.inspect(&name(lock)).await.unwrap() {
+    let visible = async |lock| match store.inspect(&name(lock)).await.unwrap() {
         Inspection::Held { token, .. } => token.map(Token::get),
         other @ (Inspection::Free | _) => panic!("{other:?}"),
     };
@@ -139,17 +143,17 @@ async fn a_get_lock_shows_only_its_own_holders_token() {
     {
         ask(&store, &name(lock), request).await.unwrap();
     }
-    assert_eq!((shown(&a).await, shown(&b).await), (Some(1), Some(2)));
+    assert_eq!((visible(&a).await, visible(&b).await), (Some(1), Some(2)));
 
     ask(&store, &name(&a), release(1)).await.unwrap();
     let mut plain = database.client().await;
     plain.exec_drop("DO GET_LOCK(?, 0)", (&a,)).await.unwrap();
-    assert_eq!(shown(&a).await, None);
+    assert_eq!(visible(&a).await, None);
     plain.exec_drop("DO RELEASE_LOCK(?)", (&a,)).await.unwrap();
     let other = MySqlGetLockStore::connect(&database.url()).await.unwrap();
     let granted = Reply::Granted { nonce: nonce(2), token: token(2), promise: Promise::Session };
     assert_eq!(ask(&other, &name(&a), acquire(2)).await.unwrap(), granted);
-    assert_eq!(shown(&a).await, Some(2));
+    assert_eq!(visible(&a).await, Some(2));
 }
 
 #[tokio::test]
@@ -192,12 +196,13 @@ async fn a_new_name_starts_at_one() {
 #[tokio::test]
 async fn a_renewal_extends_the_lease() {
     let database = Database::new().await;
-    let (store, lock) = (database.store().await, name("a"));
+    let store = database.store().await;
+    let lock = name("a");
     ask(&store, &lock, acquire(1)).await.unwrap();
     ask(&store, &lock, RequestKind::Renew { nonce: nonce(1), term: TERM * 100 }).await.unwrap();
     let seen = store.inspect(&lock).await.unwrap();
     assert!(
-        matches!(seen, Inspection::Held { remaining, .. } if remaining > Some(TERM)),
+        matches!(seen, Inspection::Held { remaining: Some(left), .. } if left > TERM),
         "{seen:?}"
     );
 }
@@ -213,7 +218,8 @@ async fn first_cell<R>(client: &mut Conn, step: Step<'_, R>) -> Option<i64> {
 #[tokio::test]
 async fn a_probe_asks_the_server() {
     let database = Database::new().await;
-    let (mut holder, mut other) = (database.client().await, database.client().await);
+    let mut holder = database.client().await;
+    let mut other = database.client().await;
     holder.query_drop("DO GET_LOCK(DATABASE(), 0)").await.unwrap();
     let probe = || get_lock::probe(UserLock::of(database.name().as_bytes()), 0, TERM).1;
     assert_eq!(first_cell(&mut holder, probe()).await, Some(1));
@@ -224,8 +230,10 @@ async fn a_probe_asks_the_server() {
 async fn only_a_marked_holder_from_another_database_is_refused() {
     const BUSY: Option<i64> = Some(0);
     const OTHER_COUNTER: Option<i64> = Some(-2);
-    let (database, elsewhere) = (Database::new().await, Database::bare().await);
-    let (mut client, lock) = (database.client().await, database.name());
+    let database = Database::new().await;
+    let elsewhere = Database::bare().await;
+    let mut client = database.client().await;
+    let lock = database.name();
     let id = client.id();
     let mut attempt =
         async || first_cell(&mut client, get_lock::try_lock(lock.as_bytes(), id).1).await;
