@@ -17,7 +17,7 @@ use self::option_files::{Environment, OptionFiles};
 const PORT: u16 = 3306;
 const ACCESS_DENIED: u16 = 1045;
 
-/// The server and the login. Shows no secret.
+/// The server's location and the login. Its `Debug` and `Display` texts contain no secret.
 #[derive(Clone)]
 pub(crate) struct Address {
     opts: Opts,
@@ -46,6 +46,8 @@ enum Scheme {
 }
 
 impl Address {
+    /// Parses a URL, and completes its login from option files and the environment.
+    ///
     /// # Errors
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
@@ -61,6 +63,7 @@ impl Address {
             "mysql+getlock" => Scheme::GetLock,
             _ => return Err(invalid(UrlError::Scheme)),
         };
+
         let mode = url.options().take("ssl-mode");
         let files = TlsFiles::take(url.options(), ["ssl-ca", "ssl-cert", "ssl-key"]);
         let socket =
@@ -72,6 +75,7 @@ impl Address {
             "ssl-mode, ssl-ca, ssl-cert, ssl-key, enable-cleartext-plugin, socket, connect_timeout \
              and password_file",
         )?;
+
         let (host, port) = match url.hosts() {
             [host] if !host.name().is_empty() => (host.name(), host.port()),
             [] if socket.is_some() => ("localhost", None),
@@ -84,8 +88,12 @@ impl Address {
                     .into(),
             ));
         }
+
         let tls_is_optional = mode.as_deref() == Some("preferred") && files.first_given().is_none();
-        let tls = tls(mode.as_deref(), &files)?.filter(|_| !(tls_is_optional && socket.is_some()));
+        let mut tls = tls(mode.as_deref(), &files)?;
+        if tls_is_optional && socket.is_some() {
+            tls = None;
+        }
         if tls.is_some() && socket.is_some() {
             return Err(ConnectError::Invalid(
                 "the URL option `socket` cannot be combined with TLS: remove it or the ssl- options"
@@ -93,9 +101,10 @@ impl Address {
             ));
         }
         if tls.is_some() {
-            // The client library would panic if this process has several and has chosen none.
+            // The client library panics if the process has several crypto providers and no default.
             install_default_provider();
         }
+
         let (user, password) = login(&url, password_file, env)?;
         let own_user = url.user().map(str::to_owned);
         let is_completed =
@@ -111,14 +120,15 @@ impl Address {
                 mode.as_deref(),
                 tls.as_ref(),
             )?)
-            // What goes through a proxy or over TLS shall go on so.
+            // Switching to the server's Unix socket would bypass a proxy or TLS.
             .prefer_socket(false)
-            // We then hear of a server that is gone.
+            // Detects a dead server.
             .tcp_keepalive(Some(Duration::from_secs(15)))
-            // Nobody asks the server for these.
+            // Setting these two stops the client library from querying the server for them.
             .max_allowed_packet(Some(1 << 20))
             .wait_timeout(Some(0))
             .connect_attribute("program_name", concat!("tenure/", env!("CARGO_PKG_VERSION")));
+
         let own_login = is_completed.then_some(OwnLogin { user: own_user });
         let address = Self {
             opts: opts.into(),
@@ -171,7 +181,10 @@ impl Address {
     fn tls_fallback(&self, error: &Error) -> Option<Opts> {
         let tls = self.opts.ssl_opts()?;
         let tls = if matches!(error, Error::Driver(DriverError::NoClientSslFlagFromServer)) {
-            self.tls_is_optional.then_some(None)?
+            if !self.tls_is_optional {
+                return None;
+            }
+            None
         } else if tls.skip_domain_validation() && error.to_string().contains("not valid for name") {
             // For `verify-ca`, mysql_async 0.37 accepts a mismatch only if the error's text contains
             // this word. Current rustls prints the expected name in its place. The chain is still
@@ -214,7 +227,8 @@ fn login(
     }
     let files = OptionFiles::new(env);
     let user = user.or_else(|| files.read().user);
-    let (wanted, mut last) = (user.clone(), env("MYSQL_PWD"));
+    let wanted = user.clone();
+    let mut last = env("MYSQL_PWD");
     let password = Rotating::new(
         move || {
             let listed = files.read();
@@ -242,7 +256,7 @@ fn database(raw_path: &str) -> Result<String, ConnectError> {
     Ok(percent_decode_str(name).decode_utf8_lossy().into_owned())
 }
 
-/// A certificate option turns TLS on, and a CA is always checked.
+/// Returns the TLS options. A certificate option turns TLS on, and a given CA is always checked.
 fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<Rotating<SslOpts>>, ConnectError> {
     let [ca, ..] = files.paths();
     let verifies = match mode {
@@ -329,7 +343,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_read() {
+    fn valid_addresses_are_parsed() {
         for (url, shown) in [
             ("mysql://u:secret@localhost/d", "localhost:3306"),
             ("mariadb://u:secret@10.0.0.1:7000/d", "10.0.0.1:7000"),
@@ -373,7 +387,9 @@ mod tests {
             ("h/d", Some("3307"), "MYSQL_TCP_PORT"),
             ("u:a?b@h/d", None, "? as %3F"),
         ] {
-            let env = |name: &str| env_port.filter(|_| name == "MYSQL_TCP_PORT").map(String::from);
+            let env = |name: &str| {
+                if name == "MYSQL_TCP_PORT" { env_port.map(String::from) } else { None }
+            };
             let error = Address::parse_with(&format!("mysql://{rest}"), &env).unwrap_err();
             assert!(error.to_string().contains(word), "{rest}: {error}");
         }
@@ -410,15 +426,15 @@ mod tests {
     }
 
     #[test]
-    fn a_server_proves_who_it_is_only_if_asked_to() {
-        let accepts_anybody = |mode: &str| {
+    fn the_certificate_is_verified_only_in_a_verify_mode() {
+        let accepts_invalid_certs = |mode: &str| {
             let address = Address::parse(&format!("mysql://h/d?ssl-mode={mode}")).unwrap();
             address.opts.ssl_opts().map(SslOpts::accept_invalid_certs)
         };
-        assert_eq!(accepts_anybody("disabled"), None);
-        assert_eq!(accepts_anybody("REQUIRED"), Some(true));
-        assert_eq!(accepts_anybody("VERIFY_IDENTITY"), Some(false));
-        assert_eq!(accepts_anybody("verify-identity"), Some(false));
+        assert_eq!(accepts_invalid_certs("disabled"), None);
+        assert_eq!(accepts_invalid_certs("REQUIRED"), Some(true));
+        assert_eq!(accepts_invalid_certs("VERIFY_IDENTITY"), Some(false));
+        assert_eq!(accepts_invalid_certs("verify-identity"), Some(false));
     }
 
     #[test]
@@ -429,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_address_says_what_to_write_and_not_what_was_written() {
+    fn invalid_address_error_hides_the_input() {
         for url in [
             "",
             "localhost:3306/d",

@@ -132,7 +132,8 @@ pub(crate) async fn query(
     let params = if values.is_empty() { Params::Empty } else { Params::Positional(values) };
     let executing = async {
         let result = connection.exec_iter(text, params).await?;
-        let (changed, last_id) = (result.affected_rows(), result.last_insert_id().unwrap_or(0));
+        let changed = result.affected_rows();
+        let last_id = result.last_insert_id().unwrap_or(0);
         let rows: Vec<Row> = result.collect_and_drop().await?;
         Ok(if rows.is_empty() {
             Response::Done { changed, last_id }
@@ -158,7 +159,9 @@ pub(crate) async fn query_together(
         let mut reply = conn.query_iter(statements.join(";")).await?;
         while let Some(columns) = reply.columns() {
             let rows = reply.collect().await?;
-            results.extend((!columns.is_empty()).then_some(Ok(rows)));
+            if !columns.is_empty() {
+                results.push(Ok(rows));
+            }
         }
         // The library keeps a later statement's error for the next read.
         reply.next().await
@@ -225,8 +228,9 @@ async fn connect_to_any(opts: &Opts, ips: Vec<IpAddr>) -> Result<Conn, Error> {
         attempts.push(attempt(OptsBuilder::from_opts(opts.clone()).resolved_ips(Some([ip]))));
     }
     race_connect(attempts, CONNECT_STAGGER).await.unwrap_or_else(|errors| {
-        let most_telling = errors.into_iter().max_by_key(|error| tls::find_error(error).is_some());
-        Err(most_telling.unwrap_or_else(|| io::Error::from(io::ErrorKind::AddrNotAvailable).into()))
+        let most_specific = errors.into_iter().max_by_key(|error| tls::find_error(error).is_some());
+        Err(most_specific
+            .unwrap_or_else(|| io::Error::from(io::ErrorKind::AddrNotAvailable).into()))
     })
 }
 
@@ -248,7 +252,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_address_that_says_nothing_keeps_nobody_from_the_next() {
+    async fn a_silent_ip_address_does_not_block_the_next() {
         let [first, next] = [1, 2].map(|host| Ipv4Addr::new(127, 0, 0, host));
         let silent = TcpListener::bind((first, 0)).await.unwrap();
         let port = silent.local_addr().unwrap().port();

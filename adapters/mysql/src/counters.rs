@@ -75,7 +75,10 @@ impl Counters {
                 Response::Done { .. } => {}
                 // A missing privilege, or a table that was dropped meanwhile.
                 Response::Error(error) if is_permanent(&error) => {
-                    batches.extend(batch.chunks(1).filter(|_| batch.len() > 1));
+                    // Search a failed batch one database at a time, to skip only the bad table.
+                    if batch.len() > 1 {
+                        batches.extend(batch.chunks(1));
+                    }
                 }
                 Response::Error(error) => return Err(error.of_statement(channel)),
             }
@@ -89,7 +92,7 @@ pub(crate) fn quoted(database: &str) -> String {
     format!("`{}`", database.escape_debug())
 }
 
-/// A database's name cannot be a parameter, so it is a quoted identifier.
+/// Builds the search query. A database's name cannot be a parameter, so it is a quoted identifier.
 fn search(databases: &[String], by_key: bool) -> String {
     let filter = if by_key { "WHERE key_hash = ?" } else { "" };
     let select = |(index, database): (usize, &String)| {

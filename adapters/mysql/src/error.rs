@@ -13,12 +13,12 @@ pub(crate) fn server_error(
     password: Option<&str>,
 ) -> ServerError {
     let number = error.code.into();
-    let (text, reply) =
-        (server_text(&error.message, password), mysql::error(ErrorCode::number(number)));
+    let text = server_text(&error.message, password);
+    let reply = mysql::error(ErrorCode::number(number));
     ServerError { number, text, reply, kind: kind(number) }
 }
 
-/// See the dialect's list of errors for what the numbers mean.
+/// Returns the kind of an error number. The dialect's list of errors explains the numbers.
 const fn kind(number: u32) -> ErrorKind {
     match number {
         1045 | 1129 | 1130 | 1251 | 1524 | 1698 | 1820 | 1862 | 3118 | 3955 | 4150 | 4151 => {

@@ -52,7 +52,7 @@ pub async fn install(
     resource: &[u8],
     token: Token,
 ) -> Result<(), FenceError> {
-    offer(tx, dialect::install(resource, token)).await
+    run_check(tx, dialect::install(resource, token)).await
 }
 
 /// Checks that `tx` may write under `token`. A holder may call this any number of times.
@@ -65,7 +65,7 @@ pub async fn admit(
     resource: &[u8],
     token: Token,
 ) -> Result<(), FenceError> {
-    offer(tx, dialect::admit(resource, token)).await
+    run_check(tx, dialect::admit(resource, token)).await
 }
 
 /// Calls [`install`] for the fence that is named after the lock of `holder`, such as a guard.
@@ -118,7 +118,7 @@ pub async fn admit_read(
     Ok(run(&mut CallersTransaction(tx), dialect::admit_read(resource, token)).await??)
 }
 
-async fn offer(
+async fn run_check(
     tx: &mut Transaction<'_>,
     operation: (FenceCheck, Step<'_, Verdict>),
 ) -> Result<(), FenceError> {

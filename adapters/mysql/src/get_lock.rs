@@ -145,7 +145,8 @@ pub(crate) struct UserLocks {
 }
 
 impl UserLocks {
-    /// With `list_counters`, it also returns the counter tables, unless their query has failed.
+    /// Opens the connection. With `list_counters`, it also returns the counter tables, unless their
+    /// query has failed.
     async fn open(
         address: &Address,
         list_counters: bool,
@@ -153,7 +154,8 @@ impl UserLocks {
         let (mut connection, guarantees) =
             open_checked(address, Tenancy::Session, &get_lock::PINNED_STATEMENTS).await?;
         let listed = connection.set_up_for_locks(list_counters.then_some(LIST)).await?;
-        let (id, session) = (connection.conn.id(), Session::start_for_locks(connection));
+        let id = connection.conn.id();
+        let session = Session::start_for_locks(connection);
         let locks = Self { session, id, checked: HashSet::new(), counters: None };
         Ok((locks, guarantees, listed.and_then(Counters::from_rows)))
     }
@@ -202,7 +204,8 @@ impl LockSession for UserLocks {
         request: RequestKind,
         queued: Instant,
     ) -> Result<Reply, StoreError> {
-        let (name, nonce) = (lock.as_bytes(), request.nonce());
+        let name = lock.as_bytes();
+        let nonce = request.nonce();
         let busy = run(&mut self.session.channel(None), get_lock::try_lock(name, self.id)).await?;
         if let Some(busy) = busy {
             return Ok(busy.reply(nonce));

@@ -75,7 +75,7 @@ impl LeaseBackend for Database {
 
     async fn execute_shared(&self, call: Call<'_>) -> Result<Reply, StoreError> {
         let operation = Operation::new(call.lock.as_bytes(), call.request);
-        let operation = operation.map_err(|trouble| from_dialect_error(self, trouble))?;
+        let operation = operation.map_err(|error| from_dialect_error(self, error))?;
         Ok(shared::execute(self, operation, call.time_left).await?.0)
     }
 
@@ -86,7 +86,11 @@ impl LeaseBackend for Database {
     ) -> Result<BreakOutcome, StoreError> {
         let operation = Operation::break_reader(lock.as_bytes(), token);
         let (_, remaining) = shared::execute(self, operation, None).await?;
-        Ok(remaining.map_or(BreakOutcome::NotHeld, |_| BreakOutcome::Freed { remaining }))
+        Ok(if remaining.is_some() {
+            BreakOutcome::Freed { remaining }
+        } else {
+            BreakOutcome::NotHeld
+        })
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<Observation, StoreError> {

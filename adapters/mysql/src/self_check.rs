@@ -26,6 +26,7 @@ pub(crate) async fn set_up_and_gather(connection: &mut Conn) -> Result<Settings,
         connection.query_drop(SESSION).await?;
         results.clear();
     }
+
     let mut results = usual.into_iter().zip(results).peekable();
     let mut settings = Settings::default();
     settings.set_handshake_id(connection.id());
@@ -45,15 +46,16 @@ pub(crate) async fn set_up_and_gather(connection: &mut Conn) -> Result<Settings,
                 settings.finish(query);
             }
             Err(Error::Server(error))
-                if hides(query, server_error(&error, None).reply.failure()) => {}
+                if is_skippable(query, server_error(&error, None).reply.failure()) => {}
             Err(error) => return Err(error),
         }
     }
     Ok(settings)
 }
 
-/// Whether the server will not answer `query`. A transient error must not skip a check.
-fn hides(query: Query, failure: Failure) -> bool {
+/// Returns whether `query` may be skipped after this failure. A transient error must not skip a
+/// check.
+fn is_skippable(query: Query, failure: Failure) -> bool {
     match failure {
         Failure::Refused { permanent, .. } => permanent,
         Failure::NotSent | Failure::Unknown | _ => {
@@ -68,17 +70,17 @@ pub(crate) fn assess(settings: &Settings, tenancy: Tenancy) -> Result<Guarantees
     if tenancy == Tenancy::Session {
         settings.use_get_lock();
     }
-    if let Some(concern) = settings.concerns().find(|concern| concern.is_unsafe()) {
-        return Err(if matches!(concern, SettingsIssue::Replica | SettingsIssue::ReadOnly) {
-            ConnectError::not_primary(concern.text())
+    if let Some(issue) = settings.concerns().find(|issue| issue.is_unsafe()) {
+        return Err(if matches!(issue, SettingsIssue::Replica | SettingsIssue::ReadOnly) {
+            ConnectError::not_primary(issue.text())
         } else {
-            ConnectError::Unsafe(concern.text().to_owned())
+            ConnectError::Unsafe(issue.text().to_owned())
         });
     }
     let fencing = if settings.is_durable() { Fencing::Durable } else { Fencing::LostWithData };
     let failover = if settings.may_fail_over() { Failover::MayLose } else { Failover::Impossible };
     let mut guarantees = Guarantees::new(fencing, tenancy, failover, Fairness::None);
-    guarantees.findings = settings.concerns().map(|concern| Finding::new(concern.text())).collect();
+    guarantees.findings = settings.concerns().map(|issue| Finding::new(issue.text())).collect();
     Ok(guarantees)
 }
 
@@ -88,7 +90,7 @@ mod tests {
 
     use super::*;
 
-    /// What a server replies.
+    /// The server's replies that these tests vary.
     #[derive(Clone, Default)]
     struct Facts {
         variables: Vec<(String, String)>,
@@ -97,7 +99,7 @@ mod tests {
         other_engines: i64,
         sees_processes: bool,
         log_readers: u64,
-        /// `None`: the user may not ask.
+        /// `None` if the user lacks the privilege to query this.
         replica: Option<bool>,
     }
 
@@ -169,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_crash_loses_is_found() {
+    fn crash_unsafe_settings_are_reported() {
         for (changes, word) in [
             (&[("innodb_flush_log_at_trx_commit", "2")][..], "innodb_flush_log_at_trx_commit"),
             (&[("log_bin", "ON")], "sync_binlog"),
@@ -182,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_failover_does_depends_on_who_reads_the_log() {
+    fn failover_guarantee_depends_on_binlog_readers() {
         let logged = with(&[("log_bin", "ON"), ("sync_binlog", "1")]);
         assert_eq!(lease(&logged).failover, Failover::Impossible);
         let read = Facts { log_readers: 1, ..logged.clone() };
@@ -196,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_keeps_leases_and_no_sessions() {
+    fn a_cluster_allows_leases_and_refuses_get_lock() {
         for changes in [("wsrep_on", "ON"), ("group_replication_group_name", "aaaa")] {
             let guarantees = lease(&with(&[changes]));
             assert_eq!(guarantees.failover, Failover::MayLose);
@@ -206,14 +208,14 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_keeps_leases_and_no_sessions() {
+    fn a_proxy_allows_leases_and_refuses_get_lock() {
         let proxied = Facts { proxied: true, ..good() };
         assert!(only_finding(&lease(&proxied)).contains("proxy"));
         assert!(refusal(&proxied, Tenancy::Session).contains("proxy"));
     }
 
     #[test]
-    fn what_cannot_keep_a_lock_is_refused() {
+    fn unsuitable_servers_are_refused() {
         for (facts, word) in [
             (with(&[("read_only", "ON")]), "read_only"),
             (with(&[("read_only", "NO_LOCK")]), "read_only"),
@@ -229,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_have_a_floor() {
+    fn old_versions_are_refused_or_reported() {
         let of = |version: &str| Facts { version: version.into(), ..good() };
         for version in ["10.2.44-MariaDB", "5.5.68-MariaDB", "5.6.51", ""] {
             let text = refusal(&of(version), Tenancy::Term);

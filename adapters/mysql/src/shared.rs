@@ -23,7 +23,7 @@ pub(crate) async fn execute(
         let rows = database.pool.rows(&operation.read(), time_left).await?;
         let row: Vec<_> = rows.iter().flatten().map(Datum::cell).collect();
         let decision = operation.decide(&row, &mut buffer);
-        let decision = decision.map_err(|trouble| from_dialect_error(database, trouble))?;
+        let decision = decision.map_err(|error| from_dialect_error(database, error))?;
         let written = match &decision.write {
             Some(write) => database.pool.rows(write, time_left).await?.concat().pop(),
             None => None,

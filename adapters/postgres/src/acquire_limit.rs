@@ -19,8 +19,8 @@ const WAITING_SHARE: f32 = 0.75;
 pub(crate) struct AcquireLimit(Semaphore);
 
 impl AcquireLimit {
-    pub(crate) fn new(most: usize) -> Self {
-        Self(Semaphore::new(most))
+    pub(crate) fn new(limit: usize) -> Self {
+        Self(Semaphore::new(limit))
     }
 
     /// Waits until `call` may be sent to `server`, or refuses it as overloaded.

@@ -3,6 +3,7 @@ mod pgpass;
 use std::{
     fmt,
     ops::Range,
+    path::PathBuf,
     str::FromStr as _,
     sync::{
         Arc,
@@ -22,6 +23,8 @@ use crate::{
     tls::Tls,
     tls_options,
 };
+
+const DEFAULT_PORT: u16 = 5432;
 
 const EXPECTED: &str = "postgres://user:password@host:5432/database, with ?sslmode=verify-full \
                         for TLS, or postgres+advisory://... for advisory locks";
@@ -44,26 +47,28 @@ const LIBRARY_OPTIONS: [&str; 14] = [
     "sslnegotiation",
 ];
 
-/// Where the server is and who we are there. Shows no secret.
+/// The server's location and the login. Its `Debug` and `Display` texts contain no secret.
 #[derive(Clone)]
 pub(crate) struct Address {
     config: Config,
-    /// The same, for each host alone.
+    /// A copy of `config` for each single host.
     hosts: Vec<Config>,
     /// The password for each of `hosts`.
     passwords: Vec<Rotating<Option<Vec<u8>>>>,
-    /// The place of the one that answered last.
+    /// The index of the host that answered last.
     answered: Arc<AtomicUsize>,
     /// Whether it leads to Pgpool-II, once one of the store's connections has asked.
     pub(crate) is_pgpool: Arc<OnceCell<bool>>,
     pub(crate) tls: Tls,
-    /// For each host's look-up and login, as in libpq.
+    /// The timeout for each host's DNS lookup and login, as in libpq.
     pub(crate) connect_timeout: Duration,
-    /// The scheme ends in `+advisory`.
+    /// Whether the scheme ends in `+advisory`.
     pub(crate) advisory: bool,
 }
 
 impl Address {
+    /// Parses a URL, and completes it from libpq's environment variables and password file.
+    ///
     /// # Errors
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
@@ -80,6 +85,7 @@ impl Address {
             "postgres+advisory" => true,
             _ => return Err(malformed(UrlError::Scheme)),
         };
+
         let mut names: Vec<_> = url.hosts().iter().map(|host| host.name().to_owned()).collect();
         names.extend(url.options().take_all("host"));
         if names.is_empty() {
@@ -90,13 +96,15 @@ impl Address {
 
         // As in libpq, the TLS variables do not apply to Unix sockets.
         let sockets = names.iter().filter(|name| name.starts_with('/')).count();
-        let tls_env = |name: &str| env(name).filter(|_| sockets < names.len());
+        let uses_tcp = sockets < names.len();
+        let tls_env = |name: &str| if uses_tcp { env(name) } else { None };
         environment::refuse_unsupported_security(&tls_env)?;
         if sockets > 0 {
             environment::refuse_unless("PGREQUIREPEER", &[], env)?;
             environment::refuse_unless("PGREQUIREAUTH", &[], env)?;
         }
         let (mode, tls) = tls_options::resolve(url.options(), &tls_env)?;
+
         let connect_timeout = connecting::take_timeout(url.options())?;
         let mut without_ips = url.clone();
         without_ips.options().take_all("hostaddr");
@@ -104,13 +112,15 @@ impl Address {
         one_host.ssl_mode(mode);
         let mut common = common_config(&mut url, &tls_env)?;
         common.ssl_mode(mode);
+
         let password = url.options().take("password").map(String::into_bytes).or(password);
         let password = password.filter(|password| !password.is_empty());
         let password = password.or_else(|| env("PGPASSWORD").map(String::into_bytes));
         let passfile = url.options().take("passfile");
-        let passfile = PasswordFile::path(passfile, env).filter(|_| password.is_none());
+        let passfile = if password.is_none() { PasswordFile::path(passfile, env) } else { None };
         let user = common.get_user().map(str::to_owned).or_else(|| whoami::username().ok());
         let user = user.unwrap_or_default();
+
         let all = LIBRARY_OPTIONS.join(", ");
         url.options().refuse_rest(&format!(
             "host, port, password, password_file, passfile, schema, sslmode, sslrootcert, sslcert, \
@@ -118,58 +128,50 @@ impl Address {
         ))?;
         environment::refuse_redirection(&common, has_ports && !ports.is_empty(), env)?;
 
-        let port = |place: usize| ports.get(place).or_else(|| ports.first()).copied();
-        let with_hosts = |base: &Config, places: Range<usize>| {
+        let port = |index: usize| ports.get(index).or_else(|| ports.first()).copied();
+        let with_hosts = |base: &Config, indices: Range<usize>| {
             let mut config = base.clone();
-            for (place, name) in names.iter().enumerate().take(places.end).skip(places.start) {
+            for (index, name) in names.iter().enumerate().take(indices.end).skip(indices.start) {
                 config.host(name);
-                if let Some(port) = port(place) {
+                if let Some(port) = port(index) {
                     config.port(port);
                 }
             }
             if names.len() > 1 {
-                // Only one of them takes locks, and after a failover it is another.
+                // Only the primary can take locks, and a failover changes which host that is.
                 config.target_session_attrs(TargetSessionAttrs::ReadWrite);
             }
             config
         };
         let config = with_hosts(&common, 0..names.len());
         let ips = common.get_hostaddrs();
-        let alone = |place: usize| {
-            let mut config = with_hosts(&one_host, place..place + 1);
-            if let Some(ip) = ips.get(place) {
+        let single_host = |index: usize| {
+            let mut config = with_hosts(&one_host, index..index + 1);
+            if let Some(ip) = ips.get(index) {
                 config.hostaddr(*ip);
             }
             config
         };
         let hosts = if ips.is_empty() || ips.len() == names.len() {
-            (0..names.len()).map(alone).collect()
+            (0..names.len()).map(single_host).collect()
         } else {
             // Connecting reports the mismatch.
             vec![config.clone()]
         };
+
         let database = common.get_dbname().unwrap_or(&user);
-        let password_for =
-            |(place, name): (usize, &String)| match (password_file.clone(), passfile.clone()) {
-                (Some(file), _) => {
-                    Rotating::new(move || Ok(file.current()), |text| Ok(Some(text.expose().into())))
-                }
-                (None, Some(path)) => {
-                    let (port, [name, database, user]) =
-                        (port(place).unwrap_or(5432), [name, database, &user].map(str::to_owned));
-                    let mut last = None;
-                    Rotating::new(
-                        move || Ok(PasswordFile::read(&path).find(&name, port, &database, &user)),
-                        // The line may be missing while the file is rewritten.
-                        move |found| {
-                            last = found.clone().or_else(|| last.take());
-                            Ok(last.clone())
-                        },
-                    )
-                }
-                (None, None) => Ok(Rotating::fixed(password.clone())),
-            };
+        let password_for = |(index, name): (usize, &String)| {
+            if let Some(file) = password_file.clone() {
+                Rotating::new(move || Ok(file.current()), |text| Ok(Some(text.expose().into())))
+            } else if let Some(path) = passfile.clone() {
+                let port = port(index).unwrap_or(DEFAULT_PORT);
+                password_from_passfile(path, name, port, database, &user)
+            } else {
+                Ok(Rotating::fixed(password.clone()))
+            }
+        };
         let passwords = names.iter().enumerate().map(password_for).collect::<Result<_, _>>()?;
+
         Ok(Self {
             config,
             hosts,
@@ -204,24 +206,45 @@ impl Address {
         Self { config: host.clone(), ..self.clone() }
     }
 
-    /// What to connect to, each with its place, and first the one that answered last.
+    /// Returns the hosts with their indices, starting with the one that answered last.
     pub(crate) fn hosts(&self) -> impl Iterator<Item = (usize, &Config)> {
         let first = self.answered.load(Ordering::Relaxed);
         self.hosts.iter().enumerate().cycle().skip(first).take(self.hosts.len())
     }
 
-    /// The host of this place has answered.
-    pub(crate) fn answered(&self, place: usize) {
-        self.answered.store(place, Ordering::Relaxed);
+    /// Records that the host with this index has answered.
+    pub(crate) fn answered(&self, index: usize) {
+        self.answered.store(index, Ordering::Relaxed);
     }
+}
+
+/// Returns a password that follows the matching line of libpq's password file.
+fn password_from_passfile(
+    path: PathBuf,
+    host: &str,
+    port: u16,
+    database: &str,
+    user: &str,
+) -> Result<Rotating<Option<Vec<u8>>>, ConnectError> {
+    let [host, database, user] = [host, database, user].map(str::to_owned);
+    let mut last = None;
+    Rotating::new(
+        move || Ok(PasswordFile::read(&path).find(&host, port, &database, &user)),
+        // The line may be missing while the file is rewritten.
+        move |found| {
+            last = found.clone().or_else(|| last.take());
+            Ok(last.clone())
+        },
+    )
 }
 
 /// Returns the ports of the hosts, followed by those of the option `port`.
 fn ports(url: &mut StoreUrl, hosts: usize) -> Result<Vec<u16>, ConnectError> {
-    let mut ports: Vec<_> = url.hosts().iter().map(|host| host.port().unwrap_or(5432)).collect();
+    let mut ports: Vec<_> =
+        url.hosts().iter().map(|host| host.port().unwrap_or(DEFAULT_PORT)).collect();
     let lists = url.options().take_all("port");
     for port in lists.iter().flat_map(|list| list.split(',')) {
-        let port = if port.is_empty() { Ok(5432) } else { port.parse() };
+        let port = if port.is_empty() { Ok(DEFAULT_PORT) } else { port.parse() };
         ports.push(port.map_err(|_| malformed(UrlError::Port))?);
     }
     if !lists.is_empty() && ports.len() > 1 && ports.len() != hosts {
@@ -235,13 +258,16 @@ fn ports(url: &mut StoreUrl, hosts: usize) -> Result<Vec<u16>, ConnectError> {
 fn common_config(url: &mut StoreUrl, env: Environment<'_>) -> Result<Config, ConnectError> {
     let mut pairs = String::new();
     for name in LIBRARY_OPTIONS {
-        let (mut source, mut values) = (name, url.options().take_all(name));
+        let mut source = name;
+        let mut values = url.options().take_all(name);
         let variable = match name {
             "channel_binding" => Some("PGCHANNELBINDING"),
             "sslnegotiation" => Some("PGSSLNEGOTIATION"),
             _ => None,
         };
-        if let Some(variable) = variable.filter(|_| values.is_empty()) {
+        if values.is_empty()
+            && let Some(variable) = variable
+        {
             source = variable;
             values.extend(env(variable));
         }
@@ -253,6 +279,7 @@ fn common_config(url: &mut StoreUrl, env: Environment<'_>) -> Result<Config, Con
             pairs.push_str(&pair);
         }
     }
+
     let mut config = Config::from_str(&pairs).map_err(|_| malformed(UrlError::Encoding))?;
     if let (None, Some(user)) = (config.get_user(), url.user()) {
         config.user(user);
@@ -261,6 +288,7 @@ fn common_config(url: &mut StoreUrl, env: Environment<'_>) -> Result<Config, Con
     if let (None, Some(database)) = (config.get_dbname(), database) {
         config.dbname(database);
     }
+
     // Detects a dead server within half a minute. Keepalives are not sent while data is
     // unacknowledged, so that case has its own timeout.
     config
@@ -283,8 +311,8 @@ fn malformed(error: UrlError) -> ConnectError {
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ports = self.config.get_ports();
-        for (place, host) in self.config.get_hosts().iter().enumerate() {
-            if place > 0 {
+        for (index, host) in self.config.get_hosts().iter().enumerate() {
+            if index > 0 {
                 f.write_str(",")?;
             }
             match host {
@@ -293,7 +321,7 @@ impl fmt::Display for Address {
                 #[cfg(unix)]
                 Host::Unix(path) => path.display().fmt(f)?,
             }
-            let port = ports.get(place).or_else(|| ports.first()).copied().unwrap_or(5432);
+            let port = ports.get(index).or_else(|| ports.first()).copied().unwrap_or(DEFAULT_PORT);
             write!(f, ":{port}")?;
         }
         Ok(())
@@ -334,12 +362,13 @@ mod tests {
             "postgres://app@a,b:2/app?target_session_attrs=read-write",
         ] {
             let address = with("", url).unwrap().with_current_passwords();
-            let (ours, theirs) = (address.config, Config::from_str(url).unwrap());
+            let ours = address.config;
+            let theirs = Config::from_str(url).unwrap();
             assert_eq!(address.hosts[0].get_password(), theirs.get_password(), "{url}");
             let parts = |c: &Config| {
                 let login = (c.get_user(), c.get_channel_binding());
-                let place = (c.get_hosts(), c.get_ports(), c.get_dbname(), c.get_options());
-                format!("{login:?} {place:?}")
+                let target = (c.get_hosts(), c.get_ports(), c.get_dbname(), c.get_options());
+                format!("{login:?} {target:?}")
             };
             assert_eq!(parts(&ours), parts(&theirs), "{url}");
         }
@@ -351,8 +380,8 @@ mod tests {
         let root = folder.path().join("root.pem").display().to_string();
         let certificate = rcgen::generate_simple_self_signed(["h".to_owned()]).unwrap().cert;
         std::fs::write(&root, certificate.pem()).unwrap();
-        let (variable, option) =
-            (format!("PGSSLROOTCERT={root}"), format!("h/d?sslrootcert={root}"));
+        let variable = format!("PGSSLROOTCERT={root}");
+        let option = format!("h/d?sslrootcert={root}");
         for (variable, url, mode, verify) in [
             ("PGSSLMODE=verify-full", "h/d", SslMode::Require, Verify::ChainAndName),
             ("PGSSLMODE=verify-full", "h/d?sslmode=disable", SslMode::Disable, Verify::Nothing),
@@ -451,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_read() {
+    fn valid_addresses_are_parsed() {
         for (url, shown) in [
             ("postgres://u:secret@localhost/d", "localhost:5432"),
             ("postgresql://u:secret@10.0.0.1:7000/d", "10.0.0.1:7000"),
@@ -466,7 +495,7 @@ mod tests {
     }
 
     #[test]
-    fn each_host_is_one_to_connect_to() {
+    fn each_host_gets_its_own_config() {
         let hosts = |url| {
             let hosts = Address::parse(url).unwrap().hosts;
             hosts.iter().map(|host| (host.get_hosts().len(), host.get_ports().to_vec())).collect()
@@ -475,19 +504,19 @@ mod tests {
         assert_eq!(each, [(1, vec![1]), (1, vec![5432])]);
         assert_eq!(hosts("postgres://a,b"), [(1, vec![5432]), (1, vec![5432])]);
         assert_eq!(hosts("postgres:///d?host=/run/postgresql"), [(1, vec![])]);
-        let placed = hosts("postgres://a:1,b:2/d?hostaddr=127.0.0.1,127.0.0.2");
-        assert_eq!(placed, [(1, vec![1]), (1, vec![2])]);
+        let with_ips = hosts("postgres://a:1,b:2/d?hostaddr=127.0.0.1,127.0.0.2");
+        assert_eq!(with_ips, [(1, vec![1]), (1, vec![2])]);
     }
 
     #[test]
-    fn what_was_said_to_a_server_that_is_gone_has_a_limit() {
+    fn tcp_user_timeout_has_a_default() {
         let limit = |url| Address::parse(url).unwrap().hosts[0].get_tcp_user_timeout().copied();
         assert_eq!(limit("postgres://h/d"), Some(Duration::from_secs(30)));
         assert_eq!(limit("postgres://h/d?tcp_user_timeout=5000"), Some(Duration::from_secs(5)));
     }
 
     #[test]
-    fn modes_are_those_of_libpq() {
+    fn ssl_modes_match_libpq() {
         let mode = |query: &str| {
             let address = Address::parse(&format!("postgres://h/d{query}")).unwrap();
             (address.config.get_ssl_mode(), address.tls.verify())
@@ -499,7 +528,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_address_says_what_to_write_and_not_what_was_written() {
+    fn invalid_address_error_hides_the_input() {
         for url in [
             "",
             "localhost:5432",

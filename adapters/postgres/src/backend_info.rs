@@ -11,8 +11,9 @@ use crate::session::Session;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BackendInfo {
     pub(crate) pid: Option<i32>,
-    /// Both ends of its socket differ from ours, whereas address translation usually changes one.
-    /// Pgpool-II often announces the backend's own process ID, and then nothing else reveals it.
+    /// Whether both ends of its socket differ from the client's. Address translation usually
+    /// changes only one. Pgpool-II often announces the backend's own process ID, and then only this
+    /// reveals it.
     pub(crate) is_proxied: bool,
 }
 
@@ -31,11 +32,15 @@ impl BackendInfo {
 
     /// Reads the [`COLUMNS`](Self::COLUMNS), which start at `first`.
     pub(crate) fn from_row(session: &Session, row: &Row, first: usize) -> Result<Self, Error> {
-        let port = |at| row.try_get::<_, i32>(first + at).ok().and_then(|it| it.try_into().ok());
-        let ip = row.try_get::<_, IpAddr>(first + 2).ok().map(|ip| ip.to_canonical());
-        let ours = session.ends;
-        let is_same_client = ours.client_port.is_some() && port(1) == ours.client_port;
-        let is_same_server = (ip, port(3)) == (ours.server_ip, Some(ours.server_port));
+        let port =
+            |column| row.try_get::<_, i32>(column).ok().and_then(|port| port.try_into().ok());
+        let client_port = port(first + 1);
+        let server_ip = row.try_get::<_, IpAddr>(first + 2).ok().map(|ip| ip.to_canonical());
+        let server_port = port(first + 3);
+
+        let local = session.ends;
+        let is_same_client = local.client_port.is_some() && client_port == local.client_port;
+        let is_same_server = server_ip == local.server_ip && server_port == Some(local.server_port);
         Ok(Self { pid: row.try_get(first)?, is_proxied: !is_same_client && !is_same_server })
     }
 }

@@ -19,7 +19,7 @@ pub(crate) trait Channel: Sync {
     fn note_garbled(&self) {}
 }
 
-/// One round trip, without preparing the statement.
+/// Uses one round trip, without preparing the statement.
 impl Channel for Client {
     async fn ask(&self, statement: &Statement<'_>) -> Result<Vec<Row>, Error> {
         let values: Vec<_> = statement.values().map(Parameter).collect();
@@ -30,7 +30,7 @@ impl Channel for Client {
 
 /// Runs one of the dialect's operations to its end.
 pub(crate) async fn converse<'a, C: Conversation<'a>>(
-    at: &impl Origin,
+    origin: &impl Origin,
     channel: &impl Channel,
     (mut conversation, mut step): (C, Step<'a, C::Reply>),
 ) -> Result<C::Reply, StoreError> {
@@ -41,7 +41,8 @@ pub(crate) async fn converse<'a, C: Conversation<'a>>(
                 if let Err(DialectError::Garbled) = result {
                     channel.note_garbled();
                 }
-                return result.map_err(|trouble| explain(at, trouble, last_error.as_ref()));
+                return result
+                    .map_err(|dialect_error| explain(origin, dialect_error, last_error.as_ref()));
             }
             Step::Send(statement) => match channel.ask(&statement).await {
                 Ok(rows) => match rows.first() {
@@ -49,7 +50,8 @@ pub(crate) async fn converse<'a, C: Conversation<'a>>(
                     None => conversation.next(Answer::done(0, 0)),
                 },
                 Err(error) => {
-                    let reply = error.as_db_error().ok_or_else(|| statement_failed(at, &error))?;
+                    let reply =
+                        error.as_db_error().ok_or_else(|| statement_failed(origin, &error))?;
                     let answer = Answer::Error(code_of(reply));
                     last_error = Some(error);
                     conversation.next(answer)
@@ -59,16 +61,17 @@ pub(crate) async fn converse<'a, C: Conversation<'a>>(
     }
 }
 
+/// Converts a dialect's error into a [`StoreError`], quoting the server if it was the cause.
 pub(crate) fn explain(
-    at: &impl Origin,
-    trouble: DialectError,
+    origin: &impl Origin,
+    dialect_error: DialectError,
     last_error: Option<&Error>,
 ) -> StoreError {
-    match (trouble, last_error.and_then(Error::as_db_error)) {
+    match (dialect_error, last_error.and_then(Error::as_db_error)) {
         (DialectError::Answered(_) | DialectError::Halfway(_), Some(reply)) => {
-            rejected(at, reply, trouble.failure())
+            rejected(origin, reply, dialect_error.failure())
         }
-        _ => StoreError::new(trouble.failure(), format!("{at}: {trouble}"))
+        _ => StoreError::new(dialect_error.failure(), format!("{origin}: {dialect_error}"))
             .with_kind(ErrorKind::Other),
     }
 }

@@ -24,6 +24,8 @@ pub(crate) fn refuse_redirection(
         let options = options.to_ascii_lowercase().replace('-', "_");
         ["search_path", "role", "session_authorization"].iter().any(|name| options.contains(name))
     };
+
+    // Each row has a variable, the part of the URL that replaces it, and whether it redirects.
     let variables = [
         ("PGSERVICE", "the service's settings", env("PGSERVICE").is_some()),
         (
@@ -44,17 +46,20 @@ pub(crate) fn refuse_redirection(
             config.get_options().is_none() && env("PGOPTIONS").is_some_and(selects_schema),
         ),
     ];
-    variables.into_iter().find(|(.., redirects)| *redirects).map_or(Ok(()), |(name, part, _)| {
-        Err(ConnectError::Invalid(format!(
-            "{name} is set, but only the URL decides which lock is taken: write {part} in the URL \
-             of every client, and unset {name}"
-        )))
-    })
+    for (name, part, redirects) in variables {
+        if redirects {
+            return Err(ConnectError::Invalid(format!(
+                "{name} is set, but only the URL decides which lock is taken: write {part} in the \
+                 URL of every client, and unset {name}"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Refuses a variable that asks for a protection that this client does not implement.
 pub(crate) fn refuse_unsupported_security(env: Environment<'_>) -> Result<(), ConnectError> {
-    // Each with the values that describe what this client does anyway.
+    // Each variable has the values that describe what this client does anyway.
     const VARIABLES: [(&str, &[&str]); 8] = [
         ("PGSSLCRL", &[]),
         ("PGSSLCRLDIR", &[]),

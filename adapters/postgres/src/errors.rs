@@ -124,7 +124,8 @@ pub(crate) fn rejected(at: &impl Origin, reply: &DbError, failure: Failure) -> S
         return quote(at, reply, failure, ErrorKind::Overloaded, remedy);
     }
     let rule = postgres::error(code_of(reply));
-    let (kind, advice) = (kind_of(state), rule.to_string());
+    let kind = kind_of(state);
+    let advice = rule.to_string();
     let remedy = match advice.strip_suffix(&format!(" ({})", rule.code())) {
         Some(remedy) => remedy,
         None if kind == ErrorKind::Unreachable => {
@@ -143,7 +144,8 @@ pub(crate) fn quote(
     kind: ErrorKind,
     remedy: &str,
 ) -> StoreError {
-    let (text, state) = (server_text(reply.message(), at.secrets()), reply.code().code());
+    let text = server_text(reply.message(), at.secrets());
+    let state = reply.code().code();
     let state = server_text(state, []);
     StoreError::new(failure, format!("{at}: {text} (SQLSTATE {state}); {remedy}"))
         .with_kind(kind)
@@ -166,7 +168,7 @@ pub(crate) fn not_initialised(address: &Address) -> StoreError {
         .with_code(state.code())
 }
 
-/// Returns the error for a request that has waited too long for its turn to be sent.
+/// Returns the error for a request that has waited too long in the queue.
 pub(crate) fn overloaded(server: &impl Display) -> StoreError {
     StoreError::refused_for_now(format!(
         "{server}: overloaded: requests arrive faster than the server answers them; send fewer at \
@@ -215,7 +217,7 @@ fn kind_of(state: &str) -> ErrorKind {
     }
 }
 
-/// Explains a failure to connect about which the server said nothing. The client library's errors
+/// Explains a failure to connect that came with no message from the server. The library's errors
 /// can be told apart only by their text.
 fn no_connection(address: &Address, error: &Error) -> StoreError {
     use ErrorKind::{Authentication, Tls, Unreachable};

@@ -49,7 +49,7 @@ pub async fn install(
     resource: &[u8],
     token: Token,
 ) -> Result<(), FenceError> {
-    offer(tx, dialect::install(resource, token, None)).await
+    run_check(tx, dialect::install(resource, token, None)).await
 }
 
 /// Checks that the writes of `tx` are allowed with `token`. A holder can call it any number of
@@ -59,7 +59,7 @@ pub async fn install(
 ///
 /// The same as for [`install`].
 pub async fn admit(tx: &Transaction<'_>, resource: &[u8], token: Token) -> Result<(), FenceError> {
-    offer(tx, dialect::admit(resource, token, None)).await
+    run_check(tx, dialect::admit(resource, token, None)).await
 }
 
 /// Like [`install`], for the fence that is named after `holder`'s lock.
@@ -112,9 +112,9 @@ pub async fn admit_read(
     Ok(converse(&"the fence", tx.client(), dialect::admit_read(resource, token)).await??)
 }
 
-async fn offer(
+async fn run_check(
     tx: &Transaction<'_>,
-    asked: (FenceCheck, Step<'_, Verdict>),
+    operation: (FenceCheck, Step<'_, Verdict>),
 ) -> Result<(), FenceError> {
-    Ok(converse(&"the fence", tx.client(), asked).await??)
+    Ok(converse(&"the fence", tx.client(), operation).await??)
 }

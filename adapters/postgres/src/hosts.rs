@@ -24,15 +24,17 @@ pub(crate) async fn connect(address: &Address) -> Result<Login, StoreError> {
     let deadline = Instant::now() + connecting::just_within(address.total_timeout());
     let search =
         Search { address, tls: address.tls.connector(), deadline, errors: Mutex::default() };
-    let (all, again) = (Box::pin(search.race(|_| true)), Box::pin(search.retry_failed()));
+    let all = Box::pin(search.race(|_| true));
+    let again = Box::pin(search.retry_failed());
     if let Some(login) = select(all, again).await.factor_first().0 {
         return Ok(login);
     }
+
     if locked(&search.errors).values().any(|error| matches!(error, LoginError::WrongKind { .. })) {
         let _ = timeout_at(deadline, sleep(RETRY_PAUSE)).await;
     }
     let errors: Vec<_> =
-        address.hosts().map(|(place, host)| search.error_of(place, host)).collect();
+        address.hosts().map(|(index, host)| search.error_of(index, host)).collect();
     Err(of_all_hosts(&errors))
 }
 
@@ -40,36 +42,46 @@ struct Search<'a> {
     address: &'a Address,
     tls: MakeRustlsConnect,
     deadline: Instant,
-    /// The latest error of each host that is not silent, by its place.
+    /// The latest error of each host that is not silent, by its index.
     errors: Mutex<BTreeMap<usize, LoginError>>,
 }
 
 impl Search<'_> {
+    /// Races the hosts whose index `includes` accepts, and returns the first login.
     async fn race(&self, includes: impl Fn(usize) -> bool) -> Option<Login> {
         let mut attempts = Vec::new();
-        for (place, host) in self.address.hosts() {
-            attempts.extend(includes(place).then(|| self.attempt(place, host)));
+        for (index, host) in self.address.hosts() {
+            if includes(index) {
+                attempts.push(self.attempt(index, host));
+            }
         }
         race_connect(attempts, CONNECT_STAGGER).await.ok()
     }
 
-    async fn attempt(&self, place: usize, host: &Config) -> Result<Login, ()> {
+    async fn attempt(&self, index: usize, host: &Config) -> Result<Login, ()> {
         let deadline = self.deadline.min(Instant::now() + self.address.connect_timeout);
-        let login = timeout_at(deadline, log_in(host, &self.tls)).await.map_err(drop)?;
-        let login = login.map_err(|error| drop(locked(&self.errors).insert(place, error)))?;
-        self.address.answered(place);
-        Ok(login)
+        match timeout_at(deadline, log_in(host, &self.tls)).await {
+            Ok(Ok(login)) => {
+                self.address.answered(index);
+                Ok(login)
+            }
+            Ok(Err(error)) => {
+                locked(&self.errors).insert(index, error);
+                Err(())
+            }
+            Err(_timed_out) => Err(()),
+        }
     }
 
-    /// A silent host may be slow, or a dead primary whose standby is being promoted. So the others are
-    /// asked again meanwhile, and a refusal that no failover will cure does not wait for it for long.
+    /// Keeps retrying the hosts that have failed, because a silent host may be a dead primary whose
+    /// standby is being promoted. Gives up early after a refusal that no failover will cure.
     async fn retry_failed(&self) -> Option<Login> {
         let started = Instant::now();
         loop {
             sleep(RETRY_PAUSE).await;
             let mut refused = Vec::new();
-            for (place, host) in self.address.hosts() {
-                let kind = self.error_of(place, host).kind();
+            for (index, host) in self.address.hosts() {
+                let kind = self.error_of(index, host).kind();
                 let is_refusal = matches!(
                     kind,
                     ErrorKind::Authentication
@@ -77,22 +89,25 @@ impl Search<'_> {
                         | ErrorKind::Permission
                         | ErrorKind::InvalidAddress
                 );
-                refused.extend(is_refusal.then_some(place));
+                if is_refusal {
+                    refused.push(index);
+                }
             }
             if !refused.is_empty() && started.elapsed() + RETRY_PAUSE >= timeouts::DEFAULT {
                 return None;
             }
             let failed =
-                |place| locked(&self.errors).contains_key(&place) && !refused.contains(&place);
+                |index| locked(&self.errors).contains_key(&index) && !refused.contains(&index);
             if let Some(login) = self.race(failed).await {
                 return Some(login);
             }
         }
     }
 
-    fn error_of(&self, place: usize, host: &Config) -> StoreError {
-        let (host, limit) = (self.address.shown_as(host), self.address.connect_timeout);
-        match locked(&self.errors).get(&place) {
+    fn error_of(&self, index: usize, host: &Config) -> StoreError {
+        let host = self.address.shown_as(host);
+        let limit = self.address.connect_timeout;
+        match locked(&self.errors).get(&index) {
             Some(error) => error.explain(&host),
             None if self.address.hosts().count() > 1 => {
                 StoreError::not_sent(format!("{host}: no answer to the login"))
@@ -116,5 +131,8 @@ fn of_all_hosts(errors: &[StoreError]) -> StoreError {
     let unanimous = errors.iter().all(|other| other.failure() == error.failure());
     let failure = if unanimous { error.failure() } else { Failure::NotSent };
     let all = StoreError::new(failure, text).with_kind(error.kind());
-    error.code().into_iter().fold(all, StoreError::with_code)
+    match error.code() {
+        Some(code) => all.with_code(code),
+        None => all,
+    }
 }

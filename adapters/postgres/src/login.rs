@@ -67,19 +67,22 @@ impl LoginError {
 /// Races the addresses of `host`, and returns the first login or the most specific error.
 pub(crate) async fn log_in(host: &Config, tls: &MakeRustlsConnect) -> Result<Login, LoginError> {
     let peers = Peer::resolve(host).await.map_err(LoginError::Unreachable)?;
-    let (started, answer, answered) = (Instant::now(), Mutex::new(None), Notify::new());
+    let started = Instant::now();
+    let best_error = Mutex::new(None);
+    let answered = Notify::new();
     let staggers = CONNECT_STAGGER * u32::try_from(peers.len()).unwrap_or(1);
     let attempt = |peer| async {
         Server { host: host.clone(), peer }.log_in(tls.clone()).await.map_err(|error| {
             if matches!(error, LoginError::Unreachable(_)) {
-                locked(&answer).get_or_insert(error);
+                locked(&best_error).get_or_insert(error);
             } else {
-                *locked(&answer) = Some(error);
+                *locked(&best_error) = Some(error);
                 answered.notify_one();
             }
         })
     };
     let attempts: Vec<_> = peers.into_iter().map(attempt).collect();
+
     // A silent address must not hide another one's answer, such as a refused password.
     let others_are_silent = pin!(async {
         answered.notified().await;
@@ -90,7 +93,7 @@ pub(crate) async fn log_in(host: &Config, tls: &MakeRustlsConnect) -> Result<Log
         return Ok(login);
     }
     let none = || LoginError::Unreachable(io::Error::other("could not resolve any addresses"));
-    Err(locked(&answer).take().unwrap_or_else(none))
+    Err(locked(&best_error).take().unwrap_or_else(none))
 }
 
 impl Server {
@@ -105,7 +108,8 @@ impl Server {
     async fn log_in(self, mut tls: MakeRustlsConnect) -> Result<Login, LoginError> {
         let socket = self.peer.connect(&self.host).await.map_err(LoginError::Unreachable)?;
         let Ok(tls) = MakeTlsConnect::<Socket>::make_tls_connect(&mut tls, self.name());
-        let (user_timeout, ends) = (socket.user_timeout.clone(), socket.ends(&self.host));
+        let user_timeout = socket.user_timeout.clone();
+        let ends = socket.ends(&self.host);
         let (client, mut connection) =
             self.host.connect_raw(socket, tls).await.map_err(LoginError::Failed)?;
         let wanted = self.host.get_target_session_attrs();

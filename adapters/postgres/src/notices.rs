@@ -28,8 +28,10 @@ impl NoticeLog {
         let error = replication::notice(routine.as_bytes());
         let mut received = locked(&self.0);
         received.any = true;
-        received.unreplicated_commits += u64::from(error.is_some());
-        received.last_error = error.or(received.last_error);
+        if error.is_some() {
+            received.unreplicated_commits += 1;
+            received.last_error = error;
+        }
         error.is_some()
     }
 
@@ -46,6 +48,10 @@ impl Received {
 
     /// Returns the error for an unreplicated commit that was reported after `earlier`.
     pub(crate) fn error_since(self, earlier: Self) -> Option<ErrorReply> {
-        self.last_error.filter(|_| self.unreplicated_commits != earlier.unreplicated_commits)
+        if self.unreplicated_commits == earlier.unreplicated_commits {
+            None
+        } else {
+            self.last_error
+        }
     }
 }

@@ -6,7 +6,7 @@ use tokio_postgres::{
     types::{FromSql, IsNull, ToSql, Type, private::BytesMut, to_sql_checked},
 };
 
-/// A statement's value as the client library takes it.
+/// A statement's parameter, adapted to the client library.
 #[derive(Debug)]
 pub(crate) struct Parameter<'a>(pub(crate) Value<'a>);
 
@@ -41,17 +41,17 @@ impl ToSql for Parameter<'_> {
     to_sql_checked!();
 }
 
-/// The cells of a row. What is of a type that no statement of ours returns counts as null.
+/// Returns the cells of a row. A type that none of Tenure's statements returns is read as null.
 pub(crate) fn cells(row: &Row) -> Vec<Cell<'_>> {
-    fn get<'a, T: FromSql<'a>>(row: &'a Row, place: usize) -> Option<T> {
-        row.try_get(place).ok().flatten()
+    fn get<'a, T: FromSql<'a>>(row: &'a Row, index: usize) -> Option<T> {
+        row.try_get(index).ok().flatten()
     }
-    let cell = |(place, column): (usize, &Column)| match *column.type_() {
-        Type::INT8 => get(row, place).map(Cell::Integer),
-        Type::INT4 => get(row, place).map(|number: i32| Cell::Integer(number.into())),
-        Type::BOOL => get(row, place).map(|truth: bool| Cell::Integer(truth.into())),
-        Type::TEXT => get(row, place).map(|text: &str| Cell::Text(text.as_bytes())),
-        Type::BYTEA => get(row, place).map(Cell::Text),
+    let cell = |(index, column): (usize, &Column)| match *column.type_() {
+        Type::INT8 => get(row, index).map(Cell::Integer),
+        Type::INT4 => get(row, index).map(|number: i32| Cell::Integer(number.into())),
+        Type::BOOL => get(row, index).map(|truth: bool| Cell::Integer(truth.into())),
+        Type::TEXT => get(row, index).map(|text: &str| Cell::Text(text.as_bytes())),
+        Type::BYTEA => get(row, index).map(Cell::Text),
         _ => None,
     };
     let columns = row.columns().iter().enumerate();

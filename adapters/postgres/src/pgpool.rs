@@ -4,8 +4,8 @@ use tokio_postgres::{Error, SimpleQueryMessage, error::SqlState};
 
 use crate::{announced_pid::announced_pid, session::Session};
 
-/// Asks once for each store. PostgreSQL logs the question as an error, so call this only behind a
-/// pooler or a proxy.
+/// Returns whether the session leads to Pgpool-II. Each store sends the query only once. PostgreSQL
+/// logs it as an error, so call this only behind a pooler or a proxy.
 pub(crate) async fn is_pgpool(session: &Session) -> Result<bool, Error> {
     let ask = || async {
         match session.client().batch_execute("SHOW pool_version").await {

@@ -23,7 +23,7 @@ const POOLER: &str = "advisory locks are held through a pooler, which Tenure's k
 #[derive(Debug)]
 pub(crate) struct Checked {
     pub(crate) guarantees: Guarantees,
-    /// The connection is not proven to keep its backend.
+    /// Whether the connection may change its backend, as it does behind a pooler.
     pub(crate) pooled: bool,
     pub(crate) backend: BackendInfo,
     pub(crate) counter: TokenCounter,
@@ -35,7 +35,7 @@ struct Server {
     scope: Scope,
     backend: BackendInfo,
     settings: Settings,
-    /// The SQL that removes a concern, for those that have any.
+    /// The SQL that fixes an issue, for those issues that have any.
     statements: Vec<(SettingsIssue, String)>,
 }
 
@@ -44,7 +44,7 @@ struct Server {
 pub(crate) struct TokenCounter {
     database: String,
     /// Why this schema cannot issue tokens for advisory locks, if it cannot.
-    pub(crate) concern: Option<SettingsIssue>,
+    pub(crate) issue: Option<SettingsIssue>,
 }
 
 impl TokenCounter {
@@ -56,13 +56,17 @@ impl TokenCounter {
                  from another counter: connect the store to the transaction's database",
             ));
         }
-        self.concern.map_or(Ok(()), |concern| Err(unsafe_settings(concern.text().into())))
+        self.issue.map_or(Ok(()), |issue| Err(unsafe_settings(issue.text().into())))
     }
 
     /// Refuses if this schema has no counter.
     pub(crate) fn check_exists(&self) -> Result<(), StoreError> {
-        let elsewhere = self.concern.filter(|concern| *concern == SettingsIssue::CounterElsewhere);
-        elsewhere.map_or(Ok(()), |concern| Err(unsafe_settings(concern.text().into())))
+        match self.issue {
+            Some(issue @ SettingsIssue::CounterElsewhere) => {
+                Err(unsafe_settings(issue.text().into()))
+            }
+            _ => Ok(()),
+        }
     }
 }
 
@@ -77,17 +81,17 @@ pub(crate) async fn self_check(
         let seen = session.sees_notices().await.map_err(ConnectError::Unreachable)?;
         settings = settings.sees_notices(seen);
     }
+
     // Only a server that is otherwise acceptable is probed.
     assess(settings, &statements, false, tenancy).map_err(|error| {
-        if counter_concern(settings).is_some()
-            && tenancy == Tenancy::Session
-            && !error.is_temporary()
+        if counter_issue(settings).is_some() && tenancy == Tenancy::Session && !error.is_temporary()
         {
             ConnectError::Unsafe(format!("{error}; found: {}", scope.counters()))
         } else {
             error
         }
     })?;
+
     let pinned = if tenancy == Tenancy::Session {
         is_pinned(session, pid).await
     } else {
@@ -102,8 +106,7 @@ pub(crate) async fn self_check(
         // Behind a pooler no statement is prepared, so nothing else would notice.
         return Err(ConnectError::Unreachable(not_initialised(session.address())));
     }
-    let counter =
-        TokenCounter { database: scope.database.clone(), concern: counter_concern(settings) };
+    let counter = TokenCounter { database: scope.database.clone(), issue: counter_issue(settings) };
     Ok(Checked { guarantees, pooled, backend, counter, scope })
 }
 
@@ -112,11 +115,10 @@ pub(crate) async fn self_check(
 pub(crate) async fn check_advisory_session(session: &Session) -> Result<(), StoreError> {
     let Server { backend: BackendInfo { pid, .. }, settings, .. } = read_server(session).await?;
     let settings = settings.advisory(true).pinned(is_pinned(session, pid).await?);
-    let refused = settings
-        .concerns()
-        .find(|concern| concern.is_unsafe() && *concern != SettingsIssue::Standby);
-    refused.map_or(Ok(()), |concern| {
-        Err(unsafe_settings(format!("{}: {}", session.address(), concern.text())))
+    let refused =
+        settings.concerns().find(|issue| issue.is_unsafe() && *issue != SettingsIssue::Standby);
+    refused.map_or(Ok(()), |issue| {
+        Err(unsafe_settings(format!("{}: {}", session.address(), issue.text())))
     })
 }
 
@@ -125,10 +127,10 @@ fn unsafe_settings(text: String) -> StoreError {
 }
 
 /// Returns why this schema cannot issue tokens for advisory locks, if it cannot.
-fn counter_concern(settings: Settings) -> Option<SettingsIssue> {
-    let mut concerns = settings.advisory(true).concerns();
-    concerns.find(|concern| {
-        matches!(concern, SettingsIssue::SeveralCounters | SettingsIssue::CounterElsewhere)
+fn counter_issue(settings: Settings) -> Option<SettingsIssue> {
+    let mut issues = settings.advisory(true).concerns();
+    issues.find(|issue| {
+        matches!(issue, SettingsIssue::SeveralCounters | SettingsIssue::CounterElsewhere)
     })
 }
 
@@ -147,7 +149,7 @@ async fn read_server(session: &Session) -> Result<Server, StoreError> {
         let settings = Settings::read(own_cells);
         let statements = settings
             .concerns()
-            .filter_map(|concern| Some((concern, concern.statement(own_cells)?.to_owned())))
+            .filter_map(|issue| Some((issue, issue.statement(own_cells)?.to_owned())))
             .collect();
         Ok(Server { scope: Scope::from_row(&row)?, backend, settings, statements })
     });
@@ -162,23 +164,25 @@ fn assess(
     tenancy: Tenancy,
 ) -> Result<Guarantees, ConnectError> {
     let settings = settings.advisory(tenancy == Tenancy::Session).pinned(!pooled);
-    let describe = |concern: SettingsIssue| match (concern, settings.major_version()) {
+    let describe = |issue: SettingsIssue| match (issue, settings.major_version()) {
         (SettingsIssue::TooOld | SettingsIssue::Unmaintained, Some(major)) => {
-            format!("this server's version is {major}: {}", concern.text())
+            format!("this server's version is {major}: {}", issue.text())
         }
-        _ => match statements.iter().find(|(removed, _)| *removed == concern) {
-            Some((_, statement)) => format!("{}: {statement}", concern.text()),
-            None => concern.text().to_owned(),
+        _ => match statements.iter().find(|(fixed, _)| *fixed == issue) {
+            Some((_, statement)) => format!("{}: {statement}", issue.text()),
+            None => issue.text().to_owned(),
         },
     };
-    if let Some(concern) = settings.concerns().find(|concern| concern.is_unsafe()) {
-        let refuse = if concern == SettingsIssue::Standby {
+
+    if let Some(issue) = settings.concerns().find(|issue| issue.is_unsafe()) {
+        let refuse = if issue == SettingsIssue::Standby {
             ConnectError::not_primary
         } else {
             ConnectError::Unsafe
         };
-        return Err(refuse(describe(concern)));
+        return Err(refuse(describe(issue)));
     }
+
     let failover = match (settings.survives_failover(), settings.has_standbys()) {
         (true, _) => Failover::Keeps,
         (false, true) => Failover::MayLose,
@@ -264,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_crash_loses_is_found() {
+    fn crash_unsafe_settings_are_reported() {
         for (facts, word) in [
             (Facts { fsync: false, ..good() }, "fsync"),
             (Facts { full_page_writes: false, ..good() }, "full_page_writes"),
@@ -283,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_failover_does_depends_on_the_standbys() {
+    fn failover_guarantee_depends_on_the_standbys() {
         assert_eq!(lease(&Facts { standbys: 1, ..good() }).failover, Failover::MayLose);
         let synchronous = Facts { standbys: 1, synchronous_standbys: true, ..good() };
         let guarantees = lease(&synchronous);
@@ -298,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn versions_have_a_floor() {
+    fn old_versions_are_refused_or_reported() {
         let Err(ConnectError::Unsafe(text)) =
             assess(&Facts { version: 110_022, ..good() }, false, Tenancy::Term)
         else {

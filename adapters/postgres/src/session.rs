@@ -91,7 +91,8 @@ impl Session {
         let (latest, notifications) = watch::channel(String::new());
         let notices = Arc::new(NoticeLog::default());
         let io_task = tokio::spawn({
-            let (broken, notices) = (Arc::clone(&broken), Arc::clone(&notices));
+            let broken = Arc::clone(&broken);
+            let notices = Arc::clone(&notices);
             async move {
                 // Even if the task is aborted, the listener is dropped before the connection.
                 let mut connection = connection;
@@ -210,7 +211,8 @@ impl Session {
 
     /// Asks the server, over another connection, to cancel this session's statement.
     pub(crate) fn cancel(&self) -> impl Future<Output = ()> + Send + 'static {
-        let (token, server) = (self.client.cancel_token(), Arc::clone(&self.server));
+        let token = self.client.cancel_token();
+        let server = Arc::clone(&self.server);
         let tls = self.address.tls.connector();
         async move {
             // If this fails, the statement ends when the server notices the closed connection.

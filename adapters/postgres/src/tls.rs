@@ -28,7 +28,7 @@ impl Tls {
         Ok(Self { verify, connector })
     }
 
-    /// Reads the files again.
+    /// Returns a connector with the current contents of the certificate files.
     pub(crate) fn connector(&self) -> MakeRustlsConnect {
         self.connector.current()
     }

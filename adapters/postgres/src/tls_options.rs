@@ -26,8 +26,10 @@ pub(crate) fn resolve(
             ("PGREQUIRESSL", required.then(|| "require".to_owned()))
         }
     };
+
     // Files from the environment are defaults for connections that use TLS.
-    let env = |name: &str| env(name).filter(|_| mode.as_deref() != Some("disable"));
+    let is_disabled = mode.as_deref() == Some("disable");
+    let env = |name: &str| if is_disabled { None } else { env(name) };
     let [root, certificate, _] = files.paths();
     let root = root.map(str::to_owned).or_else(|| env("PGSSLROOTCERT"));
     let system = root.as_deref() == Some("system");
@@ -35,15 +37,16 @@ pub(crate) fn resolve(
         ["PGSSLROOTCERT", "PGSSLCERT", "PGSSLKEY"]
             .map(|name| env(name).map(|path| TlsFile::new(name, path)));
     let has_identity = certificate.is_some() || certificate_variable.is_some();
+
     // Anyone can get a certificate from a public CA, so only the name tells servers apart.
-    let by_ca = if root.is_some() && !system { Verify::Chain } else { Verify::ChainAndName };
-    let if_root = if root.is_some() { by_ca } else { Verify::Nothing };
+    let verify_ca = if root.is_some() && !system { Verify::Chain } else { Verify::ChainAndName };
+    let verify_if_root = if root.is_some() { verify_ca } else { Verify::Nothing };
     let (mode, verify) = match mode.as_deref() {
         Some("disable") => (SslMode::Disable, Verify::Nothing),
-        None if root.is_some() || has_identity => (SslMode::Require, if_root),
-        None | Some("prefer" | "allow") => (SslMode::Prefer, if_root),
-        Some("require") => (SslMode::Require, if_root),
-        Some("verify-ca") => (SslMode::Require, by_ca),
+        None if root.is_some() || has_identity => (SslMode::Require, verify_if_root),
+        None | Some("prefer" | "allow") => (SslMode::Prefer, verify_if_root),
+        Some("require") => (SslMode::Require, verify_if_root),
+        Some("verify-ca") => (SslMode::Require, verify_ca),
         Some("verify-full") => (SslMode::Require, Verify::ChainAndName),
         Some(_) => {
             return Err(ConnectError::Invalid(format!(
@@ -51,6 +54,7 @@ pub(crate) fn resolve(
             )));
         }
     };
+
     let identity = match (files.identity_files()?, certificate_variable, key_variable) {
         (Some(identity), ..) => Some(identity),
         (None, Some(certificate), Some(key)) => Some([certificate, key]),
@@ -60,6 +64,7 @@ pub(crate) fn resolve(
             return Err(ConnectError::Invalid(text.into()));
         }
     };
-    let root = files.ca_file().or(root_variable).filter(|_| !system && verify != Verify::Nothing);
+    let uses_root_file = !system && verify != Verify::Nothing;
+    let root = if uses_root_file { files.ca_file().or(root_variable) } else { None };
     Ok((mode, Tls::new(verify, root, identity)?))
 }

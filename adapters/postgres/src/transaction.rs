@@ -7,8 +7,8 @@ use tokio_postgres::{Client, Row, Transaction, types::ToSql};
 
 use crate::{converse::converse, errors::statement_failed, lease::PostgresStore};
 
-/// What errors say where they come from.
-const AT: &str = "the transaction";
+/// The origin that error messages name.
+const ORIGIN: &str = "the transaction";
 
 /// An advisory lock that is held until the caller's transaction ends (`pg_try_advisory_xact_lock`).
 /// Work within that transaction needs no token.
@@ -29,8 +29,8 @@ impl<'t> PgXactLock<'t> {
         lock: &LockName,
     ) -> Result<Option<Self>, StoreError> {
         let client = tx.client();
-        let asked = advisory::try_in_transaction(lock.as_bytes());
-        let backend = converse(&AT, client, asked).await?;
+        let operation = advisory::try_in_transaction(lock.as_bytes());
+        let backend = converse(&ORIGIN, client, operation).await?;
         Ok(backend.map(|backend| Self(Held { client, backend })))
     }
 
@@ -47,9 +47,8 @@ impl<'t> PgXactLock<'t> {
     pub async fn token(&self, store: &PostgresStore) -> Result<Token, StoreError> {
         let row = self.0.client.query_typed_one("SELECT current_database()::text", &[]).await;
         let database = row.and_then(|row| row.try_get::<_, String>(0));
-        store
-            .counter()
-            .check_only_one_of(&database.map_err(|failed| statement_failed(&AT, &failed))?)?;
+        let database = database.map_err(|error| statement_failed(&ORIGIN, &error))?;
+        store.counter().check_only_one_of(&database)?;
         self.0.token(store).await
     }
 }
@@ -78,14 +77,16 @@ impl<'t> PgRowLock<'t> {
                 "the statement locks no row: it must end in FOR UPDATE SKIP LOCKED",
             ));
         }
-        // It locks each row as it comes to it, and so is not to go on after the first.
+
+        // The server locks each row as it reaches it, so fetch only the first.
         let selected = async { tx.query_portal(&tx.bind(select, params).await?, 1).await };
-        let rows = selected.await.map_err(|failed| statement_failed(&AT, &failed))?;
+        let rows = selected.await.map_err(|error| statement_failed(&ORIGIN, &error))?;
         let Some(row) = rows.into_iter().next() else { return Ok(None) };
+
         let backend =
             tx.query_typed(&format!("{ON_PRIMARY}SELECT pg_backend_pid()::bigint"), &[]).await;
         let backend = backend.and_then(|rows| rows.first().map_or(Ok(0), |row| row.try_get(0)));
-        let backend = backend.map_err(|failed| statement_failed(&AT, &failed))?;
+        let backend = backend.map_err(|error| statement_failed(&ORIGIN, &error))?;
         Ok(Some((Self(Held { client: tx.client(), backend }), row)))
     }
 
@@ -101,7 +102,7 @@ impl<'t> PgRowLock<'t> {
     }
 }
 
-/// What a transaction holds. It borrows from the transaction, so that it cannot outlive it.
+/// A lock that a transaction holds. It borrows from the transaction, so it cannot outlive it.
 struct Held<'t> {
     client: &'t Client,
     backend: i64,
@@ -111,7 +112,7 @@ impl Held<'_> {
     async fn token(&self, store: &PostgresStore) -> Result<Token, StoreError> {
         let token = store.draw().await?;
         let probe = advisory::probe(self.backend, Duration::ZERO);
-        match converse(&AT, self.client, probe).await? {
+        match converse(&ORIGIN, self.client, probe).await? {
             Reply::Gone => Err(StoreError::refused("another session serves the transaction now")),
             Reply::Renewed { .. } | _ => Ok(token),
         }

@@ -29,8 +29,8 @@ pub(crate) struct Database {
     pub(crate) path: PathBuf,
     /// Whether a read treats a missing file or table as empty.
     pub(crate) may_be_missing: bool,
-    /// One request at a time, so that the others wait in order and can be cancelled.
-    turn: Arc<Semaphore>,
+    /// Admits one request at a time, so that the others wait in order and can be cancelled.
+    gate: Arc<Semaphore>,
 }
 
 /// A row of [`sqlite::READ`] or [`sqlite::LIST`].
@@ -43,7 +43,7 @@ struct RecordRow {
 
 impl Database {
     pub(crate) fn new(path: PathBuf) -> Self {
-        Self { path, may_be_missing: false, turn: Arc::new(Semaphore::new(1)) }
+        Self { path, may_be_missing: false, gate: Arc::new(Semaphore::new(1)) }
     }
 
     /// Creates the file and the table, unless they exist.
@@ -79,7 +79,7 @@ impl Database {
         flags: OpenFlags,
         work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> Result<T, StoreError> {
-        let turn = Arc::clone(&self.turn).acquire_owned().await.map_err(StoreError::not_sent)?;
+        let permit = Arc::clone(&self.gate).acquire_owned().await.map_err(StoreError::not_sent)?;
         let path = self.path.clone();
         let request = move || {
             let flags = flags | OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
@@ -90,7 +90,7 @@ impl Database {
             work(&connection)
         };
         let outcome = spawn_blocking(move || {
-            let _turn = turn;
+            let _permit = permit;
             without_fork(request)
         });
         outcome.await.map_err(StoreError::unknown)?.map_err(|error| store_error(self, &error))
@@ -117,7 +117,8 @@ impl Backend for Database {
     }
 
     async fn write(&self, write: Write<'_>) -> Result<Option<Version>, StoreError> {
-        let (id, document) = (write.key.id().to_string(), write.document().to_string());
+        let id = write.key.id().to_string();
+        let document = write.document().to_string();
         let expected = write.expected;
         let versions = self.run(move |connection| {
             let sql = if expected.is_some() { sqlite::REPLACE } else { sqlite::CREATE };
@@ -135,7 +136,8 @@ impl Backend for Database {
     async fn list(&self, _: &[u8], cursor: Option<&str>) -> Result<Listed, StoreError> {
         let after = cursor.unwrap_or_default().to_owned();
         let rows = self.query(move |connection| {
-            let (uptime, mut statement) = (uptime(), connection.prepare(sqlite::LIST)?);
+            let uptime = uptime();
+            let mut statement = connection.prepare(sqlite::LIST)?;
             statement.query_map([after], |row| record_row(row, uptime))?.collect()
         });
         let rows: Vec<RecordRow> = self.background(rows).await?;
@@ -161,7 +163,8 @@ fn wait_while_busy(pauses: i32) -> bool {
 
 /// `uptime` must be from before the row was read, so that the age is never too high.
 fn record_row(row: &Row<'_>, uptime: Option<i64>) -> rusqlite::Result<RecordRow> {
-    let (elapsed, written): (Option<i64>, Option<i64>) = (row.get("elapsed")?, row.get("uptime")?);
+    let elapsed: Option<i64> = row.get("elapsed")?;
+    let written: Option<i64> = row.get("uptime")?;
     let age = sqlite::age(elapsed.unwrap_or(0), written.zip(uptime).map(Into::into));
     Ok(RecordRow {
         id: row.get("id")?,

@@ -16,7 +16,7 @@ pub(crate) fn store_error(database: &dyn Display, error: &rusqlite::Error) -> St
             StoreError::refused(text("; this user must be able to write the file and its folder"))
                 .with_kind(ErrorKind::Permission)
         }
-        // It may pass, as when the process is out of file descriptors.
+        // This may be temporary, as when the process is out of file descriptors.
         Some(ErrorCode::CannotOpen) => {
             StoreError::not_sent(text("; check that the file exists and this user may write it"))
         }

@@ -28,7 +28,7 @@ pub(crate) fn self_check(database: &Database) -> Result<Guarantees, ConnectError
     Ok(guarantees)
 }
 
-/// Fails for a network file system.
+/// Returns whether `folder` is on a file system in memory. Fails for a network file system.
 fn is_in_memory(database: &Database, folder: &Path) -> Result<bool, ConnectError> {
     match Medium::of_folder(folder) {
         Ok(Medium::Network(name)) => Err(ConnectError::Unsafe(format!(

@@ -12,10 +12,10 @@ use tenure_support::connecting;
 
 use crate::certificate::PinnedCertificate;
 
-/// Where SQL Server listens, unless it is told otherwise.
+/// SQL Server's default port.
 const PORT: u16 = 1433;
 
-/// Where the server is and who we are there. Shows no secret.
+/// The server's location and the login. Its `Debug` and `Display` texts contain no secret.
 #[derive(Clone)]
 pub(crate) struct Address {
     host: String,
@@ -30,6 +30,8 @@ pub(crate) struct Address {
 }
 
 impl Address {
+    /// Parses a URL. A missing user or password is read from `sqlcmd`'s environment variables.
+    ///
     /// # Errors
     ///
     /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
@@ -42,13 +44,16 @@ impl Address {
         let connect_timeout =
             connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
         let (encryption, certificate) = encryption(url.options())?;
+
         let [host] = url.hosts() else { return Err(invalid("it must name exactly one host")) };
-        let (host, port) = (host.name().to_owned(), host.port().unwrap_or(PORT));
+        let port = host.port().unwrap_or(PORT);
+        let host = host.name().to_owned();
         // The client library would read commas and backslashes as more than a name.
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:".contains(&byte);
         if host.is_empty() || !host.bytes().all(plain) {
             return Err(invalid(UrlError::Host));
         }
+
         let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
         let user = url.user().map(str::to_owned).or_else(|| variable("SQLCMDUSER"));
         let user = user.ok_or_else(|| invalid("the user is missing"))?;
@@ -57,6 +62,7 @@ impl Address {
         let password = password.unwrap_or_default();
         let database = url.path().strip_prefix('/').filter(|name| !name.is_empty());
         let database = database.ok_or_else(|| invalid("the database is missing"))?.to_owned();
+
         Ok(Self {
             host,
             port,
@@ -95,7 +101,7 @@ impl Address {
         }
     }
 
-    /// Where the server is, as the client library takes it.
+    /// Returns the host and port in the client library's syntax.
     pub(crate) fn data_source(&self) -> String {
         format!("tcp:{},{}", self.host, self.port)
     }
@@ -107,14 +113,14 @@ impl Address {
         context.database.clone_from(&self.database);
         context.encryption_options = self.encryption.clone();
         context.application_name = concat!("tenure/", env!("CARGO_PKG_VERSION")).to_owned();
-        // A session that was made anew behind our back has none of our locks.
+        // A session that the library silently reconnected would hold none of the locks.
         context.connect_retry_count = 0;
         // Rounded up, because the caller applies the exact timeout.
         context.connect_timeout =
             u32::try_from(self.connect_timeout.as_secs() + 1).unwrap_or(u32::MAX);
-        // Races the addresses of the name.
+        // Connects to all IP addresses of the host in parallel.
         context.multi_subnet_failover = Some(true);
-        // We then hear of a server that is gone.
+        // Detects a dead server.
         context.keep_alive_in_ms = 15_000;
         context
     }
@@ -126,14 +132,14 @@ fn encryption(
 ) -> Result<(EncryptionOptions, Option<PinnedCertificate>), ConnectError> {
     let refused = |text: &str| Err(ConnectError::Invalid(text.to_owned()));
     options.lowercase_names();
-    let mut word = |name| options.take(name).map(|value| value.to_ascii_lowercase());
-    let mode = match word("encrypt").as_deref() {
+    let mut take_lowercase = |name| options.take(name).map(|value| value.to_ascii_lowercase());
+    let mode = match take_lowercase("encrypt").as_deref() {
         Some("strict") => EncryptionSetting::Strict,
         None | Some("true") => EncryptionSetting::Required,
         Some("false") => EncryptionSetting::PreferOff,
         Some(_) => return refused("the URL option `encrypt` is one of strict, true and false"),
     };
-    let trusts = match word("trustservercertificate").as_deref() {
+    let trusts = match take_lowercase("trustservercertificate").as_deref() {
         Some("true") => true,
         None | Some("false") => false,
         Some(_) => return refused("the URL option `trustServerCertificate` is true or false"),
@@ -141,6 +147,7 @@ fn encryption(
     let host_name = options.take("hostnameincertificate");
     // The client library has no client certificates, so all three names are the same.
     let files = TlsFiles::take(options, ["servercertificate"; 3]);
+
     options.refuse_rest(
         "encrypt, trustServerCertificate, hostNameInCertificate, serverCertificate, \
          connect_timeout and password_file",
@@ -158,6 +165,7 @@ fn encryption(
              trustServerCertificate=true or serverCertificate: remove one of them",
         );
     }
+
     let encryption = EncryptionOptions {
         mode,
         trust_server_certificate: trusts,
@@ -193,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_read() {
+    fn valid_addresses_are_parsed() {
         for (url, source) in [
             ("sqlserver://u:secret@localhost/d", "tcp:localhost,1433"),
             ("mssql://u:s%40cret@10.0.0.1:7000/d", "tcp:10.0.0.1,7000"),
@@ -205,14 +213,14 @@ mod tests {
             assert!(!format!("{address:?} {address}").contains("cret"));
         }
         let context = Address::parse("sqlserver://a%3Ab:s%40cret@h/d%20e").unwrap().context();
-        let said =
+        let login =
             (context.user_name.as_str(), context.password.as_str(), context.database.as_str());
-        assert_eq!(said, ("a:b", "s@cret", "d e"));
+        assert_eq!(login, ("a:b", "s@cret", "d e"));
         assert_eq!(context.connect_retry_count, 0, "a lock does not outlive its session");
     }
 
     #[test]
-    fn a_server_proves_who_it_is_unless_it_need_not() {
+    fn the_certificate_is_verified_by_default() {
         let read = |query: &str| {
             let address = Address::parse(&format!("sqlserver://u@h/d{query}")).unwrap();
             (address.encryption.mode, address.encryption.trust_server_certificate)
@@ -227,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_address_says_what_to_write_and_not_what_was_written() {
+    fn invalid_address_error_hides_the_input() {
         for url in [
             "",
             "localhost:1433/d",

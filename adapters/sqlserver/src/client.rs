@@ -36,7 +36,8 @@ impl Connection {
     pub(crate) async fn open(address: &Address) -> Result<Self, ConnectError> {
         let address = &address.with_current_password();
         let opening: Boxed<'_, _> = Box::pin(async move {
-            let (provider, source) = (TdsConnectionProvider::new(), address.data_source());
+            let provider = TdsConnectionProvider::new();
+            let source = address.data_source();
             let mut context = address.context();
             let copy = address.certificate.as_ref().and_then(|certificate| certificate.copy());
             if let Some(copy) = &copy {
@@ -178,7 +179,8 @@ fn response(
     }
 }
 
-/// The declared types do not depend on a value's length, so that the server reuses its plan.
+/// Converts the values to parameters. The declared types do not depend on a value's length, so
+/// that the server reuses its plan.
 fn parameters(values: Vec<Datum>) -> Vec<RpcParameter> {
     let parameter = |(index, datum)| {
         let value = match datum {

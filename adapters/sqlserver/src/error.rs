@@ -19,7 +19,7 @@ pub(crate) fn server_error(
     ServerError { number, text, reply, kind: kind(number) }
 }
 
-/// See the dialect's list of errors for what the numbers mean.
+/// Returns the kind of an error number. The dialect's list of errors explains the numbers.
 const fn kind(number: u32) -> ErrorKind {
     match number {
         18_452 | 18_456 | 18_470 | 18_486..=18_488 => ErrorKind::Authentication,

@@ -50,7 +50,7 @@ pub async fn install(
     resource: &[u8],
     token: Token,
 ) -> Result<(), FenceError> {
-    offer(client, dialect::install(resource, token)).await
+    run_check(client, dialect::install(resource, token)).await
 }
 
 /// Checks that the transaction may write under `token`. A holder may call this any number of times.
@@ -63,7 +63,7 @@ pub async fn admit(
     resource: &[u8],
     token: Token,
 ) -> Result<(), FenceError> {
-    offer(client, dialect::admit(resource, token)).await
+    run_check(client, dialect::admit(resource, token)).await
 }
 
 /// Calls [`install`] for the fence that is named after the lock of `holder`, such as a guard.
@@ -116,7 +116,7 @@ pub async fn admit_read(
     Ok(run(&mut CallersTransaction::of(client)?, dialect::admit_read(resource, token)).await??)
 }
 
-async fn offer(
+async fn run_check(
     client: &mut TdsClient,
     operation: (FenceCheck, Step<'_, Verdict>),
 ) -> Result<(), FenceError> {

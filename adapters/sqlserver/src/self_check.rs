@@ -10,7 +10,11 @@ use tenure_support::sql::{Channel, run};
 /// "Invalid object name."
 const NO_TABLE: ErrorCode = ErrorCode::number(208);
 
-/// Asks the server what the database is set up for.
+// Major version numbers.
+const SQL_SERVER_2016: i64 = 13;
+const SQL_SERVER_2017: i64 = 14;
+
+/// Reads the database's settings, and returns the guarantees that follow from them.
 pub(crate) async fn self_check(
     channel: &mut impl Channel,
     tenancy: Tenancy,
@@ -36,12 +40,12 @@ pub(crate) async fn self_check(
     Ok(guarantees)
 }
 
-/// What a lease is worth in such a database.
+/// Returns the guarantees of a database with these settings, or refuses it.
 fn assess(facts: &Facts, tenancy: Tenancy) -> Result<Guarantees, ConnectError> {
     refuse(facts, tenancy)?;
     let fencing = if facts.delayed { Fencing::LostWithData } else { Fencing::Durable };
-    let copied = facts.replicated || facts.cloud;
-    let failover = if copied { Failover::MayLose } else { Failover::Impossible };
+    let replicated = facts.replicated || facts.cloud;
+    let failover = if replicated { Failover::MayLose } else { Failover::Impossible };
     let mut guarantees = Guarantees::new(fencing, tenancy, failover, Fairness::None);
     guarantees.findings = findings(facts, tenancy);
     Ok(guarantees)
@@ -49,16 +53,16 @@ fn assess(facts: &Facts, tenancy: Tenancy) -> Result<Guarantees, ConnectError> {
 
 fn refuse(facts: &Facts, tenancy: Tenancy) -> Result<(), ConnectError> {
     let refused = |text: &str| Err(ConnectError::Unsafe(text.to_owned()));
-    if facts.version < 13 && !facts.cloud {
-        return refused("this server is older than SQL Server 2016, which is needed");
+    if facts.version < SQL_SERVER_2016 && !facts.cloud {
+        return refused("this server is too old: SQL Server 2016 or later is required");
     }
     if facts.temporary {
         return refused(
-            "tempdb is empty after a restart, and tokens would begin again: use another database",
+            "tempdb is emptied by a restart, so tokens would start over: use another database",
         );
     }
     if !facts.writable {
-        let text = "this database takes no writes: connect to the primary replica";
+        let text = "this database is read-only: connect to the primary replica";
         return Err(ConnectError::not_primary(text));
     }
     let prepared = if tenancy == Tenancy::Term { facts.leases } else { facts.counters };
@@ -70,18 +74,37 @@ fn refuse(facts: &Facts, tenancy: Tenancy) -> Result<(), ConnectError> {
 }
 
 fn findings(facts: &Facts, tenancy: Tenancy) -> Vec<Finding> {
-    let (group, term) = (facts.replicated && !facts.cloud, tenancy == Tenancy::Term);
-    [
-        (facts.delayed, "DELAYED_DURABILITY is FORCED: a crash may lose the last grants and their tokens; set it to ALLOWED or DISABLED"),
-        (group, "this database is in an availability group, and whether its secondary replicas commit with it is not asked: a failover to one that does not loses the last grants and their tokens; use synchronous commit, and no forced failover"),
-        (facts.cloud, "how this service copies the database is not asked, so the least is claimed: a failover to another region loses the last grants and their tokens"),
-        ((group || facts.cloud) && term, "after a failover another server's clock decides when leases end: keep their clocks in step"),
-        (facts.version < 14 && !facts.cloud, "SQL Server 2016 is no longer maintained: use 2019 or later"),
-    ]
-    .into_iter()
-    .filter(|(is_so, _)| *is_so)
-    .map(|(_, text)| Finding::new(text))
-    .collect()
+    let in_availability_group = facts.replicated && !facts.cloud;
+    let mut findings = Vec::new();
+    if facts.delayed {
+        findings.push(Finding::new(
+            "DELAYED_DURABILITY is FORCED: a crash may lose the last grants and their tokens; set \
+             it to ALLOWED or DISABLED",
+        ));
+    }
+    if in_availability_group {
+        findings.push(Finding::new(
+            "this database is in an availability group whose commit mode was not checked: a \
+             failover to an asynchronous replica loses the last grants and their tokens; use \
+             synchronous commit, and no forced failover",
+        ));
+    }
+    if facts.cloud {
+        findings.push(Finding::new(
+            "this service's replication settings were not checked, so the weakest guarantee is \
+             reported: a failover to another region loses the last grants and their tokens",
+        ));
+    }
+    if (in_availability_group || facts.cloud) && tenancy == Tenancy::Term {
+        findings.push(Finding::new(
+            "after a failover another server's clock decides when leases end: keep their clocks \
+             in sync",
+        ));
+    }
+    if facts.version < SQL_SERVER_2017 && !facts.cloud {
+        findings.push(Finding::new("SQL Server 2016 is no longer maintained: use 2019 or later"));
+    }
+    findings
 }
 
 #[cfg(test)]
@@ -109,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_crash_or_a_failover_loses_is_found() {
+    fn crash_and_failover_risks_are_reported() {
         let found = |facts, word| {
             let guarantees = assess(&facts, Tenancy::Term).unwrap();
             let finding = guarantees.findings.first().unwrap();
@@ -126,11 +149,11 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_keep_a_lock_is_refused() {
+    fn unsuitable_databases_are_refused() {
         for (facts, word) in [
             (Facts { version: 12, ..GOOD }, "2016"),
             (Facts { temporary: true, ..GOOD }, "tempdb"),
-            (Facts { writable: false, ..GOOD }, "no writes"),
+            (Facts { writable: false, ..GOOD }, "read-only"),
         ] {
             let text = assess(&facts, Tenancy::Session).unwrap_err().to_string();
             assert!(text.contains(word), "{text}");
@@ -138,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_needs_a_right_to_its_own_table_alone() {
+    fn a_store_needs_access_only_to_its_own_table() {
         let [no_leases, no_counters] =
             [Facts { leases: false, ..GOOD }, Facts { counters: false, ..GOOD }];
         assess(&no_counters, Tenancy::Term).unwrap();

@@ -115,7 +115,7 @@ impl SqlServerRowLock {
     }
 }
 
-/// What a transaction holds.
+/// A lock that a transaction holds.
 #[derive(Clone, Debug)]
 struct Held {
     transaction: i64,
@@ -139,6 +139,6 @@ impl Held {
         if run(channel, applock::transaction()).await? == self.transaction {
             return Ok(token);
         }
-        Err(StoreError::refused("the transaction that had the lock is over"))
+        Err(StoreError::refused("the transaction that held the lock has ended"))
     }
 }

@@ -12,6 +12,8 @@ pub(super) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 const MAX_LEN: u64 = 1 << 20;
 /// Bounds files that include each other.
 const MAX_FILES: usize = 256;
+/// How many skipped files or lines an error mentions.
+const MAX_SKIPPED_SHOWN: usize = 3;
 const GROUPS: [&str; 5] = ["client", "client-server", "client-mariadb", "mysql", "mariadb-client"];
 
 /// Where the client looks for its options.
@@ -56,10 +58,9 @@ impl OptionFiles {
     /// Reads the files. The last value counts.
     pub(super) fn read(&self) -> Login {
         let mut login = Login::default();
-        self.paths
-            .iter()
-            .filter(|path| path.exists())
-            .for_each(|path| self.include(path, &mut login));
+        for path in self.paths.iter().filter(|path| path.exists()) {
+            self.include(path, &mut login);
+        }
         login
     }
 
@@ -71,11 +72,12 @@ impl OptionFiles {
             Some(origin) if login.is_for(user) => format!("the password is from {origin}"),
             Some(origin) => format!("the password in {origin} is for another user"),
         };
-        login
-            .skipped
-            .iter()
-            .take(3)
-            .fold(format!("; {password}"), |text, it| text + "; skipped " + it)
+        let mut text = format!("; {password}");
+        for skipped in login.skipped.iter().take(MAX_SKIPPED_SHOWN) {
+            text.push_str("; skipped ");
+            text.push_str(skipped);
+        }
+        text
     }
 
     fn include(&self, path: &Path, login: &mut Login) {
@@ -101,14 +103,18 @@ impl OptionFiles {
     }
 
     fn parse(&self, path: &Path, text: &str, login: &mut Login) {
+        // Whether the current group is one of the client's. `None` outside any group.
         let mut applies = None;
         for (line, number) in text.trim_start_matches('\u{feff}').lines().zip(1..) {
-            let (line, origin) = (line.trim_start(), format!("{}, line {number}", path.display()));
+            let line = line.trim_start();
+            let origin = format!("{}, line {number}", path.display());
             if line.is_empty() || line.starts_with(['#', ';']) {
                 continue;
             }
             if let Some(directive) = line.strip_prefix('!') {
-                included(directive.trim()).iter().for_each(|path| self.include(path, login));
+                for path in included(directive.trim()) {
+                    self.include(&path, login);
+                }
             } else if let Some(header) = line.strip_prefix('[') {
                 applies = header.split_once(']').map(|(group, _)| self.has_group(group.trim()));
             } else if applies == Some(true)
@@ -176,6 +182,7 @@ fn without_comment(line: &str) -> &str {
         if first == '#' {
             return &line[..at];
         }
+        // Skip to the closing quote. A backslash escapes the next character.
         while let Some((_, '\\')) = chars.find(|(_, c)| [first, '\\'].contains(c)) {
             chars.next();
         }
@@ -191,7 +198,8 @@ fn value(text: &str) -> String {
     let mut chars = unquoted.unwrap_or(text).chars();
     let mut value = String::new();
     while let Some(c) = chars.next() {
-        match (c == '\\').then(|| chars.next()).flatten() {
+        let escaped = if c == '\\' { chars.next() } else { None };
+        match escaped {
             None => value.push(c),
             Some('s') => value.push(' '),
             Some('t') => value.push('\t'),

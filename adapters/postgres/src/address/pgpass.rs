@@ -15,24 +15,26 @@ pub(super) struct PasswordFile(Vec<u8>);
 impl PasswordFile {
     /// Returns the file that the option `passfile` or `PGPASSFILE` names, or else `~/.pgpass`.
     pub(super) fn path(option: Option<String>, env: Environment<'_>) -> Option<PathBuf> {
-        let default = || {
-            let (folder, name) = if cfg!(windows) {
-                ("APPDATA", "postgresql/pgpass.conf")
-            } else {
-                ("HOME", ".pgpass")
-            };
-            Some(PathBuf::from(env(folder)?).join(name))
+        if let Some(path) = option.or_else(|| env("PGPASSFILE")) {
+            return path::absolute(tenure_store::expand_home(path)).ok();
+        }
+
+        let default = if cfg!(windows) {
+            PathBuf::from(env("APPDATA")?).join("postgresql/pgpass.conf")
+        } else {
+            PathBuf::from(env("HOME")?).join(".pgpass")
         };
-        let path =
-            option.or_else(|| env("PGPASSFILE")).map(tenure_store::expand_home).or_else(default);
-        path::absolute(path?).ok()
+        path::absolute(default).ok()
     }
 
     /// As in libpq, a file counts as empty if it is missing or other users have access to it.
     pub(super) fn read(path: &Path) -> Self {
         let usable = fs::metadata(path)
             .is_ok_and(|file| file.is_file() && file.len() <= MAX_LEN && is_private(&file));
-        Self(usable.then(|| fs::read(path).ok()).flatten().unwrap_or_default())
+        if !usable {
+            return Self(Vec::new());
+        }
+        Self(fs::read(path).unwrap_or_default())
     }
 
     /// Returns the password of the first line that matches. A socket also matches `localhost`.
@@ -47,24 +49,30 @@ impl PasswordFile {
         let alias = if host.starts_with('/') { "localhost" } else { host };
         self.0.split(|byte| *byte == b'\n').filter(|line| !line.starts_with(b"#")).find_map(
             |line| {
-                let mut rest = line.strip_suffix(b"\r").unwrap_or(line);
-                for wanted in [[host, alias], [&*port; 2], [database; 2], [user; 2]] {
-                    let any = rest.starts_with(b"*:");
-                    let (value, after) = field(rest);
-                    if !any && !wanted.iter().any(|wanted| wanted.as_bytes() == value) {
-                        return None;
-                    }
-                    rest = after?;
-                }
-                Some(field(rest).0)
+                let line = line.strip_suffix(b"\r").unwrap_or(line);
+                let rest = match_field(line, &[host, alias])?;
+                let rest = match_field(rest, &[&port])?;
+                let rest = match_field(rest, &[database])?;
+                let rest = match_field(rest, &[user])?;
+                let (password, _) = field(rest);
+                Some(password)
             },
         )
     }
 }
 
+/// Returns what follows the first field of `text`, if that field is `*` or one of `accepted`.
+fn match_field<'a>(text: &'a [u8], accepted: &[&str]) -> Option<&'a [u8]> {
+    let is_wildcard = text.starts_with(b"*:");
+    let (value, rest) = field(text);
+    let matches = is_wildcard || accepted.iter().any(|name| name.as_bytes() == value);
+    if matches { rest } else { None }
+}
+
 /// Returns the unescaped text before the next `:`, and what follows it.
 fn field(text: &[u8]) -> (Vec<u8>, Option<&[u8]>) {
-    let (mut value, mut bytes) = (Vec::new(), text.iter());
+    let mut value = Vec::new();
+    let mut bytes = text.iter();
     while let Some(byte) = bytes.next() {
         match byte {
             b':' => return (value, Some(bytes.as_slice())),

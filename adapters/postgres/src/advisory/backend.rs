@@ -79,16 +79,18 @@ impl Backend {
         if !block {
             return self.send_acquire(call, attempt, &pending, Mode::Try).await;
         }
+
         let begun = Instant::now();
         let ticket = self.gates.ticket(attempt.key.number());
         let limit = call.time_left.map(|time_left| within(Some(time_left), time_left));
-        let _turn = match limit {
-            None => ticket.turn().await,
-            Some(limit) => match timeout(limit, ticket.turn()).await {
-                Ok(turn) => turn,
+        let _gate = match limit {
+            None => ticket.enter().await,
+            Some(limit) => match timeout(limit, ticket.enter()).await {
+                Ok(gate) => gate,
                 Err(_) => return Ok(Reply::Busy { retry_after: None, holder: None }),
             },
         };
+
         if !self.pool.can_wait() {
             let tried = self.send_acquire(call, attempt, &pending, Mode::Try).await?;
             if !matches!(tried, Reply::Busy { .. }) {
@@ -125,11 +127,13 @@ impl Backend {
                 connection.session.converse(acquire(lock, false, Some(limit))).await
             }
         };
+
         match locked {
             Ok(Locked::Granted { token, backend, .. }) => {
                 // The token may be from a block that an earlier request reserved.
                 connection.session.check_replicated()?;
-                let (connection, notices) = (Arc::clone(connection), call.notices.clone());
+                let connection = Arc::clone(connection);
+                let notices = call.notices.clone();
                 if pending.hold(Holding { connection, token, backend, notices, unanswered: false })
                 {
                     Ok(granted(token, attempt))
@@ -175,21 +179,20 @@ impl Backend {
     }
 
     pub(super) async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
-        let (mut look, step) = advisory::inspect(lock.as_bytes());
+        let (mut inspection, step) = advisory::inspect(lock.as_bytes());
         let rows = match step {
             Step::Send(statement) => self.rows(&statement).await?,
             Step::Done(result) => {
-                return Err(result.map_or_else(
-                    |trouble| from_dialect_error(self, trouble),
-                    |_| unknown_state(),
-                ));
+                return Err(result
+                    .map_or_else(|error| from_dialect_error(self, error), |_| unknown_state()));
             }
         };
+
         let mut readers = Vec::new();
         for row in &rows {
             let cells: Vec<_> = row.iter().map(Datum::cell).collect();
             let Step::Done(Ok(Observation::Held { token, backend, shared, .. })) =
-                look.next(Answer::Row(&cells))
+                inspection.next(Answer::Row(&cells))
             else {
                 return Err(unknown_state());
             };
@@ -243,9 +246,10 @@ async fn wait(
 }
 
 /// Returns a timeout that ends before the state machine's, by a tenth or at most 200 ms.
-fn within(time_left: Option<Duration>, most: Duration) -> Duration {
+fn within(time_left: Option<Duration>, max: Duration) -> Duration {
     let time_left = time_left.unwrap_or(timeouts::DEFAULT);
-    (time_left - (time_left / 10).min(Duration::from_millis(200))).min(most)
+    let margin = (time_left / 10).min(Duration::from_millis(200));
+    (time_left - margin).min(max)
 }
 
 fn granted(token: Token, attempt: Attempt) -> Reply {

@@ -11,7 +11,7 @@ pub(crate) struct Gates {
     by_number: StdMutex<HashMap<i64, Arc<Mutex<()>>>>,
 }
 
-/// A place in line.
+/// A place in one lock's queue.
 #[derive(Debug)]
 pub(crate) struct Ticket<'a> {
     gates: &'a Gates,
@@ -28,8 +28,8 @@ impl Gates {
 }
 
 impl Ticket<'_> {
-    /// Waits for the turn; first come, first served.
-    pub(crate) async fn turn(&self) -> MutexGuard<'_, ()> {
+    /// Waits until this ticket is at the front of the queue. Waiters are served in order.
+    pub(crate) async fn enter(&self) -> MutexGuard<'_, ()> {
         self.gate.lock().await
     }
 }
@@ -37,7 +37,7 @@ impl Ticket<'_> {
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
         let mut gates = locked(&self.gates.by_number);
-        // Ours and the map's: nobody else is in line.
+        // Only this ticket and the map refer to the gate, so its queue is empty.
         if Arc::strong_count(&self.gate) == 2 {
             gates.remove(&self.number);
         }
@@ -49,15 +49,16 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_gate_lasts_as_long_as_its_line() {
+    async fn a_gate_is_removed_with_its_last_ticket() {
         let gates = Gates::default();
-        let (first, second) = (gates.ticket(1), gates.ticket(1));
-        let turn = first.turn().await;
+        let first = gates.ticket(1);
+        let second = gates.ticket(1);
+        let guard = first.enter().await;
         assert!(second.gate.try_lock().is_err());
         assert!(gates.ticket(2).gate.try_lock().is_ok());
-        drop(turn);
+        drop(guard);
         drop(first);
-        drop(second.turn().await);
+        drop(second.enter().await);
         drop(second);
         assert!(gates.by_number.lock().unwrap().is_empty());
     }

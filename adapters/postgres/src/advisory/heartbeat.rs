@@ -33,9 +33,11 @@ pub(super) async fn run<S: Sessions>(sessions: Weak<S>, session: Weak<S::Session
     loop {
         sleep(INTERVAL.saturating_sub(round_trip)).await;
         let Some((sessions, session)) = sessions.upgrade().zip(session.upgrade()) else { return };
+
         // The silence counts from when the previous ping was sent.
         let wait = MAX_DETECTION.saturating_sub(INTERVAL.max(round_trip) + LAST_WAIT);
-        let (sent, mut ping) = (Instant::now(), pin!(sessions.ping(&session)));
+        let sent = Instant::now();
+        let mut ping = pin!(sessions.ping(&session));
         if timeout(wait, &mut ping).await.is_err() && timeout(LAST_WAIT, ping).await.is_err() {
             return sessions.give_up(&session);
         }

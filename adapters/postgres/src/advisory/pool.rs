@@ -43,9 +43,9 @@ const MAX_IDLE: usize = 2;
 
 /// The sessions that hold locks, and the state of each attempt.
 ///
-/// Advisory locks are reentrant within a session. So a session is asked for a lock
-/// only if it neither holds nor may hold one of the same [`family`](advisory::family), which stays with
-/// its session until the server has said that it is free, or the session is closed.
+/// Advisory locks are reentrant within a session. So a lock is requested in a session only if that
+/// holds no lock of the same [`family`](advisory::family), and has no request for one in flight. A
+/// family stays assigned to its session until the server confirms the release, or the session ends.
 pub(crate) struct Pool {
     address: Address,
     runtime: Handle,
@@ -76,7 +76,7 @@ struct Entry {
     families: HashMap<i64, Duration>,
     /// The number of requests that wait for its reply.
     in_flight: usize,
-    /// It waits for a lock, and answers nothing else meanwhile.
+    /// Whether it is blocked waiting for a lock, and so cannot serve other requests.
     waiting: bool,
 }
 
@@ -85,12 +85,13 @@ struct Entry {
 pub(crate) struct Attempt {
     pub(crate) key: Key,
     pub(crate) nonce: Nonce,
-    /// It is a reader's.
+    /// Whether the lock is requested in shared mode.
     pub(crate) shared: bool,
 }
 
+/// The state of an attempt.
 enum Slot {
-    /// It has begun, and nothing was sent.
+    /// The attempt has begun, and no request is in flight.
     Begun,
     /// The request has been sent on this session.
     Sent(Arc<LockConnection>),
@@ -107,7 +108,7 @@ pub(crate) struct Holding {
     pub(crate) token: Token,
     pub(crate) backend: i64,
     pub(crate) notices: Notices,
-    /// Its last probe has had no reply.
+    /// Whether its last probe has had no reply.
     pub(crate) unanswered: bool,
 }
 
@@ -255,20 +256,20 @@ impl Pool {
         }
     }
 
-    /// Opens sessions until `among` finds what it needs, for at most `limit`.
+    /// Opens sessions until `select` finds a suitable one, for at most `limit`.
     async fn find<T: Send + 'static>(
         &self,
         limit: Duration,
-        among: impl Fn(&mut State) -> Option<T>,
+        select: impl Fn(&mut State) -> Option<T>,
     ) -> Result<T, StoreError> {
         let begun = Instant::now();
         loop {
-            let existing = || among(&mut self.state()).map(Some);
+            let existing = || select(&mut self.state()).map(Some);
             let me = Weak::clone(&self.me);
             let open = || async move {
                 if let Some(pool) = me.upgrade() {
-                    let (limit, opening) =
-                        (pool.address.total_timeout(), connecting::hedged(|| pool.open()));
+                    let limit = pool.address.total_timeout();
+                    let opening = connecting::hedged(|| pool.open());
                     let connection = timeouts::connection(&pool.address, limit, opening).await?;
                     pool.state().add(connection);
                 }
@@ -320,10 +321,13 @@ impl Pool {
         Ok(connection)
     }
 
-    /// Notifies a session's holders. Returns their longest grace period, unless it had ended before.
+    /// Notifies a session's holders, and returns their longest grace period. Returns `None` if the
+    /// session had already ended.
     fn ended(&self, id: u64) -> Option<Duration> {
         let lost = self.state().remove(id)?;
-        lost.iter().for_each(|(nonce, notices)| notices.session_lost(*nonce));
+        for (nonce, notices) in &lost {
+            notices.session_lost(*nonce);
+        }
         Some(lost.iter().map(|(_, notices)| notices.grace()).max().unwrap_or_default())
     }
 
@@ -366,7 +370,7 @@ SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('sync
 const LONGEST_WAIT: &str = "SELECT least(500, greatest(10, setting::bigint / 2)) \
                             FROM pg_settings WHERE name = 'deadlock_timeout'";
 
-/// A backend that waits for a lock does not look at its connection otherwise. PostgreSQL 14 and later.
+/// Makes a backend that waits for a lock notice a closed connection. Needs PostgreSQL 14.
 const CHECK_CLIENT: &str = "SET client_connection_check_interval = '2s'";
 
 impl State {
@@ -387,7 +391,8 @@ impl State {
         Some(Arc::clone(&entry.connection))
     }
 
-    /// `None`: no session has room. `Some(None)`: the attempt was undone meanwhile.
+    /// Assigns the attempt to a session. Returns `None` if no session has room, and `Some(None)` if
+    /// the attempt was undone meanwhile.
     fn checkout(
         &mut self,
         attempt: Attempt,
@@ -397,17 +402,21 @@ impl State {
         if !matches!(self.slots.get(&attempt), Some(Slot::Begun)) {
             return Some(None);
         }
+
         let family = advisory::family(attempt.key);
         let available = self.connections.iter().filter(|entry| entry.is_available());
         let chosen = match mode {
             Mode::Wait => available.clone().find(|entry| entry.is_idle()),
             Mode::Try => {
-                let room = available.clone().filter(|entry| !entry.families.contains_key(&family));
-                room.min_by_key(|entry| entry.in_flight).filter(|entry| {
+                // Prefer a new session to a busy one, until there are `MAX_SHARED`.
+                let candidates =
+                    available.clone().filter(|entry| !entry.families.contains_key(&family));
+                candidates.min_by_key(|entry| entry.in_flight).filter(|entry| {
                     entry.in_flight < GROW_THRESHOLD || available.count() >= MAX_SHARED
                 })
             }
         };
+
         let connection = Arc::clone(&chosen?.connection);
         let entry = self.entry(&connection)?;
         entry.families.insert(family, grace);

@@ -47,10 +47,12 @@ impl SilenceLimit {
     }
 }
 
-/// Overrides what the address, the role or the server has set. Keepalives are not sent while data
-/// is unacknowledged, so that case has its own timeout.
+/// Returns the statement that sets `limit`, overriding the address, the role and the server.
+/// Keepalives are not sent while data is unacknowledged, so that case has its own timeout.
 fn statement(limit: Duration) -> String {
-    let (seconds, interval, count) = (limit.as_secs(), 5, 3);
+    let seconds = limit.as_secs();
+    let interval = 5;
+    let count = 3;
     let idle = seconds.saturating_sub(interval * count).min(MAX_IDLE_SECONDS);
     format!(
         "{ON_PRIMARY}SELECT set_config(name, value, false) FROM (VALUES \

@@ -92,7 +92,8 @@ pub(super) async fn commit(transaction: Transaction<'_>) -> Result<(), FencedErr
     })
 }
 
-/// The statement is not prepared, so it takes one round trip and works behind a pooler.
+/// Returns the first row of `statement`. It is not prepared, so it takes one round trip and works
+/// behind a pooler.
 async fn first_row(
     transaction: &Transaction<'_>,
     statement: &Statement<'_>,

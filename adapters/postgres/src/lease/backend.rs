@@ -102,11 +102,15 @@ impl Backend {
 
     /// Executes a `Watch` or an `Unwatch` for a waiter that the release of any of `keys` wakes.
     async fn watch(&self, keys: &[(Key, Waiter)], call: Call<'_>) -> Result<Reply, StoreError> {
-        let (waiters, nonce) = (&self.connector().waiters, call.request.nonce());
+        let waiters = &self.connector().waiters;
+        let nonce = call.request.nonce();
         if let RequestKind::Unwatch { .. } = call.request {
-            keys.iter().for_each(|key| waiters.remove(key, nonce));
+            for key in keys {
+                waiters.remove(key, nonce);
+            }
             return Ok(Reply::Released);
         }
+
         let added: Vec<_> = keys.iter().map(|key| waiters.add(key, nonce, call.notices)).collect();
         let connection = self.scheduler.connection().get(call.time_left).await?;
         let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);

@@ -54,6 +54,7 @@ pub(super) async fn execute_batch(
             (encoded, session.converse(batches::release_many(&rows, keep)).await)
         }
     };
+
     if let Err(error) = sent
         && encoded.contains(&true)
         && !error.code().is_some_and(|code| ROW_ERRORS.contains(&code))
@@ -70,8 +71,11 @@ fn encode<T>(
     mut encode: impl FnMut(&[u8], RequestKind) -> Option<T>,
 ) -> (Vec<bool>, Vec<T>) {
     let mut rows = Vec::with_capacity(requests.len());
-    let valid = requests.iter().map(|request| {
-        encode(request.lock.as_bytes(), request.kind).map(|row| rows.push(row)).is_some()
-    });
-    (valid.collect(), rows)
+    let mut valid = Vec::with_capacity(requests.len());
+    for request in requests {
+        let row = encode(request.lock.as_bytes(), request.kind);
+        valid.push(row.is_some());
+        rows.extend(row);
+    }
+    (valid, rows)
 }

@@ -47,7 +47,7 @@ impl PostgresStore {
         let (connector, first, Checked { guarantees, counter, scope: found, .. }) =
             connecting::hedged(|| LeaseConnector::open_first(&address)).await?;
         let mut scope = found.of_leases(&address);
-        if counter.concern.is_some() {
+        if counter.issue.is_some() {
             scope = format!("{scope} (advisory locks are refused here: {})", found.counters());
         }
         let tickets = found.of_tickets(&address);
