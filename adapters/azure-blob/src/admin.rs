@@ -17,8 +17,8 @@ impl Admin for AzureBlobStore {
         info: &'a HolderInfo,
     ) -> AdminFuture<'a, ()> {
         Box::pin(self.container().background(async move {
-            let (blob, holder) =
-                (BlobName::of_holder(lock.as_bytes()), Leader { nonce, token, edition: 1 });
+            let blob = BlobName::of_holder(lock.as_bytes());
+            let holder = Leader { nonce, token, edition: 1 };
             self.publish(&blob, holder, info.encode().as_bytes()).await.map(drop)
         }))
     }
@@ -27,10 +27,11 @@ impl Admin for AzureBlobStore {
         Box::pin(async move {
             let mut status = LockStatus::new(lock.clone(), self.inspect(lock).await?);
             if status.is_held() {
-                let (container, blob) = (self.container(), BlobName::of_holder(lock.as_bytes()));
-                let look = leader::look();
+                let container = self.container();
+                let blob = BlobName::of_holder(lock.as_bytes());
+                let read = leader::look();
                 let stored =
-                    container.background(container.send(&blob, &look, Bytes::new())).await?;
+                    container.background(container.send(&blob, &read, Bytes::new())).await?;
                 // The token stays in the blob while another program holds the lease.
                 if let Some((holder, _)) = container.decode(&stored, leader::read)?
                     && self.is_held_by(lock, holder).await?
@@ -50,7 +51,7 @@ impl Admin for AzureBlobStore {
 
     fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome> {
         Box::pin(async move {
-            let Observation::Held { last: Some((nonce, last)), .. } = self.sight(lock).await?
+            let Observation::Held { last: Some((nonce, last)), .. } = self.observe(lock).await?
             else {
                 return Ok(BreakOutcome::NotHeld);
             };

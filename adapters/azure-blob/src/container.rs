@@ -40,12 +40,13 @@ impl Container {
         let blob = BlobName::of(lock);
         let attempt = self.attempts.begin(request);
         let (mut conversation, mut step) = azure_blob::start(request);
-        let (mut responses, mut metadata) = (Vec::new(), String::new());
+        let mut responses = Vec::new();
+        let mut metadata = String::new();
         let error = loop {
             let operation = match step {
                 Step::Send(operation) => operation,
                 Step::Done(Ok(reply)) => return Ok(reply),
-                Step::Done(Err(trouble)) => break self.error(trouble, &responses),
+                Step::Done(Err(cause)) => break self.error(cause, &responses),
             };
             // Once the lease is acquired the request continues, so that the machine learns of it.
             if let Operation::Create | Operation::Acquire { .. } = operation {
@@ -57,7 +58,9 @@ impl Container {
                 Ok(response) => {
                     metadata = other_metadata(&response);
                     step = conversation.next(read(&response));
-                    responses.extend((response.status >= 300).then_some(response));
+                    if response.status >= 300 {
+                        responses.push(response);
+                    }
                 }
                 Err(error) => break error,
             }
@@ -75,7 +78,7 @@ impl Container {
         self.send_with(blob, operation, "", body).await
     }
 
-    /// Each line of `more_headers` starts with a line feed.
+    /// Sends `operation` with `more_headers`, each line of which starts with a line feed.
     async fn send_with(
         &self,
         blob: &(impl Display + Sync),
@@ -85,7 +88,8 @@ impl Container {
     ) -> Result<Response, StoreError> {
         let path = format!("/{}/{blob}", self.name);
         let headers = format!("{}{more_headers}", operation.headers());
-        let (method, query) = (operation.method(), operation.query());
+        let method = operation.method();
+        let query = operation.query();
         self.account
             .ask(ServiceRequest { method, path: &path, query, headers: &headers, body })
             .await
@@ -117,18 +121,18 @@ impl Container {
         response: &'r Response,
         decode: impl FnOnce(azure_blob::Answer<'r>) -> Result<T, DialectError>,
     ) -> Result<T, StoreError> {
-        decode(read(response)).map_err(|trouble| self.error(trouble, [response]))
+        decode(read(response)).map_err(|cause| self.error(cause, [response]))
     }
 
-    /// Converts `trouble`, and quotes the one of `responses` that caused it, if any.
+    /// Converts a dialect's error, and quotes the one of `responses` that caused it, if any.
     pub(crate) fn error<'r>(
         &self,
-        trouble: DialectError,
+        cause: DialectError,
         responses: impl IntoIterator<Item = &'r Response>,
     ) -> StoreError {
-        match responses.into_iter().find(|response| DialectError::of(read(response)) == trouble) {
-            Some(response) => service_error(self, response, trouble.failure(), &trouble),
-            None => StoreError::new(trouble.failure(), format!("{self}: {trouble}"))
+        match responses.into_iter().find(|response| DialectError::of(read(response)) == cause) {
+            Some(response) => service_error(self, response, cause.failure(), &cause),
+            None => StoreError::new(cause.failure(), format!("{self}: {cause}"))
                 .with_kind(ErrorKind::Other),
         }
     }

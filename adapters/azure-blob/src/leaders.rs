@@ -22,15 +22,17 @@ impl Leaders for AzureBlobStore {
 
     fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(async move {
-            let (container, blob) = (self.container(), BlobName::of_leader(lock.as_bytes()));
+            let container = self.container();
+            let blob = BlobName::of_leader(lock.as_bytes());
             // The value comes first: if its leader still holds the lock afterwards, it was current.
-            let look = leader::look();
-            let shown = container.background(container.send(&blob, &look, Bytes::new())).await?;
-            let who = container.decode(&shown, leader::read)?;
-            let Some((leader, _)) = who else { return Ok(None) };
+            let read = leader::look();
+            let response = container.background(container.send(&blob, &read, Bytes::new())).await?;
+            let Some((leader, _)) = container.decode(&response, leader::read)? else {
+                return Ok(None);
+            };
             let leads = self.is_held_by(lock, leader).await?;
-            // The service does not say what is left of a lease.
-            Ok(leads.then(|| LeaderRecord::new(leader, None, &shown.body)))
+            // The service does not report a lease's remaining time.
+            Ok(leads.then(|| LeaderRecord::new(leader, None, &response.body)))
         })
     }
 }
@@ -45,10 +47,10 @@ impl AzureBlobStore {
     ) -> Result<bool, StoreError> {
         let container = self.container();
         loop {
-            let shown = container.send(blob, &leader::look(), Bytes::new()).await?;
-            let shown = container.decode(&shown, leader::read)?;
-            let Some(show) = leader::show(leader, shown) else { return Ok(false) };
-            let written = container.send(blob, &show, Bytes::copy_from_slice(value)).await?;
+            let response = container.send(blob, &leader::look(), Bytes::new()).await?;
+            let current = container.decode(&response, leader::read)?;
+            let Some(write) = leader::show(leader, current) else { return Ok(false) };
+            let written = container.send(blob, &write, Bytes::copy_from_slice(value)).await?;
             if container.decode(&written, leader::is_shown)? {
                 return Ok(true);
             }
@@ -60,7 +62,8 @@ impl AzureBlobStore {
         lock: &LockName,
         leader: Leader,
     ) -> Result<bool, StoreError> {
-        let (container, blob) = (self.container(), BlobName::of(lock.as_bytes()));
+        let container = self.container();
+        let blob = BlobName::of(lock.as_bytes());
         let look = leader::look_under(leader);
         let answer = container.background(container.send(&blob, &look, Bytes::new())).await?;
         container.decode(&answer, leader::leads)

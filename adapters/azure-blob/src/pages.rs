@@ -8,10 +8,10 @@ use tenure_store::{FenceError, StoreError};
 
 use crate::{container::read, store::AzureBlobStore};
 
-/// A page, in bytes.
+/// The size of a page, in bytes.
 const PAGE: usize = 512;
 
-/// The most that is written at once, in bytes.
+/// The maximum size of one write, in bytes.
 const MAX_WRITE: usize = 4 << 20;
 
 /// Fencing for page blobs in the same container. The service compares the blob's sequence number
@@ -27,7 +27,7 @@ impl AzureBlobStore {
     /// [`FenceError::Stale`] if a higher token is installed; [`FenceError::Store`] if the service
     /// does not respond, or the page blob is missing or leased.
     pub async fn install_pages(&self, blob: &str, token: Token) -> Result<(), FenceError> {
-        self.offer(blob, fence::install(token), Bytes::new()).await
+        self.run_check(blob, fence::install(token), Bytes::new()).await
     }
 
     /// Writes whole pages of 512 bytes, at most 4 MiB, at the offset `start`, which must be a
@@ -45,12 +45,12 @@ impl AzureBlobStore {
         pages: impl Into<Bytes>,
     ) -> Result<(), FenceError> {
         let pages = pages.into();
-        let last = u64::try_from(pages.len()).ok().and_then(|length| start.checked_add(length));
-        let whole = pages.len().is_multiple_of(PAGE) && start.is_multiple_of(PAGE as u64);
-        match last.and_then(|end| end.checked_sub(1)) {
-            // The emulator takes more than the service.
-            Some(last) if whole && (1..=MAX_WRITE).contains(&pages.len()) => {
-                self.offer(blob, fence::write(token, (start, last)), pages).await
+        let end = u64::try_from(pages.len()).ok().and_then(|length| start.checked_add(length));
+        let aligned = pages.len().is_multiple_of(PAGE) && start.is_multiple_of(PAGE as u64);
+        match end.and_then(|end| end.checked_sub(1)) {
+            // The size is checked here because the emulator accepts more than the service does.
+            Some(last) if aligned && (1..=MAX_WRITE).contains(&pages.len()) => {
+                self.run_check(blob, fence::write(token, (start, last)), pages).await
             }
             _ => Err(StoreError::refused(
                 "the offset and length of a page write must be multiples of 512, and the length at most 4 MiB",
@@ -59,10 +59,10 @@ impl AzureBlobStore {
         }
     }
 
-    async fn offer(
+    async fn run_check(
         &self,
         blob: &str,
-        (mut offer, mut step): (FenceCheck, Step<Verdict>),
+        (mut check, mut step): (FenceCheck, Step<Verdict>),
         pages: Bytes,
     ) -> Result<(), FenceError> {
         let container = self.container();
@@ -71,16 +71,16 @@ impl AzureBlobStore {
         loop {
             match step {
                 Step::Send(operation) => {
-                    // A second one only asks for the number.
+                    // Only the write has a body. A follow-up request reads the sequence number.
                     let body =
                         if operation.query() == "comp=page" { pages.clone() } else { Bytes::new() };
                     let answer =
                         container.background(container.send(&blob, &operation, body)).await?;
-                    step = offer.next(read(&answer));
+                    step = check.next(read(&answer));
                     last = Some(answer);
                 }
                 Step::Done(verdict) => {
-                    return Ok(verdict.map_err(|trouble| container.error(trouble, &last))??);
+                    return Ok(verdict.map_err(|error| container.error(error, &last))??);
                 }
             }
         }

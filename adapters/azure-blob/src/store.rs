@@ -77,7 +77,7 @@ impl AzureBlobStore {
         lock: &LockName,
         token: Token,
     ) -> Result<Option<String>, StoreError> {
-        Ok(match self.sight(lock).await? {
+        Ok(match self.observe(lock).await? {
             Observation::Held { last: Some((nonce, last)), .. } if last == token => {
                 Some(LeaseId(nonce).to_string())
             }
@@ -86,36 +86,39 @@ impl AzureBlobStore {
         })
     }
 
-    pub(crate) async fn sight(&self, lock: &LockName) -> Result<Observation, StoreError> {
+    pub(crate) async fn observe(&self, lock: &LockName) -> Result<Observation, StoreError> {
         let container = self.container();
-        let (blob, look) = (BlobName::of(lock.as_bytes()), inspect());
-        let answer = container.background(container.send(&blob, &look, Bytes::new())).await?;
+        let blob = BlobName::of(lock.as_bytes());
+        let operation = inspect();
+        let answer = container.background(container.send(&blob, &operation, Bytes::new())).await?;
         container.decode(&answer, Observation::read)
     }
 
-    async fn mark<T>(
+    /// Runs one of the dialect's fence operations on the blob that holds the fence of `resource`.
+    async fn run_on_fence<T>(
         &self,
         resource: &[u8],
         mut step: Step<T>,
         mut next: impl FnMut(Answer) -> Step<T>,
     ) -> Result<T, StoreError> {
-        let (container, blob) = (self.container(), BlobName::of_fence(resource));
+        let container = self.container();
+        let blob = BlobName::of_fence(resource);
         let verdict = container.background(async {
             let mut last = None;
             loop {
                 match step {
                     Step::Send(operation) => {
-                        let asked = mark::ask(operation);
-                        let answer = container.send(&blob, &asked, Bytes::new()).await?;
+                        let request = mark::ask(operation);
+                        let answer = container.send(&blob, &request, Bytes::new()).await?;
                         step = next(mark::read(operation, read(&answer)));
                         last = Some(answer);
                     }
                     Step::Done(verdict) => {
-                        break verdict.map_err(|trouble| {
-                            let failure = trouble.failure();
+                        break verdict.map_err(|error| {
+                            let failure = error.failure();
                             match &last {
-                                Some(last) => service_error(container, last, failure, &trouble),
-                                None => StoreError::new(failure, format!("{container}: {trouble}")),
+                                Some(last) => service_error(container, last, failure, &error),
+                                None => StoreError::new(failure, format!("{container}: {error}")),
                             }
                         });
                     }
@@ -156,7 +159,7 @@ impl Store for AzureBlobStore {
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
         Box::pin(async move {
-            Ok(match self.sight(lock).await? {
+            Ok(match self.observe(lock).await? {
                 Observation::Held { last, .. } => Inspection::Held {
                     token: last.map(|(_, token)| token),
                     remaining: None,
@@ -187,8 +190,10 @@ fn unknown_state() -> StoreError {
 
 impl Fences for AzureBlobStore {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
-        let (mut offer, step) = fence::install(token);
-        Box::pin(async move { Ok(self.mark(resource, step, |answer| offer.next(answer)).await??) })
+        let (mut check, step) = fence::install(token);
+        Box::pin(async move {
+            Ok(self.run_on_fence(resource, step, |answer| check.next(answer)).await??)
+        })
     }
 
     fn reset_period<'a>(
@@ -197,7 +202,10 @@ impl Fences for AzureBlobStore {
         expected: Token,
         new: Token,
     ) -> AdminFuture<'a, bool> {
-        let (resource, (reset, step)) = (period_fence(lock), fence::reset(expected, new));
-        Box::pin(async move { self.mark(&resource, step, |answer| reset.next(answer)).await })
+        let resource = period_fence(lock);
+        let (reset, step) = fence::reset(expected, new);
+        Box::pin(
+            async move { self.run_on_fence(&resource, step, |answer| reset.next(answer)).await },
+        )
     }
 }

@@ -47,6 +47,7 @@ impl<'u> Address<'u> {
             Some("+http") => false,
             _ => return Err(UrlError::Scheme.to_string()),
         };
+
         let (name, key) = match (parsed.user(), parsed.password()) {
             (None, None) => (None, None),
             (Some(_), None) => return Err("there is no : before the key".to_owned()),
@@ -56,6 +57,7 @@ impl<'u> Address<'u> {
                 (Some(name.ok_or("the account name is invalid")?), Some(key))
             }
         };
+
         let host = match parsed.hosts() {
             [host] if !host.name().is_empty() => borrow_from(url, &host.to_string()),
             _ => None,
@@ -65,6 +67,7 @@ impl<'u> Address<'u> {
         let path = segments.map(|name| borrow_from(url, name).filter(|name| is_plain(name)));
         let path = path.collect::<Option<Vec<_>>>().filter(|path| !path.is_empty());
         let path = path.ok_or("the path must consist of names of letters, digits, -, _ and $")?;
+
         let link = if host.contains(['.', ':']) || host == "localhost" {
             Link::new(host, secure)
         } else {

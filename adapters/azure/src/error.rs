@@ -30,13 +30,18 @@ pub fn service_error(
         format!("{server}: {explanation}")
     };
     text += &format!(" (HTTP {}", response.status);
-    text.extend(code.as_ref().map(|code| format!(" {code}")));
-    let substatus = response.header("x-ms-substatus").and_then(|it| it.parse::<u32>().ok());
-    text.extend(substatus.map(|substatus| format!(", substatus {substatus}")));
+    if let Some(code) = &code {
+        text += &format!(" {code}");
+    }
+    let substatus = response.header("x-ms-substatus").and_then(|value| value.parse::<u32>().ok());
+    if let Some(substatus) = substatus {
+        text += &format!(", substatus {substatus}");
+    }
     if !message.is_empty() {
         text += &format!(": {message}");
     }
     text.push(')');
+
     let code = code.unwrap_or_else(|| response.status.to_string());
     StoreError::new(failure, text).with_kind(kind).with_code(code)
 }
@@ -50,17 +55,18 @@ pub fn identity_error(server: &dyn Display, error: &dyn Display) -> StoreError {
     .with_kind(ErrorKind::Authentication)
 }
 
-/// Blob Storage answers in XML, Table Storage in OData JSON, and Cosmos DB in plain JSON. A response
-/// to `HEAD` has only a header and the status line.
+/// Extracts the error code and message. Blob Storage answers in XML, Table Storage in OData JSON,
+/// and Cosmos DB in plain JSON. A response to `HEAD` has only a header and the status line.
 fn code_and_message(response: &Response) -> (Option<String>, String) {
-    let body = Some(&*response.body).filter(|body| body.len() <= MAX_ERROR_BODY);
-    let body = String::from_utf8_lossy(body.unwrap_or_default());
+    let body: &[u8] = if response.body.len() <= MAX_ERROR_BODY { &response.body } else { &[] };
+    let body = String::from_utf8_lossy(body);
     let json: Value = serde_json::from_str(&body).unwrap_or_default();
     let field = |pointer| json.pointer(pointer).and_then(Value::as_str);
     let element = |name| {
         let (_, rest) = body.split_once(&format!("<{name}>"))?;
         rest.split_once('<').map(|(text, _)| text)
     };
+
     let code = (response.header("x-ms-error-code"))
         .or_else(|| field("/odata.error/code"))
         .or_else(|| field("/code"))

@@ -9,7 +9,8 @@ use sha2::Sha256;
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::http::Response as Answer;
 
-/// How far a date may be off; less than the service allows, whose answer has the date of a moment later.
+/// The clock skew above which a rejection is blamed on the clock. It is a little below the
+/// service's limit, because the response is dated slightly after the check.
 const TOLERANCE: Duration = Duration::from_secs(14 * 60);
 
 /// An account key, which signs requests. Its `Debug` text hides it.
@@ -50,11 +51,12 @@ pub fn date() -> String {
 ///
 /// A temporary refusal that names the clock skew.
 pub fn dated(date: &str, answer: Answer) -> Result<Answer, StoreError> {
-    let theirs = answer.header("date").unwrap_or_default();
-    if matches!(answer.status, 401 | 403) && apart(date, theirs) > Some(TOLERANCE) {
+    let server_date = answer.header("date").unwrap_or_default();
+    let is_skewed = || skew(date, server_date).is_some_and(|skew| skew > TOLERANCE);
+    if matches!(answer.status, 401 | 403) && is_skewed() {
         return Err(StoreError::refused_for_now(format!(
             "the service rejected the request because of clock skew: local time is {date}, server \
-             time is {theirs}; correct this host's clock"
+             time is {server_date}; correct this host's clock"
         ))
         .with_kind(ErrorKind::Authentication)
         .with_code(answer.status));
@@ -62,7 +64,7 @@ pub fn dated(date: &str, answer: Answer) -> Result<Answer, StoreError> {
     Ok(answer)
 }
 
-fn apart(one: &str, other: &str) -> Option<Duration> {
+fn skew(one: &str, other: &str) -> Option<Duration> {
     let one = httpdate::parse_http_date(one).ok()?;
     let other = httpdate::parse_http_date(other).ok()?;
     Some(one.duration_since(other).unwrap_or_else(|earlier| earlier.duration()))
@@ -76,7 +78,7 @@ mod tests {
 
     /// <https://learn.microsoft.com/rest/api/cosmos-db/access-control-on-cosmosdb-resources>
     #[test]
-    fn a_signature_is_as_published() {
+    fn signature_matches_the_published_example() {
         let key = "dsZQi3KtZmCv1ljt3VNWNm7sQUF1y5rJfC6kv5JiwvW0EndXdDku/dkKBp8/ufDToSxLzR4y+O/0H/t4bQtVNw==";
         let text = "get\ndbs\ndbs/ToDoList\nthu, 27 apr 2017 00:51:12 gmt\n\n";
         let key = Key::read(key).unwrap();
@@ -85,23 +87,23 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_of_a_wrong_date_is_for_now() {
+    fn rejection_with_a_skewed_date_is_an_error() {
         let date = "Sun, 20 Dec 2026 08:00:00 GMT";
-        for (status, theirs, passes) in [
+        for (status, server_date, passes) in [
             (403, "Sun, 20 Dec 2026 08:15:01 GMT", false),
             (401, "Sun, 20 Dec 2026 07:44:59 GMT", false),
             (403, "Sun, 20 Dec 2026 08:10:00 GMT", true),
             (403, "today", true),
             (200, "Sun, 20 Dec 2020 08:00:00 GMT", true),
         ] {
-            let headers = format!("server: x\ndate: {theirs}\n");
-            let heard = dated(date, Answer::new(status, headers, Bytes::new()));
-            assert_eq!(heard.is_ok(), passes, "{status} {theirs}");
+            let headers = format!("server: x\ndate: {server_date}\n");
+            let result = dated(date, Answer::new(status, headers, Bytes::new()));
+            assert_eq!(result.is_ok(), passes, "{status} {server_date}");
         }
     }
 
     #[test]
-    fn what_is_no_base64_is_no_key() {
+    fn invalid_base64_is_not_a_key() {
         for text in ["", "secret", "====", "a b"] {
             assert!(Key::read(text).is_none(), "{text}");
         }

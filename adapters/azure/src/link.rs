@@ -38,8 +38,8 @@ impl Link {
 
     /// Runs a sequence of requests that are not about leases. Their concurrency is limited so that
     /// one connection always remains for leases.
-    pub async fn aside<T>(&self, asking: impl Future<Output = T>) -> T {
-        self.0.background(asking).await
+    pub async fn aside<T>(&self, requests: impl Future<Output = T>) -> T {
+        self.0.background(requests).await
     }
 
     /// Sends a request and waits for the whole response. Dropping the future closes its connection.
@@ -51,8 +51,8 @@ impl Link {
     /// [`NotSent`](tenure_core::Failure::NotSent) if there was no connection, else
     /// [`Unknown`](tenure_core::Failure::Unknown).
     pub async fn ask(&self, request: Request<Bytes>) -> Result<Response, StoreError> {
-        let (uri, authorization) =
-            (request.uri().clone(), request.headers().get(AUTHORIZATION).cloned());
+        let uri = request.uri().clone();
+        let authorization = request.headers().get(AUTHORIZATION).cloned();
         let mut response = self.0.send(request).await?;
         if response.status >= 300 {
             let authorization = authorization.as_ref().and_then(|value| value.to_str().ok());
@@ -71,7 +71,8 @@ impl Link {
 /// Returns the signature or token of a request, both as it was sent and percent-decoded.
 fn secrets(query: Option<&str>, authorization: Option<&str>) -> Vec<String> {
     let signatures = query.unwrap_or_default().split('&').filter_map(|option| {
-        option.split_once('=').filter(|(name, _)| name.eq_ignore_ascii_case("sig")).map(|it| it.1)
+        let (name, value) = option.split_once('=')?;
+        name.eq_ignore_ascii_case("sig").then_some(value)
     });
     // `Bearer TOKEN`, `SharedKey ACCOUNT:SIGNATURE`, or Cosmos DB's escaped `…&sig=SIGNATURE`.
     let credential = authorization.and_then(|value| match value.split_once("sig%3D") {
@@ -79,8 +80,8 @@ fn secrets(query: Option<&str>, authorization: Option<&str>) -> Vec<String> {
         None => value.rsplit([' ', ':']).next(),
     });
     let sent = signatures.chain(credential).filter(|secret| !secret.is_empty());
-    sent.flat_map(|it| [it.to_owned(), percent_decode_str(it).decode_utf8_lossy().into_owned()])
-        .collect()
+    let decoded = |secret| percent_decode_str(secret).decode_utf8_lossy().into_owned();
+    sent.flat_map(|secret| [secret.to_owned(), decoded(secret)]).collect()
 }
 
 impl fmt::Display for Link {

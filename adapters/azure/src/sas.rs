@@ -20,14 +20,14 @@ const SELECTORS: &str = "comp restype snapshot versionid container containername
 
 /// Removes `connect_timeout` from `url`, because the rest of the query is sent as it is written.
 pub(crate) fn split_connect_timeout(url: Secret) -> (Secret, Duration) {
-    let Some((place, query)) = url.expose().split_once('?') else {
+    let Some((base, query)) = url.expose().split_once('?') else {
         return (url, connecting::TIMEOUT);
     };
-    let (own, rest): (Vec<_>, Vec<_>) =
+    let (timeouts, rest): (Vec<_>, Vec<_>) =
         query.split('&').partition(|option| option.starts_with("connect_timeout="));
-    let own = StoreUrl::parse(&format!("azure://account?{}", own.join("&"))).ok();
-    let limit = own.and_then(|mut own| connecting::take_timeout(own.options()).ok());
-    let url = if rest.is_empty() { place.into() } else { format!("{place}?{}", rest.join("&")) };
+    let parsed = StoreUrl::parse(&format!("azure://account?{}", timeouts.join("&"))).ok();
+    let limit = parsed.and_then(|mut parsed| connecting::take_timeout(parsed.options()).ok());
+    let url = if rest.is_empty() { base.into() } else { format!("{base}?{}", rest.join("&")) };
     (Secret::new(url), limit.unwrap_or(connecting::TIMEOUT))
 }
 
@@ -41,7 +41,9 @@ pub(crate) fn check_options(options: &mut UrlOptions) -> Result<Vec<Finding>, Co
             .map_err(|e| ConnectError::Invalid(format!("{cause}: {e}")))?;
         return Err(ConnectError::Invalid(cause.to_owned()));
     }
-    FIELDS.split(' ').for_each(|field| drop(options.take_secret(field)));
+    for field in FIELDS.split(' ') {
+        options.take_secret(field);
+    }
     if let Some(name) = SELECTORS.split(' ').find(|name| options.take_secret(name).is_some()) {
         return Err(ConnectError::Invalid(format!(
             "the URL option `{name}` is not supported; supported options: {SUPPORTED}"

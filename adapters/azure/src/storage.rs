@@ -24,7 +24,7 @@ use crate::{
 #[doc(hidden)]
 pub use self::ServiceRequest as Asked;
 
-/// What a token of Entra is asked for.
+/// The scope for which Entra tokens are requested.
 const SCOPE: &str = "https://storage.azure.com/.default";
 
 /// A service of a storage account.
@@ -52,20 +52,20 @@ pub struct Account {
     name: String,
     /// The connection pool for the host.
     pub link: Link,
-    /// What each path begins with: the account, where it is not in the host's name.
+    /// The prefix of each path: the account's name, unless that is part of the host name.
     base: String,
-    entry: Rotating<Arc<Entry>>,
+    credential: Rotating<Arc<Credential>>,
     findings: Vec<Finding>,
 }
 
-enum Entry {
+enum Credential {
     Key(Key),
-    /// A shared access signature: a part of each query.
+    /// A shared access signature, which is appended to each query.
     Signature(Secret),
     Identity(Arc<dyn Identity>),
 }
 
-impl Entry {
+impl Credential {
     /// Reads the contents of `password_file`. `start` is what the URL puts before a signature.
     fn read(start: &Secret, text: &Secret) -> Option<Self> {
         let text = text.expose();
@@ -76,6 +76,27 @@ impl Entry {
         sas::check_options(StoreUrl::parse(&format!("azure://account?{query}")).ok()?.options())
             .ok()?;
         Some(Self::Signature(Secret::new(query)))
+    }
+
+    /// Returns a credential that follows `file`. `self` was parsed from its current contents, and
+    /// `query` is the signature that resulted.
+    fn reloaded_from(
+        self,
+        file: Rotating<Secret>,
+        query: &Secret,
+        service: Service,
+    ) -> Result<Rotating<Arc<Self>>, ConnectError> {
+        // The URL may have other fields of a signature, to which the file's were added.
+        let contents = file.current();
+        let url_fields = query.expose().strip_suffix(contents.expose().trim_start_matches('?'));
+        let url_fields = Secret::new(url_fields.unwrap_or_default());
+
+        let mut initial = Some(self);
+        let parse = move |text: &Secret| {
+            let credential = initial.take().or_else(|| Self::read(&url_fields, text));
+            credential.map(Arc::new).ok_or_else(|| missing_credentials(service))
+        };
+        Rotating::new(move || Ok(file.current()), parse)
     }
 }
 
@@ -115,9 +136,10 @@ impl Account {
         };
         let (url, password_file) = StoreAddress::resolve_rotating(scheme, url)?;
         let (mut url, connect_timeout) = sas::split_connect_timeout(url);
+        // The environment is used only if the caller gave no credentials. Its key takes precedence.
         let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
         let has_credentials = identity.is_some() || url.expose().contains(['@', '?']);
-        let key_variable = variable("AZURE_STORAGE_KEY").filter(|_| !has_credentials);
+        let key_variable = if has_credentials { None } else { variable("AZURE_STORAGE_KEY") };
         if let Some(signature) = variable("AZURE_STORAGE_SAS_TOKEN")
             && !has_credentials
             && key_variable.is_none()
@@ -128,6 +150,7 @@ impl Account {
                 signature.trim().trim_start_matches('?')
             ));
         }
+
         let (Address { link, host, name, key, path }, mut parsed) =
             Address::try_parse(url.expose(), scheme, domain)
                 .map_err(|cause| malformed(service, cause))?;
@@ -136,48 +159,34 @@ impl Account {
                 .ok_or_else(|| malformed(service, "AZURE_STORAGE_KEY is not Base64"))
         };
         let key = key_variable.map(read).transpose()?.or(key);
-        let (owner, thing) = match *path {
-            [thing] => (None, thing),
-            [owner, thing] => (Some(owner), thing),
+        let (owner, resource) = match *path {
+            [resource] => (None, resource),
+            [owner, resource] => (Some(owner), resource),
             _ => return Err(malformed(service, "the path has too many segments")),
         };
         let name = name.filter(|name| !name.is_empty()).or(owner).unwrap_or(host).to_owned();
+
         let mut findings = Vec::new();
-        let entry = if parsed.raw_query().expose().is_empty() {
-            let entry = key.map(Entry::Key).or_else(|| identity.map(Entry::Identity));
-            entry.ok_or_else(|| no_entry(service))?
+        let credential = if parsed.raw_query().expose().is_empty() {
+            let credential =
+                key.map(Credential::Key).or_else(|| identity.map(Credential::Identity));
+            credential.ok_or_else(|| missing_credentials(service))?
         } else {
             let checked = sas::check_options(parsed.options());
             findings = checked.map_err(|cause| malformed(service, cause))?;
             if key.is_some() {
                 return Err(malformed(service, "it has both a key and a shared access signature"));
             }
-            Entry::Signature(parsed.raw_query().clone())
+            Credential::Signature(parsed.raw_query().clone())
         };
-        let entry = match password_file {
-            Some(file) => {
-                // The URL may have other fields of a signature, to which the file's were added.
-                let first = file.current();
-                let mut initial = Some(entry);
-                let own = parsed
-                    .raw_query()
-                    .expose()
-                    .strip_suffix(first.expose().trim_start_matches('?'));
-                let own = Secret::new(own.unwrap_or_default());
-                let parse = move |text: &Secret| {
-                    initial
-                        .take()
-                        .or_else(|| Entry::read(&own, text))
-                        .map(Arc::new)
-                        .ok_or_else(|| no_entry(service))
-                };
-                Rotating::new(move || Ok(file.current()), parse)?
-            }
-            None => Rotating::fixed(Arc::new(entry)),
+        let credential = match password_file {
+            Some(file) => credential.reloaded_from(file, parsed.raw_query(), service)?,
+            None => Rotating::fixed(Arc::new(credential)),
         };
+
         let link = link.with_connect_timeout(connect_timeout);
         let base = owner.map(|owner| format!("/{owner}")).unwrap_or_default();
-        Ok((Self { service, name, link, base, entry, findings }, thing.to_owned()))
+        Ok((Self { service, name, link, base, credential, findings }, resource.to_owned()))
     }
 
     /// Returns a warning for each option of the address that is no part of a signature.
@@ -191,69 +200,75 @@ impl Account {
     /// # Errors
     ///
     /// See [`Link::ask`].
-    pub async fn ask(&self, asked: ServiceRequest<'_>) -> Result<Answer, StoreError> {
+    pub async fn ask(&self, request: ServiceRequest<'_>) -> Result<Answer, StoreError> {
         let mut headers = HeaderMap::new();
-        for line in asked.headers.to_string().lines() {
+        for line in request.headers.to_string().lines() {
             let (name, value) = line.split_once(": ").unwrap_or((line, ""));
-            put(&mut headers, name, value)?;
+            insert_header(&mut headers, name, value)?;
         }
         let date = date();
-        put(&mut headers, "x-ms-date", &date)?;
-        let path = format!("{}{}", self.base, asked.path);
-        let mut query = asked.query.to_owned();
-        let entry = self.entry.current();
-        match &*entry {
-            Entry::Key(key) => {
+        insert_header(&mut headers, "x-ms-date", &date)?;
+
+        let path = format!("{}{}", self.base, request.path);
+        let mut query = request.query.to_owned();
+        let credential = self.credential.current();
+        match &*credential {
+            Credential::Key(key) => {
                 let signed = match self.service {
-                    Service::Blob => self.signed_of_blob(&asked, &path, &headers),
-                    Service::Table => self.signed_of_table(&asked, &path, &headers),
+                    Service::Blob => self.blob_string_to_sign(&request, &path, &headers),
+                    Service::Table => self.table_string_to_sign(&request, &path, &headers),
                 };
                 let signature = format!("SharedKey {}:{}", self.name, key.sign(&signed));
-                put(&mut headers, "authorization", &signature)?;
+                insert_header(&mut headers, "authorization", &signature)?;
             }
-            Entry::Signature(signature) => {
+            Credential::Signature(signature) => {
                 if !query.is_empty() {
                     query.push('&');
                 }
                 query.push_str(signature.expose());
             }
-            Entry::Identity(identity) => {
+            Credential::Identity(identity) => {
                 let token = identity
                     .token(SCOPE)
                     .await
                     .map_err(|error| identity_error(&self.link, &error))?;
-                put(&mut headers, "authorization", &format!("Bearer {token}"))?;
+                insert_header(&mut headers, "authorization", &format!("Bearer {token}"))?;
             }
         }
+
         if !query.is_empty() {
             query.insert(0, '?');
         }
-        let request = Request::builder().method(asked.method).uri(path + &query);
-        // The words of this error may repeat the signature.
-        let mut request = request.body(asked.body).map_err(|_| unsendable())?;
-        *request.headers_mut() = headers;
-        let answer = self.link.ask(request).await?;
-        // A shared access signature is worth the same at any date of ours.
-        if let Entry::Signature(_) = *entry { Ok(answer) } else { dated(&date, answer) }
+        let builder = Request::builder().method(request.method).uri(path + &query);
+        // The error is discarded because its text may contain the signature.
+        let mut http_request = builder.body(request.body).map_err(|_| unsendable())?;
+        *http_request.headers_mut() = headers;
+        let answer = self.link.ask(http_request).await?;
+        // Clock skew does not affect a shared access signature.
+        if let Credential::Signature(_) = *credential { Ok(answer) } else { dated(&date, answer) }
     }
 
-    /// <https://learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key>
-    fn signed_of_blob(
+    /// Returns the text that a Blob request signs. See
+    /// <https://learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key>.
+    fn blob_string_to_sign(
         &self,
-        asked: &ServiceRequest<'_>,
+        request: &ServiceRequest<'_>,
         path: &str,
         headers: &HeaderMap,
     ) -> String {
-        let length = Some(asked.body.len()).filter(|length| *length > 0);
-        let length = length.map(|length| length.to_string()).unwrap_or_default();
+        let length = match request.body.len() {
+            0 => String::new(),
+            length => length.to_string(),
+        };
         let text = |name| text(headers, name);
         let mut signed = format!(
             "{}\n\n\n{length}\n\n{}\n\n\n{}\n{}\n\n\n",
-            asked.method,
+            request.method,
             text(header::CONTENT_TYPE),
             text(header::IF_MATCH),
             text(header::IF_NONE_MATCH),
         );
+
         let names = headers.keys().filter(|name| name.as_str().starts_with("x-ms-"));
         let mut names: Vec<_> = names.cloned().collect();
         names.sort_unstable_by(|a, b| a.as_str().cmp(b.as_str()));
@@ -261,8 +276,10 @@ impl Account {
             let value = text(name.clone());
             signed.push_str(&format!("{name}:{value}\n"));
         }
+
         signed.push_str(&format!("/{}{path}", self.name));
-        let mut parameters: Vec<_> = asked.query.split('&').filter(|one| !one.is_empty()).collect();
+        let mut parameters: Vec<_> =
+            request.query.split('&').filter(|one| !one.is_empty()).collect();
         parameters.sort_unstable();
         for parameter in parameters {
             signed.push_str(&format!("\n{}", parameter.replacen('=', ":", 1)));
@@ -270,20 +287,20 @@ impl Account {
         signed
     }
 
-    /// The same page; a table signs less.
-    fn signed_of_table(
+    /// Returns the text that a Table request signs, which has fewer fields than a Blob request's.
+    fn table_string_to_sign(
         &self,
-        asked: &ServiceRequest<'_>,
+        request: &ServiceRequest<'_>,
         path: &str,
         headers: &HeaderMap,
     ) -> String {
         let date = text(headers, HeaderName::from_static("x-ms-date"));
         let kind = text(headers, header::CONTENT_TYPE);
-        format!("{}\n\n{kind}\n{date}\n/{}{path}", asked.method, self.name)
+        format!("{}\n\n{kind}\n{date}\n/{}{path}", request.method, self.name)
     }
 }
 
-fn put(headers: &mut HeaderMap, name: &str, value: &str) -> Result<(), StoreError> {
+fn insert_header(headers: &mut HeaderMap, name: &str, value: &str) -> Result<(), StoreError> {
     let name = HeaderName::try_from(name).map_err(|_| unsendable())?;
     let value = HeaderValue::from_str(value).map_err(|_| unsendable())?;
     headers.insert(name, value);
@@ -301,23 +318,26 @@ fn unsendable() -> StoreError {
 }
 
 fn malformed(service: Service, cause: impl Display) -> ConnectError {
-    let (scheme, thing) = (format!("azure-{}", service.name()), thing(service));
-    let forms =
-        format!("{scheme}://ACCOUNT/{thing}?SIGNATURE or {scheme}://ACCOUNT:KEY@HOST/{thing}");
+    let scheme = format!("azure-{}", service.name());
+    let resource = resource(service);
+    let forms = format!(
+        "{scheme}://ACCOUNT/{resource}?SIGNATURE or {scheme}://ACCOUNT:KEY@HOST/{resource}"
+    );
     ConnectError::invalid_url(&scheme, cause, &forms)
 }
 
-fn no_entry(service: Service) -> ConnectError {
-    let (name, thing) = (service.name(), thing(service));
+fn missing_credentials(service: Service) -> ConnectError {
+    let name = service.name();
+    let resource = resource(service);
     ConnectError::Invalid(format!(
         "the address has neither a key nor a shared access signature: write \
-         azure-{name}://ACCOUNT/{thing}?SIGNATURE or azure-{name}://ACCOUNT:KEY@HOST/{thing}, add \
-         ?password_file=FILE, set AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN, or connect with an \
-         Entra identity"
+         azure-{name}://ACCOUNT/{resource}?SIGNATURE or azure-{name}://ACCOUNT:KEY@HOST/{resource}, \
+         add ?password_file=FILE, set AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN, or connect \
+         with an Entra identity"
     ))
 }
 
-const fn thing(service: Service) -> &'static str {
+const fn resource(service: Service) -> &'static str {
     match service {
         Service::Blob => "CONTAINER",
         Service::Table => "TABLE",
@@ -347,16 +367,16 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_read() {
+    fn valid_addresses_are_parsed() {
         let with_key = format!("azure-blob+http://me:{KEY}@127.0.0.1:10000/me/locks");
-        let of_its_own = format!("azure-blob://me:{KEY}@storage.example.org/locks/");
+        let custom_host = format!("azure-blob://me:{KEY}@storage.example.org/locks/");
         for (url, shown, name) in [
             ("azure-blob://me/locks?sv=2021&sig=secret", "me.blob.core.windows.net", "me"),
             (&with_key, "127.0.0.1:10000/me", "me"),
             ("azure-blob://me:c2Vj/mV0@me/locks", "me.blob.core.windows.net", "me"),
             ("azure-blob://:c2Vj%2FmV0@me/locks?", "me.blob.core.windows.net", "me"),
             ("azure-blob+http://[::1]:10000/me/locks?sig=secret", "[::1]:10000/me", "me"),
-            (&of_its_own, "storage.example.org", "me"),
+            (&custom_host, "storage.example.org", "me"),
             ("azure-blob+http://localhost/me/locks?sig=secret", "localhost/me", "me"),
         ] {
             let (account, container) = parse(url).unwrap();
@@ -370,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_address_says_what_to_write_and_not_what_was_written() {
+    fn invalid_address_error_shows_the_syntax_and_hides_the_input() {
         for url in [
             "",
             "secret",

@@ -26,22 +26,23 @@ const ESCAPED: &AsciiSet = &CONTROLS
     .add(b'|')
     .add(b'}');
 
-/// An account of Cosmos DB, and how we enter it. Shows no secret.
+/// A Cosmos DB account and its credentials. Its `Debug` and `Display` texts contain no secret.
 pub(crate) struct Account {
     pub(crate) link: Link,
-    /// What a token of Entra is asked for.
+    /// The scope for which Entra tokens are requested.
     scope: String,
-    entry: Entry,
+    credential: Credential,
     session: Session,
 }
 
-enum Entry {
+enum Credential {
     Key(Rotating<Key>),
     Identity(Arc<dyn Identity>),
 }
 
 impl Account {
-    /// Reads `cosmos://:KEY@ACCOUNT/DATABASE/CONTAINER`, and gives back the last two as well.
+    /// Parses `cosmos://:KEY@ACCOUNT/DATABASE/CONTAINER`. Returns the account, and the names of the
+    /// database and the container.
     pub(crate) fn parse(
         url: &str,
         identity: Option<Arc<dyn Identity>>,
@@ -55,6 +56,7 @@ impl Account {
         let [database, container] = *path else {
             return Err(malformed("the path must name a database and a container"));
         };
+
         let key = match password_file {
             Some(file) => Some(Rotating::new(
                 move || Ok(file.current()),
@@ -62,15 +64,17 @@ impl Account {
             )?),
             None => key.map(Rotating::fixed),
         };
-        let entry = key.map(Entry::Key).or_else(|| identity.map(Entry::Identity));
-        let entry =
-            entry.ok_or_else(|| malformed("it has no key, and there is no Entra identity"))?;
+        let credential = key.map(Credential::Key).or_else(|| identity.map(Credential::Identity));
+        let credential =
+            credential.ok_or_else(|| malformed("it has no key, and there is no Entra identity"))?;
+
         let scope = format!("https://{host}.{domain}/.default");
         let session = Session::default();
-        Ok((Self { link, scope, entry, session }, [database.to_owned(), container.to_owned()]))
+        Ok((Self { link, scope, credential, session }, [database.to_owned(), container.to_owned()]))
     }
 
-    /// Sends a request, once. `headers` has one a line. `path` is unescaped, as it is signed.
+    /// Sends a request once. `headers` has one header per line. `path` must be unescaped, because
+    /// that is the form that is signed.
     pub(crate) async fn ask(
         &self,
         method: &str,
@@ -80,13 +84,13 @@ impl Account {
     ) -> Result<Answer, StoreError> {
         let date = date();
         let (kind, link) = resource(path);
-        let pass = match &self.entry {
-            Entry::Key(key) => {
+        let authorization = match &self.credential {
+            Credential::Key(key) => {
                 let signed = format!("{method}\n{kind}\n").to_lowercase();
                 let signed = format!("{signed}{link}\n{}\n\n", date.to_lowercase());
                 format!("type=master&ver=1.0&sig={}", key.current().sign(&signed))
             }
-            Entry::Identity(identity) => {
+            Credential::Identity(identity) => {
                 let token = identity
                     .token(&self.scope)
                     .await
@@ -94,13 +98,17 @@ impl Account {
                 format!("type=aad&ver=1.0&sig={token}")
             }
         };
-        let pass = utf8_percent_encode(&pass, NON_ALPHANUMERIC).to_string();
+        let authorization = utf8_percent_encode(&authorization, NON_ALPHANUMERIC).to_string();
+
         let uri = utf8_percent_encode(path, ESCAPED).to_string();
         let mut request = Request::builder().method(method).uri(uri);
-        if let ("GET", "docs", Some(tokens)) = (method, kind, self.session.header()) {
+        if method == "GET"
+            && kind == "docs"
+            && let Some(tokens) = self.session.header()
+        {
             request = request.header("x-ms-session-token", tokens);
         }
-        request = request.header("x-ms-date", &date).header("authorization", pass);
+        request = request.header("x-ms-date", &date).header("authorization", authorization);
         for line in headers.to_string().lines() {
             let (name, value) = line.split_once(": ").unwrap_or((line, ""));
             request = request.header(name, value);
@@ -109,6 +117,7 @@ impl Account {
         let request = request.map_err(|_| {
             StoreError::refused("the path or a header is not valid in an HTTP request")
         })?;
+
         let answer = self.link.ask(request).await?;
         // Tokens of databases and containers belong to another log.
         if kind == "docs" {
@@ -118,8 +127,9 @@ impl Account {
     }
 }
 
-/// What a path is about, as it is signed: the kind of thing, and the thing, or what it is made in.
-/// <https://learn.microsoft.com/rest/api/cosmos-db/access-control-on-cosmosdb-resources>
+/// Returns the resource type and resource link that a request for `path` signs. The link is that of
+/// the resource itself, or of its parent if `path` names a list of resources. See
+/// <https://learn.microsoft.com/rest/api/cosmos-db/access-control-on-cosmosdb-resources>.
 fn resource(path: &str) -> (&str, &str) {
     let path = path.trim_matches('/');
     let (parent, last) = path.rsplit_once('/').unwrap_or(("", path));
@@ -151,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_signed_is_the_thing_or_its_parent() {
+    fn the_signed_link_is_the_resource_or_its_parent() {
         for (path, signed) in [
             ("/", ("", "")),
             ("/dbs", ("dbs", "")),
@@ -165,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_address_says_what_to_write_and_not_what_was_written() {
+    fn invalid_address_error_hides_the_input() {
         for url in [
             "",
             "ftp://:c2VjcmV0@me/d/c",
@@ -180,8 +190,8 @@ mod tests {
             };
             assert!(!text.contains("secret") && !text.contains("c2VjcmV0"), "{text}");
         }
-        let (account, place) = Account::parse("cosmos://:c2VjcmV0@me/d/c", None).unwrap();
-        assert_eq!((&*account.to_string(), &*place.join("/")), ("me.documents.azure.com", "d/c"));
+        let (account, names) = Account::parse("cosmos://:c2VjcmV0@me/d/c", None).unwrap();
+        assert_eq!((&*account.to_string(), &*names.join("/")), ("me.documents.azure.com", "d/c"));
         assert_eq!(format!("{account:?}"), "Account(me.documents.azure.com)");
     }
 }

@@ -50,21 +50,30 @@ impl Collection {
             Self::Table { .. } => Service::AzureTable,
         };
         let exchange = Exchange { service, id: key.id(), operation, value };
-        let (method, path) = (exchange.method(), format!("{}{}", self.path(), exchange.path()));
-        let (headers, body) = (exchange.headers().to_string(), exchange.body().to_string());
+        let method = exchange.method();
+        let path = format!("{}{}", self.path(), exchange.path());
+        let headers = exchange.headers().to_string();
+        let body = exchange.body().to_string();
         let response = match self {
             Self::Cosmos { account, .. } => account.ask(method, &path, &headers, body).await?,
             Self::Table { account, .. } => {
-                let (path, headers, body) = (&path, &headers, body.into());
-                account.ask(ServiceRequest { method, path, query: "", headers, body }).await?
+                let request = ServiceRequest {
+                    method,
+                    path: &path,
+                    query: "",
+                    headers: &headers,
+                    body: body.into(),
+                };
+                account.ask(request).await?
             }
         };
+
         let answer = exchange.read(response.status, &response.headers, &response.body);
-        if let Answer::Failed(trouble @ DialectError::NoRecord) = answer {
-            return Err(StoreError::refused(format!("{self}, record {}: {trouble}", key.id())));
+        if let Answer::Failed(error @ DialectError::NoRecord) = answer {
+            return Err(StoreError::refused(format!("{self}, record {}: {error}", key.id())));
         }
-        if let Answer::Failed(trouble) = answer {
-            return Err(self.error(trouble, &response));
+        if let Answer::Failed(error) = answer {
+            return Err(self.error(error, &response));
         }
         Ok((answer, response))
     }
@@ -90,8 +99,8 @@ impl Collection {
         self.error(DialectError::of(response.status, &response.headers), response)
     }
 
-    pub(crate) fn error(&self, trouble: DialectError, response: &Response) -> StoreError {
-        service_error(self, response, trouble.failure(), &trouble)
+    pub(crate) fn error(&self, error: DialectError, response: &Response) -> StoreError {
+        service_error(self, response, error.failure(), &error)
     }
 }
 

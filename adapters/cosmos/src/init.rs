@@ -16,7 +16,8 @@ use crate::collection::Collection;
 /// does not respond or refuses the request.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let collection = Collection::parse(url, None)?;
-    let done = |answer: Answer| match answer.status {
+    // 409 means that it already exists.
+    let check_created = |answer: Answer| match answer.status {
         201 | 204 | 409 => Ok(()),
         _ => Err(ConnectError::Unreachable(collection.unexpected(&answer))),
     };
@@ -25,17 +26,17 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
             let headers: &(dyn Display + Sync) =
                 &"x-ms-version: 2018-12-31\ncontent-type: application/json";
             let partition = json!({ "paths": ["/id"], "kind": "Hash", "version": 2 });
-            for (path, made) in [
+            for (path, properties) in [
                 ("/dbs", json!({ "id": database })),
                 (
                     &*format!("/dbs/{database}/colls"),
                     json!({ "id": container, "partitionKey": partition }),
                 ),
             ] {
-                let asked = account.ask("POST", path, headers, made.to_string());
+                let request = account.ask("POST", path, headers, properties.to_string());
                 let answer =
-                    collection.background(asked).await.map_err(ConnectError::Unreachable)?;
-                done(answer)?;
+                    collection.background(request).await.map_err(ConnectError::Unreachable)?;
+                check_created(answer)?;
             }
             Ok(())
         }
@@ -44,10 +45,10 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
                             dataserviceversion: 3.0;NetFx\nmaxdataserviceversion: 3.0;NetFx\n\
                             accept: application/json;odata=nometadata\nprefer: return-no-content";
             let body = json!({ "TableName": table }).to_string().into();
-            let asked =
+            let request =
                 ServiceRequest { method: "POST", path: "/Tables", query: "", headers, body };
-            let answer = collection.background(account.ask(asked)).await;
-            done(answer.map_err(ConnectError::Unreachable)?)
+            let answer = collection.background(account.ask(request)).await;
+            check_created(answer.map_err(ConnectError::Unreachable)?)
         }
     }
 }

@@ -6,7 +6,7 @@ use tenure_support::record::Backend as _;
 
 use crate::{collection::Collection, store::RecordStore};
 
-/// The field of an item that holds the highest token it has seen, as a text of digits.
+/// The field of an item that holds the highest token it has seen, as a decimal string.
 const FIELD: &str = "tenure_token";
 
 /// Returns `["id"]` as JSON in ASCII, which is all that a header can carry.
@@ -53,12 +53,14 @@ impl RecordStore {
                 "an item id must not be empty, . or .., or contain / \\ ? # % or a control character",
             ).into());
         }
+
         let docs = format!("{}/docs", collection.path());
         let path = format!("{docs}/{item}");
         let partition = partition_key(item);
         let headers = format!(
             "x-ms-version: 2018-12-31\ncontent-type: application/json\nx-ms-documentdb-partitionkey: {partition}"
         );
+
         loop {
             let read =
                 collection.background(account.ask("GET", &path, &headers, String::new())).await?;
@@ -67,6 +69,7 @@ impl RecordStore {
                 404 if DialectError::of(404, &read.headers) != DialectError::Lagging => Map::new(),
                 _ => return Err(collection.unexpected(&read).into()),
             };
+
             let highest = match fields.get(FIELD) {
                 None => None,
                 Some(digits) => {
@@ -76,14 +79,16 @@ impl RecordStore {
                 }
             };
             verdict(highest, token)?;
+
             change(&mut fields);
             fields.insert("id".to_owned(), item.into());
             fields.insert(FIELD.to_owned(), token.to_string().into());
-            // The container may have a default time to live.
+            // A `ttl` of -1 overrides the container's default time to live.
             fields.entry("ttl").or_insert((-1).into());
             let body = Value::Object(fields).to_string();
-            let etag = read.header("etag");
-            let written = match etag.filter(|_| read.status == 200) {
+
+            let etag = if read.status == 200 { read.header("etag") } else { None };
+            let written = match etag {
                 Some(etag) => {
                     let headers = format!("{headers}\nif-match: {etag}");
                     collection.background(account.ask("PUT", &path, &headers, body)).await?

@@ -11,13 +11,14 @@ pub(crate) async fn self_check(collection: &Collection) -> Result<Guarantees, Co
     let (_, response) = collection.background(probe).await.map_err(ConnectError::Unreachable)?;
     let mut guarantees = match collection {
         Collection::Table { account, .. } => {
-            let mut guarantees = of_table();
+            let mut guarantees = table_guarantees();
             guarantees.findings.extend_from_slice(account.findings());
             guarantees
         }
         Collection::Cosmos { account, .. } => {
-            let about = ask(collection, account, "/").await?;
-            assess(&about, &ask(collection, account, &collection.path()).await?)?
+            let account_properties = read_properties(collection, account, "/").await?;
+            let container = read_properties(collection, account, &collection.path()).await?;
+            assess(&account_properties, &container)?
         }
     };
     if is_emulated(&response.headers) {
@@ -30,27 +31,28 @@ pub(crate) async fn self_check(collection: &Collection) -> Result<Guarantees, Co
     Ok(guarantees)
 }
 
-/// The real services identify themselves in these headers.
+/// Returns whether a response lacks the headers with which the real services identify themselves.
 fn is_emulated(headers: &str) -> bool {
     !headers.contains("x-ms-gatewayversion: ") && !headers.contains("server: Windows-Azure-Table")
 }
 
 /// Reads the properties of the account or the container.
-async fn ask(
+async fn read_properties(
     collection: &Collection,
     account: &Account,
     path: &str,
 ) -> Result<Value, ConnectError> {
-    let asked = account.ask("GET", path, &"x-ms-version: 2018-12-31", String::new());
-    let answer = collection.background(asked).await.map_err(ConnectError::Unreachable)?;
+    let request = account.ask("GET", path, &"x-ms-version: 2018-12-31", String::new());
+    let answer = collection.background(request).await.map_err(ConnectError::Unreachable)?;
     if answer.status == 200 {
         return Ok(serde_json::from_slice(&answer.body).unwrap_or_default());
     }
     Err(ConnectError::Unreachable(collection.unexpected(&answer)))
 }
 
-fn assess(about: &Value, container: &Value) -> Result<Guarantees, ConnectError> {
-    if about["enableMultipleWriteLocations"] != Value::Bool(false) {
+/// Returns the guarantees that follow from these properties, or refuses the account.
+fn assess(properties: &Value, container: &Value) -> Result<Guarantees, ConnectError> {
+    if properties["enableMultipleWriteLocations"] != Value::Bool(false) {
         return Err(ConnectError::Unsafe(
             "the account accepts writes in several regions, and each of them can grant the same \
              lock: use an account with one write region"
@@ -63,9 +65,10 @@ fn assess(about: &Value, container: &Value) -> Result<Guarantees, ConnectError> 
                 .into(),
         ));
     }
+
     let mut findings = Vec::new();
-    let regions = about["readableLocations"].as_array().map_or(0, Vec::len);
-    let consistency = &about["userConsistencyPolicy"]["defaultConsistencyLevel"];
+    let regions = properties["readableLocations"].as_array().map_or(0, Vec::len);
+    let consistency = &properties["userConsistencyPolicy"]["defaultConsistencyLevel"];
     if consistency == "Eventual" || consistency == "ConsistentPrefix" {
         findings.push(Finding::new(
             "the account's consistency level allows stale reads: locks stay exclusive, but a \
@@ -77,8 +80,8 @@ fn assess(about: &Value, container: &Value) -> Result<Guarantees, ConnectError> 
         Failover::Keeps
     } else {
         findings.push(Finding::new(
-            "the account is copied to other regions later: a failover there may lose a lease and take tokens \
-             back; with the consistency level Strong it does not",
+            "the account replicates to other regions asynchronously: a failover may lose a lease \
+             and repeat tokens, unless the consistency level is Strong",
         ));
         Failover::MayLose
     };
@@ -87,12 +90,12 @@ fn assess(about: &Value, container: &Value) -> Result<Guarantees, ConnectError> 
     Ok(guarantees)
 }
 
-fn of_table() -> Guarantees {
+fn table_guarantees() -> Guarantees {
     let mut guarantees =
         Guarantees::new(Fencing::Durable, Tenancy::Term, Failover::MayLose, Fairness::None);
     guarantees.findings.push(Finding::new(
-        "a table does not say whether its account is copied to another region, to which a failover may lose a \
-         lease and take tokens back: an account of Standard_ZRS or Standard_LRS has none",
+        "cannot tell whether the table's account is geo-redundant, in which case a failover may \
+         lose a lease and repeat tokens; Standard_ZRS and Standard_LRS accounts are not",
     ));
     guarantees
 }
@@ -114,8 +117,8 @@ mod tests {
     #[test]
     fn an_account_that_is_written_in_several_regions_is_refused() {
         let container = json!({ "partitionKey": { "paths": ["/id"] } });
-        for about in [account(true, 2, "Session"), json!({}), Value::Null] {
-            let Err(ConnectError::Unsafe(text)) = assess(&about, &container) else { panic!() };
+        for properties in [account(true, 2, "Session"), json!({}), Value::Null] {
+            let Err(ConnectError::Unsafe(text)) = assess(&properties, &container) else { panic!() };
             assert!(text.contains("several regions"), "{text}");
         }
         let other = json!({ "partitionKey": { "paths": ["/city"] } });
@@ -124,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failover_keeps_what_all_regions_have() {
+    fn failover_is_safe_with_one_region_or_strong_consistency() {
         let container = json!({ "partitionKey": { "paths": ["/id"] } });
         for (regions, consistency, failover) in [
             (1, "Session", Failover::Keeps),
@@ -137,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn an_emulator_is_known_by_what_it_does_not_say() {
+    fn an_emulator_is_detected_by_missing_headers() {
         for (headers, emulated) in [
             ("server: Compute\nx-ms-gatewayversion: 2.0.0\n", false),
             ("server: Windows-Azure-Table/1.0 Microsoft-HTTPAPI/2.0\n", false),

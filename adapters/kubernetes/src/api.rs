@@ -41,6 +41,7 @@ impl Api {
         let loaded = spawn_blocking(move || source.load().map(|config| (source, config))).await;
         let (source, config) =
             loaded.map_err(|error| ConnectError::Unreachable(StoreError::not_sent(error)))??;
+
         let server = config.cluster_url.clone();
         let host = server.authority().map_or("", |host| host.as_str());
         let mut client = HttpClient::new(host, None)?.with_connect_timeout(source.connect_timeout);
@@ -50,13 +51,16 @@ impl Api {
         if let Some(tls) = &first.0.tls {
             client = client.with_tls_config(ClientConfig::clone(tls), config.tls_server_name);
         }
-        let unused_proxy = config.proxy_url.iter().map(|_| {
-            Finding::new("a proxy is configured, but Tenure connects to the API server directly")
-        });
+        let mut findings = Vec::new();
+        if config.proxy_url.is_some() {
+            let text = "a proxy is configured, but Tenure connects to the API server directly";
+            findings.push(Finding::new(text));
+        }
+
         Ok(Self {
             client: client.with_ca_option("certificate-authority in the kubeconfig"),
             namespace: source.namespace.clone().unwrap_or(config.default_namespace),
-            findings: unused_proxy.collect(),
+            findings,
             server: server.clone(),
             statuses: Statuses::default(),
             credentials: Credentials::new(first, move || {
@@ -77,6 +81,7 @@ impl Api {
             async move { self.exchange(method, path, body, &login, true).await }
         };
         let mut response = self.credentials.send(send, is_denial).await?;
+
         let mut is_premature = false;
         if is_denial(&response) {
             // A server that is starting denies everything until it has read its Roles and service
@@ -139,15 +144,21 @@ impl Api {
             429 => "the request was throttled: use a longer TTL, or fewer waiters",
             _ => "unexpected response: check the API server and any proxy",
         };
-        let denied = record.filter(|_| response.status == 403).map(|record| {
-            let verb = if is_read { "read" } else { "write" };
-            format!("cannot {verb} the Lease {} ({record}): ", lease_name(record))
-        });
-        let message = body["message"].as_str().map(|it| format!(": {}", server_text(it, [])));
-        let (status, message) = (response.status, message.unwrap_or_default());
-        let text =
-            format!("{self}: {}{advice} (HTTP {status}{message})", denied.unwrap_or_default());
+        let denied = match record {
+            Some(record) if response.status == 403 => {
+                let verb = if is_read { "read" } else { "write" };
+                format!("cannot {verb} the Lease {} ({record}): ", lease_name(record))
+            }
+            _ => String::new(),
+        };
+        let message = match body["message"].as_str() {
+            Some(message) => format!(": {}", server_text(message, [])),
+            None => String::new(),
+        };
+        let status = response.status;
+        let text = format!("{self}: {denied}{advice} (HTTP {status}{message})");
         let error = self.statuses.error(response, is_read, text);
+
         let temporary = Failure::Refused { permanent: false, retry_after: None };
         if *is_premature {
             error.with_failure(temporary).with_kind(ErrorKind::Unreachable)

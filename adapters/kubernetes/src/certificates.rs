@@ -12,17 +12,20 @@ use tenure_support::tls::{self, Contents};
 /// Reads the CAs of the current context's cluster.
 pub(crate) fn embed_ca(kubeconfig: &mut Kubeconfig) -> Result<(), ConnectError> {
     let Some(cluster) = current_cluster(kubeconfig) else { return Ok(()) };
-    let (data, path) = (&cluster.certificate_authority_data, &cluster.certificate_authority);
+    let data = &cluster.certificate_authority_data;
+    let path = &cluster.certificate_authority;
     let Some((name, mut bytes)) = read("certificate-authority", data.as_deref(), path.as_deref())?
     else {
         return Ok(());
     };
+
     // `kube` accepts a CA that is indented or on one line.
     for marker in ["-----BEGIN CERTIFICATE-----", "-----END CERTIFICATE-----"] {
         if let Ok(text) = str::from_utf8(&bytes) {
             bytes = text.replace(marker, &format!("\n{marker}\n")).into();
         }
     }
+
     let is_unused = cluster.insecure_skip_tls_verify == Some(true)
         || cluster.server.as_ref().is_some_and(|server| server.starts_with("http://"));
     let pem = Contents::new(name, bytes).ca_pem();
@@ -46,7 +49,7 @@ pub(crate) fn embed_identity(user: &mut AuthInfo) -> Result<(), ConnectError> {
     Ok(())
 }
 
-/// `kube` would parse `SSL_CERT_FILE` itself.
+/// Uses the system's roots if no CA is set. Otherwise `kube` would parse `SSL_CERT_FILE` itself.
 pub(crate) fn default_to_system_roots(config: &mut Config) -> Result<(), ConnectError> {
     if config.root_cert.is_none() {
         config.root_cert = Some(tls::system_roots()?.iter().map(|der| der.to_vec()).collect());

@@ -13,7 +13,7 @@ use crate::{certificates, kubeconfig, name::is_label};
 
 const EXPECTED: &str = "kubernetes://NAMESPACE?kubeconfig=FILE&context=NAME";
 
-/// What an address says.
+/// The settings in an address.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
     /// `None` selects the context's namespace, or the pod's.

@@ -39,13 +39,16 @@ pub(crate) fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
         Err(_) => read_untyped(&absolute),
     };
     let Some(mut all) = untyped else { return strict };
+
     normalise(&mut all, folder);
     for (list, key) in [("clusters", "cluster"), ("users", "user"), ("contexts", "context")] {
         let entries = all.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
         for section in entries.filter_map(|entry| entry.get_mut(key)) {
             normalise(section, folder);
             // `kube` requires it even in an unused context.
-            if let Some(context) = section.as_object_mut().filter(|_| key == "context") {
+            if key == "context"
+                && let Some(context) = section.as_object_mut()
+            {
                 context.entry("cluster").or_insert_with(|| "".into());
             }
         }
@@ -55,7 +58,10 @@ pub(crate) fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
 
 /// Reads a file that `kube` has refused. Of a repeated key, the last counts.
 fn read_untyped(path: &Path) -> Option<Value> {
-    let text = path.is_file().then(|| fs::read_to_string(path).ok())??;
+    if !path.is_file() {
+        return None;
+    }
+    let text = fs::read_to_string(path).ok()?;
     let options = serde_saphyr::options! { duplicate_keys: DuplicateKeyPolicy::LastWins };
     serde_saphyr::from_str_with_options(&text, options).ok()
 }

@@ -17,7 +17,7 @@ use crate::name::lease_name;
 
 const ANNOTATION: &str = "tenure-record";
 
-/// Stands between the host and the nonce in the `holderIdentity` of a Tenure client.
+/// Separates the host from the nonce in the `holderIdentity` of a Tenure client.
 const MARK: &str = "_tenure-";
 
 /// What client-go uses by default, for a holder that recorded no duration.
@@ -31,22 +31,27 @@ pub(crate) fn version(lease: &Value) -> Option<Version> {
 
 /// Reads the record `key` from `lease`, which the server returned at `date`.
 pub(crate) fn decode(key: Key<'_>, lease: &Value, date: &str) -> Option<Stored> {
-    let (version, spec) = (version(lease)?, &lease["spec"]);
+    let version = version(lease)?;
+    let spec = &lease["spec"];
     if !matches!(key, Key::Lock(_)) {
         let (record, _) = Document::read(document(lease))?;
         return Some(Stored::new(record, version).with_value_of(document(lease)));
     }
+
     let token = Token::new(spec["leaseTransitions"].as_u64().unwrap_or(0).checked_add(1)?);
     let identity = spec["holderIdentity"].as_str().unwrap_or_default();
     if identity.is_empty() {
         return Some(Stored::new(Record { token, holder: None }, version));
     }
+
+    // Another program's identity has no nonce, so one is derived from its hash.
     let own = identity.rsplit_once(MARK);
     let own = own.and_then(|(host, nonce)| Some((host, Nonce::from_hex(nonce.as_bytes())?)));
     let (holder, nonce) = match own {
         Some(own) => own,
         None => (identity, Nonce::from_bytes(*Sha256::digest(identity).first_chunk()?)),
     };
+
     let seconds = spec["leaseDurationSeconds"].as_u64().unwrap_or(DEFAULT_SECONDS);
     let record =
         Record { token, holder: Some(Holder { nonce, term: Duration::from_secs(seconds) }) };
@@ -56,9 +61,11 @@ pub(crate) fn decode(key: Key<'_>, lease: &Value, date: &str) -> Option<Stored> 
 
 /// Returns the name of the lock that `lease` keeps, or `None` if it keeps another record.
 pub(crate) fn lock_name(lease: &Value) -> Option<LockName> {
-    let (own, mut buffer) = (lease["metadata"]["name"].as_str()?, vec![0; document(lease).len()]);
-    let name = Document::read_name(document(lease), &mut buffer).unwrap_or(own.as_bytes());
-    LockName::new(name).ok().filter(|_| lease_name(Key::Lock(name)) == own)
+    let actual_name = lease["metadata"]["name"].as_str()?;
+    let mut buffer = vec![0; document(lease).len()];
+    let name = Document::read_name(document(lease), &mut buffer).unwrap_or(actual_name.as_bytes());
+    let lock = LockName::new(name).ok()?;
+    (lease_name(Key::Lock(name)) == actual_name).then_some(lock)
 }
 
 /// Applies `write` to the `current` Lease, whose other fields stay, or to a new one. Returns `None`
@@ -75,6 +82,7 @@ pub(crate) fn encode(
         let metadata = json!({ "name": name, "labels": labels });
         json!({ "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata })
     });
+
     let mut document = write.document();
     if let Key::Lock(lock) = write.key {
         // Other programs change only the spec, so a copy of it would go stale.
@@ -87,6 +95,7 @@ pub(crate) fn encode(
             now,
         )?;
     }
+
     // The `uid` stays: without it, a PUT would recreate a deleted Lease.
     let metadata = lease.get_mut("metadata")?.as_object_mut()?;
     metadata.remove("managedFields");
@@ -103,9 +112,11 @@ fn update_spec(spec: &mut Value, record: Record, host: &str, now: Timestamp) -> 
         spec.insert("holderIdentity".into(), "".into());
         return Some(());
     };
+
     let identity = Value::from(format!("{host}{MARK}{nonce}"));
     let mut renewed = now;
-    if spec.insert("holderIdentity".into(), identity.clone()) == Some(identity) {
+    let previous_identity = spec.insert("holderIdentity".into(), identity.clone());
+    if previous_identity == Some(identity) {
         // client-go sees a renewal only if this time, cut to whole seconds, has changed.
         let previous = spec.get("renewTime").and_then(|time| time.as_str()?.parse().ok());
         let next = previous.unwrap_or(now).checked_add(SignedDuration::from_secs(1));
@@ -114,6 +125,7 @@ fn update_spec(spec: &mut Value, record: Record, host: &str, now: Timestamp) -> 
         spec.insert("acquireTime".into(), format!("{now:.6}").into());
     }
     spec.insert("renewTime".into(), format!("{renewed:.6}").into());
+    // The TTL is rounded up to whole seconds.
     let seconds = term.as_secs() + u64::from(term.subsec_nanos() > 0);
     spec.insert("leaseDurationSeconds".into(), seconds.into());
     Some(())

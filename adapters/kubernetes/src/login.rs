@@ -23,7 +23,7 @@ use crate::{
 
 /// What identifies the client to the API server.
 pub(crate) struct Login {
-    /// Those of authorization and impersonation.
+    /// The authorization and impersonation headers.
     pub(crate) headers: HeaderMap,
     pub(crate) tls: Option<Arc<ClientConfig>>,
     /// The client certificate and the CAs in `tls`, which cannot be compared itself.
@@ -39,7 +39,8 @@ impl Login {
         let loaded = spawn_blocking(move || {
             read_token_file(&mut config.auth_info);
             let validity = run_plugin(&mut config.auth_info, occasion)?;
-            let (certificates, mut tls) = (certificates(&config), None);
+            let certificates = certificates(&config);
+            let mut tls = None;
             if config.cluster_url.scheme() != Some(&Scheme::HTTP) {
                 tls::install_default_provider();
                 certificates::embed_identity(&mut config.auth_info)
@@ -72,7 +73,8 @@ impl PartialEq for Login {
     }
 }
 
-/// `kube` would send the line end as well. It is left to report a file that cannot be read.
+/// Reads and trims the token file, because `kube` would send its line ending too. A file that
+/// cannot be read is left for `kube` to report.
 fn read_token_file(user: &mut AuthInfo) {
     if user.token.is_none()
         && let Some(Ok(text)) = user.token_file.as_ref().map(fs::read_to_string)
@@ -86,9 +88,10 @@ fn run_plugin(user: &mut AuthInfo, occasion: Occasion) -> Result<Validity, Store
     let has_token =
         user.token.is_some() || user.token_file.is_some() || user.auth_provider.is_some();
     let has_password = user.username.is_some() && user.password.is_some();
-    let Some(plugin) = user.exec.take().filter(|_| !has_token && !has_password) else {
+    let Some(plugin) = user.exec.take() else { return Ok(Validity::UntilChanged) };
+    if has_token || has_password {
         return Ok(Validity::UntilChanged);
-    };
+    }
     let expiry = plugin::log_in(&plugin, user, occasion).map_err(|cause| login_error(&cause))?;
     Ok(expiry.map_or(Validity::UntilRejected, |expiry| {
         Validity::For(expiry.duration_since(Timestamp::now()).try_into().unwrap_or_default())
@@ -101,7 +104,8 @@ fn headers(config: &Config) -> Result<HeaderMap, StoreError> {
     let echo = impersonation.layer(service_fn(|request: Request<String>| {
         ready(Ok::<_, BoxError>(Response::new(request.into_parts().0.headers)))
     }));
-    let (runtime, request) = (Handle::current(), Request::default());
+    let runtime = Handle::current();
+    let request = Request::default();
     let echoed = match config.auth_layer().map_err(kube_error)? {
         Some(authorization) => runtime.block_on(authorization.layer(echo).oneshot(request)),
         None => runtime.block_on(echo.oneshot(request)),
@@ -119,7 +123,8 @@ fn certificates(config: &Config) -> Vec<Vec<u8>> {
     client.into_iter().chain(config.root_cert.iter().flatten().cloned()).collect()
 }
 
-/// The standard output of an `auth-provider`'s command may hold a secret, and is never quoted.
+/// Converts an error of `kube`. The standard output of an `auth-provider`'s command may hold a
+/// secret, and is never quoted.
 fn kube_error(error: Error) -> StoreError {
     let Error::Auth(AuthError::AuthExecRun { status, out, .. }) = error else {
         return login_error(&error.to_string());

@@ -21,18 +21,22 @@ pub(crate) fn lease_name(key: Key<'_>) -> String {
         Key::Holder(name) => (name, "holder"),
         Key::Probe => return format!("probe{SUFFIX}"),
     };
-    let plain = str::from_utf8(name).ok();
-    let plain = plain.filter(|name| name.split('.').all(is_label) && !name.ends_with(SUFFIX));
-    let is_lock = matches!(key, Key::Lock(_));
-    let readable =
-        plain.map(|name| if is_lock { name.to_owned() } else { format!("{name}.{role}{SUFFIX}") });
-    readable.filter(|name| name.len() <= MAX_LEN).unwrap_or_else(|| {
-        let mut hash = String::new();
-        for byte in Sha256::digest(name) {
-            let _ = write!(hash, "{byte:02x}");
+    if let Ok(name) = str::from_utf8(name)
+        && name.split('.').all(is_label)
+        && !name.ends_with(SUFFIX)
+    {
+        let is_lock = matches!(key, Key::Lock(_));
+        let readable = if is_lock { name.to_owned() } else { format!("{name}.{role}{SUFFIX}") };
+        if readable.len() <= MAX_LEN {
+            return readable;
         }
-        format!("{hash}.{role}-hash{SUFFIX}")
-    })
+    }
+
+    let mut hash = String::new();
+    for byte in Sha256::digest(name) {
+        let _ = write!(hash, "{byte:02x}");
+    }
+    format!("{hash}.{role}-hash{SUFFIX}")
 }
 
 /// Returns whether `text` has the syntax of a DNS label, whatever its length.
@@ -53,7 +57,8 @@ mod tests {
         assert_eq!(lease_name(Key::Lock(b"kube-scheduler")), "kube-scheduler");
         assert_eq!(lease_name(Key::Leader(b"a.b")), "a.b.leader.tenure");
         let hashed = lease_name(Key::Lock(b"A"));
-        let (long, hash) = ("x".repeat(253), &hashed[..64]);
+        let long = "x".repeat(253);
+        let hash = &hashed[..64];
         let mut leases = HashSet::from([lease_name(Key::Probe)]);
         for name in ["a", "A", "a-", "a..b", "a.fence.tenure", "probe.tenure", &hashed, hash, &long]
         {

@@ -25,11 +25,11 @@ use crate::{
     name::lease_name,
 };
 
-/// The Leases in one page of a listing.
+/// The number of Leases in one page of a listing.
 const PAGE: usize = 100;
 
-/// How many Leases are remembered. One that is not costs a read before its next write.
-const REMEMBERED: usize = 2_048;
+/// How many Leases are cached. One that is not cached costs a read before its next write.
+const MAX_CACHED: usize = 2_048;
 
 pub(crate) struct Namespace {
     pub(crate) api: Api,
@@ -55,7 +55,7 @@ impl Namespace {
 
     /// Returns the time against which ages are measured, or an empty text if they must not be.
     fn date<'r>(&self, response: &'r Response) -> &'r str {
-        response.header("date").filter(|_| self.trusts_stamps).unwrap_or_default()
+        if self.trusts_stamps { response.header("date").unwrap_or_default() } else { "" }
     }
 
     async fn get(&self, key: Key<'_>) -> Result<Option<Answer>, StoreError> {
@@ -72,7 +72,11 @@ impl Namespace {
     }
 
     /// Returns the Lease of `key` if it may still have this version.
-    async fn at(&self, key: Key<'_>, version: Version) -> Result<Option<Value>, StoreError> {
+    async fn lease_at_version(
+        &self,
+        key: Key<'_>,
+        version: Version,
+    ) -> Result<Option<Value>, StoreError> {
         let matches = |lease: &Value| lease::version(lease) == Some(version);
         let known = locked(&self.seen).get(&lease_name(key)).cloned().filter(matches);
         match known {
@@ -83,7 +87,7 @@ impl Namespace {
 
     fn remember(&self, name: &str, lease: Value) {
         let mut seen = locked(&self.seen);
-        if seen.len() >= REMEMBERED {
+        if seen.len() >= MAX_CACHED {
             seen.clear();
         }
         seen.insert(name.to_owned(), lease);
@@ -104,12 +108,13 @@ impl Backend for Namespace {
     async fn write(&self, write: Write<'_>) -> Result<Option<Version>, StoreError> {
         let name = lease_name(write.key);
         let (method, path, current) = match write.expected {
-            Some(version) => match self.at(write.key, version).await? {
+            Some(version) => match self.lease_at_version(write.key, version).await? {
                 Some(lease) => (Method::PUT, format!("{}/{name}", self.path), Some(lease)),
                 None => return Ok(None),
             },
             None => (Method::POST, self.path.clone(), None),
         };
+
         #[expect(clippy::disallowed_methods, reason = "`renewTime` is never compared with a clock")]
         let now = Timestamp::try_from(SystemTime::now()).unwrap_or(Timestamp::UNIX_EPOCH);
         let lease = lease::encode(&write, current, &self.host, now).ok_or_else(|| {
@@ -117,11 +122,12 @@ impl Backend for Namespace {
                 "{self}: the Lease {name} is malformed, or has used all 2^31 tokens: use another name"
             ))
         })?;
+
         let answer = self.api.send(method, &path, Some(&lease)).await?;
         match (answer.response.status, lease::version(&answer.body)) {
             (200 | 201, Some(version)) => {
                 // The probe repeats its write to see the server reject it. With the new version
-                // remembered, `at` would reject it here, and the server would never be asked.
+                // cached, `lease_at_version` would reject it here, and the server would not see it.
                 if write.key != Key::Probe || write.expected.is_none() {
                     self.remember(&name, answer.body);
                 }

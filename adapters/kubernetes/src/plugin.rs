@@ -31,8 +31,8 @@ pub(crate) fn log_in(
     let output = command(plugin, occasion)?.output();
     let output = output.map_err(|error| format!("cannot run the plugin: {error}"))?;
     if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr);
-        return Err(format!("the plugin failed ({}): {said}", output.status));
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        return Err(format!("the plugin failed ({}): {stderr}", output.status));
     }
     // Like client-go, this accepts YAML as well as JSON.
     let output: Value = serde_saphyr::from_slice(&output.stdout).map_err(|_| MALFORMED)?;

@@ -43,7 +43,7 @@ impl KubernetesStore {
 
 tenure_support::delegate_record_store!(KubernetesStore);
 
-/// Creates the URL's namespace unless it exists, which needs the right to do so, and checks the server.
+/// Creates the URL's namespace unless it exists, which needs permission, and checks the server.
 ///
 /// # Errors
 ///

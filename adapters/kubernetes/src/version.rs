@@ -20,8 +20,9 @@ pub(crate) async fn check_stamps(api: &Api) -> Result<(), Finding> {
         None => "the API server's version cannot be read from /version".to_owned(),
     };
     Err(Finding::new(format!(
-        "{cause}, and before 1.25 a Lease's age is unknown, so only a client that waits for a whole \
-         TTL takes over from a dead holder: wait that long, or use 1.25 or later and allow GET /version"
+        "{cause}, and before 1.25 a Lease's age is unknown, so only a client that waits for a \
+         whole TTL reclaims a dead holder's lock: wait that long, or use 1.25 or later and allow \
+         GET /version"
     )))
 }
 

@@ -1,4 +1,4 @@
-//! The store on a real API server, directly and through a proxy.
+//! Tests the store on a real API server, directly and through a proxy.
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
 use std::{
@@ -32,7 +32,7 @@ use tokio::{
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/locks/leases";
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The shared cluster, and a kubeconfig of one test's own.
+/// The shared cluster, and a separate kubeconfig for each test.
 struct Cluster {
     servers: Arc<[Server; 2]>,
     folder: TempDir,
@@ -87,8 +87,8 @@ impl Cluster {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let proxy = Proxy::start(listener.local_addr().unwrap().port()).await.unwrap();
         let config = tls::Settings::default().with_verify(tls::Verify::Nothing).client_config();
-        let (tls, port) =
-            (tokio_rustls::TlsConnector::from(Arc::new(config.unwrap())), self.port());
+        let tls = tokio_rustls::TlsConnector::from(Arc::new(config.unwrap()));
+        let port = self.port();
         tokio::spawn(async move {
             while let Ok((mut client, _)) = listener.accept().await {
                 let server = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.unwrap();
@@ -111,13 +111,16 @@ impl Cluster {
 
 #[tokio::test]
 async fn a_lock_is_a_lease_as_client_go_reads_it() {
-    let (cluster, lock) = (Cluster::new(), name("layout"));
-    let (store, term) = (cluster.store().await, Duration::from_millis(20_001));
+    let cluster = Cluster::new();
+    let lock = name("layout");
+    let store = cluster.store().await;
+    let term = Duration::from_millis(20_001);
     let request = RequestKind::Acquire { nonce: nonce(1), term, block: false };
     ask(&store, &lock, request).await.unwrap();
     let spec = cluster.lease("layout")["spec"].take();
     assert_eq!((&spec["leaseDurationSeconds"], &spec["leaseTransitions"]), (&json!(21), &json!(0)));
     assert!(spec["holderIdentity"].as_str().unwrap().ends_with(&nonce(1).to_string()));
+    // The first 19 characters are the time in whole seconds, which is all that client-go compares.
     let mut second = spec["renewTime"].as_str().unwrap()[..19].to_owned();
     for _ in 0..4 {
         ask(&store, &lock, renew(1)).await.unwrap();
@@ -133,7 +136,8 @@ async fn a_lock_is_a_lease_as_client_go_reads_it() {
 
 #[tokio::test]
 async fn another_programs_lease_is_respected_shown_and_kept() {
-    let (cluster, lock) = (Cluster::new(), name("foreign"));
+    let cluster = Cluster::new();
+    let lock = name("foreign");
     let lease = "metadata: {name: foreign, labels: {team: a}, annotations: {note: b}}\n\
         spec: {holderIdentity: pod-7, leaseDurationSeconds: 3600, leaseTransitions: 41, \
         renewTime: '2001-01-01T00:00:00.000000Z'}";
@@ -157,7 +161,8 @@ async fn another_programs_lease_is_respected_shown_and_kept() {
 
 #[tokio::test]
 async fn a_renewal_does_not_recreate_a_deleted_lease() {
-    let (cluster, lock) = (Cluster::new(), name("deleted"));
+    let cluster = Cluster::new();
+    let lock = name("deleted");
     let store = cluster.store().await;
     ask(&store, &lock, acquire(1)).await.unwrap();
     k8s::request(cluster.port(), "DELETE", &format!("{LEASES}/deleted"), "").unwrap();
@@ -165,7 +170,7 @@ async fn a_renewal_does_not_recreate_a_deleted_lease() {
 }
 
 #[tokio::test]
-async fn the_last_token_is_refused_and_does_not_wrap() {
+async fn an_exhausted_token_counter_is_refused_and_does_not_wrap() {
     let cluster = Cluster::new();
     let lease = "metadata: {name: full}\nspec: {leaseTransitions: 2147483647}";
     k8s::request(cluster.port(), "POST", LEASES, lease).unwrap();
@@ -174,8 +179,9 @@ async fn the_last_token_is_refused_and_does_not_wrap() {
 }
 
 #[tokio::test]
-async fn the_servers_stamp_gives_the_age() {
-    let (cluster, lock) = (Cluster::new(), name("aged"));
+async fn a_leases_age_comes_from_the_servers_timestamp() {
+    let cluster = Cluster::new();
+    let lock = name("aged");
     ask(&cluster.store().await, &lock, acquire(1)).await.unwrap();
     let stamp = |lease: Value| lease["metadata"]["managedFields"][0]["time"].to_string();
     let first = stamp(cluster.lease("aged"));
@@ -190,7 +196,7 @@ async fn the_servers_stamp_gives_the_age() {
 }
 
 #[tokio::test]
-async fn the_stamp_counts_only_on_a_server_known_to_update_it() {
+async fn the_timestamp_is_trusted_only_on_a_server_known_to_update_it() {
     let cluster = Cluster::new();
     let versions = [
         ("200 OK", r#"{"major":"1","minor":"24","gitVersion":"v1.24.17"}"#, false),
@@ -221,7 +227,7 @@ async fn the_stamp_counts_only_on_a_server_known_to_update_it() {
 }
 
 #[tokio::test]
-async fn rights_and_the_namespace_are_checked_when_connecting() {
+async fn permissions_and_the_namespace_are_checked_when_connecting() {
     let cluster = Cluster::new();
     let refused = async |url: String| KubernetesStore::connect(&url).await.unwrap_err();
     assert_eq!(refused(cluster.url_as(GUEST)).await.kind(), ErrorKind::Permission);
@@ -273,7 +279,8 @@ async fn the_certificate_is_verified_and_a_plugin_logs_in() {
 
 #[tokio::test]
 async fn expired_credentials_are_loaded_again() {
-    let (cluster, lock) = (Cluster::new(), name("expired"));
+    let cluster = Cluster::new();
+    let lock = name("expired");
     let (proxy, server) = cluster.proxy().await;
     let url = cluster.url(&server, &format!("token: {LOCKER}"));
     let store = KubernetesStore::connect(&url).await.unwrap();
@@ -292,7 +299,8 @@ async fn expired_credentials_are_loaded_again() {
 
 #[tokio::test]
 async fn throttling_and_conflicts_cost_no_lease() {
-    let (cluster, lock) = (Cluster::new(), name("throttled"));
+    let cluster = Cluster::new();
+    let lock = name("throttled");
     let (proxy, store) = cluster.proxied().await;
     proxy.respond("POST", 2, "409 Conflict", "{}");
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
@@ -373,8 +381,10 @@ fn print_credential(mut status: Value, expiry: SystemTime) -> String {
 
 #[tokio::test]
 async fn a_slow_plugin_delays_no_request() {
-    let (cluster, lock) = (Cluster::new(), name("slow-plugin"));
-    let (script, busy) = (cluster.file("plugin"), cluster.file("plugin.busy"));
+    let cluster = Cluster::new();
+    let lock = name("slow-plugin");
+    let script = cluster.file("plugin");
+    let busy = cluster.file("plugin.busy");
     fs::write(&script, print_credential(json!({ "token": LOCKER }), in_seconds(30))).unwrap();
     let store = KubernetesStore::connect(&cluster.url_with_plugin()).await.unwrap();
     let wait = "touch $0.busy; for _ in $(seq 600); do [ -e $0.busy ] && sleep 0.1; done";
@@ -412,7 +422,8 @@ async fn outlives_its_certificate(
 ) {
     let issue =
         |expiry| install(k8s::client_certificate(&cluster.servers[1], expiry).unwrap(), expiry);
-    let (lock, expiry) = (name(lock), in_seconds(15));
+    let lock = name(lock);
+    let expiry = in_seconds(15);
     issue(expiry);
     let store = KubernetesStore::connect(url).await.unwrap();
     issue(in_seconds(3_600));
@@ -450,7 +461,8 @@ async fn certificate_files_are_read_again() {
 
 #[tokio::test]
 async fn a_denial_reads_the_token_file_of_the_same_context_again() {
-    let (cluster, lock) = (Cluster::new(), name("token-file"));
+    let cluster = Cluster::new();
+    let lock = name("token-file");
     let (proxy, server) = cluster.proxy().await;
     fs::write(cluster.file("token"), LOCKER).unwrap();
     let store = KubernetesStore::connect(&cluster.url(&server, "tokenFile: token")).await.unwrap();
@@ -475,10 +487,14 @@ async fn a_listing_has_pages_and_hashed_names() {
     for number in 0..105 {
         ask(&store, &name(&format!("Job/{number}")), acquire(1)).await.unwrap();
     }
-    let (mut count, mut cursor, mut pages) = (0, None, 0);
+    let mut count = 0;
+    let mut cursor = None;
+    let mut pages = 0;
     while pages == 0 || cursor.is_some() {
         let page = store.admin().unwrap().list(b"Job/", cursor.as_deref()).await.unwrap();
-        (count, cursor, pages) = (count + page.locks.len(), page.next, pages + 1);
+        count += page.locks.len();
+        cursor = page.next;
+        pages += 1;
     }
     assert_eq!((count, pages), (105, 2));
 }
@@ -490,8 +506,9 @@ async fn a_server_that_ignores_the_version_is_refused() {
     let proxy = Proxy::start(unused.local_addr().unwrap().port()).await.unwrap();
     let version = AtomicU64::new(1);
     proxy.intercept(move |request| {
-        let is_write = request.starts_with(b"PUT");
-        version.fetch_add(is_write.into(), Ordering::Relaxed);
+        if request.starts_with(b"PUT") {
+            version.fetch_add(1, Ordering::Relaxed);
+        }
         let lease = json!({ "metadata": {
             "resourceVersion": version.load(Ordering::Relaxed).to_string(),
             "annotations": { "tenure-record": r#"{"tenure":1,"token":"0"}"# },

@@ -12,13 +12,13 @@ const EXPECTED: &str = "s3://[KEY_ID:SECRET@]BUCKET/PREFIX?region=REGION&endpoin
 const OPTIONS: &str = "endpoint, region, profile, path_style, session_token, password_file, \
     cacert, cert, key, connect_timeout";
 
-/// Where the objects are, and who asks for them.
+/// The location of the objects, and the credentials for them.
 pub(crate) struct Address {
     pub(crate) bucket: String,
     /// Empty, or ends with `/`.
     pub(crate) prefix: String,
     pub(crate) region: String,
-    /// With the port, and with the bucket unless that is in the path.
+    /// The host and port. It starts with the bucket, unless that is in the path.
     pub(crate) host: String,
     pub(crate) path_style: bool,
     pub(crate) connect_timeout: Duration,
@@ -45,6 +45,7 @@ impl Address {
                 .map(|name| url.options().take(name));
         let connect_timeout = connecting::take_timeout(url.options())?;
         url.options().refuse_rest(OPTIONS)?;
+
         let credentials = match (url.user(), url.password(), session_token) {
             (Some(id), Some(secret), session_token) if !secret.expose().is_empty() => {
                 Some(Credential {
@@ -58,17 +59,22 @@ impl Address {
             _ => return Err(invalid("credentials need both a key ID and a secret key")),
         };
 
-        let settings = (endpoint.is_none() || region.is_none())
-            .then(|| Settings::read(variables.with(PROFILE, profile.as_deref())));
-        let settings = settings.transpose().map_err(invalid_settings)?;
+        // The AWS files are read only if the URL leaves something to them.
+        let settings = if endpoint.is_none() || region.is_none() {
+            let variables = variables.with(PROFILE, profile.as_deref());
+            Some(Settings::read(variables).map_err(invalid_settings)?)
+        } else {
+            None
+        };
         let (region, bad_region) = choose(region, settings.as_ref().and_then(Settings::region));
-        let settings = settings.filter(|_| endpoint.is_none());
+        let endpoint_settings = if endpoint.is_none() { settings } else { None };
         let (endpoint, bad_endpoint) =
-            choose(endpoint, settings.as_ref().and_then(Settings::endpoint));
+            choose(endpoint, endpoint_settings.as_ref().and_then(Settings::endpoint));
         let region = region.unwrap_or_else(|| "us-east-1".into());
         if !region.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
             return Err(bad_region("the region may contain only letters, digits, - and _"));
         }
+
         let path_style = match path_style.as_deref() {
             // A wildcard certificate does not cover a bucket with a dot in its name.
             None => endpoint.is_some() || bucket.contains('.'),
@@ -79,16 +85,19 @@ impl Address {
         let (host, is_secure) = host_of(&endpoint).ok_or_else(|| {
             bad_endpoint("the endpoint is https://HOST[:PORT] or http://…, without a path")
         })?;
-        let warning = settings.and_then(|settings| warning(&settings, &host));
+        let warning = endpoint_settings.and_then(|settings| warning(&settings, &host));
         if bucket.ends_with("--x-s3") && host.contains(".amazonaws.com") {
             return Err(invalid(
                 "directory buckets (S3 Express) are not supported: use a general purpose bucket",
             ));
         }
-        if !is_secure {
+
+        let tls = if is_secure {
+            Some(rotating_tls(&files)?)
+        } else {
             files.refuse_without_tls("use an https:// endpoint")?;
-        }
-        let tls = is_secure.then(|| rotating_tls(&files)).transpose()?;
+            None
+        };
         let host = if path_style { host } else { format!("{bucket}.{host}") };
         Ok(Self {
             bucket,
@@ -111,6 +120,7 @@ pub(crate) fn is_plain_key(key: &str) -> bool {
     !key.contains(char::is_control) && key.split('/').all(|part| !matches!(part, "" | "." | ".."))
 }
 
+/// Returns the bucket and the prefix of `url`.
 fn location(url: &StoreUrl) -> Result<(String, String), ConnectError> {
     let is_name = |name: &str| {
         name.starts_with(|first: char| first.is_ascii_alphanumeric())
@@ -150,13 +160,15 @@ fn choose(
     option: Option<String>,
     setting: Option<Setting>,
 ) -> (Option<String>, impl Fn(&str) -> ConnectError) {
-    let (value, origin) =
-        setting.filter(|_| option.is_none()).map(|it| (it.value, it.origin)).unzip();
+    let (value, origin) = match (option, setting) {
+        (None, Some(setting)) => (Some(setting.value), Some(setting.origin)),
+        (option, _) => (option, None),
+    };
     let blame = move |cause: &str| match &origin {
         Some(origin) => invalid_settings(format!("{origin}: {cause}")),
         None => invalid(cause),
     };
-    (option.or(value).filter(|value| !value.is_empty()), blame)
+    (value.filter(|value| !value.is_empty()), blame)
 }
 
 /// Reports a setting that leads the AWS tools away from `host`. Released clients ignore it, and would
@@ -164,11 +176,14 @@ fn choose(
 fn warning(settings: &Settings, host: &str) -> Option<String> {
     let is_used = |url| host_of(url).is_some_and(|(other, _)| other.eq_ignore_ascii_case(host));
     let ignored = if settings.ignores_endpoints() {
-        settings.endpoint().and(Some("the AWS setting `ignore_configured_endpoint_urls` (AWS_IGNORE_CONFIGURED_ENDPOINT_URLS)"))
+        settings.endpoint()?;
+        "the AWS setting `ignore_configured_endpoint_urls` (AWS_IGNORE_CONFIGURED_ENDPOINT_URLS)"
     } else {
-        let other = settings.services_endpoint().filter(|url| !is_used(url));
-        other.and(Some("the S3 endpoint in the `services` section of the AWS profile"))
-    }?;
+        if is_used(settings.services_endpoint()?) {
+            return None;
+        }
+        "the S3 endpoint in the `services` section of the AWS profile"
+    };
     Some(format!(
         "{ignored} is ignored, so the locks are not on the server that the AWS tools use: name the \
          server with the option `endpoint`, in the address of every client"

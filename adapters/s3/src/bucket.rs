@@ -99,10 +99,11 @@ impl Bucket {
         body: Bytes,
     ) -> Result<Option<Version>, StoreError> {
         let is_bare = self.bare_etags.load(Ordering::Relaxed);
-        let condition = expected.as_ref().map(Version::as_str);
-        let condition =
-            condition.map(|etag| ("if-match", if is_bare { etag.trim_matches('"') } else { etag }));
-        let condition = condition.unwrap_or(("if-none-match", "*"));
+        let condition = match expected.as_ref().map(Version::as_str) {
+            Some(etag) if is_bare => ("if-match", etag.trim_matches('"')),
+            Some(etag) => ("if-match", etag),
+            None => ("if-none-match", "*"),
+        };
         let response =
             self.send(Method::PUT, &self.path(object.key), Some(condition), body).await?;
         match (response.status, response.header("etag").and_then(Version::read)) {
@@ -117,7 +118,8 @@ impl Bucket {
         utf8_percent_encode(&key, RESERVED_IN_KEY).to_string()
     }
 
-    /// Signs a request and sends it, so that it is executed at most once. `target` is the path and query within the bucket.
+    /// Signs a request and sends it, so that it is executed at most once. `target` is the path and
+    /// query within the bucket.
     pub(crate) async fn send(
         &self,
         method: Method,
@@ -132,11 +134,16 @@ impl Bucket {
             (false, true) => target.to_owned(),
             (false, false) => format!("/{target}"),
         };
+
         let hash = self.context.crypto_provider().and_then(|crypto| hex_sha256(crypto, &body));
         let request = Request::builder().method(method).uri(format!("https://{host}{target}"));
-        let request = request.header("x-amz-content-sha256", hash.map_err(StoreError::not_sent)?);
-        let request = header.into_iter().fold(request, |it, (name, text)| it.header(name, text));
+        let mut request =
+            request.header("x-amz-content-sha256", hash.map_err(StoreError::not_sent)?);
+        if let Some((name, value)) = header {
+            request = request.header(name, value);
+        }
         let request = request.body(body).map_err(StoreError::not_sent)?;
+
         let send = |key| self.sign_and_send(request.clone(), &target, key);
         self.credentials.send(send, is_rejection).await
     }
@@ -154,12 +161,15 @@ impl Bucket {
             StoreError::refused(format!("{self}: cannot sign with these credentials: {cause}"))
                 .with_kind(ErrorKind::Authentication)
         })?;
+
         head.uri = Uri::try_from(target).map_err(StoreError::not_sent)?;
-        let (request, tls) =
-            (Request::from_parts(head, body), self.address.tls.as_ref().map(Rotating::current));
+        let request = Request::from_parts(head, body);
+        let tls = self.address.tls.as_ref().map(Rotating::current);
         let mut response = self.client.send_with_tls(request, tls.as_ref()).await?;
         let token = key.0.session_token.as_deref().filter(|token| !token.is_empty());
-        if let Some(token) = token.filter(|_| response.status >= 300) {
+        if response.status >= 300
+            && let Some(token) = token
+        {
             // Some errors quote the request.
             response.body = String::from_utf8_lossy(&response.body).replace(token, "***").into();
         }
@@ -176,16 +186,21 @@ impl Bucket {
         let status = response.status;
         let code = server_text(&element(&response.body, "Code"), []);
         let (kind, advice) = explain(response);
-        let denied = object.filter(|_| status == 403 && kind.is_none()).map(|object| {
-            let verb = if is_read { "read" } else { "write" };
-            let record = object.record.map(|record| format!(" ({record})")).unwrap_or_default();
-            format!("cannot {verb} the object {}{}{record}: ", self.address.prefix, object.key)
-        });
+        let denied = match object {
+            Some(object) if status == 403 && kind.is_none() => {
+                let verb = if is_read { "read" } else { "write" };
+                let record = object.record.map(|record| format!(" ({record})")).unwrap_or_default();
+                format!("cannot {verb} the object {}{}{record}: ", self.address.prefix, object.key)
+            }
+            _ => String::new(),
+        };
         let region = response.header("x-amz-bucket-region").filter(|it| *it != self.address.region);
         let region = region.map(|region| format!(", bucket region {region}")).unwrap_or_default();
-        let said = format!("HTTP {status} {code}{region}: {}", element(&response.body, "Message"));
-        let said = server_text(said.trim_end_matches([':', ' ']), []);
-        let text = format!("{self}: {}{advice} ({said})", denied.unwrap_or_default());
+        let details =
+            format!("HTTP {status} {code}{region}: {}", element(&response.body, "Message"));
+        let details = server_text(details.trim_end_matches([':', ' ']), []);
+        let text = format!("{self}: {denied}{advice} ({details})");
+
         let mut error = self.statuses.error(response, is_read, text);
         let can_change = self.address.credentials.is_none() || self.address.has_password_file;
         let may_have_expired = can_change && self.credentials.has_worked();
@@ -195,7 +210,10 @@ impl Bucket {
             error = error.with_failure(RETRY);
         }
         let kind = kind.unwrap_or_else(|| error.kind());
-        if code.is_empty() { error } else { error.with_code(code) }.with_kind(kind)
+        if !code.is_empty() {
+            error = error.with_code(code);
+        }
+        error.with_kind(kind)
     }
 }
 

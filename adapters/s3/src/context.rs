@@ -31,7 +31,7 @@ pub(crate) fn context_of(settings: &Settings) -> Context {
     let variables =
         variables.with(CONFIG_FILE, Some(CONFIG)).with(CREDENTIALS_FILE, Some(CREDENTIALS));
     let [config, credentials] = settings.plain_files();
-    let process = settings.get("credential_process").filter(|_| cfg!(unix));
+    let process = if cfg!(unix) { settings.get("credential_process") } else { None };
     let process = process.and_then(|line| shlex::split(&line.value)).unwrap_or_default();
     let profiles = Profiles { config, credentials, process };
     context().with_env(variables).with_file_read(profiles.clone()).with_command_execute(profiles)
@@ -70,6 +70,7 @@ impl CommandExecute for Profiles {
     }
 }
 
+/// This machine's files, processes, network and cryptography.
 #[derive(Debug)]
 struct Host;
 
@@ -96,9 +97,10 @@ impl HttpSend for Host {
         }
         *request.uri_mut() = uri.path_and_query().cloned().map_or_else(Uri::default, Uri::from);
         let answer = client.background_with_timeout(client.send(request)).await.map_err(failed)?;
-        let headers = answer.headers.lines().filter_map(|line| line.split_once(": "));
-        let response = Response::builder().status(answer.status);
-        let response = headers.fold(response, |response, (name, text)| response.header(name, text));
+        let mut response = Response::builder().status(answer.status);
+        for (name, value) in answer.headers.lines().filter_map(|line| line.split_once(": ")) {
+            response = response.header(name, value);
+        }
         response.body(answer.body).map_err(failed)
     }
 }

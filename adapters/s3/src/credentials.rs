@@ -24,7 +24,7 @@ use crate::{
     settings::{PROFILE, Settings, Variables},
 };
 
-/// What requests are signed with.
+/// The key with which requests are signed.
 pub(crate) struct AccessKey(pub(crate) Credential);
 
 /// One source of the AWS chain.
@@ -77,9 +77,10 @@ pub(crate) async fn find(
             Ok(Some(first)) => return Ok(Credentials::new(first, move || reload(source.clone()))),
             Ok(None) => {}
             Err(error) => {
-                return Err(kind
-                    .name()
-                    .map_or_else(|| missing(Some(&error)), |name| failed(name, &error)));
+                return Err(match kind.name() {
+                    Some(name) => failed(name, &error),
+                    None => missing(Some(&error)),
+                });
             }
         }
     }
@@ -98,7 +99,7 @@ const fn chain(url_names_profile: bool) -> &'static [Kind] {
 }
 
 impl Kind {
-    /// Those with a name fail only if they are configured.
+    /// Returns the source's name for errors. Only a source that must be configured to fail has one.
     const fn name(self) -> Option<&'static str> {
         match self {
             Self::Environment => Some("the variables"),
@@ -203,14 +204,18 @@ fn remove_sso_of_process(settings: &mut Settings) {
 
 /// Returns what is wrong with a profile that yields no key, unless it leaves that to a later source.
 fn unusable_login(settings: &Settings) -> Option<String> {
+    if settings.get("credential_process").is_some() {
+        return None;
+    }
     let has_web_identity = settings.variables.get("AWS_WEB_IDENTITY_TOKEN_FILE").is_some();
     let fault = |key, cause| settings.get(key).map(|it| format!("{}: {key} {cause}", it.origin));
-    fault("aws_access_key_id", "needs aws_secret_access_key, with the same indentation")
-        .or_else(|| fault("login_session", "is not supported"))
-        .or_else(|| {
-            fault("web_identity_token_file", "is not supported").filter(|_| !has_web_identity)
-        })
-        .filter(|_| settings.get("credential_process").is_none())
+    let found =
+        fault("aws_access_key_id", "needs aws_secret_access_key, with the same indentation")
+            .or_else(|| fault("login_session", "is not supported"));
+    if found.is_some() || has_web_identity {
+        return found;
+    }
+    fault("web_identity_token_file", "is not supported")
 }
 
 async fn load(source: &Source) -> reqsign_core::Result<Option<(AccessKey, Validity)>> {
@@ -261,8 +266,8 @@ fn missing(cause: Option<&reqsign_core::Error>) -> StoreError {
          name a profile, or attach a role{}",
         detail.unwrap_or_default()
     );
-    let may_pass = cause.is_some_and(reqsign_core::Error::is_retryable);
-    let error = if may_pass { StoreError::not_sent(text) } else { StoreError::refused(text) };
+    let is_temporary = cause.is_some_and(reqsign_core::Error::is_retryable);
+    let error = if is_temporary { StoreError::not_sent(text) } else { StoreError::refused(text) };
     error.with_kind(ErrorKind::Authentication)
 }
 

@@ -20,12 +20,13 @@ use crate::{
     xml::{element, elements},
 };
 
-/// The keys in one page of a listing. Each lock among them costs a request.
+/// The number of keys in one page of a listing. Each lock among them costs a request.
 const PAGE: usize = 100;
 
 impl Backend for Bucket {
     async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
-        let (key, record) = (ObjectKey(key.id()).to_string(), Some(key));
+        let record = Some(key);
+        let key = ObjectKey(key.id()).to_string();
         let object = Object { key: &key, record };
         let Some((response, version)) = self.get(object).await? else { return Ok(None) };
         stored(&response, version).map(Some).ok_or_else(|| {
@@ -54,6 +55,7 @@ impl Backend for Bucket {
         if page.status != 200 {
             return Err(self.error(&page, true, None));
         }
+
         let mut listed = Listed::default();
         listed.next =
             Some(element(&page.body, "NextContinuationToken")).filter(|it| !it.is_empty());

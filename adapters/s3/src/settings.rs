@@ -38,17 +38,23 @@ impl Settings {
             let reason = contents.as_ref().err().map(|error| format!(" ({})", error.kind()));
             searched.push(format!("{}{}", path.display(), reason.unwrap_or_default()));
             let mut sections = ini::parse(&path, &contents.unwrap_or_default())?;
-            sections.iter_mut().for_each(|(_, section)| resolve_token(section));
+            for (_, section) in &mut sections {
+                resolve_token(section);
+            }
             Ok::<_, String>(sections)
         };
+
         let mut config = BTreeMap::new();
         for (header, section) in read(CONFIG_FILE, "~/.aws/config")? {
-            config.extend(plain_header(&header).map(|plain| (plain, section.clone())));
+            if let Some(plain) = plain_header(&header) {
+                config.insert(plain, section.clone());
+            }
             // A name with a space or a backslash also works without quotes.
             if header != "profile default" {
                 config.insert(header, section);
             }
         }
+
         let credentials = BTreeMap::from_iter(read(CREDENTIALS_FILE, "~/.aws/credentials")?);
         for (name, mut profile) in credentials.clone() {
             // The parts of an access key must come from one file.

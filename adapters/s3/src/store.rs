@@ -81,10 +81,11 @@ async fn check(bucket: &Bucket) -> Result<Vec<Finding>, ConnectError> {
         }
         Err(ConnectError::Unreachable(error)) => {
             let text = format!("{error}; {warning}");
-            let explained = StoreError::new(error.failure(), text).with_kind(error.kind());
-            Err(ConnectError::Unreachable(
-                error.code().into_iter().fold(explained, StoreError::with_code),
-            ))
+            let mut explained = StoreError::new(error.failure(), text).with_kind(error.kind());
+            if let Some(code) = error.code() {
+                explained = explained.with_code(code);
+            }
+            Err(ConnectError::Unreachable(explained))
         }
         Err(ConnectError::Unsafe(text)) => Err(ConnectError::Unsafe(format!("{text}; {warning}"))),
         Err(error) => Err(error),

@@ -28,8 +28,11 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 #[test]
 fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
-    let (home, minio) = (tempfile::tempdir().unwrap(), s3::start_minio().unwrap());
-    let (home, port) = (home.path(), minio.port());
+    let home_folder = tempfile::tempdir().unwrap();
+    let minio = s3::start_minio().unwrap();
+    let home = home_folder.path();
+    let port = minio.port();
+
     let set = |name: &str, value: &dyn AsRef<OsStr>| {
         // SAFETY: no other thread of this program uses the environment.
         unsafe { env::set_var(name, value) }
@@ -52,7 +55,7 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
     assert_eq!(error.kind(), ErrorKind::Authentication);
     assert!(error.to_string().contains("AWS_ACCESS_KEY_ID"), "{error}");
 
-    // A container's credential endpoint, played by a proxy.
+    // A proxy acts as a container's credential endpoint.
     let container = runtime.block_on(Proxy::start(port)).unwrap();
     let json = format!(
         r#"{{"AccessKeyId":"{KEY_ID}","SecretAccessKey":"{SECRET}","Token":"","Expiration":"2999-01-01T00:00:00Z"}}"#
@@ -63,7 +66,7 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
     runtime.block_on(S3Store::connect("s3://test")).unwrap();
 
     // A configured source that fails is reported, and the container's role does not replace it.
-    let asked = container.connections();
+    let connections_before = container.connections();
     fs::write(home.join("token"), "jwt-s3cr3t").unwrap();
     set("AWS_ROLE_ARN", &"arn:aws:iam::000000000000:role/pod");
     set("AWS_WEB_IDENTITY_TOKEN_FILE", &home.join("token"));
@@ -82,7 +85,7 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
         let text = error.to_string();
         assert!(error.kind() == kind && text.contains(code) && !text.contains("s3cr3t"), "{text}");
     }
-    assert_eq!(container.connections(), asked);
+    assert_eq!(container.connections(), connections_before);
     fs::remove_file(home.join("token")).unwrap();
     let error = runtime.block_on(S3Store::connect("s3://test")).unwrap_err();
     assert!(error.to_string().contains("/token: No such file"), "{error}");
@@ -98,9 +101,9 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
 
     set("AWS_ACCESS_KEY_ID", &KEY_ID);
     set("AWS_SECRET_ACCESS_KEY", &SECRET);
-    let asked = container.connections();
+    let connections_before = container.connections();
     runtime.block_on(S3Store::connect("s3://test")).unwrap();
-    assert_eq!(container.connections(), asked);
+    assert_eq!(container.connections(), connections_before);
 }
 
 /// Returns a shell command that prints a key as a `credential_process` does.
@@ -127,7 +130,9 @@ fn reject_the_key(proxy: &Proxy, status: u16, code: &'static str) -> Arc<AtomicB
     proxy.intercept(move |request| {
         let request = String::from_utf8_lossy(request);
         let is_old = request.split_once("Credential=")?.1.starts_with(KEY_ID);
-        flag.fetch_or(!is_old, Ordering::Relaxed);
+        if !is_old {
+            flag.store(true, Ordering::Relaxed);
+        }
         let body = format!("<Error><Code>{code}</Code></Error>");
         is_old.then(|| format!("HTTP/1.1 {status} No\r\nconnection: close\r\n\r\n{body}").into())
     });
@@ -135,10 +140,11 @@ fn reject_the_key(proxy: &Proxy, status: u16, code: &'static str) -> Arc<AtomicB
 }
 
 async fn a_failing_source_is_not_replaced(home: &Path, port: u16, container: &Proxy) {
-    let (script, lock) = (home.join("failing"), name("failing"));
+    let script = home.join("failing");
+    let lock = name("failing");
     fs::write(&script, print_key(KEY_ID, 3_600)).unwrap();
     let (proxy, store) = holder(port, "failing").await;
-    let asked = container.connections();
+    let connections_before = container.connections();
     fs::write(&script, "echo >> $0.runs; exit 1").unwrap();
     reject_the_key(&proxy, 400, "ExpiredToken");
     // After a second run, the first one has had all its effects.
@@ -151,13 +157,14 @@ async fn a_failing_source_is_not_replaced(home: &Path, port: u16, container: &Pr
         }
     })
     .await;
-    assert_eq!(container.connections(), asked);
+    assert_eq!(container.connections(), connections_before);
     proxy.intercept(|_| None);
     assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
 }
 
 async fn a_slow_refresh_delays_no_request(home: &Path, port: u16) {
-    let (script, lock) = (home.join("slow"), name("slow"));
+    let script = home.join("slow");
+    let lock = name("slow");
     fs::write(&script, print_key(KEY_ID, 30)).unwrap();
     let (_proxy, store) = holder(port, "slow").await;
     let wait = "touch $0.busy; for _ in $(seq 600); do [ -e $0.busy ] && sleep 0.1; done";
@@ -191,9 +198,10 @@ async fn a_denial_loads_the_credentials_file_again(home: &Path, port: u16) {
         fs::write(home.join("credentials"), keys).unwrap();
     };
     write(KEY_ID);
-    let ((proxy, store), lock) = (holder(port, "file").await, name("file"));
+    let (proxy, store) = holder(port, "file").await;
+    let lock = name("file");
     let saw_another = reject_the_key(&proxy, 403, "AccessDenied");
-    // A waiter must not wait for a right that the same key will never have.
+    // A waiter must not wait for a permission that the same key will never have.
     let failure = ask(&store, &lock, renew(1)).await.unwrap_err().failure();
     assert_eq!(failure, Failure::Refused { permanent: true, retry_after: None });
     write("next");

@@ -1,4 +1,4 @@
-//! The store on MinIO, directly and through a proxy, and on moto.
+//! Tests the store on MinIO, directly and through a proxy, and on moto.
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
 use std::{
@@ -15,7 +15,7 @@ use tenure_s3::{S3Store, init};
 use tenure_servers::{Proxy, Server, s3};
 use tenure_store::{ConnectError, ErrorKind, FenceError, Store as _};
 
-/// A bucket of one test's own.
+/// A separate bucket for one test.
 struct Bucket {
     server: Arc<Server>,
     name: String,
@@ -61,10 +61,13 @@ fn error_body(code: &str) -> String {
     format!("<Error><Code>{code}</Code><Message>It&apos;s injected.</Message></Error>")
 }
 
-/// S41 on a server whose `ETag` is a hash of the content.
+/// Checks S41 on a server whose `ETag` is a hash of the content.
 async fn renewals_keep_a_waiter_out(bucket: &Bucket) {
-    let (holder, waiter, lock) = (bucket.store().await, bucket.store().await, name("nightly"));
-    let (term, nonce) = (Duration::from_millis(200), nonce(1));
+    let holder = bucket.store().await;
+    let waiter = bucket.store().await;
+    let lock = name("nightly");
+    let term = Duration::from_millis(200);
+    let nonce = nonce(1);
     ask(&holder, &lock, RequestKind::Acquire { nonce, term, block: false }).await.unwrap();
     for _ in 0..3 {
         let reply = ask(&waiter, &lock, acquire(2)).await.unwrap();
@@ -121,7 +124,7 @@ async fn a_renewal_changes_the_etag() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_object_takes_no_older_holders_write() {
+async fn an_object_rejects_a_write_with_a_stale_token() {
     an_object_is_fenced(&Bucket::new().await).await;
 }
 
@@ -193,7 +196,8 @@ fn reject(proxy: &Proxy, text: &'static str) {
 /// Ceph RGW accepts only a bare `ETag`, and other servers may accept only a quoted one.
 #[tokio::test]
 async fn the_etag_is_sent_in_the_form_that_the_server_accepts() {
-    let (bucket, lock) = (Bucket::new().await, name("nightly"));
+    let bucket = Bucket::new().await;
+    let lock = name("nightly");
     let (proxy, url) = bucket.proxy().await;
     reject(&proxy, "\nif-match: \"");
     let store = S3Store::connect(&url).await.unwrap();
@@ -208,8 +212,9 @@ async fn the_etag_is_sent_in_the_form_that_the_server_accepts() {
             let request = String::from_utf8_lossy(request);
             let (_, version) = request.split_once("\nif-match: ")?;
             let conflict = "HTTP/1.1 409 Conflict\r\nconnection: close\r\n\r\n";
-            (count.fetch_add(1, Ordering::Relaxed) == 0 || !version.starts_with('"'))
-                .then(|| conflict.into())
+            let is_first = count.fetch_add(1, Ordering::Relaxed) == 0;
+            let is_bare = !version.starts_with('"');
+            (is_first || is_bare).then(|| conflict.into())
         }
     });
     let store = S3Store::connect(&url).await.unwrap();
@@ -235,25 +240,27 @@ async fn a_server_that_enforces_neither_form_of_the_etag_is_refused() {
 
 #[tokio::test]
 async fn throttling_is_temporary_and_its_delay_is_kept() {
-    let (bucket, lock) = (Bucket::new().await, name("nightly"));
+    let bucket = Bucket::new().await;
+    let lock = name("nightly");
     let (proxy, url) = bucket.proxy().await;
     proxy.respond("PUT", 2, "429 Too Many Requests\r\nretry-after: 0", "");
     let store = S3Store::connect(&url).await.unwrap();
     ask(&store, &lock, acquire(1)).await.unwrap();
-    let later = Failure::Refused { permanent: false, retry_after: Some(Duration::from_secs(600)) };
+    let throttled =
+        Failure::Refused { permanent: false, retry_after: Some(Duration::from_secs(600)) };
 
     proxy.respond("PUT", 1, "429 Too Many Requests\r\nretry-after: 600", "");
     let error = ask(&store, &lock, renew(1)).await.unwrap_err();
-    assert_eq!((error.failure(), error.kind()), (later, ErrorKind::Overloaded));
+    assert_eq!((error.failure(), error.kind()), (throttled, ErrorKind::Overloaded));
 
-    let slow_down = ("503 Slow Down\r\nretry-after: 600", error_body("SlowDown"));
-    proxy.respond("GET", 1, slow_down.0, &slow_down.1);
+    let slow_down = "503 Slow Down\r\nretry-after: 600";
+    proxy.respond("GET", 1, slow_down, &error_body("SlowDown"));
     let error = ask(&store, &name("other"), acquire(1)).await.unwrap_err();
-    assert_eq!((error.failure(), error.code()), (later, Some("SlowDown")));
+    assert_eq!((error.failure(), error.code()), (throttled, Some("SlowDown")));
     assert!(error.to_string().ends_with("(HTTP 503 SlowDown: It's injected.)"), "{error}");
 
     // The write may have been executed, so the delay comes with the next request.
-    proxy.respond("PUT", 1, slow_down.0, &slow_down.1);
+    proxy.respond("PUT", 1, slow_down, &error_body("SlowDown"));
     assert_eq!(ask(&store, &lock, renew(1)).await.unwrap_err().failure(), Failure::Unknown);
     let failure = ask(&store, &lock, renew(1)).await.unwrap_err().failure();
     assert!(matches!(failure, Failure::Refused { permanent: false, retry_after: Some(_) }));
@@ -261,8 +268,9 @@ async fn throttling_is_temporary_and_its_delay_is_kept() {
 }
 
 #[tokio::test]
-async fn a_conflict_is_read_again_and_endless_ones_end() {
-    let (bucket, lock) = (Bucket::new().await, name("nightly"));
+async fn conflicts_are_retried_a_limited_number_of_times() {
+    let bucket = Bucket::new().await;
+    let lock = name("nightly");
     let (proxy, store) = bucket.proxied().await;
     proxy.respond("PUT", 2, "409 Conflict", &error_body("ConditionalRequestConflict"));
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
@@ -286,12 +294,14 @@ async fn an_expired_token_in_the_address_is_permanent_and_never_shown() {
 }
 
 #[tokio::test]
-async fn a_single_attempt_follows_a_holder_whose_object_is_old() {
-    let (bucket, lock) = (Bucket::new().await, name("nightly"));
+async fn a_single_attempt_reclaims_a_lock_whose_object_is_old() {
+    let bucket = Bucket::new().await;
+    let lock = name("nightly");
     let record = format!(r#"{{"tenure":1,"token":"7","nonce":"{}","term":"30000000"}}"#, nonce(9));
     for (date, is_free) in [("08:01:25", false), ("08:01:35", true)] {
         let (proxy, store) = bucket.proxied().await;
-        let (record, day) = (record.clone(), "Sun, 20 Dec 2026");
+        let record = record.clone();
+        let day = "Sun, 20 Dec 2026";
         proxy.intercept(move |request| {
             let (etag, body) = if request.starts_with(b"GET") { (1, &*record) } else { (2, "") };
             let times = format!("last-modified: {day} 08:00:00 GMT\r\ndate: {day} {date} GMT");
@@ -317,7 +327,8 @@ async fn an_object_of_another_program_is_not_replaced() {
 
 #[tokio::test]
 async fn a_rotated_password_file_is_read_again() {
-    let (mut minio, lock) = (s3::start_minio().unwrap(), name("nightly"));
+    let mut minio = s3::start_minio().unwrap();
+    let lock = name("nightly");
     let file = minio.folder().join("password");
     std::fs::write(&file, s3::SECRET).unwrap();
     let url = s3::url(minio.port(), "test").replace(&format!(":{}", s3::SECRET), "");
@@ -367,7 +378,8 @@ async fn a_denial_names_the_object_and_its_lock() {
 async fn throttled_fence_writes_are_retried_within_a_bound() {
     let bucket = Bucket::new().await;
     let (proxy, store) = bucket.proxied().await;
-    let (too_many, slow_down) = ("429 No\r\nretry-after: 0", error_body("SlowDown"));
+    let too_many = "429 No\r\nretry-after: 0";
+    let slow_down = error_body("SlowDown");
     let append = async || store.change("state", token(1), |data| data.push(b'x')).await;
     proxy.respond("PUT", 2, too_many, "");
     append().await.unwrap();
@@ -381,8 +393,10 @@ async fn throttled_fence_writes_are_retried_within_a_bound() {
     // A conflict after a 503 may be with that very write, so the change is not made again.
     let count = AtomicUsize::new(0);
     proxy.intercept(move |request| {
-        let status = request.starts_with(b"PUT").then(|| count.fetch_add(1, Ordering::Relaxed))?;
-        let status = ["503 Slow Down", "412 No"].get(status)?;
+        if !request.starts_with(b"PUT") {
+            return None;
+        }
+        let status = ["503 Slow Down", "412 No"].get(count.fetch_add(1, Ordering::Relaxed))?;
         Some(format!("HTTP/1.1 {status}\r\nconnection: close\r\n\r\n{slow_down}").into())
     });
     let Err(FenceError::Store(error)) = append().await else { panic!() };

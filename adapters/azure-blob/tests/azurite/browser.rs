@@ -15,7 +15,8 @@ async fn without_metadata(
             Step::Send(operation) => operation,
             Step::Done(outcome) => return outcome,
         };
-        let (target, headers) = (format!("nightly?{}", operation.query()), operation.headers());
+        let target = format!("nightly?{}", operation.query());
+        let headers = operation.headers();
         let answer = container.send(operation.method(), &target, &headers.to_string(), "").await;
         let visible = answer.headers.lines().filter(|line| !line.starts_with("x-ms-meta-"));
         let visible = visible.collect::<Vec<_>>().join("\n");
@@ -25,7 +26,8 @@ async fn without_metadata(
 
 #[tokio::test]
 async fn hidden_metadata_is_refused_and_the_counter_survives() {
-    let (container, lock) = (Container::new().await, name("nightly"));
+    let container = Container::new().await;
+    let lock = name("nightly");
     let store = container.store().await;
     for number in 1..=3 {
         assert_eq!(without_metadata(&container, acquire(9)).await, Err(DialectError::NoToken));

@@ -14,7 +14,7 @@ use tokio::{
 use crate::{asking::*, container::Container};
 
 #[tokio::test]
-async fn the_account_is_asked_what_it_is() {
+async fn guarantees_follow_from_the_accounts_properties() {
     let store = Container::new().await.store().await;
     let guarantees = store.guarantees();
     assert_eq!(
@@ -29,7 +29,7 @@ async fn the_account_is_asked_what_it_is() {
 }
 
 #[tokio::test]
-async fn without_its_container_it_says_how_to_make_it() {
+async fn missing_container_error_suggests_init() {
     let container = Container::missing();
     let Err(ConnectError::Unreachable(error)) = AzureBlobStore::connect(&container.url()).await
     else {
@@ -60,15 +60,16 @@ async fn a_wrong_key_is_refused_and_never_shown() {
     assert!(store.contains("test-") && !store.contains("Eby8"), "{store}");
 }
 
-/// <https://learn.microsoft.com/rest/api/storageservices/create-account-sas>
+/// Returns the container's URL with an account SAS. See
+/// <https://learn.microsoft.com/rest/api/storageservices/create-account-sas>.
 fn signed_url(container: &Container, permissions: &str) -> String {
     let signed =
         format!("{ACCOUNT}\n{permissions}\nb\no\n\n2099-01-01T00:00:00Z\n\n\n2018-11-09\n");
     let signature = Key::read(KEY).unwrap().sign(&signed).replace('+', "%2B").replace('/', "%2F");
-    let place = container.url().replace("azure-blob+http://", "");
-    let place = place.rsplit('@').next().unwrap();
+    let location = container.url().replace("azure-blob+http://", "");
+    let location = location.rsplit('@').next().unwrap();
     format!(
-        "azure-blob+http://{place}?sp={permissions}&ss=b&srt=o&se=2099-01-01T00:00:00Z&sv=2018-11-09&sig={signature}"
+        "azure-blob+http://{location}?sp={permissions}&ss=b&srt=o&se=2099-01-01T00:00:00Z&sv=2018-11-09&sig={signature}"
     )
 }
 
@@ -76,7 +77,8 @@ fn signed_url(container: &Container, permissions: &str) -> String {
 async fn a_signature_that_may_read_write_and_create_is_enough() {
     let container = Container::new().await;
     let url = signed_url(&container, "rwc");
-    let (store, lock) = (AzureBlobStore::connect(&url).await.unwrap(), name("nightly"));
+    let store = AzureBlobStore::connect(&url).await.unwrap();
+    let lock = name("nightly");
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     for request in [renew(1), release(1)] {
         ask(&store, &lock, request).await.unwrap();
@@ -103,7 +105,7 @@ async fn signature_is_removed_from_the_text_of_the_service() {
 }
 
 #[tokio::test]
-async fn nobody_there_is_not_sent() {
+async fn an_unreachable_server_is_not_sent() {
     let url = "azure-blob+http://127.0.0.1:1/me/locks?sig=secret";
     for error in [AzureBlobStore::connect(url).await.err(), init(url).await.err()] {
         let Some(ConnectError::Unreachable(error)) = error else { panic!("{error:?}") };
@@ -139,23 +141,23 @@ async fn unknown_option_beside_a_signature_is_a_warning() {
 async fn equivalent_addresses_have_one_scope() {
     let container = Container::new().await;
     let url = container.url();
-    let place = url.rsplit('@').next().unwrap();
+    let location = url.rsplit('@').next().unwrap();
     for url in [&url, &url.replace("%2F", "/"), &format!("{url}/"), &format!("{url}\r")] {
         let store = AzureBlobStore::connect(url).await.unwrap();
-        assert_eq!(store.scope(), Some(&*format!("container {place}")));
+        assert_eq!(store.scope(), Some(&*format!("container {location}")));
     }
 }
 
-struct Known;
+struct FakeIdentity;
 
-impl Identity for Known {
+impl Identity for FakeIdentity {
     fn token<'a>(&'a self, scope: &'a str) -> Telling<'a> {
         Box::pin(async move { Ok(format!("token-for-{scope}")) })
     }
 }
 
 #[tokio::test]
-async fn an_identity_enters_with_a_token_and_what_passes_is_waited_out() {
+async fn an_identity_sends_its_token_and_temporary_errors_are_classified() {
     let (port, mut heads) = scripted(&[
         "404 Not Found\r\nx-ms-error-code: BlobNotFound",
         "200 OK\r\nx-ms-sku-name: Standard_ZRS",
@@ -166,7 +168,7 @@ async fn an_identity_enters_with_a_token_and_what_passes_is_waited_out() {
     let url = format!("azure-blob+http://127.0.0.1:{port}/me/locks");
     let Err(ConnectError::Invalid(text)) = AzureBlobStore::connect(&url).await else { panic!() };
     assert!(text.contains("identity"), "{text}");
-    let store = AzureBlobStore::connect_as(&url, Arc::new(Known)).await.unwrap();
+    let store = AzureBlobStore::connect_as(&url, Arc::new(FakeIdentity)).await.unwrap();
     assert_eq!(store.guarantees().failover, Failover::Keeps);
     let head = heads.recv().await.unwrap();
     assert!(
@@ -183,27 +185,31 @@ async fn an_identity_enters_with_a_token_and_what_passes_is_waited_out() {
 }
 
 #[tokio::test]
-async fn looks_at_a_leader_that_nobody_answers_leave_a_place_to_leases() {
+async fn unanswered_leader_reads_leave_a_connection_for_leases() {
     let (port, mut heads) =
         scripted(&["404 Not Found\r\nx-ms-error-code: BlobNotFound", "200 OK", "", "", "", ""])
             .await;
     let url = format!("azure-blob+http://127.0.0.1:{port}/me/locks");
-    let store = AzureBlobStore::connect_as(&url, Arc::new(Known)).await.unwrap();
-    let (leaders, lock) = (store.leaders().unwrap(), name("nightly"));
+    let store = AzureBlobStore::connect_as(&url, Arc::new(FakeIdentity)).await.unwrap();
+    let leaders = store.leaders().unwrap();
+    let lock = name("nightly");
     let look = || leaders.look(&lock);
     let _ = tokio::join!(look(), look(), look(), look(), ask(&store, &lock, renew(1)));
     let mut renewals = 0;
     while let Some(head) = heads.recv().await {
-        renewals += usize::from(head.contains("comp=lease"));
+        if head.contains("comp=lease") {
+            renewals += 1;
+        }
     }
     assert_eq!(renewals, 1);
 }
 
-/// A server that gives these answers, where one is not empty, and the heads of what it was asked.
+/// Starts a server that sends these responses in order. An empty one leaves its request unanswered.
+/// Returns the port, and a channel with the head of each request.
 async fn scripted(answers: &'static [&'static str]) -> (u16, mpsc::UnboundedReceiver<String>) {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let port = listener.local_addr().unwrap().port();
-    let (told, heads) = mpsc::unbounded_channel();
+    let (sender, heads) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         let mut unanswered = Vec::new();
         for answer in answers {
@@ -212,7 +218,7 @@ async fn scripted(answers: &'static [&'static str]) -> (u16, mpsc::UnboundedRece
             while !head.ends_with(b"\r\n\r\n") {
                 head.push(client.read_u8().await.unwrap());
             }
-            let _ = told.send(String::from_utf8(head).unwrap());
+            let _ = sender.send(String::from_utf8(head).unwrap());
             if answer.is_empty() {
                 unanswered.push(client);
                 continue;
@@ -227,7 +233,8 @@ async fn scripted(answers: &'static [&'static str]) -> (u16, mpsc::UnboundedRece
 
 #[tokio::test]
 async fn the_password_file_is_read_for_each_request() {
-    let (container, file) = (Container::new().await, tempfile::NamedTempFile::new().unwrap());
+    let container = Container::new().await;
+    let file = tempfile::NamedTempFile::new().unwrap();
     let url = container.url().replace(&format!(":{}", KEY.replace('/', "%2F")), "");
     std::fs::write(&file, KEY).unwrap();
     let url = format!("{url}?password_file={}", file.path().display());

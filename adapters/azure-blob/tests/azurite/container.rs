@@ -1,4 +1,4 @@
-//! A container of one test's own, and a plain client for it.
+//! A separate container for each test, and a plain client for it.
 
 use std::sync::{
     Arc, Mutex, PoisonError, Weak,
@@ -13,7 +13,7 @@ use tenure_azure::{
 use tenure_azure_blob::{AzureBlobStore, init};
 use tenure_servers::{Server, azurite, url};
 
-/// On a server that the tests share.
+/// A container on a server that the tests share.
 pub(crate) struct Container {
     server: Arc<Server>,
     name: String,
@@ -26,7 +26,7 @@ impl Container {
         container
     }
 
-    /// One that was not created.
+    /// Names a container that does not exist yet.
     pub(crate) fn missing() -> Self {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
         let name = format!("test-{}", COUNT.fetch_add(1, Ordering::Relaxed));
@@ -42,7 +42,7 @@ impl Container {
         AzureBlobStore::connect(&self.url()).await.unwrap()
     }
 
-    /// Sends a request about a blob, as any client might.
+    /// Sends a request for a blob, as a client other than Tenure would.
     pub(crate) async fn send(
         &self,
         method: &str,
@@ -61,7 +61,7 @@ impl Container {
     }
 }
 
-/// One server for all the tests that run at a time.
+/// Returns the server that concurrent tests share, and starts it if needed.
 fn shared() -> Arc<Server> {
     static SHARED: Mutex<Weak<Server>> = Mutex::new(Weak::new());
     let mut shared = SHARED.lock().unwrap_or_else(PoisonError::into_inner);

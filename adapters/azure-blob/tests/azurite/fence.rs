@@ -2,13 +2,13 @@ use tenure_store::FenceError;
 
 use crate::{asking::*, container::Container};
 
-fn is_stale(outcome: Result<(), FenceError>, offered: u64, highest: u64) {
+fn assert_stale(outcome: Result<(), FenceError>, offered: u64, highest: u64) {
     let Err(FenceError::Stale(stale)) = outcome else { panic!("{outcome:?}") };
     assert_eq!((stale.offered, stale.highest), (token(offered), token(highest)));
 }
 
 #[tokio::test]
-async fn a_page_blob_takes_no_older_holders_write() {
+async fn a_page_blob_rejects_a_write_with_a_stale_token() {
     let container = Container::new().await;
     let store = container.store().await;
     let error = store.install_pages("orders", token(33)).await.unwrap_err().to_string();
@@ -19,16 +19,16 @@ async fn a_page_blob_takes_no_older_holders_write() {
     store.install_pages("orders", token(33)).await.unwrap();
     store.write_pages("orders", token(33), 0, vec![b'a'; 512]).await.unwrap();
     store.install_pages("orders", token(34)).await.unwrap();
-    is_stale(store.write_pages("orders", token(33), 0, vec![b'b'; 512]).await, 33, 34);
-    is_stale(store.install_pages("orders", token(33)).await, 33, 34);
+    assert_stale(store.write_pages("orders", token(33), 0, vec![b'b'; 512]).await, 33, 34);
+    assert_stale(store.install_pages("orders", token(33)).await, 33, 34);
     store.write_pages("orders", token(34), 512, vec![b'c'; 512]).await.unwrap();
     let written = container.send("GET", "orders", "", "").await.body;
     assert_eq!(written, [[b'a'; 512], [b'c'; 512]].concat());
 }
 
-/// Its lease keeps out whoever does not name it.
+/// The lock's lease blocks every write that does not carry the lease ID.
 #[tokio::test]
-async fn a_page_blob_with_a_locks_name_is_refused_and_the_name_is_why() {
+async fn a_page_blob_with_a_locks_name_is_refused_with_an_explanation() {
     let container = Container::new().await;
     let store = container.store().await;
     let blank = "x-ms-blob-type: PageBlob\nx-ms-blob-content-length: 512";
@@ -44,9 +44,9 @@ async fn a_page_blob_with_a_locks_name_is_refused_and_the_name_is_why() {
     }
 }
 
-/// Azurite takes more.
+/// Azurite would accept these writes, but the real service does not.
 #[tokio::test]
-async fn what_the_service_would_refuse_is_not_sent() {
+async fn misaligned_or_oversized_writes_are_not_sent() {
     let container = Container::new().await;
     let store = container.store().await;
     for (start, length) in [(0, 0), (0, 511), (1, 512), (u64::MAX - 511, 512), (0, (4 << 20) + 512)]
@@ -57,8 +57,9 @@ async fn what_the_service_would_refuse_is_not_sent() {
 }
 
 #[tokio::test]
-async fn the_locks_own_blob_is_written_under_the_lease_alone() {
-    let (container, lock) = (Container::new().await, name("nightly"));
+async fn the_locks_blob_is_writable_only_with_the_current_lease_id() {
+    let container = Container::new().await;
+    let lock = name("nightly");
     let store = container.store().await;
     assert_eq!(store.lease_id(&lock, token(1)).await.unwrap(), None);
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));

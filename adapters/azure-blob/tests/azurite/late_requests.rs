@@ -1,13 +1,14 @@
-//! S47, for an acquire that fails after it has taken the lease.
+//! Tests S47 for an acquire that fails after it has taken the lease.
 
 use tenure_core::{Failure, Reply};
 use tenure_dialects::azure_blob::{Answer, Operation, Step, start};
 
 use crate::{asking::*, container::Container};
 
-/// Returns the response's head.
+/// Sends `operation`, and returns the response's head.
 async fn send(container: &Container, operation: Operation) -> String {
-    let (target, headers) = (format!("nightly?{}", operation.query()), operation.headers());
+    let target = format!("nightly?{}", operation.query());
+    let headers = operation.headers();
     let response = container.send(operation.method(), &target, &headers.to_string(), "").await;
     format!("{}\n{}", response.status, response.headers)
 }
@@ -32,7 +33,8 @@ async fn denied_acquire(container: &Container) -> (Failure, Vec<Operation>) {
 
 #[tokio::test]
 async fn a_failed_acquire_cannot_free_its_retry() {
-    let (container, lock) = (Container::new().await, name("nightly"));
+    let container = Container::new().await;
+    let lock = name("nightly");
     let store = container.store().await;
     let (_, sent) = denied_acquire(&container).await;
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));

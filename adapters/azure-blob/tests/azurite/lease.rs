@@ -13,7 +13,8 @@ const BUSY: Reply = Reply::Busy { retry_after: None, holder: None };
 
 #[tokio::test]
 async fn a_lease_is_taken_kept_and_freed() {
-    let (container, lock) = (Container::new().await, name("nightly build"));
+    let container = Container::new().await;
+    let lock = name("nightly build");
     let store = container.store().await;
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
@@ -32,18 +33,21 @@ async fn a_lease_is_taken_kept_and_freed() {
 }
 
 #[tokio::test]
-async fn asked_again_the_same_attempt_gets_the_same_grant() {
-    let (container, lock) = (Container::new().await, name("nightly"));
-    let (store, other) = (container.store().await, container.store().await);
+async fn a_repeated_acquire_returns_the_same_grant() {
+    let container = Container::new().await;
+    let lock = name("nightly");
+    let store = container.store().await;
+    let other = container.store().await;
     for store in [&store, &other, &store] {
         assert_eq!(ask(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     }
 }
 
-/// Whoever may write the blob can do that, without any id.
+/// Any client with write access can break a lease, without knowing its ID.
 #[tokio::test]
-async fn a_lease_that_somebody_broke_is_gone() {
-    let (container, lock) = (Container::new().await, name("nightly"));
+async fn a_broken_lease_is_gone() {
+    let container = Container::new().await;
+    let lock = name("nightly");
     let store = container.store().await;
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let slowly = "x-ms-lease-action: break\nx-ms-lease-break-period: 30";
@@ -57,16 +61,17 @@ async fn a_lease_that_somebody_broke_is_gone() {
     assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
 }
 
-/// The blob goes on naming whoever was given a token last.
+/// The blob's metadata still names the last holder that got a token.
 #[tokio::test]
-async fn a_leader_is_seen_no_more_when_somebody_outside_tenure_has_the_lock() {
-    let (container, lock) = (Container::new().await, name("nightly"));
+async fn no_leader_is_reported_while_a_plain_client_holds_the_lease() {
+    let container = Container::new().await;
+    let lock = name("nightly");
     let store = container.store().await;
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let leaders = store.leaders().unwrap();
     let leader = Leader { nonce: nonce(1), token: token(1), edition: 0 };
     leaders.proclaim(&lock, leader, b"10.0.0.7").await.unwrap();
-    assert_eq!(leaders.look(&lock).await.unwrap().map(|shown| shown.leader), Some(leader));
+    assert_eq!(leaders.look(&lock).await.unwrap().map(|record| record.leader), Some(leader));
     assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
     let take = "x-ms-lease-action: acquire\nx-ms-lease-duration: 15";
     assert_eq!(container.send("PUT", "nightly?comp=lease", take, "").await.status, 201);
@@ -75,8 +80,9 @@ async fn a_leader_is_seen_no_more_when_somebody_outside_tenure_has_the_lock() {
 }
 
 #[tokio::test]
-async fn a_counter_that_makes_no_sense_is_never_started_over() {
-    let (container, lock) = (Container::new().await, name("nightly"));
+async fn a_corrupt_counter_is_an_error_and_is_not_reset() {
+    let container = Container::new().await;
+    let lock = name("nightly");
     let store = container.store().await;
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
@@ -85,10 +91,11 @@ async fn a_counter_that_makes_no_sense_is_never_started_over() {
     assert!(error.contains("tenure1"), "{error}");
 }
 
-/// To write a blob replaces its metadata.
+/// Writing a blob replaces its metadata, which holds the counter.
 #[tokio::test]
-async fn a_blob_that_was_written_without_its_counter_is_given_to_nobody() {
-    let (container, lock) = (Container::new().await, name("nightly"));
+async fn an_overwritten_blob_without_a_counter_is_not_granted() {
+    let container = Container::new().await;
+    let lock = name("nightly");
     let store = container.store().await;
     assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
@@ -96,8 +103,10 @@ async fn a_blob_that_was_written_without_its_counter_is_given_to_nobody() {
         container.send("PUT", "nightly", "x-ms-blob-type: BlockBlob", "data").await.status,
         201
     );
-    // Whoever waits is told. The machine's time passes at once.
-    let (mut machine, mut now) = (Lease::new(LeaseConfig::default(), 1), Instant::ZERO);
+
+    // A waiting acquire is denied too. Simulated time jumps straight to each alarm.
+    let mut machine = Lease::new(LeaseConfig::default(), 1);
+    let mut now = Instant::ZERO;
     let wait = Wait::Until(Instant::from_micros(60_000_000));
     machine.handle(now, Input::Acquire { entropy: [2; 16], wait });
     let reason = loop {
@@ -115,8 +124,8 @@ async fn a_blob_that_was_written_without_its_counter_is_given_to_nobody() {
         };
         machine.handle(now, input);
     };
-    let never = Failure::Refused { permanent: true, retry_after: None };
-    assert_eq!(reason, DenyReason::Failed(never));
+    let permanent = Failure::Refused { permanent: true, retry_after: None };
+    assert_eq!(reason, DenyReason::Failed(permanent));
     let error = ask(&store, &lock, acquire(2)).await.unwrap_err().to_string();
     assert!(error.contains("32 zeros"), "{error}");
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
@@ -127,9 +136,10 @@ async fn a_blob_that_was_written_without_its_counter_is_given_to_nobody() {
 }
 
 #[tokio::test]
-async fn an_acquire_that_is_given_up_between_two_requests_goes_no_further() {
+async fn an_acquire_cancelled_between_two_requests_stops() {
     let container = Container::new().await;
-    let (store, lock) = (container.store().await, name("given up"));
+    let store = container.store().await;
+    let lock = name("given up");
     let mut acquiring = pin!(ask(&store, &lock, acquire(1)));
     assert!(poll_once(&mut acquiring).await.is_none());
     assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
@@ -148,7 +158,8 @@ async fn name_with_a_backslash_excludes_a_client_that_sends_it_unchanged() {
 
 #[tokio::test]
 async fn a_grant_keeps_the_blobs_other_metadata() {
-    let (container, lock) = (Container::new().await, name("marker"));
+    let container = Container::new().await;
+    let lock = name("marker");
     let store = container.store().await;
     let headers = "x-ms-blob-type: BlockBlob\nx-ms-meta-owner: team: a";
     assert_eq!(container.send("PUT", "marker", headers, "").await.status, 201);

@@ -1,4 +1,4 @@
-//! On Azurite, Microsoft's emulator, which is laxer than the service; see
+//! Tests the store on Azurite, Microsoft's emulator. It is less strict than the real service; see
 //! `docs/stores/azure-blob.md`.
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]

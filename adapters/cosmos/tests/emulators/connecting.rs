@@ -8,20 +8,21 @@ use tokio::{
     net::TcpListener,
 };
 
-use crate::{asking::*, service::Place};
+use crate::{asking::*, service::TestCollection};
 
 #[tokio::test]
-async fn without_its_place_it_says_how_to_make_it() {
-    for place in [Place::missing_container(), Place::missing_table()] {
-        let Err(ConnectError::Unreachable(error)) = RecordStore::connect(&place.url()).await else {
+async fn missing_container_or_table_error_suggests_init() {
+    for collection in [TestCollection::missing_container(), TestCollection::missing_table()] {
+        let Err(ConnectError::Unreachable(error)) = RecordStore::connect(&collection.url()).await
+        else {
             panic!()
         };
         assert!(error.to_string().contains("tenure store init"), "{error}");
         assert_eq!(error.kind(), ErrorKind::NotInitialised);
         for _ in 0..2 {
-            init(&place.url()).await.unwrap();
+            init(&collection.url()).await.unwrap();
         }
-        let store = place.store().await;
+        let store = collection.store().await;
         assert_eq!(store.guarantees().fencing, Fencing::LostWithData);
         assert!(!format!("{store:?}").contains("Eby8"), "{store:?}");
     }
@@ -29,9 +30,9 @@ async fn without_its_place_it_says_how_to_make_it() {
 
 #[tokio::test]
 async fn a_wrong_key_is_refused_and_never_shown() {
-    // Cosmos DB's emulator lets everybody in.
-    let place = Place::missing_table();
-    let url = place.url().replace("Eby8", "secr");
+    // The Cosmos DB emulator accepts any key, so only the table service is tested.
+    let collection = TestCollection::missing_table();
+    let url = collection.url().replace("Eby8", "secr");
     for error in [RecordStore::connect(&url).await.err(), init(&url).await.err()] {
         let Some(ConnectError::Unreachable(error)) = error else { panic!("{error:?}") };
         assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
@@ -51,7 +52,7 @@ async fn an_account_with_several_regions_for_writes_is_refused() {
     assert!(text.contains("several regions"), "{text}");
 }
 
-/// What the self-check hears of a good account.
+/// The responses of a well-configured account to the self-check.
 const GOOD: [(&str, &str); 3] = [
     ("404 Not Found\r\nx-ms-gatewayversion: 2.0.0", "{}"),
     ("200 OK", r#"{"enableMultipleWriteLocations":false,"readableLocations":[{}]}"#),
@@ -59,8 +60,9 @@ const GOOD: [(&str, &str); 3] = [
 ];
 
 #[tokio::test]
-async fn an_imitation_that_ignores_conditions_is_refused() {
-    let (missing, created) = (("404 Not Found", "{}"), ("201 Created\r\netag: 1", "{}"));
+async fn an_emulator_that_ignores_conditions_is_refused() {
+    let missing = ("404 Not Found", "{}");
+    let created = ("201 Created\r\netag: 1", "{}");
     let port = scripted(vec![missing, GOOD[1], GOOD[2], missing, created, created]).await;
     let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
     let Err(ConnectError::Unsafe(text)) = RecordStore::connect(&url).await else { panic!() };
@@ -68,7 +70,7 @@ async fn an_imitation_that_ignores_conditions_is_refused() {
 }
 
 #[tokio::test]
-async fn what_passes_is_waited_out() {
+async fn throttling_and_clock_skew_are_temporary_refusals() {
     let slow = "429 Too Many Requests\r\nx-ms-retry-after-ms: 70";
     let misdated = "401 Unauthorized\r\ndate: Thu, 01 Jan 1970 00:00:00 GMT";
     let port = scripted([&GOOD[..], &[(slow, ""), (misdated, "")]].concat()).await;
@@ -85,34 +87,36 @@ async fn what_passes_is_waited_out() {
 }
 
 #[tokio::test]
-async fn looks_at_a_leader_that_nobody_answers_leave_a_place_to_leases() {
+async fn unanswered_leader_reads_leave_a_connection_for_leases() {
     let port = scripted([&GOOD[..], &[("", ""); 4]].concat()).await;
     let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
-    let (store, lock) = (RecordStore::connect(&url).await.unwrap(), name("nightly"));
+    let store = RecordStore::connect(&url).await.unwrap();
+    let lock = name("nightly");
     let leaders = store.leaders().unwrap();
     let look = || leaders.look(&lock);
     let (.., renewed) = tokio::join!(look(), look(), look(), look(), ask(&store, &lock, renew(1)));
     assert_ne!(renewed.unwrap_err().failure(), Failure::NotSent);
 }
 
-/// Who looks but once, such as a job that does not wait, must see that a holder is gone.
+/// A client that reads only once, such as a job that does not wait, must see that the lease ended.
 #[tokio::test]
-async fn a_record_that_is_older_than_its_term_is_free() {
+async fn a_record_older_than_its_ttl_is_free() {
     let written = r#"{"tenure":1,"token":"1","nonce":"07070707070707070707070707070707","term":"30000000","_ts":1797753600}"#;
-    let looks = [
+    let responses = [
         ("200 OK\r\netag: 7\r\ndate: Sun, 20 Dec 2026 08:01:20 GMT", written),
         ("200 OK\r\netag: 7\r\ndate: Sun, 20 Dec 2026 08:01:31 GMT", written),
     ];
-    let port = scripted([&GOOD[..], &looks].concat()).await;
+    let port = scripted([&GOOD[..], &responses].concat()).await;
     let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
-    let (store, lock) = (RecordStore::connect(&url).await.unwrap(), name("nightly"));
+    let store = RecordStore::connect(&url).await.unwrap();
+    let lock = name("nightly");
     let look = store.inspect(&lock).await.unwrap();
     assert!(matches!(look, Inspection::Held { .. }), "{look:?}");
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
 }
 
 #[tokio::test]
-async fn who_changes_an_item_is_told_that_the_container_is_gone() {
+async fn change_reports_a_missing_container() {
     let missing = ("404 Not Found", "{}");
     let port = scripted([&GOOD[..], &[missing, missing]].concat()).await;
     let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
@@ -188,7 +192,8 @@ async fn scope_names_the_container_and_weak_consistency_is_a_warning() {
     assert!(findings.iter().any(|one| one.to_string().contains("Session")), "{findings:?}");
 }
 
-/// A server that gives these answers, whatever it is asked; none where there is no head.
+/// Starts a server that sends these responses in order, and returns its port. Each is a head and a
+/// body. An empty head leaves its request unanswered.
 async fn scripted(answers: Vec<(&'static str, &'static str)>) -> u16 {
     recorded(answers).await.0
 }
@@ -202,11 +207,11 @@ async fn recorded(answers: Vec<(&'static str, &'static str)>) -> (u16, mpsc::Rec
         let mut unanswered = Vec::new();
         for (head, body) in answers {
             let (mut client, _) = listener.accept().await.unwrap();
-            let mut asked = Vec::new();
-            while !asked.ends_with(b"\r\n\r\n") {
-                asked.push(client.read_u8().await.unwrap());
+            let mut received = Vec::new();
+            while !received.ends_with(b"\r\n\r\n") {
+                received.push(client.read_u8().await.unwrap());
             }
-            let _ = record.send(String::from_utf8_lossy(&asked).into_owned());
+            let _ = record.send(String::from_utf8_lossy(&received).into_owned());
             if head.is_empty() {
                 unanswered.push(client);
                 continue;
@@ -216,10 +221,10 @@ async fn recorded(answers: Vec<(&'static str, &'static str)>) -> (u16, mpsc::Rec
                 "HTTP/1.1 {head}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{body}"
             );
             client.write_all(answer.as_bytes()).await.unwrap();
-            // To close it before the whole request was read might take the answer along.
-            let _ = client.read_to_end(&mut asked).await;
+            // Closing before the whole request is read could discard the response.
+            let _ = client.read_to_end(&mut received).await;
         }
-        // First, so that nobody who hears of their end connects to it.
+        // Close the listener before the unanswered connections, so that no client reconnects.
         drop(listener);
     });
     (port, heads)
@@ -228,9 +233,10 @@ async fn recorded(answers: Vec<(&'static str, &'static str)>) -> (u16, mpsc::Rec
 /// The emulator accepts every key, so the test checks the signature itself.
 #[tokio::test]
 async fn the_key_file_is_read_for_each_request() {
-    let (place, file) = (Place::in_cosmos().await, tempfile::NamedTempFile::new().unwrap());
-    let proxy = tenure_servers::Proxy::start(place.port()).await.unwrap();
-    let url = place.url_at(proxy.port()).replace(":a2V5@", "");
+    let collection = TestCollection::in_cosmos().await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let proxy = tenure_servers::Proxy::start(collection.port()).await.unwrap();
+    let url = collection.url_at(proxy.port()).replace(":a2V5@", "");
     std::fs::write(&file, "b2xk").unwrap();
     let url = format!("{url}?password_file={}", file.path().display());
     let store = RecordStore::connect(&url).await.unwrap();

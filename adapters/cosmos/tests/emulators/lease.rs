@@ -2,16 +2,18 @@ use std::{pin::pin, time::Duration};
 
 use futures_lite::future::poll_once;
 use tenure_core::{Nonce, Reply, RequestKind, Token};
+use tenure_cosmos::serde_json::{Map, Value};
 use tenure_servers::Proxy;
 use tenure_store::{Inspection, Store as _};
 
-use crate::{asking::*, service::Place};
+use crate::{asking::*, service::TestCollection};
 
 #[tokio::test]
 async fn a_lease_is_taken_kept_and_freed() {
-    for place in Place::in_each().await {
-        let (store, other, lock) =
-            (place.store().await, place.store().await, name("nightly build"));
+    for collection in TestCollection::in_each().await {
+        let store = collection.store().await;
+        let other = collection.store().await;
+        let lock = name("nightly build");
         assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
         assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
         for store in [&store, &other] {
@@ -19,10 +21,10 @@ async fn a_lease_is_taken_kept_and_freed() {
             let Reply::Busy { retry_after: Some(left), holder } = busy else { panic!("{busy:?}") };
             assert!(left > TERM / 2 && holder == Token::new(1), "{busy:?}");
         }
-        let looked = other.inspect(&lock).await.unwrap();
+        let inspection = other.inspect(&lock).await.unwrap();
         assert!(
-            matches!(looked, Inspection::Held { token, .. } if token == Token::new(1)),
-            "{looked:?}"
+            matches!(inspection, Inspection::Held { token, .. } if token == Token::new(1)),
+            "{inspection:?}"
         );
         assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
         assert_eq!(ask(&other, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
@@ -36,11 +38,13 @@ async fn a_lease_is_taken_kept_and_freed() {
     }
 }
 
-/// D6, with the holder's term and not the candidate's.
+/// Checks D6: the holder's TTL counts, not that of the client that waits.
 #[tokio::test]
-async fn who_is_gone_is_followed_when_the_recorded_term_is_over() {
-    for place in Place::in_each().await {
-        let (store, other, lock) = (place.store().await, place.store().await, name("nightly"));
+async fn a_dead_holders_lock_is_reclaimed_after_its_recorded_ttl() {
+    for collection in TestCollection::in_each().await {
+        let store = collection.store().await;
+        let other = collection.store().await;
+        let lock = name("nightly");
         let short = Duration::from_millis(300);
         let nonce = Nonce::from_bytes([1; 16]);
         let request = RequestKind::Acquire { nonce, term: short, block: false };
@@ -57,12 +61,12 @@ async fn who_is_gone_is_followed_when_the_recorded_term_is_over() {
     }
 }
 
-/// The server has done it, and nobody hears of that.
+/// The server executes the acquire, but its response is lost.
 #[tokio::test]
-async fn a_grant_whose_answer_got_lost_is_found_or_given_back() {
-    for place in Place::in_each().await {
-        let proxy = Proxy::start(place.port()).await.unwrap();
-        let url = place.url_at(proxy.port());
+async fn a_grant_with_a_lost_reply_can_be_repeated_or_released() {
+    for collection in TestCollection::in_each().await {
+        let proxy = Proxy::start(collection.port()).await.unwrap();
+        let url = collection.url_at(proxy.port());
         let store = tenure_cosmos::RecordStore::connect(&url).await.unwrap();
         for (lock, next) in [("found", acquire(1)), ("given back", release(1))] {
             let lock = name(lock);
@@ -82,9 +86,10 @@ async fn a_grant_whose_answer_got_lost_is_found_or_given_back() {
 }
 
 #[tokio::test]
-async fn an_acquire_that_is_given_up_between_two_requests_goes_no_further() {
-    for place in Place::in_each().await {
-        let (store, lock) = (place.store().await, name("given up"));
+async fn an_acquire_cancelled_between_two_requests_stops() {
+    for collection in TestCollection::in_each().await {
+        let store = collection.store().await;
+        let lock = name("given up");
         let mut acquiring = pin!(ask(&store, &lock, acquire(1)));
         assert!(poll_once(&mut acquiring).await.is_none());
         assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
@@ -95,12 +100,12 @@ async fn an_acquire_that_is_given_up_between_two_requests_goes_no_further() {
 
 #[tokio::test]
 async fn an_applications_item_with_a_token_field_is_not_replaced() {
-    let place = Place::in_cosmos().await;
-    let store = place.store().await;
-    store
-        .change("user", token(1), |user| drop(user.insert("token".into(), 5.into())))
-        .await
-        .unwrap();
+    let collection = TestCollection::in_cosmos().await;
+    let store = collection.store().await;
+    let add_token_field = |user: &mut Map<String, Value>| {
+        user.insert("token".into(), 5.into());
+    };
+    store.change("user", token(1), add_token_field).await.unwrap();
     let error = ask(&store, &name("user"), acquire(1)).await.unwrap_err().to_string();
     assert!(error.contains("record user") && error.contains("another name"), "{error}");
     store.change("user", token(1), |user| assert_eq!(user["token"], 5)).await.unwrap();

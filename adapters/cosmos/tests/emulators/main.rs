@@ -1,5 +1,5 @@
-//! On Vercel's server for Cosmos DB and on Azurite, which are laxer than the services; see
-//! `docs/stores/cosmos.md`.
+//! Tests the store on Vercel's Cosmos DB server and on Azurite. Both are less strict than the real
+//! services; see `docs/stores/cosmos.md`.
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 

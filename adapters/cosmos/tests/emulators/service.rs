@@ -1,4 +1,4 @@
-//! Servers that the tests share, and a place of one test's own on each.
+//! The emulators that the tests share, and a separate container or table for each test.
 
 use std::sync::{
     Arc, Mutex, PoisonError, Weak,
@@ -8,38 +8,38 @@ use std::sync::{
 use tenure_cosmos::{RecordStore, init};
 use tenure_servers::{Server, azurite, cosmos, url};
 
-/// Where a test keeps its records.
-pub(crate) struct Place {
+/// The container or table in which one test keeps its records.
+pub(crate) struct TestCollection {
     server: Arc<Server>,
     scheme: &'static str,
     name: String,
 }
 
-impl Place {
-    /// One in each service.
+impl TestCollection {
+    /// Creates a Cosmos DB container and an Azure table.
     pub(crate) async fn in_each() -> [Self; 2] {
-        [Self::in_cosmos().await, Self::made(Self::missing_table()).await]
+        [Self::in_cosmos().await, Self::create(Self::missing_table()).await]
     }
 
     pub(crate) async fn in_cosmos() -> Self {
-        Self::made(Self::missing_container()).await
+        Self::create(Self::missing_container()).await
     }
 
-    /// One that was not created.
+    /// Names a container that does not exist yet.
     pub(crate) fn missing_container() -> Self {
         static SERVER: Mutex<Weak<Server>> = Mutex::new(Weak::new());
         Self::on(&SERVER, || cosmos::start().unwrap(), "cosmos+http")
     }
 
-    /// The same.
+    /// Names a table that does not exist yet.
     pub(crate) fn missing_table() -> Self {
         static SERVER: Mutex<Weak<Server>> = Mutex::new(Weak::new());
         Self::on(&SERVER, || azurite::start_tables().unwrap(), "azure-table+http")
     }
 
-    async fn made(place: Self) -> Self {
-        init(&place.url()).await.unwrap();
-        place
+    async fn create(collection: Self) -> Self {
+        init(&collection.url()).await.unwrap();
+        collection
     }
 
     fn on(shared: &Mutex<Weak<Server>>, start: fn() -> Server, scheme: &'static str) -> Self {
@@ -55,7 +55,7 @@ impl Place {
         self.url_at(self.server.port())
     }
 
-    /// Through a proxy.
+    /// Returns the URL with another port, such as a proxy's.
     pub(crate) fn url_at(&self, port: u16) -> String {
         url(self.scheme, &[port]).replace("/locks", &format!("/{}", self.name))
     }

@@ -34,11 +34,13 @@ impl Section {
         format!("[{header}]\n{}", self.0.iter().map(line).collect::<String>())
     }
 
-    /// Of two spellings of a key, the one in lower case counts.
+    /// Converts the keys to lower case. Of two spellings of a key, the lower-case one wins.
     fn lower_keys(&mut self) {
         let mut others: Vec<_> =
             self.0.extract_if(.., |it| it.key.contains(char::is_uppercase)).collect();
-        others.iter_mut().for_each(|setting| setting.key.make_ascii_lowercase());
+        for setting in &mut others {
+            setting.key.make_ascii_lowercase();
+        }
         self.inherit(Self(others));
     }
 }
@@ -49,42 +51,58 @@ pub(super) fn parse(path: &Path, contents: &[u8]) -> Result<Vec<(String, Section
     let mut sections = split(path, &text)?;
     let mut seen = HashSet::new();
     sections.retain(|(header, _)| seen.insert(header.clone()));
-    sections.iter_mut().for_each(|(_, section)| section.lower_keys());
+    for (_, section) in &mut sections {
+        section.lower_keys();
+    }
+
     if let Some((_, common)) = sections.iter().find(|(header, _)| header == "DEFAULT").cloned() {
-        sections.iter_mut().for_each(|(_, section)| section.inherit(common.clone()));
+        for (_, section) in &mut sections {
+            section.inherit(common.clone());
+        }
     }
     Ok(sections)
 }
 
+/// Splits `text` into sections. A line that is indented more than the last key continues its value.
 fn split(path: &Path, text: &str) -> Result<Vec<(String, Section)>, String> {
-    let (mut sections, mut preamble) = (Vec::<(String, Section)>::new(), Section::default());
+    let mut sections = Vec::<(String, Section)>::new();
+    let mut preamble = Section::default();
     let mut key_indent = 0;
     for (line, number) in text.split(['\n', '\r']).zip(1..) {
         let origin = format!("{}, line {number}", path.display());
         let line = line.trim_start_matches('\u{feff}');
-        let (indent, line) = (line.chars().take_while(|c| c.is_whitespace()).count(), line.trim());
+        let indent = line.chars().take_while(|c| c.is_whitespace()).count();
+        let line = line.trim();
         if line.is_empty() || line.starts_with(['#', ';']) {
             continue;
         }
         if line.contains('\0') {
             return Err(format!("{origin}: the file is not in UTF-8"));
         }
+
         let Section(settings) = sections.last_mut().map_or(&mut preamble, |(_, section)| section);
-        if let Some(continued) = settings.last_mut().filter(|_| indent > key_indent) {
+        if indent > key_indent
+            && let Some(continued) = settings.last_mut()
+        {
             continued.value.extend(["\n", line]);
         } else if let Some(rest) = line.strip_prefix('[') {
             let (header, _) =
                 rest.split_once(']').ok_or_else(|| format!("{origin}: the header lacks its ]"))?;
             sections.push((header.trim().into(), Section::default()));
         } else {
-            let (key, value) = (line.split_once(['=', ':']).filter(|(key, _)| !key.is_empty()))
-                .ok_or_else(|| format!("{origin}: expected KEY = VALUE, [HEADER] or a comment"))?;
+            let pair = line.split_once(['=', ':']).filter(|(key, _)| !key.is_empty());
+            let Some((key, value)) = pair else {
+                return Err(format!("{origin}: expected KEY = VALUE, [HEADER] or a comment"));
+            };
             settings.push(Setting { key: key.trim().into(), value: value.trim().into(), origin });
             key_indent = indent;
         }
     }
-    match preamble.0.first().filter(|_| sections.is_empty()) {
-        Some(first) => Err(format!("{}: expected a header, such as [default]", first.origin)),
-        None => Ok(sections),
+
+    if sections.is_empty()
+        && let Some(first) = preamble.0.first()
+    {
+        return Err(format!("{}: expected a header, such as [default]", first.origin));
     }
+    Ok(sections)
 }

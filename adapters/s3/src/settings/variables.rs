@@ -31,17 +31,21 @@ impl Variables {
         values.retain(|name, value| {
             !value.is_empty() || name == CONFIG_FILE || name == CREDENTIALS_FILE
         });
+        let mut variables = Self { values, home };
         let aliases =
             [(PROFILE, "AWS_DEFAULT_PROFILE"), ("AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN")];
-        aliases.into_iter().fold(Self { values, home }, |variables, (name, alias)| {
+        for (name, alias) in aliases {
             let value = variables.var(name).or_else(|| variables.var(alias));
-            variables.with(name, value.as_deref())
-        })
+            variables = variables.with(name, value.as_deref());
+        }
+        variables
     }
 
     /// Replaces a variable, if there is a `value`.
     pub(crate) fn with(mut self, name: &str, value: Option<&str>) -> Self {
-        self.values.extend(value.map(|value| (name.into(), value.into())));
+        if let Some(value) = value {
+            self.values.insert(name.into(), value.into());
+        }
         self
     }
 
@@ -51,8 +55,10 @@ impl Variables {
 
     /// Returns the file that a variable names. Here, an empty one turns `default` off.
     pub(super) fn path(&self, name: &str, default: &str) -> Option<PathBuf> {
-        let path =
-            Some(self.expand(self.get(name).unwrap_or(default))).filter(|it| !it.is_empty())?;
+        let path = self.expand(self.get(name).unwrap_or(default));
+        if path.is_empty() {
+            return None;
+        }
         match Path::new(&path).strip_prefix("~") {
             Ok(rest) => Some(self.home.as_ref()?.join(rest)),
             Err(_) => Some(path.into()),
@@ -62,16 +68,17 @@ impl Variables {
     /// Replaces each `$NAME` and `${NAME}` that is set.
     fn expand(&self, text: &str) -> String {
         let mut parts = text.split('$');
-        let start = parts.next().unwrap_or_default().to_owned();
-        parts.fold(start, |done, part| {
+        let mut expanded = parts.next().unwrap_or_default().to_owned();
+        for part in parts {
             let end = part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
             let braced = part.strip_prefix('{').and_then(|rest| rest.split_once('}'));
             let (name, rest) = braced.unwrap_or_else(|| part.split_at(end.unwrap_or(part.len())));
             match self.values.get(name) {
-                Some(value) => done + value + rest,
-                None => done + "$" + part,
+                Some(value) => expanded.extend([value.as_str(), rest]),
+                None => expanded.extend(["$", part]),
             }
-        })
+        }
+        expanded
     }
 }
 
