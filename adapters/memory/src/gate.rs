@@ -47,7 +47,8 @@ impl Gate {
         self.until(|state| state.arrived >= count).await;
     }
 
-    /// Does `work` when the gate opens, in the caller of `open`, whoever is dropped until then.
+    /// Runs `work` when the gate opens, in the caller of `open`, even if the request's future has
+    /// been dropped by then.
     pub(crate) fn defer(&self, work: impl FnOnce() + Send + 'static) {
         let mut state = self.state();
         state.arrived += 1;
@@ -61,12 +62,12 @@ impl Gate {
         self.shared.changed.notify(usize::MAX);
     }
 
-    /// Waits until the gate has opened and what was deferred is done.
+    /// Waits until the gate has opened and all deferred work has run.
     pub(crate) async fn pass(&self) {
         self.until(|state| state.open).await;
     }
 
-    /// The gate counts as open only when what had arrived before is done.
+    /// Takes the next deferred work, or marks the gate as open if none is left.
     fn next_or_open(&self) -> Option<Deferred> {
         let mut state = self.state();
         let next = state.deferred.pop_front();

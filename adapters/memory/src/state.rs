@@ -10,7 +10,7 @@ use tenure_core::{
 };
 use tenure_store::{Grant, HolderInfo, Inspection, LeaderRecord, LockName, LockStatus, Notices};
 
-/// What a store of this kind does.
+/// The configuration of a store: how waiters wait, and how long leases last.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rules {
     pub(crate) waiting: Waiting,
@@ -19,48 +19,48 @@ pub(crate) struct Rules {
     pub(crate) has_readers: bool,
 }
 
-/// All that the store knows. No clock, no locks, no waiting: each call is one step in time.
+/// The store's data. It reads no clock, takes no mutex and never waits: each call is atomic.
 #[derive(Debug, Default)]
 pub(crate) struct State {
     locks: BTreeMap<LockName, Lock>,
     pub(crate) fences: BTreeMap<Vec<u8>, SharedFence>,
-    /// Sessions under way, and where to tell of their end.
+    /// The open sessions, each with the channel that reports its end.
     sessions: BTreeMap<Nonce, Notices>,
-    /// Sessions that have ended. Nothing more is done for them, however late it arrives.
+    /// The sessions that have ended. Their requests have no effect, however late they arrive.
     ended: BTreeSet<Nonce>,
 }
 
-/// A request, as it arrives.
+/// A request with its lock and its sender.
 #[derive(Clone, Debug)]
-pub(crate) struct Ask {
+pub(crate) struct OwnedCall {
     pub(crate) lock: LockName,
     pub(crate) request: RequestKind,
     pub(crate) notices: Notices,
-    /// Whether it comes through the shared view.
+    /// Whether the request is a reader's, sent through the shared view.
     pub(crate) shared: bool,
 }
 
 /// How much of a grant is executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Steps {
-    /// The lease is taken. It has no token yet.
+    /// Only take the lease, and assign no token.
     First,
-    /// It has one.
+    /// Take the lease and assign its token.
     All,
 }
 
-/// What came of a request.
+/// The result of a request.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) reply: Result<Reply, Refusal>,
-    /// Whom to tell that the lease may be theirs now; `None` if nothing changed.
-    pub(crate) freed: Option<Vec<Notices>>,
+    /// The watchers to wake because the lock may be available, or `None` if nothing changed.
+    pub(crate) to_wake: Option<Vec<Notices>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refusal {
-    /// A store of this kind does not know the request.
-    NotOfferedHere,
+    /// The store's configuration does not support the request.
+    Unsupported,
     /// The session has ended.
     SessionEnded,
     /// The lease is taken, and has no token yet.
@@ -81,53 +81,58 @@ struct Lease {
     place: Place,
     promise: Promise,
     token: Option<Token>,
-    shown: Option<(Leader, Vec<u8>)>,
+    /// The value that the holder published as a leader.
+    published: Option<(Leader, Vec<u8>)>,
     info: Option<HolderInfo>,
 }
 
+/// The part that a lease and a queue entry have in common.
 #[derive(Clone, Copy, Debug)]
 struct Place {
     nonce: Nonce,
-    term: Duration,
-    /// The first instant at which it is over.
+    ttl: Duration,
+    /// The first instant at which the lease or entry has expired.
     until: Instant,
     shared: bool,
 }
 
-/// Who holds a lock, who is first in its queue, and which writer is.
+/// A snapshot of a lock's holder, first waiter and first waiting writer.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Turn {
+struct Snapshot {
     holder: Option<Nonce>,
     next: Option<Nonce>,
     next_writer: Option<Nonce>,
 }
 
 impl State {
+    /// Executes one request at the time `now`.
     pub(crate) fn execute(
         &mut self,
         rules: Rules,
         now: Instant,
-        ask: &Ask,
+        call: &OwnedCall,
         steps: Steps,
     ) -> Outcome {
-        let nonce = ask.request.nonce();
+        let nonce = call.request.nonce();
         if self.ended.contains(&nonce) {
-            return Outcome { reply: after_the_end(ask.request), freed: None };
+            return Outcome { reply: reply_after_session_end(call.request), to_wake: None };
         }
-        let lock = self.locks.entry(ask.lock.clone()).or_default();
-        let turn = lock.turn();
+
+        let lock = self.locks.entry(call.lock.clone()).or_default();
+        let before = lock.snapshot();
         lock.expire(now);
-        let reply = match ask.request {
+
+        let reply = match call.request {
             RequestKind::Acquire { term, .. } => {
-                self.sessions.insert(nonce, ask.notices.clone());
-                lock.acquire(rules, now, rules.place(now, ask, term), steps)
+                self.sessions.insert(nonce, call.notices.clone());
+                lock.acquire(rules, now, rules.place(now, call, term), steps)
             }
             RequestKind::Enqueue { term, .. } if rules.has_queue() => {
-                self.sessions.insert(nonce, ask.notices.clone());
-                lock.enqueue(rules, rules.place(now, ask, term), steps)
+                self.sessions.insert(nonce, call.notices.clone());
+                lock.enqueue(rules, rules.place(now, call, term), steps)
             }
             RequestKind::Claim { .. } if rules.has_queue() => lock.claim(rules, nonce, steps),
-            RequestKind::Renew { term, .. } => Ok(lock.renew(rules.place(now, ask, term))),
+            RequestKind::Renew { term, .. } => Ok(lock.renew(rules.place(now, call, term))),
             RequestKind::Release { .. } => Ok(lock.release(nonce)),
             RequestKind::Disconnect { .. } => {
                 lock.watchers.remove(&nonce);
@@ -138,7 +143,7 @@ impl State {
                 Ok(Reply::Released)
             }
             RequestKind::Watch { .. } if rules.has_hints() => {
-                lock.watchers.insert(nonce, ask.notices.clone());
+                lock.watchers.insert(nonce, call.notices.clone());
                 Ok(Reply::Watching)
             }
             RequestKind::Unwatch { .. } if rules.has_hints() => {
@@ -149,33 +154,36 @@ impl State {
             | RequestKind::Claim { .. }
             | RequestKind::Watch { .. }
             | RequestKind::Unwatch { .. }
-            | _ => Err(Refusal::NotOfferedHere),
+            | _ => Err(Refusal::Unsupported),
         };
+
         if matches!(reply, Ok(Reply::Busy { .. } | Reply::Released | Reply::Gone)) {
             self.sessions.remove(&nonce);
         }
-        Outcome { reply, freed: lock.freed_since(turn) }
+        Outcome { reply, to_wake: lock.watchers_to_wake(before) }
     }
 
-    /// Ends the session of `nonce`, and what lived in it. Returns where to tell of it, and whom to hint.
+    /// Ends the session of `nonce`, and removes its leases, queue entries and watches. Returns the
+    /// session's own channel for notices, and the watchers to wake.
     pub(crate) fn end_session(&mut self, nonce: Nonce) -> (Option<Notices>, Vec<Notices>) {
         self.ended.insert(nonce);
-        let mut freed = Vec::new();
+        let mut to_wake = Vec::new();
         for lock in self.locks.values_mut() {
-            let turn = lock.turn();
+            let before = lock.snapshot();
             lock.watchers.remove(&nonce);
             lock.release(nonce);
-            freed.extend(lock.freed_since(turn).into_iter().flatten());
+            to_wake.extend(lock.watchers_to_wake(before).into_iter().flatten());
         }
-        (self.sessions.remove(&nonce), freed)
+        (self.sessions.remove(&nonce), to_wake)
     }
 
-    /// Takes the lease away from whoever has it.
+    /// Removes all leases of the lock, and returns the nonce of the first.
     pub(crate) fn break_lease(&mut self, lock: &LockName) -> Option<Nonce> {
-        Some(self.locks.get_mut(lock)?.leases.drain(..).next()?.place.nonce)
+        let removed = std::mem::take(&mut self.locks.get_mut(lock)?.leases);
+        removed.first().map(|lease| lease.place.nonce)
     }
 
-    /// Removes the lease with `token`. Returns the time that it had left, and whom to wake.
+    /// Removes the lease with `token`. Returns its remaining time, and the watchers to wake.
     pub(crate) fn break_grant(
         &mut self,
         now: Instant,
@@ -183,9 +191,10 @@ impl State {
         token: Token,
     ) -> Option<(Option<Duration>, Vec<Notices>)> {
         let lock = self.lock(now, lock)?;
-        let (turn, place) = (lock.turn(), lock.with_token(token)?.place);
+        let before = lock.snapshot();
+        let place = lock.with_token(token)?.place;
         lock.release(place.nonce);
-        Some((place.remaining(now), lock.freed_since(turn).unwrap_or_default()))
+        Some((place.remaining(now), lock.watchers_to_wake(before).unwrap_or_default()))
     }
 
     /// Makes `grant` last for at least `ttl`, and returns the time that it has left.
@@ -204,6 +213,7 @@ impl State {
         place.remaining(now)
     }
 
+    /// Attaches `info` to the lease with this nonce and token, if it still exists.
     pub(crate) fn record(
         &mut self,
         now: Instant,
@@ -221,13 +231,17 @@ impl State {
         let mut status = LockStatus::new(name.clone(), Inspection::Free);
         for lease in self.lock(now, name).iter().flat_map(|lock| &lock.leases) {
             let mut grant = Grant::new(lease.token, lease.place.remaining(now));
-            (grant.holder, grant.info) = (Some(lease.place.nonce.to_string()), lease.info.clone());
+            grant.holder = Some(lease.place.nonce.to_string());
+            grant.info = lease.info.clone();
             status.shared = lease.place.shared;
             status.grants.push(grant);
         }
+
         let mut queue = self.locks.get(name).into_iter().flat_map(|lock| &lock.queue);
-        let waits = (status.shared || !status.is_held()) && queue.any(|place| !place.shared);
-        status.waiting_writer = waits.then(Grant::default);
+        let no_writer_holds = status.shared || !status.is_held();
+        if no_writer_holds && queue.any(|place| !place.shared) {
+            status.waiting_writer = Some(Grant::default());
+        }
         status
     }
 
@@ -237,7 +251,7 @@ impl State {
         self.locks.range((start, Bound::Unbounded)).map(|(name, _)| name)
     }
 
-    /// Forgets everything but who is connected.
+    /// Deletes all data, but keeps the sessions and watchers.
     pub(crate) fn flush(&mut self) {
         self.fences.clear();
         for lock in self.locks.values_mut() {
@@ -245,7 +259,7 @@ impl State {
         }
     }
 
-    /// The first holder, and its token unless the grant stopped half way.
+    /// Returns the first holder's nonce, and its token unless the grant stopped halfway.
     pub(crate) fn holder(
         &mut self,
         now: Instant,
@@ -260,8 +274,9 @@ impl State {
         leases.map(|lease| lease.place.nonce).collect()
     }
 
-    /// Shows a leader's value, if it is one and has shown no later edition.
-    pub(crate) fn show(
+    /// Stores a leader's value, and returns whether it was accepted. It is rejected if `leader`
+    /// does not hold the lock, or has published a later edition.
+    pub(crate) fn publish(
         &mut self,
         now: Instant,
         lock: &LockName,
@@ -269,18 +284,19 @@ impl State {
         value: &[u8],
     ) -> bool {
         let Some(lease) = self.lease(now, lock) else { return false };
-        let later = lease.shown.as_ref().is_some_and(|(old, _)| old.edition > leader.edition);
-        let accepted = lease.place.nonce == leader.nonce && !later;
+        let is_outdated =
+            lease.published.as_ref().is_some_and(|(old, _)| old.edition > leader.edition);
+        let accepted = lease.place.nonce == leader.nonce && !is_outdated;
         if accepted {
-            lease.shown = Some((leader, value.to_vec()));
+            lease.published = Some((leader, value.to_vec()));
         }
         accepted
     }
 
-    /// The leader's value, and for how long nobody else can lead.
-    pub(crate) fn shown(&mut self, now: Instant, lock: &LockName) -> Option<LeaderRecord> {
+    /// Returns the leader's value, with the remaining time of its lease.
+    pub(crate) fn leader(&mut self, now: Instant, lock: &LockName) -> Option<LeaderRecord> {
         let lease = self.lease(now, lock)?;
-        let (leader, value) = lease.shown.clone()?;
+        let (leader, value) = lease.published.clone()?;
         Some(LeaderRecord { leader, remaining: lease.place.remaining(now), value })
     }
 
@@ -288,6 +304,7 @@ impl State {
         self.lock(now, lock)?.leases.first_mut()
     }
 
+    /// Returns the lock, after removing its expired leases and queue entries.
     fn lock(&mut self, now: Instant, name: &LockName) -> Option<&mut Lock> {
         let lock = self.locks.get_mut(name)?;
         lock.expire(now);
@@ -311,11 +328,12 @@ impl Lock {
         steps: Steps,
     ) -> Result<Reply, Refusal> {
         if self.holds(place.nonce) {
-            return self.granted(place.nonce, steps);
+            return self.finish_grant(place.nonce, steps);
         }
         if self.admits(place, self.queue.len()) {
-            return self.grant(place, rules.promise(place.term), steps);
+            return self.grant(place, rules.promise(place.ttl), steps);
         }
+
         let last = self.leases.iter().max_by_key(|lease| lease.place.until);
         Ok(Reply::Busy {
             retry_after: last.and_then(|lease| lease.place.remaining(now)),
@@ -325,21 +343,22 @@ impl Lock {
 
     fn enqueue(&mut self, rules: Rules, place: Place, steps: Steps) -> Result<Reply, Refusal> {
         if self.holds(place.nonce) {
-            return self.granted(place.nonce, steps);
+            return self.finish_grant(place.nonce, steps);
         }
         if let Some(place) = self.queue.iter().find(|other| other.nonce == place.nonce) {
-            return Ok(Reply::Enqueued { nonce: place.nonce, term: place.term, retry_after: None });
+            return Ok(Reply::Enqueued { nonce: place.nonce, term: place.ttl, retry_after: None });
         }
         if self.admits(place, self.queue.len()) {
-            return self.grant(place, rules.promise(place.term), steps);
+            return self.grant(place, rules.promise(place.ttl), steps);
         }
+
         self.queue.push_back(place);
-        Ok(Reply::Enqueued { nonce: place.nonce, term: place.term, retry_after: None })
+        Ok(Reply::Enqueued { nonce: place.nonce, term: place.ttl, retry_after: None })
     }
 
     fn claim(&mut self, rules: Rules, nonce: Nonce, steps: Steps) -> Result<Reply, Refusal> {
         if self.holds(nonce) {
-            return self.granted(nonce, steps);
+            return self.finish_grant(nonce, steps);
         }
         match self.queue.iter().copied().enumerate().find(|(_, place)| place.nonce == nonce) {
             None => Ok(Reply::Gone),
@@ -351,7 +370,8 @@ impl Lock {
         }
     }
 
-    /// Returns whether `place` conflicts with no holder, and with none of the first `ahead` waiters.
+    /// Returns whether `place` conflicts with no holder, and with none of the first `ahead`
+    /// waiters.
     fn admits(&self, place: Place, ahead: usize) -> bool {
         let held = self.leases.iter().map(|lease| &lease.place);
         held.chain(self.queue.iter().take(ahead)).all(|other| other.shared && place.shared)
@@ -366,7 +386,7 @@ impl Lock {
                     until: place.until.max(renewed.until),
                     ..renewed
                 };
-                Reply::Renewed { term: renewed.term }
+                Reply::Renewed { term: renewed.ttl }
             }
             None => Reply::Gone,
         }
@@ -380,12 +400,12 @@ impl Lock {
     }
 
     fn grant(&mut self, place: Place, promise: Promise, steps: Steps) -> Result<Reply, Refusal> {
-        self.leases.push(Lease { place, promise, token: None, shown: None, info: None });
-        self.granted(place.nonce, steps)
+        self.leases.push(Lease { place, promise, token: None, published: None, info: None });
+        self.finish_grant(place.nonce, steps)
     }
 
-    /// The second step of a grant, and the answer to one. Asked again, it answers the same.
-    fn granted(&mut self, nonce: Nonce, steps: Steps) -> Result<Reply, Refusal> {
+    /// Assigns a token, which is a grant's second step. A repeated call returns the same reply.
+    fn finish_grant(&mut self, nonce: Nonce, steps: Steps) -> Result<Reply, Refusal> {
         let next = self.last_token.map_or(1, |last| last.get() + 1);
         match self.leases.iter_mut().find(|lease| lease.place.nonce == nonce) {
             Some(Lease { promise, token, .. }) if steps == Steps::All => {
@@ -410,16 +430,17 @@ impl Lock {
         self.queue.retain(|place| place.until > now);
     }
 
-    fn turn(&self) -> Turn {
-        Turn {
+    fn snapshot(&self) -> Snapshot {
+        Snapshot {
             holder: self.leases.first().map(|lease| lease.place.nonce),
             next: self.queue.front().map(|place| place.nonce),
             next_writer: self.queue.iter().find(|place| !place.shared).map(|place| place.nonce),
         }
     }
 
-    fn freed_since(&self, before: Turn) -> Option<Vec<Notices>> {
-        let now = self.turn();
+    /// Returns the watchers if a waiter may be able to proceed after the changes since `before`.
+    fn watchers_to_wake(&self, before: Snapshot) -> Option<Vec<Notices>> {
+        let now = self.snapshot();
         let freed = match self.leases.first() {
             None => now != before,
             // Readers that queued behind a writer can join the others once it has left.
@@ -439,20 +460,24 @@ impl Place {
 }
 
 impl Rules {
-    fn place(self, now: Instant, ask: &Ask, term: Duration) -> Place {
-        let term = self.granted(term);
-        let until = if self.has_sessions() { None } else { now.checked_add(term) };
-        let (nonce, shared) = (ask.request.nonce(), ask.shared);
-        Place { nonce, term, until: until.unwrap_or(Instant::NEVER), shared }
+    fn place(self, now: Instant, call: &OwnedCall, ttl: Duration) -> Place {
+        let ttl = self.granted(ttl);
+        let until = if self.has_sessions() { None } else { now.checked_add(ttl) };
+        Place {
+            nonce: call.request.nonce(),
+            ttl,
+            until: until.unwrap_or(Instant::NEVER),
+            shared: call.shared,
+        }
     }
 
     /// Returns the TTL that the store grants for a request of `ttl`.
     pub(crate) fn granted(self, ttl: Duration) -> Duration {
-        self.max_ttl.map_or(ttl, |most| most.min(ttl))
+        self.max_ttl.map_or(ttl, |max| max.min(ttl))
     }
 
-    fn promise(self, term: Duration) -> Promise {
-        if self.has_sessions() { Promise::Session } else { Promise::Term(term) }
+    fn promise(self, ttl: Duration) -> Promise {
+        if self.has_sessions() { Promise::Session } else { Promise::Term(ttl) }
     }
 
     fn promise_of_place(self) -> Promise {
@@ -472,7 +497,7 @@ impl Rules {
     }
 }
 
-fn after_the_end(request: RequestKind) -> Result<Reply, Refusal> {
+fn reply_after_session_end(request: RequestKind) -> Result<Reply, Refusal> {
     match request {
         RequestKind::Disconnect { .. } => Ok(Reply::Released),
         RequestKind::Renew { .. } | RequestKind::Release { .. } | RequestKind::Claim { .. } => {

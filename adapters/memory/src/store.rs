@@ -23,7 +23,7 @@ use crate::{
     fault::Fault,
     gate::Gate,
     kind::Kind,
-    state::{Ask, Outcome, Refusal, Rules, State, Steps},
+    state::{Outcome, OwnedCall, Refusal, Rules, State, Steps},
 };
 
 /// An in-memory store for tests. Clones share their locks.
@@ -67,7 +67,7 @@ impl MemoryStore {
 
     /// Injects `fault` into every request that has no fault of its own. `None` turns this off.
     pub fn fail_all(&self, fault: Option<Fault>) {
-        self.script().standing = fault;
+        self.script().default_fault = fault;
     }
 
     /// Returns the number of requests of this kind, including failed ones.
@@ -93,15 +93,16 @@ impl MemoryStore {
     }
 
     /// Removes the lease, as an administrator would, and returns the holder's nonce. The holder is
-    /// not notified. If readers hold the lock, all are removed and the first one's nonce is returned.
+    /// not notified. If readers hold the lock, all are removed and the first one's nonce is
+    /// returned.
     pub fn break_lease(&self, lock: &LockName) -> Option<Nonce> {
         let broken = self.shared.state().0.break_lease(lock);
         self.shared.changed.notify(usize::MAX);
         broken
     }
 
-    /// Makes every holder of the lock lose its lease at once, and frees the lock. Returns whether it
-    /// was held.
+    /// Makes every holder of the lock lose its lease at once, and frees the lock. Returns whether
+    /// it was held.
     ///
     /// The holders report [`LossReason::SessionLost`](tenure_core::LossReason::SessionLost). To
     /// remove a lease without telling its holder, use [`break_lease`](Self::break_lease).
@@ -120,11 +121,11 @@ impl MemoryStore {
 
     /// Ends the session of `nonce`, which frees its lock and notifies its holder.
     pub fn end_session(&self, nonce: Nonce) {
-        let (notices, freed) = self.shared.state().0.end_session(nonce);
+        let (notices, to_wake) = self.shared.state().0.end_session(nonce);
         if let Some(notices) = notices {
             notices.session_lost(nonce);
         }
-        self.shared.hint(&freed);
+        self.shared.hint(&to_wake);
     }
 
     /// Deletes all data, including token counters and fences, without notifying any client.
@@ -133,9 +134,10 @@ impl MemoryStore {
         self.shared.changed.notify(usize::MAX);
     }
 
-    fn goes_wrong(&self) -> Result<(), StoreError> {
+    /// Fails if a fault is injected into the next request of [`Kind::Other`].
+    fn check_fault(&self) -> Result<(), StoreError> {
         match self.script().next(Kind::Other) {
-            Some(fault) => Err(StoreError::unknown(format!("told to fail: {fault:?}"))),
+            Some(fault) => Err(StoreError::unknown(format!("injected fault: {fault:?}"))),
             None => Ok(()),
         }
     }
@@ -146,7 +148,7 @@ impl MemoryStore {
         check: impl FnOnce(&mut SharedFence) -> Result<(), StaleToken> + Send + 'a,
     ) -> Admitting<'a> {
         Box::pin(async move {
-            self.goes_wrong()?;
+            self.check_fault()?;
             Ok(check(self.shared.state().0.fences.entry(resource.to_vec()).or_default())?)
         })
     }
@@ -232,7 +234,7 @@ impl MemoryStoreBuilder {
                 .with_sharing(sharing),
                 ticket_scope: TicketScope {
                     kind: "memory",
-                    // Each `RandomState` has other keys.
+                    // Each `RandomState` has different keys, so each store gets its own ID.
                     database: format!("{:016x}", RandomState::new().hash_one(process::id())),
                     namespace: String::new(),
                     address: String::new(),
@@ -262,7 +264,7 @@ impl fmt::Debug for MemoryStore {
 
 impl Store for MemoryStore {
     fn profile(&self) -> Profile {
-        // The clock is read to the microsecond, and terms are kept to it.
+        // The quantum is zero, because both the clock and the TTLs are exact to the microsecond.
         Profile::new(self.shared.rules.waiting, Duration::ZERO)
     }
 
@@ -281,31 +283,37 @@ impl Store for MemoryStore {
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move {
             let fault = self.script().next(call.request.into());
-            let ask = Ask {
+            let call = OwnedCall {
                 lock: call.lock.clone(),
                 request: call.request,
                 notices: call.notices.clone(),
                 shared: self.for_readers,
             };
+
             let reply = match fault {
-                None => self.shared.attempt_to_the_end(&ask).await?,
-                Some(Fault::NotSent) => return Err(StoreError::not_sent("told to send nothing")),
+                None => self.shared.attempt_or_wait(&call).await?,
+                Some(Fault::NotSent) => {
+                    return Err(StoreError::not_sent("injected fault: not sent"));
+                }
                 Some(Fault::Refuse { permanent, retry_after }) => {
                     let refused = tenure_core::Failure::Refused { permanent, retry_after };
-                    return Err(StoreError::new(refused, "told to refuse"));
+                    return Err(StoreError::new(refused, "injected fault: refused"));
                 }
-                Some(Fault::LoseRequest) => return Err(StoreError::unknown("told to lose it")),
+                Some(Fault::LoseRequest) => {
+                    return Err(StoreError::unknown("injected fault: request lost"));
+                }
                 Some(Fault::StopHalfway) => {
-                    let _ = self.shared.attempt(&ask, Steps::First);
-                    return Err(StoreError::unknown("told to stop half way"));
+                    let _ = self.shared.attempt(&call, Steps::First);
+                    return Err(StoreError::unknown("injected fault: stopped halfway"));
                 }
                 Some(Fault::LoseAnswer) => {
-                    let _ = self.shared.attempt_to_the_end(&ask).await;
-                    return Err(StoreError::unknown("told to lose the answer"));
+                    let _ = self.shared.attempt_or_wait(&call).await;
+                    return Err(StoreError::unknown("injected fault: response lost"));
                 }
-                Some(Fault::HoldRequest(gate)) => self.shared.attempt_later(ask, &gate).await?,
+                Some(Fault::HoldRequest(gate)) => self.shared.attempt_later(call, &gate).await?,
                 Some(Fault::HoldAnswer(gate)) => {
-                    let reply = self.shared.attempt_to_the_end(&ask).await;
+                    let reply = self.shared.attempt_or_wait(&call).await;
+                    // Counts the response as an arrival at the gate.
                     gate.defer(|| {});
                     gate.pass().await;
                     reply?
@@ -373,11 +381,15 @@ impl Fences for MemoryStore {
         new: Token,
     ) -> AdminFuture<'a, bool> {
         Box::pin(async move {
-            self.goes_wrong()?;
+            self.check_fault()?;
             let (mut state, _) = self.shared.state();
-            let fence = state.fences.get_mut(&period_fence(lock));
-            let fence = fence.filter(|fence| fence.highest() == Some(expected));
-            Ok(fence.map(|fence| *fence = SharedFence::restored(Some(new), None)).is_some())
+            match state.fences.get_mut(&period_fence(lock)) {
+                Some(fence) if fence.highest() == Some(expected) => {
+                    *fence = SharedFence::restored(Some(new), None);
+                    Ok(true)
+                }
+                Some(_) | None => Ok(false),
+            }
         })
     }
 }
@@ -392,7 +404,7 @@ impl Admin for MemoryStore {
         info: &'a HolderInfo,
     ) -> AdminFuture<'a, ()> {
         Box::pin(async move {
-            self.goes_wrong()?;
+            self.check_fault()?;
             let (mut state, now) = self.shared.state();
             state.record(now, lock, (nonce, token), info);
             Ok(())
@@ -401,7 +413,7 @@ impl Admin for MemoryStore {
 
     fn status<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, LockStatus> {
         Box::pin(async move {
-            self.goes_wrong()?;
+            self.check_fault()?;
             let (mut state, now) = self.shared.state();
             Ok(state.status(now, lock))
         })
@@ -410,7 +422,7 @@ impl Admin for MemoryStore {
     fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
         const PAGE: usize = 500;
         Box::pin(async move {
-            self.goes_wrong()?;
+            self.check_fault()?;
             let (mut state, now) = self.shared.state();
             let names = state.names_from(cursor.unwrap_or(prefix));
             let matching = names.take_while(|name| name.as_bytes().starts_with(prefix));
@@ -423,13 +435,13 @@ impl Admin for MemoryStore {
 
     fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome> {
         Box::pin(async move {
-            self.goes_wrong()?;
+            self.check_fault()?;
             let broken = {
                 let (mut state, now) = self.shared.state();
                 state.break_grant(now, lock, token)
             };
-            let Some((remaining, freed)) = broken else { return Ok(BreakOutcome::NotHeld) };
-            self.shared.hint(&freed);
+            let Some((remaining, to_wake)) = broken else { return Ok(BreakOutcome::NotHeld) };
+            self.shared.hint(&to_wake);
             Ok(BreakOutcome::Freed { remaining })
         })
     }
@@ -444,18 +456,18 @@ impl Leaders for MemoryStore {
         value: &'a [u8],
     ) -> Proclaiming<'a> {
         Box::pin(async move {
-            self.goes_wrong()?;
+            self.check_fault()?;
             let (mut state, now) = self.shared.state();
-            let shown = state.show(now, lock, leader, value);
-            shown.then_some(()).ok_or_else(StoreError::deposed)
+            let accepted = state.publish(now, lock, leader, value);
+            if accepted { Ok(()) } else { Err(StoreError::deposed()) }
         })
     }
 
     fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(async move {
-            self.goes_wrong()?;
+            self.check_fault()?;
             let (mut state, now) = self.shared.state();
-            Ok(state.shown(now, lock))
+            Ok(state.leader(now, lock))
         })
     }
 }
@@ -473,7 +485,7 @@ impl Tickets for MemoryStore {
         ttl: Duration,
     ) -> AdminFuture<'a, Option<Duration>> {
         Box::pin(async move {
-            self.goes_wrong()?;
+            self.check_fault()?;
             let (mut state, now) = self.shared.state();
             Ok(state.extend(now, lock, grant, self.shared.rules.granted(ttl)))
         })
@@ -487,93 +499,100 @@ struct Shared {
     ticket_scope: TicketScope,
     state: Mutex<State>,
     script: Mutex<Script>,
-    /// A lease may have become free, for those who block.
+    /// Wakes blocked requests when a lock may have become free.
     changed: Event,
 }
 
 impl Shared {
-    fn attempt(&self, ask: &Ask, steps: Steps) -> Result<Reply, StoreError> {
-        let Outcome { reply, freed } = {
+    fn attempt(&self, call: &OwnedCall, steps: Steps) -> Result<Reply, StoreError> {
+        let Outcome { reply, to_wake } = {
             let (mut state, now) = self.state();
-            state.execute(self.rules, now, ask, steps)
+            state.execute(self.rules, now, call, steps)
         };
-        if let Some(freed) = freed {
-            self.hint(&freed);
+        if let Some(watchers) = to_wake {
+            self.hint(&watchers);
         }
         reply.map_err(|refusal| match refusal {
-            Refusal::NotOfferedHere => StoreError::refused(format!(
+            Refusal::Unsupported => StoreError::refused(format!(
                 "a store with {:?} does not support {:?}; configure the machine from the store's profile",
-                self.rules.waiting, ask.request
+                self.rules.waiting, call.request
             )),
             Refusal::SessionEnded => StoreError::unknown("the session has ended"),
-            Refusal::StoppedHalfway => StoreError::unknown("told to stop half way"),
+            Refusal::StoppedHalfway => StoreError::unknown("injected fault: stopped halfway"),
         })
     }
 
-    /// The same, and waits where the store blocks.
-    async fn attempt_to_the_end(&self, ask: &Ask) -> Result<Reply, StoreError> {
+    /// Executes the request. In a blocking store, a blocking acquire waits until the lock is free.
+    async fn attempt_or_wait(&self, call: &OwnedCall) -> Result<Reply, StoreError> {
         loop {
             let changed = self.changed.listen();
-            match self.attempt(ask, Steps::All) {
-                Ok(Reply::Busy { .. }) if self.blocks(ask) => changed.await,
+            match self.attempt(call, Steps::All) {
+                Ok(Reply::Busy { .. }) if self.blocks(call) => changed.await,
                 reply => return reply,
             }
         }
     }
 
-    /// The request arrives when the gate opens, even if this future is dropped until then.
-    async fn attempt_later(self: &Arc<Self>, ask: Ask, gate: &Gate) -> Result<Reply, StoreError> {
+    /// Executes the request when the gate opens, even if this future has been dropped by then.
+    async fn attempt_later(
+        self: &Arc<Self>,
+        call: OwnedCall,
+        gate: &Gate,
+    ) -> Result<Reply, StoreError> {
         let reply = Arc::new(Mutex::new(None));
         gate.defer({
-            let (shared, ask, reply) = (Arc::clone(self), ask.clone(), Arc::clone(&reply));
+            let shared = Arc::clone(self);
+            let call = call.clone();
+            let reply = Arc::clone(&reply);
             move || {
-                let outcome = shared.attempt(&ask, Steps::All);
+                let outcome = shared.attempt(&call, Steps::All);
                 *reply.lock().unwrap_or_else(PoisonError::into_inner) = Some(outcome);
             }
         });
         gate.pass().await;
         let reply = reply.lock().unwrap_or_else(PoisonError::into_inner).take();
         match reply {
-            Some(Ok(Reply::Busy { .. })) if self.blocks(&ask) => {
-                self.attempt_to_the_end(&ask).await
-            }
+            Some(Ok(Reply::Busy { .. })) if self.blocks(&call) => self.attempt_or_wait(&call).await,
             Some(reply) => reply,
             None => Err(StoreError::unknown("the gate was opened by another request")),
         }
     }
 
-    fn blocks(&self, ask: &Ask) -> bool {
+    fn blocks(&self, call: &OwnedCall) -> bool {
         self.rules.waiting == Waiting::Block
-            && matches!(ask.request, RequestKind::Acquire { block: true, .. })
+            && matches!(call.request, RequestKind::Acquire { block: true, .. })
     }
 
-    fn hint(&self, freed: &[Notices]) {
-        freed.iter().for_each(Notices::hint);
+    fn hint(&self, watchers: &[Notices]) {
+        watchers.iter().for_each(Notices::hint);
         self.changed.notify(usize::MAX);
     }
 
-    /// The clock is read under the lock: what happens later in the state happens later in time.
+    /// Locks the state and then reads the clock, so that a later operation never has an earlier
+    /// time.
     fn state(&self) -> (MutexGuard<'_, State>, Instant) {
         let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         (state, self.clock.now())
     }
 }
 
-/// What a test has ordered, and what it can ask about.
+/// The faults that a test has injected, and the request counts that it can query.
 #[derive(Debug, Default)]
 struct Script {
     faults: VecDeque<(Option<Kind>, Fault)>,
-    standing: Option<Fault>,
+    /// The fault for every request that has none of its own.
+    default_fault: Option<Fault>,
     counts: BTreeMap<Kind, u64>,
 }
 
 impl Script {
+    /// Counts a request of this kind, and returns the fault to inject into it.
     fn next(&mut self, kind: Kind) -> Option<Fault> {
         *self.counts.entry(kind).or_default() += 1;
         let fits = |(wanted, _): &(Option<Kind>, Fault)| wanted.is_none_or(|wanted| wanted == kind);
         match self.faults.iter().position(fits) {
             Some(position) => self.faults.remove(position).map(|(_, fault)| fault),
-            None => self.standing.clone(),
+            None => self.default_fault.clone(),
         }
     }
 }
