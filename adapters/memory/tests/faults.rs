@@ -7,12 +7,12 @@ use tenure_memory::{Fault, Gate, Kind, MemoryStore};
 use tenure_store::{Fences as _, StoreError, period_fence};
 
 #[test]
-fn what_was_not_executed_leaves_nothing() {
-    let refused = Failure::Refused { permanent: false, retry_after: Some(TERM) };
+fn unexecuted_request_leaves_no_state() {
+    let refused = Failure::Refused { permanent: false, retry_after: Some(TTL) };
     for (fault, failure) in [
         (Fault::NotSent, Failure::NotSent),
         (Fault::LoseRequest, Failure::Unknown),
-        (Fault::Refuse { permanent: false, retry_after: Some(TERM) }, refused),
+        (Fault::Refuse { permanent: false, retry_after: Some(TTL) }, refused),
     ] {
         let store = MemoryStore::new();
         let client = Client::new(&store, 1);
@@ -24,7 +24,7 @@ fn what_was_not_executed_leaves_nothing() {
 }
 
 #[test]
-fn an_answer_that_is_lost_is_resolved_by_the_nonce() {
+fn retry_with_same_nonce_recovers_lost_response() {
     let store = MemoryStore::new();
     let [first, second] = [1, 2].map(|number| Client::new(&store, number));
     store.fail_next(Fault::LoseAnswer);
@@ -36,16 +36,16 @@ fn an_answer_that_is_lost_is_resolved_by_the_nonce() {
     assert!(store.is_empty());
 }
 
-/// The lock step without the token step, for each request that grants.
+/// Each kind of granting request takes the lock, and stops before it assigns the token.
 #[test]
-fn half_a_grant_keeps_others_out_and_is_undone_or_finished_by_its_nonce() {
-    type Ask = fn(&Client) -> Result<Reply, StoreError>;
-    let cases: [(Kind, Ask); 3] = [
+fn partial_grant_excludes_others_until_released_or_retried() {
+    type Request = fn(&Client) -> Result<Reply, StoreError>;
+    let cases: [(Kind, Request); 3] = [
         (Kind::Acquire, Client::acquire),
         (Kind::Enqueue, Client::enqueue),
         (Kind::Claim, Client::claim),
     ];
-    for (kind, ask) in cases {
+    for (kind, request) in cases {
         for undone in [true, false] {
             let store = MemoryStore::builder().waiting(Waiting::Queue).build();
             let [first, second] = [1, 2].map(|number| Client::new(&store, number));
@@ -55,21 +55,21 @@ fn half_a_grant_keeps_others_out_and_is_undone_or_finished_by_its_nonce() {
                 second.release().unwrap();
             }
             store.fail_next(Fault::StopHalfway);
-            assert_eq!(ask(&first).unwrap_err().failure(), Failure::Unknown);
+            assert_eq!(request(&first).unwrap_err().failure(), Failure::Unknown);
             assert_eq!(store.holder(&nightly()), Some((first.nonce, None)));
             assert_busy(second.acquire());
             if undone {
                 assert_reply(first.release(), Reply::Released);
                 assert!(store.is_empty());
             } else {
-                token(ask(&first));
+                token(request(&first));
             }
         }
     }
 }
 
 #[test]
-fn a_late_request_is_executed_when_nobody_waits_for_it_any_more() {
+fn delayed_request_executes_after_caller_gives_up() {
     let store = MemoryStore::new();
     let client = Client::new(&store, 1);
     let gate = Gate::new();
@@ -83,50 +83,50 @@ fn a_late_request_is_executed_when_nobody_waits_for_it_any_more() {
 }
 
 #[test]
-fn a_closed_session_gets_nothing_from_a_late_request() {
+fn delayed_request_of_closed_session_is_not_granted() {
     let store = MemoryStore::builder().assurance(Assurance::Session).build();
     let client = Client::new(&store, 1);
     let gate = Gate::new();
     store.fail_next(Fault::HoldRequest(gate.clone()));
-    let mut asking = client.begin(client.acquire_request());
+    let mut pending = client.begin(client.acquire_request());
     client.disconnect().unwrap();
     gate.open();
-    assert_eq!(poll(&mut asking).unwrap().unwrap_err().failure(), Failure::Unknown);
+    assert_eq!(poll(&mut pending).unwrap().unwrap_err().failure(), Failure::Unknown);
     assert!(store.is_empty());
 }
 
 #[test]
-fn a_late_request_may_block_when_it_arrives() {
+fn delayed_request_can_block() {
     let store =
         MemoryStore::builder().waiting(Waiting::Block).assurance(Assurance::Session).build();
     let [first, second] = [1, 2].map(|number| Client::new(&store, number));
     token(first.acquire());
     let gate = Gate::new();
     store.fail_next(Fault::HoldRequest(gate.clone()));
-    let mut asking = second.begin(second.acquire_request());
+    let mut pending = second.begin(second.acquire_request());
     gate.open();
-    assert!(poll(&mut asking).is_none());
+    assert!(poll(&mut pending).is_none());
     first.release().unwrap();
-    assert_eq!(token(poll(&mut asking).unwrap()), 2);
+    assert_eq!(token(poll(&mut pending).unwrap()), 2);
 }
 
 #[test]
-fn an_answer_is_held_up_but_not_what_it_answers() {
+fn request_executes_while_its_response_is_delayed() {
     let store = MemoryStore::new();
     let client = Client::new(&store, 1);
     token(client.acquire());
     let gate = Gate::new();
     store.fail_next(Fault::HoldAnswer(gate.clone()));
-    let mut asking = client.begin(RequestKind::Release { nonce: client.nonce });
+    let mut pending = client.begin(RequestKind::Release { nonce: client.nonce });
     block_on(gate.arrived(1));
     assert!(store.is_empty());
-    assert!(poll(&mut asking).is_none());
+    assert!(poll(&mut pending).is_none());
     gate.open();
-    assert_reply(poll(&mut asking).unwrap(), Reply::Released);
+    assert_reply(poll(&mut pending).unwrap(), Reply::Released);
 }
 
 #[test]
-fn faults_are_for_their_kind_and_used_up_in_order() {
+fn faults_match_request_kind_and_apply_in_order() {
     let store = MemoryStore::new();
     let client = Client::new(&store, 1);
     store.fail_next_of(Kind::Renew, Fault::NotSent);
@@ -134,7 +134,7 @@ fn faults_are_for_their_kind_and_used_up_in_order() {
     token(client.acquire());
     assert_eq!(client.renew().unwrap_err().failure(), Failure::NotSent);
     assert_eq!(client.renew().unwrap_err().failure(), Failure::Unknown);
-    assert_reply(client.renew(), Reply::Renewed { term: TERM });
+    assert_reply(client.renew(), Reply::Renewed { term: TTL });
 
     store.fail_all(Some(Fault::NotSent));
     store.fail_next_of(Kind::Release, Fault::LoseRequest);
@@ -158,7 +158,8 @@ fn nothing_happens_before_the_first_poll() {
 
 #[test]
 fn a_failed_reset_of_a_period_changes_nothing() {
-    let (store, lock) = (MemoryStore::new(), nightly());
+    let store = MemoryStore::new();
+    let lock = nightly();
     block_on(store.install(&period_fence(&lock), Token::MAX)).unwrap();
     let reset = || block_on(store.reset_period(&lock, Token::MAX, Token::MIN));
     store.fail_next(Fault::LoseRequest);

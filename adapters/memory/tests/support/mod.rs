@@ -1,7 +1,7 @@
-//! A store on a clock that the test moves, and the requests of a machine in short.
+//! A manual clock, and a client with a shorthand for each request.
 
 #![allow(dead_code, reason = "each test file uses its part")]
-#![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
+#![allow(clippy::unwrap_used, reason = "a panic in a helper fails the test")]
 
 use std::{
     pin::Pin,
@@ -17,7 +17,7 @@ use tenure_core::{Input, Instant, Nonce, Reply, RequestKind};
 use tenure_memory::MemoryStore;
 use tenure_store::{Call, Clock, LockName, Notices, Store as _, StoreError};
 
-pub(crate) const TERM: Duration = Duration::from_secs(12);
+pub(crate) const TTL: Duration = Duration::from_secs(12);
 
 #[derive(Clone, Default)]
 pub(crate) struct TestClock(Arc<AtomicU64>);
@@ -34,84 +34,84 @@ impl Clock for TestClock {
     }
 }
 
-/// One driver of the lock "nightly": what it was told, and what it asks.
+/// A client of the lock "nightly". It sends requests and records the notices that it receives.
 #[derive(Clone)]
 pub(crate) struct Client {
     pub(crate) store: MemoryStore,
     pub(crate) nonce: Nonce,
-    told: Arc<Mutex<Vec<Input>>>,
+    received: Arc<Mutex<Vec<Input>>>,
 }
 
 impl Client {
     pub(crate) fn new(store: &MemoryStore, number: u8) -> Self {
         let nonce = Nonce::from_bytes([number; 16]);
-        Self { store: store.clone(), nonce, told: Arc::default() }
+        Self { store: store.clone(), nonce, received: Arc::default() }
     }
 
     pub(crate) async fn execute(self, request: RequestKind) -> Result<Reply, StoreError> {
-        let told = Arc::clone(&self.told);
-        let notices = Notices::new(move |input| told.lock().unwrap().push(input));
+        let received = Arc::clone(&self.received);
+        let notices = Notices::new(move |input| received.lock().unwrap().push(input));
         let call = Call { lock: &nightly(), request, time_left: None, notices: &notices };
         Ok(self.store.execute(call).await?.reply)
     }
 
-    /// The request is sent, and its answer waited for by whoever polls.
-    pub(crate) fn begin(&self, request: RequestKind) -> Asking {
-        let mut asking: Asking = Box::pin(self.clone().execute(request));
-        assert!(poll(&mut asking).is_none(), "answered already");
-        asking
+    /// Sends a request that must not complete at once, and returns its future.
+    pub(crate) fn begin(&self, request: RequestKind) -> PendingReply {
+        let mut pending: PendingReply = Box::pin(self.clone().execute(request));
+        assert!(poll(&mut pending).is_none(), "answered already");
+        pending
     }
 
-    pub(crate) fn ask(&self, request: RequestKind) -> Result<Reply, StoreError> {
+    pub(crate) fn send(&self, request: RequestKind) -> Result<Reply, StoreError> {
         futures_lite::future::block_on(self.clone().execute(request))
     }
 
     pub(crate) fn acquire(&self) -> Result<Reply, StoreError> {
-        self.ask(self.acquire_request())
+        self.send(self.acquire_request())
     }
 
     pub(crate) const fn acquire_request(&self) -> RequestKind {
-        RequestKind::Acquire { nonce: self.nonce, term: TERM, block: true }
+        RequestKind::Acquire { nonce: self.nonce, term: TTL, block: true }
     }
 
     pub(crate) fn enqueue(&self) -> Result<Reply, StoreError> {
-        self.ask(RequestKind::Enqueue { nonce: self.nonce, term: TERM })
+        self.send(RequestKind::Enqueue { nonce: self.nonce, term: TTL })
     }
 
     pub(crate) fn claim(&self) -> Result<Reply, StoreError> {
-        self.ask(RequestKind::Claim { nonce: self.nonce, term: TERM })
+        self.send(RequestKind::Claim { nonce: self.nonce, term: TTL })
     }
 
     pub(crate) fn renew(&self) -> Result<Reply, StoreError> {
-        self.ask(RequestKind::Renew { nonce: self.nonce, term: TERM })
+        self.send(RequestKind::Renew { nonce: self.nonce, term: TTL })
     }
 
     pub(crate) fn release(&self) -> Result<Reply, StoreError> {
-        self.ask(RequestKind::Release { nonce: self.nonce })
+        self.send(RequestKind::Release { nonce: self.nonce })
     }
 
     pub(crate) fn disconnect(&self) -> Result<Reply, StoreError> {
-        self.ask(RequestKind::Disconnect { nonce: self.nonce })
+        self.send(RequestKind::Disconnect { nonce: self.nonce })
     }
 
     pub(crate) fn watch(&self) -> Result<Reply, StoreError> {
-        self.ask(RequestKind::Watch { nonce: self.nonce })
+        self.send(RequestKind::Watch { nonce: self.nonce })
     }
 
     pub(crate) fn unwatch(&self) -> Result<Reply, StoreError> {
-        self.ask(RequestKind::Unwatch { nonce: self.nonce })
+        self.send(RequestKind::Unwatch { nonce: self.nonce })
     }
 
-    /// What it was told since it was last asked.
-    pub(crate) fn told(&self) -> Vec<Input> {
-        std::mem::take(&mut self.told.lock().unwrap())
+    /// Returns the notices received since the last call.
+    pub(crate) fn take_notices(&self) -> Vec<Input> {
+        std::mem::take(&mut self.received.lock().unwrap())
     }
 }
 
-pub(crate) type Asking = Pin<Box<dyn Future<Output = Result<Reply, StoreError>>>>;
+pub(crate) type PendingReply = Pin<Box<dyn Future<Output = Result<Reply, StoreError>>>>;
 
-pub(crate) fn poll(asking: &mut Asking) -> Option<Result<Reply, StoreError>> {
-    match asking.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+pub(crate) fn poll(pending: &mut PendingReply) -> Option<Result<Reply, StoreError>> {
+    match pending.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(reply) => Some(reply),
         Poll::Pending => None,
     }
@@ -121,7 +121,7 @@ pub(crate) fn nightly() -> LockName {
     LockName::new("nightly").unwrap()
 }
 
-/// The token of a grant; anything else fails the test.
+/// Returns the token of a grant, and panics on any other result.
 #[track_caller]
 pub(crate) fn token(reply: Result<Reply, StoreError>) -> u64 {
     match reply {
