@@ -7,22 +7,24 @@ use zookeeper_client::{Acls, Client, Connector, Error, SaslOptions};
 
 use crate::{certificates::Certificates, spawner::on_tokio};
 
-/// How long a server may be silent before another one is tried: short enough to connect there in
-/// time, and to keep a lease. For a session of less than 10/3 s the client takes 2/5 of that.
+/// How long a server may be silent before the client tries another. It is short enough to connect
+/// there in time to keep a lease. For a session timeout below 10/3 s, the client uses 2/5 of that.
 const SILENCE: Duration = Duration::from_secs(2);
 
-/// Where the servers are, who we are there, and how places are named. Shows no secret.
+const DEFAULT_PORT: u16 = 2181;
+
+/// A parsed URL: the servers, the login and the node layout. Formatting it reveals no secret.
 #[derive(Clone)]
 pub(crate) struct Address {
-    /// Separated by commas.
+    /// The servers, separated by commas.
     servers: String,
-    /// `/` if there is none.
+    /// The path below which the locks are, or `/` if the URL has none.
     pub(crate) chroot: String,
     login: Option<Login>,
     tls: Option<Certificates>,
     pub(crate) layout: Layout,
     pub(crate) acls: Acls<'static>,
-    /// The servers' `tickTime`, if the address says it.
+    /// The servers' `tickTime`, if the URL gives it.
     pub(crate) tick: Option<Duration>,
     pub(crate) connect_timeout: Duration,
     /// The client library's limit for a connection and for any later silence.
@@ -45,21 +47,25 @@ impl Address {
             "zookeepers" => true,
             _ => return Err(invalid(UrlError::Scheme)),
         };
+
         let servers: Vec<_> = url.hosts().iter().map(ToString::to_string).collect();
         if servers.is_empty() || !servers.iter().all(|server| is_server(server)) {
             return Err(invalid("a host name or port is missing or invalid"));
         }
+
         // Not percent-decoded, as in ZooKeeper's own connection strings.
         let chroot = if url.raw_path().is_empty() { "/" } else { url.raw_path() }.to_owned();
         if !is_chroot(&chroot) {
             return Err(invalid("the chroot has an empty part, a . or .., or a control character"));
         }
+
         let layouts = [
             ("curator", Layout::Curator),
             ("kazoo", Layout::Kazoo),
             ("latch", Layout::Latch),
             ("curator-rw", Layout::CuratorReadWrite),
         ];
+
         let layout = choice(&mut url, "layout", &layouts)?.unwrap_or_default();
         let sasl = choice(&mut url, "auth", &[("digest", false), ("sasl", true)])?.unwrap_or(false);
         let login = Login::of(&url, password_file, sasl)?;
@@ -69,13 +75,7 @@ impl Address {
         } else {
             Acls::anyone_all()
         };
-        let tick = url.options().take("tickTime").map(|millis| {
-            let millis = millis.parse().ok().filter(|&millis| millis > 0);
-            millis
-                .map(Duration::from_millis)
-                .ok_or_else(|| invalid("`tickTime` is not a positive number"))
-        });
-        let tick = tick.transpose()?;
+        let tick = take_tick(&mut url)?;
         let files = TlsFiles::take(url.options(), ["ca", "cert", "key"]);
         let connect_timeout =
             connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
@@ -84,10 +84,14 @@ impl Address {
                 "layout, auth, acl, tickTime, ca, cert, key, password_file, connect_timeout",
             )
             .map_err(invalid)?;
-        if !tls {
+
+        let tls = if tls {
+            Some(Certificates::load(&files)?)
+        } else {
             files.refuse_without_tls("write zookeepers:// instead of zookeeper://")?;
-        }
-        let tls = tls.then(|| Certificates::load(&files)).transpose()?;
+            None
+        };
+
         Ok(Self {
             servers: servers.join(","),
             chroot,
@@ -121,8 +125,8 @@ impl Address {
         format!("chroot {} on {}", self.chroot, self.servers)
     }
 
-    /// Opens a session of this timeout, or one as near as the servers allow. Dropping the client
-    /// leaves the session to expire, because the work under its locks may still be running.
+    /// Opens a session with this timeout, or the nearest that the servers allow. Dropping the
+    /// client leaves the session to expire, because the work under its locks may still be running.
     pub(crate) async fn open(&self, timeout: Duration) -> Result<Client, Error> {
         self.connect(Client::connector().with_session_timeout(timeout).with_detached()).await
     }
@@ -163,7 +167,7 @@ impl Address {
         self.tls.is_some()
     }
 
-    /// Each server's host and port.
+    /// Returns each server's host and port.
     pub(crate) fn hosts(&self) -> impl Iterator<Item = (String, u16)> {
         self.servers.split(',').filter_map(|server| {
             let (host, port) = host_and_port(server)?;
@@ -190,6 +194,15 @@ impl Login {
     }
 }
 
+/// Takes the option `tickTime`, which is in milliseconds.
+fn take_tick(url: &mut StoreUrl) -> Result<Option<Duration>, ConnectError> {
+    let Some(value) = url.options().take("tickTime") else { return Ok(None) };
+    match value.parse::<u64>() {
+        Ok(millis) if millis > 0 => Ok(Some(Duration::from_millis(millis))),
+        _ => Err(invalid("`tickTime` is not a positive number")),
+    }
+}
+
 /// Takes the option `name`, whose value must be one of `choices`.
 fn choice<T: Copy>(
     url: &mut StoreUrl,
@@ -204,7 +217,8 @@ fn choice<T: Copy>(
     })
 }
 
-/// `cause` must not repeat the address, which may hold the password.
+/// Returns the error for an invalid URL. `cause` must not repeat the URL, which may hold a
+/// password.
 fn invalid(cause: impl fmt::Display) -> ConnectError {
     let expected = "zookeeper://host:2181,host2:2181/chroot, zookeeper://user:password@host for a \
                     login, or zookeepers://host:2281?ca=/path/ca.pem for TLS";
@@ -215,22 +229,22 @@ fn is_server(server: &str) -> bool {
     host_and_port(server).is_some()
 }
 
-/// The port is 2181 if there is none.
+/// Splits `host`, `host:port` or `[ipv6]:port`. Returns `None` if a part is invalid.
 fn host_and_port(server: &str) -> Option<(&str, u16)> {
     let (host, port) = match server.strip_prefix('[') {
         Some(rest) => rest.split_once(']')?,
         None => server.split_at(server.find(':').unwrap_or(server.len())),
     };
-    let named = !host.is_empty()
+    let is_valid_host = !host.is_empty()
         && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:%".contains(&byte));
     let port = match port {
-        "" => 2181,
+        "" => DEFAULT_PORT,
         port => port.strip_prefix(':')?.parse().ok().filter(|&port| port > 0)?,
     };
-    named.then_some((host, port))
+    is_valid_host.then_some((host, port))
 }
 
-/// `/`, or a path without an empty part.
+/// Returns whether `path` is `/`, or has no control character and no empty, `.` or `..` part.
 fn is_chroot(path: &str) -> bool {
     let is_node = |part| !matches!(part, "" | "." | "..");
     path == "/" || !path.contains(char::is_control) && path.split('/').skip(1).all(is_node)
@@ -254,8 +268,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_read() {
-        for (url, shown, layout, tick) in [
+    fn parses_valid_urls() {
+        for (url, expected, layout, tick) in [
             ("zookeeper://u:se#cret@a/x%20y", "a/x%20y", Layout::Curator, None),
             ("zookeeper://localhost", "localhost", Layout::Curator, None),
             (
@@ -278,7 +292,7 @@ mod tests {
             ),
         ] {
             let address = Address::parse(url).unwrap();
-            assert_eq!(address.to_string(), shown);
+            assert_eq!(address.to_string(), expected);
             assert_eq!((address.layout, address.tick), (layout, tick));
             assert!(!format!("{address:?}").contains("cret"));
         }
@@ -287,16 +301,17 @@ mod tests {
     }
 
     #[test]
-    fn who_logs_in_keeps_the_nodes_to_himself_unless_told_not_to() {
+    fn login_defaults_to_creator_acl() {
         let acls = |url| format!("{:?}", Address::parse(url).unwrap().acls);
-        let (anyone, creator) = (acls("zookeeper://a"), acls("zookeeper://u:p@a"));
+        let anyone = acls("zookeeper://a");
+        let creator = acls("zookeeper://u:p@a");
         assert_ne!(anyone, creator);
         assert_eq!(acls("zookeeper://u:p@a?acl=open"), anyone);
         assert_eq!(acls("zookeeper://a?acl=creator"), creator);
     }
 
     #[test]
-    fn a_bad_address_says_what_to_write_and_not_what_was_written() {
+    fn invalid_url_error_shows_format_and_hides_secrets() {
         for url in [
             "",
             "localhost:2181",
@@ -323,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn what_tls_lacks_is_named() {
+    fn option_errors_name_the_problem() {
         for (url, word) in [
             ("zookeepers://a", "?ca=/path/to/ca.pem"),
             ("zookeepers://a?ca=/nowhere/ca.pem", "cannot read /nowhere/ca.pem"),

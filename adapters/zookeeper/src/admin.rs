@@ -28,14 +28,16 @@ impl Admin for Shared {
                      record for a leader's ID: use another layout for locks",
                 ));
             }
+
             let Some((session, place)) = self.attempts.holder_node(layout, nonce, token) else {
                 return Ok(());
             };
+
             let connection = session.connection();
             connection.ready(timeouts::DEFAULT).await?;
             let data = [connection.label(), b" ", info.encode().as_bytes()].concat();
             let recorded = connection.client().set_data(&place, &data, None);
-            self.with_timeout(&place, unless_gone(recorded)).await.map(drop)
+            self.with_timeout(&place, if_node_exists(recorded)).await.map(drop)
         })
     }
 
@@ -43,7 +45,8 @@ impl Admin for Shared {
         Box::pin(async move {
             let mut status = self.holders(lock).await?;
             if status.shared {
-                let (session, path) = (self.any_session().await?, LockPath::of(lock.as_bytes()));
+                let session = self.any_session().await?;
+                let path = LockPath::of(lock.as_bytes());
                 let writer = Holder::waiting_writer(session.connection().client(), &path);
                 status.waiting_writer = self.with_timeout(path.as_str(), writer).await?;
             }
@@ -66,18 +69,20 @@ impl Admin for Shared {
 
     fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome> {
         Box::pin(async move {
-            let (session, path) = (self.any_session().await?, LockPath::of(lock.as_bytes()));
+            let session = self.any_session().await?;
+            let path = LockPath::of(lock.as_bytes());
             let client = session.connection().client();
             let holders = self.with_timeout(path.as_str(), Holder::find(client, &path)).await?;
             let Some(holder) = holders.iter().find(|holder| holder.token() == Some(token)) else {
                 return Ok(BreakOutcome::NotHeld);
             };
+
             if let Some(warning) = holder.warning(&path) {
                 return Err(StoreError::unsupported(format!("nothing was freed: {warning}")));
             }
             // The name has the holder's nonce and a sequence number, so it identifies this grant.
             let deleted = client.delete(&format!("{}/{}", path.as_str(), holder.place), None);
-            Ok(match self.with_timeout(path.as_str(), unless_gone(deleted)).await? {
+            Ok(match self.with_timeout(path.as_str(), if_node_exists(deleted)).await? {
                 Some(()) => BreakOutcome::Freed { remaining: None },
                 None => BreakOutcome::NotHeld,
             })
@@ -85,7 +90,7 @@ impl Admin for Shared {
     }
 }
 
-async fn unless_gone<T>(
+async fn if_node_exists<T>(
     request: impl Future<Output = Result<T, Error>>,
 ) -> Result<Option<T>, Error> {
     match request.await {

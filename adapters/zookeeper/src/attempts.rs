@@ -20,7 +20,7 @@ use zookeeper_client::OneshotWatcher;
 
 use crate::{
     connection::Response,
-    failure::{from_trouble, unanswered, with_node},
+    failure::{from_dialect, unanswered, with_node},
     session::Session,
 };
 
@@ -116,7 +116,8 @@ impl Attempts {
             releasing: false,
             confirmed: false,
         });
-        (record.last_request, record.releasing) = (now, false);
+        record.last_request = now;
+        record.releasing = false;
         if !record.is_in(session) {
             record.session = Arc::clone(session);
             record.attempt = Attempt::Unresolved;
@@ -129,7 +130,8 @@ impl Attempts {
     ///
     /// # Errors
     ///
-    /// A reconnect came first, so the TTL in the reply may be too long. The retry uses a new session.
+    /// A reconnect came first, so the TTL in the reply may be too long. The retry uses a new
+    /// session.
     pub(crate) fn confirm_entry(&self, nonce: Nonce, session: &Session) -> Result<(), StoreError> {
         let connection = session.connection();
         match self.records().get_mut(&nonce) {
@@ -184,7 +186,8 @@ impl Attempts {
     ) -> Option<(Arc<Session>, Attempt)> {
         let mut records = self.records();
         let record = records.get_mut(&nonce)?;
-        (record.last_request, record.releasing) = (now, true);
+        record.last_request = now;
+        record.releasing = true;
         record.watch = None;
         Some((Arc::clone(&record.session), record.attempt))
     }
@@ -205,7 +208,8 @@ impl Attempts {
         }
     }
 
-    /// Returns whether the attempt can skip a poll, because its watch would have reported any change.
+    /// Returns whether the attempt can skip a poll, because its watch would have reported any
+    /// change.
     pub(crate) fn watch_replaces_poll(&self, nonce: Nonce, ttl: Duration) -> bool {
         let records = self.records();
         let watch = records.get(&nonce).and_then(|record| record.watch.as_ref());
@@ -238,11 +242,12 @@ impl Attempts {
         };
         let mut records = self.records();
         let abandoned = records.iter_mut().filter(|(_, record)| abandoned(record));
-        let marked = abandoned.map(|(&nonce, record)| {
+        let mut marked = Vec::new();
+        for (&nonce, record) in abandoned {
             record.releasing = true;
-            (nonce, record.lock, record.mode, record.attempt)
-        });
-        marked.collect()
+            marked.push((nonce, record.lock, record.mode, record.attempt));
+        }
+        marked
     }
 
     /// Removes the attempts of a session that has ended, and notifies them.
@@ -252,7 +257,9 @@ impl Attempts {
             .extract_if(|_, record| record.session.connection().session().id == session)
             .collect();
         // The callbacks run arbitrary code, so the mutex is not held.
-        ended.iter().for_each(|(nonce, record)| record.notices.session_lost(*nonce));
+        for (nonce, record) in &ended {
+            record.notices.session_lost(*nonce);
+        }
     }
 
     /// Sends a request's operations until it is done. The future may be dropped at any time.
@@ -266,7 +273,9 @@ impl Attempts {
         (mut conversation, mut step): (Conversation, Step),
     ) -> Result<Outcome, StoreError> {
         let server = session.connection().server();
-        let (mut as_of, mut watcher, mut refused) = (None, None, None);
+        let mut as_of = None;
+        let mut watcher = None;
+        let mut refused = None;
         let result = loop {
             let operation = match &step {
                 Step::Send(operation) => operation,
@@ -307,9 +316,10 @@ impl Attempts {
                 }
             };
         };
+
         finish(&mut self.records(), session, &conversation);
-        let reply = result
-            .map_err(|trouble| with_node(from_trouble(&server, trouble), refused.as_deref()))?;
+        let reply =
+            result.map_err(|error| with_node(from_dialect(&server, error), refused.as_deref()))?;
         Ok(Outcome { reply, as_of, watcher, woken: conversation.woken() })
     }
 

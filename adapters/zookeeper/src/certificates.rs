@@ -13,7 +13,7 @@ use zookeeper_client::{
 /// How often the files are read while a session has no connection.
 const RELOAD_INTERVAL: Duration = Duration::from_millis(250);
 
-/// For the client library, and the same for diagnosing its failures.
+/// The certificates in two forms: for the client library, and for diagnosing its failures.
 #[derive(Clone)]
 pub(crate) struct Certificates(Rotating<(TlsCerts, tls::Settings)>);
 
@@ -30,6 +30,7 @@ impl Certificates {
                         .into(),
                 ));
             };
+
             let text = String::from_utf8_lossy;
             let mut certs =
                 TlsCerts::builder().with_ca(TlsCa::from_pem(&text(ca)).map_err(bad("ca"))?);
@@ -57,9 +58,11 @@ impl Certificates {
         connector: Connector,
         cluster: &str,
     ) -> Result<Client, Error> {
-        let (files, certs) = (self.0.clone(), TlsDynamicCerts::new(self.0.current().0));
+        let files = self.0.clone();
+        let certs = TlsDynamicCerts::new(self.0.current().0);
         let options = TlsOptions::new().with_certs(certs.clone());
         let client = connector.with_tls(options).secure_connect(cluster).await?;
+
         let mut states = client.state_watcher();
         tokio::spawn(async move {
             let mut state = states.state();

@@ -25,6 +25,9 @@ use crate::{
     reach::Opened,
 };
 
+/// The version that matches any node.
+pub(crate) const ANY_VERSION: i32 = -1;
+
 /// The client of one session, and the times at which the server last answered it.
 pub(crate) struct Connection {
     clients: Clients,
@@ -37,7 +40,7 @@ pub(crate) struct Connection {
     acls: Acls<'static>,
     /// The data of queue entries, which identifies this process to an operator.
     label: Vec<u8>,
-    pulse: Mutex<HeartbeatTracker>,
+    heartbeats: Mutex<HeartbeatTracker>,
 }
 
 /// A client of the session, and the one that replaced it after a refused login. The old ones are
@@ -76,12 +79,16 @@ pub(crate) type PendingResponse<'a> =
 impl Connection {
     pub(crate) fn new(opened: Opened, address: &Address, tick: Option<Duration>) -> Self {
         let Opened { client, started, changes } = opened;
-        let pulse = Mutex::new(HeartbeatTracker::new(started, tick));
-        let (server, acls) = (address.to_string(), address.acls);
-        // A latch's node holds the leader's value instead.
-        let label = if address.layout == Layout::Latch { Vec::new() } else { label() };
-        let (clients, is_abandoned) = (Clients::of(client), AtomicBool::new(false));
-        Self { clients, changes, is_abandoned, server, acls, label, pulse }
+        Self {
+            clients: Clients::of(client),
+            changes,
+            is_abandoned: AtomicBool::new(false),
+            server: address.to_string(),
+            acls: address.acls,
+            // A latch's node holds the leader's value instead.
+            label: if address.layout == Layout::Latch { Vec::new() } else { label() },
+            heartbeats: Mutex::new(HeartbeatTracker::new(started, tick)),
+        }
     }
 
     pub(crate) fn session(&self) -> Session {
@@ -182,8 +189,8 @@ impl Connection {
                 self.answered(now(), async move { self.queue(path, listed.await?).await })
             }
             Operation::SyncAndList(_) => {
-                let (synced, listed) =
-                    (self.client().sync(path), self.client().list_children(path));
+                let synced = self.client().sync(path);
+                let listed = self.client().list_children(path);
                 self.answered(now(), async move {
                     synced.await?;
                     self.queue(path, listed.await?).await
@@ -210,10 +217,11 @@ impl Connection {
         }
     }
 
-    /// Checks that all these nodes exist, in one transaction. It is ordered like [`send`](Self::send).
+    /// Checks that all these nodes exist, in one transaction. It is ordered like
+    /// [`send`](Self::send).
     pub(crate) fn check<'a>(&'a self, paths: &[&str]) -> PendingResponse<'a> {
         let mut check = self.client().new_multi_writer();
-        let added = paths.iter().try_for_each(|path| check.add_check_version(path, -1));
+        let added = paths.iter().try_for_each(|path| check.add_check_version(path, ANY_VERSION));
         let (sent, as_of) = self.about_to_write();
         let checked = check.commit();
         Box::pin(async move {
@@ -239,10 +247,13 @@ impl Connection {
         }
     }
 
+    /// Returns the `children` of a lock's node, without the nodes of nested locks.
     async fn queue(&self, path: &str, children: Vec<String>) -> Result<Response, Error> {
         without_nested_locks(self.client(), path, children).await.map(Response::Children)
     }
 
+    /// Wraps a request that was sent at `sent`. A success is recorded as a heartbeat, and a
+    /// server's error becomes [`Response::Refused`].
     fn answered<'a>(
         &'a self,
         sent: Instant,
@@ -262,11 +273,11 @@ impl Connection {
     /// Returns the current time, and the TTL's start for a write sent now, if that is earlier.
     fn about_to_write(&self) -> (Instant, Option<Instant>) {
         let sent = now();
-        (sent, locked(&self.pulse).as_of(sent))
+        (sent, locked(&self.heartbeats).as_of(sent))
     }
 
     fn note_response(&self, sent: Instant) {
-        locked(&self.pulse).answered(sent, now());
+        locked(&self.heartbeats).answered(sent, now());
     }
 }
 

@@ -70,19 +70,26 @@ pub(crate) fn not_resumed(server: &impl Display) -> StoreError {
 }
 
 /// Converts the dialect's error.
-pub(crate) fn from_trouble(server: &impl Display, trouble: DialectError) -> StoreError {
-    if let DialectError::Answered(code) | DialectError::Halfway(code) = trouble {
-        return from_code(server, code, trouble.failure());
+pub(crate) fn from_dialect(server: &impl Display, error: DialectError) -> StoreError {
+    if let DialectError::Answered(code) | DialectError::Halfway(code) = error {
+        return from_code(server, code, error.failure());
     }
-    StoreError::new(trouble.failure(), format!("{server}: {trouble}")).with_kind(ErrorKind::Other)
+    StoreError::new(error.failure(), format!("{server}: {error}")).with_kind(ErrorKind::Other)
 }
 
 /// Adds the path of the request's node, below the chroot, to a permission error.
 pub(crate) fn with_node(error: StoreError, path: Option<&str>) -> StoreError {
-    let Some(path) = path.filter(|_| error.kind() == ErrorKind::Permission) else { return error };
+    let Some(path) = path else { return error };
+    if error.kind() != ErrorKind::Permission {
+        return error;
+    }
+
     let text = format!("{error}; the request was for the node {path:?}");
     let named = StoreError::new(error.failure(), text).with_kind(error.kind());
-    error.code().into_iter().fold(named, StoreError::with_code)
+    match error.code() {
+        Some(code) => named.with_code(code),
+        None => named,
+    }
 }
 
 fn from_code(server: &impl Display, code: ErrorCode, failure: Failure) -> StoreError {

@@ -10,8 +10,8 @@ use zookeeper_client::{CreateMode, Error, MultiWriter};
 
 use crate::{connection::Connection, failure::failed, read_fence, store::ZooKeeperStore};
 
-/// How often others may come in between before it is told.
-const ROUNDS: usize = 16;
+/// How often a write is attempted while other clients keep changing the fence.
+const MAX_ATTEMPTS: usize = 16;
 
 /// One write in a fenced transaction. Paths are relative to the chroot.
 #[derive(Clone, Copy, Debug)]
@@ -59,45 +59,48 @@ impl ZooKeeperStore {
     ) -> Result<(), FenceError> {
         let session = self.session().await?;
         let path = LockPath::of(resource).fence();
-        let place = format!("{}: fence {path}", session.connection().server());
-        for _ in 0..ROUNDS {
+        let context = format!("{}: fence {path}", session.connection().server());
+        for _ in 0..MAX_ATTEMPTS {
             match attempt(session.connection(), &path, token, writes).await {
                 Ok(()) => return Ok(()),
-                Err(Trouble::Refused(refusal)) => return Err(refused(&place, refusal)),
-                Err(Trouble::Failed(error)) => return Err(failed(&place, &error).into()),
-                Err(Trouble::Overtaken) => {}
+                Err(AttemptError::Refused(refusal)) => return Err(refused(&context, refusal)),
+                Err(AttemptError::Failed(error)) => return Err(failed(&context, &error).into()),
+                Err(AttemptError::Conflict) => {}
             }
         }
-        let text = format!("{place}: other clients raised it first {ROUNDS} times; try again");
+        let text =
+            format!("{context}: other clients raised it first {MAX_ATTEMPTS} times; try again");
         Err(StoreError::refused_for_now(text).into())
     }
 
-    async fn offer_read(
+    /// Checks a reader's token, and installs it if `installs` is set.
+    async fn check_read(
         &self,
         resource: &[u8],
         token: ReadToken,
         installs: bool,
     ) -> Result<(), FenceError> {
-        let (session, resource) = (self.session().await?, LockPath::of(resource));
-        let offer = read_fence::offer(session.connection(), &resource, token, installs);
-        let place = || format!("{}: fence {}", session.connection().server(), resource.fence());
+        let session = self.session().await?;
+        let resource = LockPath::of(resource);
+        let check = read_fence::check(session.connection(), &resource, token, installs);
+        let context = || format!("{}: fence {}", session.connection().server(), resource.fence());
         self.0
-            .with_timeout(&resource.fence().to_string(), offer)
+            .with_timeout(&resource.fence().to_string(), check)
             .await?
-            .map_err(|refusal| refused(&place(), refusal))
+            .map_err(|refusal| refused(&context(), refusal))
     }
 }
 
-fn refused(place: &str, refusal: Refusal) -> FenceError {
+fn refused(context: &str, refusal: Refusal) -> FenceError {
     if let Refusal::Stale(stale) = refusal {
         return stale.into();
     }
-    no_fence(place).into()
+    no_fence(context).into()
 }
 
-fn no_fence(place: &str) -> StoreError {
+fn no_fence(context: &str) -> StoreError {
     let text = format!(
-        "{place}: this node holds no token, so it is not a fence; use another resource name"
+        "{context}: this node holds no token, so it is not a fence; use another resource name"
     );
     StoreError::refused(text)
 }
@@ -108,11 +111,11 @@ impl Fences for ZooKeeperStore {
     }
 
     fn install_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
-        Box::pin(self.offer_read(resource, token, true))
+        Box::pin(self.check_read(resource, token, true))
     }
 
     fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
-        Box::pin(self.offer_read(resource, token, false))
+        Box::pin(self.check_read(resource, token, false))
     }
 
     fn reset_period<'a>(
@@ -131,26 +134,26 @@ impl Fences for ZooKeeperStore {
     }
 }
 
-enum Trouble {
+enum AttemptError {
     Refused(Refusal),
     Failed(Error),
-    /// The fence is not any more what was read.
-    Overtaken,
+    /// The fence changed after it was read.
+    Conflict,
 }
 
-impl From<Error> for Trouble {
+impl From<Error> for AttemptError {
     fn from(error: Error) -> Self {
         Self::Failed(error)
     }
 }
 
-/// Reads the fence, and writes if it is still the same then.
+/// Reads the fence, and applies the writes in a transaction that fails if it has changed.
 async fn attempt(
     connection: &Connection,
     path: &str,
     token: Token,
     writes: &[Write<'_>],
-) -> Result<(), Trouble> {
+) -> Result<(), AttemptError> {
     let client = connection.client();
     let read = match client.get_data(path).await {
         Err(Error::NoNode) => None,
@@ -158,16 +161,19 @@ async fn attempt(
     };
     let data = read.as_ref().map(|(data, _)| data.as_slice());
     let version = read.as_ref().map_or(0, |(_, stat)| stat.version);
+
     let acls = connection.acls();
     let options = CreateMode::Persistent.with_acls(acls);
     let mut transaction = client.new_multi_writer();
     let entry = judge(data, token);
     if token == Token::MIN && matches!(entry, Err(Refusal::Stale(_))) {
-        // A period's record is learnt from this rejection, and a follower may have answered the read.
+        // A period's record is read from this rejection. A lagging follower may have answered the
+        // read, so confirm that the fence is current.
         transaction.add_check_version(path, version)?;
         commit(&mut transaction).await?;
     }
-    match entry.map_err(Trouble::Refused)? {
+
+    match entry.map_err(AttemptError::Refused)? {
         Entry::Create(token) => {
             if let Some((folder, _)) =
                 path.rsplit_once('/').filter(|(folder, _)| !folder.is_empty())
@@ -178,8 +184,9 @@ async fn attempt(
         }
         Entry::Raise(token) => transaction.add_set_data(path, token.as_bytes(), Some(version))?,
         Entry::Keep => transaction.add_check_version(path, version)?,
-        _ => return Err(Trouble::Overtaken),
+        _ => return Err(AttemptError::Conflict),
     }
+
     for write in writes {
         match write.0 {
             Kind::Create { path, data } => transaction.add_create(path, data, &options)?,
@@ -190,8 +197,8 @@ async fn attempt(
     commit(&mut transaction).await
 }
 
-/// Sets the fence to `new` if its token is `expected`, and returns whether it was. Returns `None` if
-/// the node holds no token.
+/// Sets the fence to `new` if its token is `expected`, and returns whether it was. Returns `None`
+/// if the node holds no token.
 async fn reset(
     connection: &Connection,
     path: &str,
@@ -214,14 +221,15 @@ async fn reset(
     }
 }
 
-async fn commit(transaction: &mut MultiWriter<'_>) -> Result<(), Trouble> {
+/// Commits a transaction whose first operation checks or changes the fence.
+async fn commit(transaction: &mut MultiWriter<'_>) -> Result<(), AttemptError> {
     use zookeeper_client::MultiWriteError::OperationFailed;
     match transaction.commit().await {
         Ok(_) => Ok(()),
         Err(OperationFailed {
             index: 0,
             source: Error::BadVersion | Error::NodeExists | Error::NoNode,
-        }) => Err(Trouble::Overtaken),
-        Err(error) => Err(Trouble::Failed(error.into())),
+        }) => Err(AttemptError::Conflict),
+        Err(error) => Err(AttemptError::Failed(error.into())),
     }
 }

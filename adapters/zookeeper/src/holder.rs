@@ -9,6 +9,7 @@ use crate::nested::without_nested_locks;
 
 /// A queue entry that holds the lock.
 pub(crate) struct Holder {
+    /// The name of the entry's node.
     pub(crate) place: String,
     pub(crate) data: Vec<u8>,
     /// The transaction that created it, which is its token.
@@ -31,7 +32,8 @@ impl Holder {
         }
     }
 
-    /// Reads the holders among the lock's `children`. Returns `None` if all of them have left since.
+    /// Reads the holders among the lock's `children`. Returns `None` if all of them have left
+    /// since.
     pub(crate) async fn among(
         client: &Client,
         path: &LockPath,
@@ -41,7 +43,9 @@ impl Holder {
         let children: Vec<&str> = children.iter().map(String::as_str).collect();
         let read = |place: &str| client.get_data(&format!("{}/{place}", path.as_str()));
         let reads: Vec<_> = holders(&children).map(|place| (place, read(place))).collect();
-        let (is_free, mut found) = (reads.is_empty(), Vec::new());
+
+        let is_free = reads.is_empty();
+        let mut found = Vec::new();
         for (place, read) in reads {
             match read.await {
                 Ok((data, stat)) => {
@@ -65,10 +69,11 @@ impl Holder {
         let mut writers = children(client, path.as_str()).await?;
         writers.retain(|child| !is_reader(child));
         let first = Self::among(client, path, &writers).await?.and_then(|mut first| first.pop());
-        Ok(first.map(|writer| writer.grant()).map(|mut grant| {
-            grant.token = None;
-            grant
-        }))
+        let Some(writer) = first else { return Ok(None) };
+        let mut grant = writer.grant();
+        // A waiter has no token yet.
+        grant.token = None;
+        Ok(Some(grant))
     }
 
     pub(crate) fn token(&self) -> Option<Token> {
@@ -86,14 +91,15 @@ impl Holder {
         })
     }
 
-    /// A holder's record follows the text that its node was created with, after a space.
+    /// Describes this holder. Its record follows its node's initial text, after a space.
     fn grant(&self) -> Grant {
         let mut grant = Grant::new(self.token(), None);
         let mut text = str::from_utf8(&self.data).unwrap_or_default();
         if let Some((label, record)) = text.rsplit_once(' ')
             && let Some(info) = HolderInfo::decode(record.as_bytes())
         {
-            (text, grant.info) = (label, Some(info));
+            text = label;
+            grant.info = Some(info);
         }
         grant.holder = (!text.is_empty()).then(|| text.to_owned());
         grant

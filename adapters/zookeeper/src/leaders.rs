@@ -4,7 +4,11 @@ use tenure_store::{LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, S
 use tenure_support::timeouts;
 use zookeeper_client::{CreateMode, Error, MultiWriteError::OperationFailed};
 
-use crate::{connection::Connection, holder::Holder, store::ZooKeeperStore};
+use crate::{
+    connection::{ANY_VERSION, Connection},
+    holder::Holder,
+    store::ZooKeeperStore,
+};
 
 impl Leaders for ZooKeeperStore {
     fn proclaim<'a>(
@@ -15,16 +19,14 @@ impl Leaders for ZooKeeperStore {
     ) -> Proclaiming<'a> {
         Box::pin(async move {
             let layout = self.0.sessions.address().layout;
-            let place = self.0.attempts.holder_node(layout, leader.nonce, leader.token);
-            let (session, place) = place.ok_or_else(StoreError::deposed)?;
+            let entry = self.0.attempts.holder_node(layout, leader.nonce, leader.token);
+            let (session, entry) = entry.ok_or_else(StoreError::deposed)?;
             session.connection().ready(timeouts::DEFAULT).await?;
+
             let node = LockPath::of(lock.as_bytes()).leader();
-            let showing = show(session.connection(), &place, &node, leader, value);
-            self.0
-                .with_timeout(&node.to_string(), showing)
-                .await?
-                .then_some(())
-                .ok_or_else(StoreError::deposed)
+            let publishing = publish(session.connection(), &entry, &node, leader, value);
+            let published = self.0.with_timeout(&node.to_string(), publishing).await?;
+            if published { Ok(()) } else { Err(StoreError::deposed()) }
         })
     }
 
@@ -32,28 +34,30 @@ impl Leaders for ZooKeeperStore {
         Box::pin(async move {
             let path = LockPath::of(lock.as_bytes());
             let session = self.session().await?;
-            self.0.with_timeout(path.as_str(), look(session.connection(), &path)).await
+            self.0.with_timeout(path.as_str(), read_leader(session.connection(), &path)).await
         })
     }
 }
 
-/// Puts the value into `node`, if `place` is still there. Whether it is shown.
-async fn show(
+/// Writes the value to `node` if the leader's queue entry still exists. Returns whether it did.
+async fn publish(
     connection: &Connection,
-    place: &str,
+    entry: &str,
     node: &str,
     leader: Leader,
     value: &[u8],
 ) -> Result<bool, Error> {
-    let (client, acls) = (connection.client(), connection.acls());
+    let client = connection.client();
+    let acls = connection.acls();
     let value = [leader::heading(leader).as_bytes(), value].concat();
     loop {
         let read = match client.get_data(node).await {
             Err(Error::NoNode) => None,
             read => Some(read?),
         };
+
         let mut transaction = client.new_multi_writer();
-        transaction.add_check_version(place, -1)?;
+        transaction.add_check_version(entry, ANY_VERSION)?;
         match read {
             Some((data, _)) if !leader::replaces(&data, leader) => return Ok(false),
             Some((_, stat)) => transaction.add_set_data(node, &value, Some(stat.version))?,
@@ -62,10 +66,11 @@ async fn show(
                 transaction.add_create(node, &value, &options)?;
             }
         }
+
         match transaction.commit().await {
             Ok(_) => return Ok(true),
             Err(OperationFailed { index: 0, source: Error::NoNode }) => return Ok(false),
-            // Somebody else was faster, and perhaps earlier.
+            // Another write came first, perhaps of an older value, so read the node again.
             Err(OperationFailed {
                 source: Error::BadVersion | Error::NodeExists | Error::NoNode,
                 ..
@@ -75,21 +80,28 @@ async fn show(
     }
 }
 
-/// What is left of a leader's term is not told: nobody can ask it of another's session.
-async fn look(connection: &Connection, lock: &LockPath) -> Result<Option<LeaderRecord>, Error> {
+/// Reads the current leader's value. The record has no remaining time, because ZooKeeper does not
+/// report that for another client's session.
+async fn read_leader(
+    connection: &Connection,
+    lock: &LockPath,
+) -> Result<Option<LeaderRecord>, Error> {
     let Some(Holder { place, data, czxid, is_ephemeral: true }) =
         Holder::find(connection.client(), lock).await?.into_iter().next()
     else {
         return Ok(None);
     };
+
     if let Some(leader) = leader::latch(&place, &data, czxid) {
         return Ok(Some(LeaderRecord::new(leader, None, &data)));
     }
+
     let (data, _) = match connection.client().get_data(&lock.leader()).await {
         Err(Error::NoNode) => return Ok(None),
         read => read?,
     };
-    let shown = leader::read(&data)
+    // The node may still hold the value of an earlier leader.
+    let current = leader::read(&data)
         .filter(|(leader, _)| i64::try_from(leader.token.get()).is_ok_and(|token| token == czxid));
-    Ok(shown.map(|(leader, value)| LeaderRecord::new(leader, None, value)))
+    Ok(current.map(|(leader, value)| LeaderRecord::new(leader, None, value)))
 }

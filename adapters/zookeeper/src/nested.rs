@@ -6,8 +6,8 @@
 use tenure_dialects::zookeeper::{LockPath, first};
 use zookeeper_client::{Client, Error};
 
-/// Removes from the `children` of `parent` those that look like queue entries, but are other locks' nodes.
-/// It sends requests only for the entries of read-write locks.
+/// Removes from the `children` of `parent` those that look like queue entries, but are other locks'
+/// nodes. It sends requests only for the entries of read-write locks.
 pub(crate) async fn without_nested_locks(
     client: &Client,
     parent: &str,

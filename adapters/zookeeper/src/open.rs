@@ -1,7 +1,7 @@
 //! Opens a session, and finds out why when that fails.
 //!
-//! The client library retries until it times out and keeps the cause to itself, so a slow attempt is
-//! diagnosed with separate connections to the same servers.
+//! The client library retries until it times out and keeps the cause to itself, so a slow attempt
+//! is diagnosed with separate connections to the same servers.
 
 use std::{
     process,
@@ -43,6 +43,7 @@ pub(crate) async fn open(
         if causes.iter().all(|cause| cause.kind() == ErrorKind::Tls) {
             return;
         }
+
         // The rest of the timeout is for slow servers, not for closed ports.
         sleep(timeouts::DEFAULT.saturating_sub(now().saturating_since(started))).await;
         let ports = address
@@ -52,11 +53,13 @@ pub(crate) async fn open(
             std::future::pending::<()>().await;
         }
     };
+
     select! {
         biased;
         opened = reach(address, ttl) => return opened.map_err(|error| not_connected(address, &error)),
         _ = timeout(limit, diagnosing) => {}
     }
+
     if let Some(index) = causes.iter().position(|cause| cause.kind() == ErrorKind::Tls) {
         return Err(causes.swap_remove(index));
     }
@@ -87,6 +90,7 @@ async fn probe(address: &Address, host: String, port: u16) -> StoreError {
         Ok(Err(error)) => return StoreError::not_sent(format!("{server}: {error}")),
         Err(_) => return StoreError::not_sent(format!("{server}: the connection timed out")),
     }
+
     let mut tls_hint = "whether it needs TLS (zookeepers://)";
     if let Some(settings) = address.tls_settings() {
         tls_hint = "that it uses TLS on this port, whether it needs a client certificate";

@@ -1,7 +1,7 @@
-//! Gets a session where the client library alone would not.
+//! Opens a session in three ways at once, to cover cases in which the client library alone fails.
 //!
-//! The library tries a name's addresses in turn. It has one limit for the look-up, the handshake and
-//! any later silence, which must be short for a lease to survive a failover.
+//! The library tries a name's addresses in turn. It has one limit for the look-up, the handshake
+//! and any later silence, which must be short for a lease to survive a failover.
 
 use std::{future::pending, net::IpAddr, time::Duration};
 
@@ -35,14 +35,15 @@ pub(crate) struct Opened {
 pub(crate) async fn reach(address: &Address, ttl: Duration) -> Result<Opened, Error> {
     select! {
         biased;
-        opened = ordinarily(address, ttl) => opened,
-        opened = Box::pin(by_ip(address, ttl)) => opened,
-        opened = Box::pin(slowly(address, ttl)) => opened,
+        opened = connect_normally(address, ttl) => opened,
+        opened = Box::pin(connect_by_ip(address, ttl)) => opened,
+        opened = Box::pin(connect_over_slow_link(address, ttl)) => opened,
     }
 }
 
-/// Starts again regularly, because the library's pauses double without a limit.
-async fn ordinarily(address: &Address, ttl: Duration) -> Result<Opened, Error> {
+/// Connects in the usual way. It restarts regularly, because the library's pauses double without a
+/// limit.
+async fn connect_normally(address: &Address, ttl: Duration) -> Result<Opened, Error> {
     loop {
         if let Ok(opened) = timeout(timeouts::DEFAULT, until_open(address, ttl)).await {
             return opened;
@@ -51,7 +52,7 @@ async fn ordinarily(address: &Address, ttl: Duration) -> Result<Opened, Error> {
 }
 
 /// Adds the addresses of names that are slow to connect to. The names stay, since servers may move.
-async fn by_ip(address: &Address, ttl: Duration) -> Result<Opened, Error> {
+async fn connect_by_ip(address: &Address, ttl: Duration) -> Result<Opened, Error> {
     // The library would verify the certificate for the IP address.
     if address.is_tls() {
         return pending().await;
@@ -63,6 +64,7 @@ async fn by_ip(address: &Address, ttl: Duration) -> Result<Opened, Error> {
         let ip = tcp::connect(&host, port).await.ok()?.peer_addr().ok()?;
         (now().saturating_since(started) >= tcp::STAGGER).then_some(ip)
     });
+
     let mut found = probes.collect::<FuturesUnordered<_>>().filter_map(std::future::ready);
     let Some(first) = found.next().await else { return pending().await };
     let mut ips = vec![first];
@@ -72,9 +74,9 @@ async fn by_ip(address: &Address, ttl: Duration) -> Result<Opened, Error> {
     until_open(&address.with_ips(&ips), ttl).await
 }
 
-/// Such a session is slow to leave a silent server, so it is kept only if an ordinary attempt still
-/// fails now that a server is known to be up.
-async fn slowly(address: &Address, ttl: Duration) -> Result<Opened, Error> {
+/// Connects with the limits for a slow link. Such a session is slow to leave a silent server, so it
+/// is kept only if an ordinary attempt still fails now that a server is known to be up.
+async fn connect_over_slow_link(address: &Address, ttl: Duration) -> Result<Opened, Error> {
     sleep(ORDINARY_TIME).await;
     let opened = until_open(&address.for_slow_link(), ttl).await?;
     timeout(ORDINARY_TIME, until_open(address, ttl)).await.unwrap_or(Ok(opened))

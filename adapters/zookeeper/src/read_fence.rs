@@ -11,31 +11,39 @@ use crate::connection::Connection;
 
 /// Checks `token`, and installs it if `installs` is set. Starts again whenever another client was
 /// faster, so the caller must limit the time.
-pub(crate) async fn offer(
+pub(crate) async fn check(
     connection: &Connection,
     resource: &LockPath,
     token: ReadToken,
     installs: bool,
 ) -> Result<Result<(), Refusal>, Error> {
-    let (client, paths) = (connection.client(), [resource.fence(), resource.read_note()]);
+    let client = connection.client();
+    let paths = [resource.fence(), resource.read_note()];
     // A server that lags behind would admit a deposed reader.
     client.sync(resource.as_str()).await?;
+
     loop {
         let [fence, note] = paths.each_ref().map(|path| client.get_data(path));
-        let (fence, note) = (if_present(fence.await)?, if_present(note.await)?);
-        let changed = |node: &Option<(_, Stat)>| node.as_ref().map(|(_, stat)| stat.mzxid);
-        // Both change in one transaction, so a later note means that a reader came between the reads.
-        if changed(&note) > changed(&fence)
-            && changed(&if_present(client.get_data(&resource.fence()).await)?) != changed(&fence)
-        {
-            continue;
+        let fence = if_present(fence.await)?;
+        let note = if_present(note.await)?;
+        // The ID of the transaction that last changed a node. A missing node sorts first.
+        let version = |node: &Option<(_, Stat)>| node.as_ref().map(|(_, stat)| stat.mzxid);
+        // Both change in one transaction, so a later note means that a reader came between the
+        // reads.
+        if version(&note) > version(&fence) {
+            let current_fence = if_present(client.get_data(&resource.fence()).await)?;
+            if version(&current_fence) != version(&fence) {
+                continue;
+            }
         }
+
         let [fence_data, note_data] =
             [&fence, &note].map(|node| node.as_ref().map(|(data, _)| data.as_slice()));
         let raised = match judge_read(fence_data, note_data, token) {
             Ok(Some(raised)) if installs => raised,
             verdict => return Ok(verdict.map(drop)),
         };
+
         let options = CreateMode::Persistent.with_acls(connection.acls());
         if fence.is_none() {
             client.mkdir(resource.as_str(), &options).await?;
@@ -49,6 +57,7 @@ pub(crate) async fn offer(
                 None => transaction.add_create(path, data.as_bytes(), &options)?,
             }
         }
+
         match transaction.commit().await {
             Ok(_) => return Ok(Ok(())),
             Err(OperationFailed {

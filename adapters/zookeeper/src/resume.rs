@@ -17,7 +17,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// is refused for its whole timeout. Each attempt may restart that timeout on the servers, so there
 /// must be a limit.
 pub(crate) async fn resume(refused: &Client, address: &Address) -> Option<Client> {
-    let (started, mut pause) = (Instant::now(), FIRST_PAUSE);
+    let started = Instant::now();
+    let mut pause = FIRST_PAUSE;
     while started.elapsed() < refused.session_timeout() {
         match address.resume(refused).await {
             Ok(client) => return Some(catch_up(client).await),
@@ -29,8 +30,8 @@ pub(crate) async fn resume(refused: &Client, address: &Address) -> Option<Client
     None
 }
 
-/// The new client does not know the last transaction that the old one saw, so its server may be
-/// behind. It is returned in any case: without it, the session would expire.
+/// Syncs the new client's server, which may lag behind the last transaction that the old client
+/// saw. The client is returned in any case, because without it the session would expire.
 async fn catch_up(client: Client) -> Client {
     while client.sync("/").await.is_err() && !client.state().is_terminated() {
         sleep(FIRST_PAUSE).await;

@@ -11,30 +11,37 @@ use crate::{
     address::Address,
     chroot::create_if_missing,
     failure::{failed, not_connected},
-    sessions::DEFAULT_TERM,
+    sessions::DEFAULT_TTL,
     survey::Survey,
 };
 
-/// What a server's configuration takes for `tickTime` if it does not say: 3 s.
+/// ZooKeeper's default `tickTime`.
 const DEFAULT_TICK: Duration = Duration::from_secs(3);
 
-/// What the servers are set up for, as far as a client can see.
+/// The oldest version that is still maintained.
+const OLDEST_MAINTAINED: (u32, u32, u32) = (3, 8, 0);
+
+/// The result of the self-check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SetUp {
     pub(crate) guarantees: Guarantees,
-    /// The servers' `tickTime`; `None`: there is one server, and it stands alone.
+    /// The servers' `tickTime`, or `None` for a standalone server.
     pub(crate) tick: Option<Duration>,
 }
 
-/// Makes the chroot if there is none, and sees whether locks can be made in it.
+/// Creates the chroot if it is missing, and checks that this user can create locks in it.
 ///
 /// # Errors
 ///
-/// They cannot.
-pub(crate) async fn check_rights(client: &Client, acls: Acls<'static>) -> Result<(), ConnectError> {
+/// Fails if the user cannot, or if a request fails.
+pub(crate) async fn check_permissions(
+    client: &Client,
+    acls: Acls<'static>,
+) -> Result<(), ConnectError> {
     let chroot = client.path();
     create_if_missing(client, acls).await.map_err(|error| refused(chroot, &error))?;
-    // Both or neither: nothing is left behind.
+
+    // Create and delete a node in one transaction, so that nothing is left behind.
     let mut probe = client.new_multi_writer();
     let node = format!("/tenure-check-{:016x}", client.session_id().0);
     let options = CreateMode::Container.with_acls(acls);
@@ -47,7 +54,7 @@ pub(crate) async fn check_rights(client: &Client, acls: Acls<'static>) -> Result
     probed.await.map_err(|error: Error| refused(chroot, &error))
 }
 
-#[expect(clippy::wildcard_enum_match_arm, reason = "what is not the set-up's fault is passed on")]
+#[expect(clippy::wildcard_enum_match_arm, reason = "other errors are not configuration errors")]
 fn refused(chroot: &str, error: &Error) -> ConnectError {
     match error {
         Error::NoAuth => ConnectError::Unsafe(format!(
@@ -79,8 +86,10 @@ pub(crate) async fn check_one_server(
     if address.hosts().count() < 2 {
         return Ok(());
     }
+
+    // Create a node, and look for it on each server. It is ephemeral, so that it is removed with
+    // the session if the check is cancelled.
     let unreachable = |error| ConnectError::Unreachable(failed(address, &error));
-    // Ephemeral, so that it goes with the session if the check is cut short.
     let node = format!("/tenure-check-{:016x}", client.session_id().0);
     let options = CreateMode::Ephemeral.with_acls(address.acls);
     client.create(&node, b"", &options).await.map_err(unreachable)?;
@@ -89,7 +98,7 @@ pub(crate) async fn check_one_server(
         timeout(limit, async move {
             let found = server
                 .for_slow_link()
-                .open_probe(DEFAULT_TERM)
+                .open_probe(DEFAULT_TTL)
                 .await
                 .ok()?
                 .check_stat(&node)
@@ -100,6 +109,7 @@ pub(crate) async fn check_one_server(
     });
     let lookups = lookups.collect::<JoinSet<_>>().join_all().await;
     client.delete(&node, None).await.map_err(unreachable)?;
+
     match lookups.into_iter().flatten().flatten().next() {
         None => Ok(()),
         Some(other) => Err(ConnectError::Unsafe(format!(
@@ -109,11 +119,11 @@ pub(crate) async fn check_one_server(
     }
 }
 
-/// How many servers make up the whole; `None` if we may not know.
+/// Returns the number of voting servers, or `None` if the configuration is not readable.
 ///
 /// # Errors
 ///
-/// No answer came.
+/// Fails if the server does not respond.
 pub(crate) async fn count_voters(client: &Client) -> Result<Option<usize>, ConnectError> {
     match client.get_config().await {
         Ok((config, _)) => Ok(Some(voters(&String::from_utf8_lossy(&config)))),
@@ -122,7 +132,7 @@ pub(crate) async fn count_voters(client: &Client) -> Result<Option<usize>, Conne
     }
 }
 
-/// What a lease is worth with servers that say this of themselves.
+/// Derives the guarantees and findings from the servers' settings.
 pub(crate) fn assess(
     survey: Survey,
     stated_tick: Option<Duration>,
@@ -135,44 +145,51 @@ pub(crate) fn assess(
     let mut guarantees = Guarantees::new(Fencing::Durable, Tenancy::Term, failover, Fairness::Fifo)
         .with_sharing(Sharing::Queued);
     guarantees.unique_tokens = true;
-    let alone = voters == Some(0);
-    let by_minimum = survey.shortest.map(|shortest| shortest / 2);
-    let tick = stated_tick.or(survey.tick).or(by_minimum);
 
-    let count = match voters {
-        None => Some(
-            "/zookeeper/config may not be read, so it is not known whether there is more than one \
-             server: let the user read it"
+    let is_standalone = voters == Some(0);
+    let known_tick = stated_tick.or(survey.tick);
+    // By default, the shortest session timeout is two ticks.
+    let estimated_tick = survey.shortest.map(|shortest| shortest / 2);
+    let tick = known_tick.or(estimated_tick).unwrap_or(DEFAULT_TICK);
+
+    let mut findings = Vec::new();
+    match voters {
+        None => findings.push(
+            "/zookeeper/config is not readable, so the number of servers is unknown: allow this \
+             user to read it"
                 .to_owned(),
         ),
-        Some(2) => {
-            Some("there are two servers: if one stops then so does the other; use three".to_owned())
-        }
-        Some(_) => None,
-    };
-    let guessed = (!alone && stated_tick.or(survey.tick).is_none()).then(|| {
-        let taken = tick.unwrap_or(DEFAULT_TICK);
-        let millis = taken.as_millis();
-        format!(
+        Some(2) => findings.push(
+            "there are two servers: if one stops then so does the other; use three".to_owned(),
+        ),
+        Some(_) => {}
+    }
+    if !is_standalone && known_tick.is_none() {
+        let millis = tick.as_millis();
+        findings.push(format!(
             "tickTime could not be read, and is assumed to be {millis} ms: if it is longer then a lease \
              may be relied on for too long; put conf into 4lw.commands.whitelist, or write \
              ?tickTime={millis} with the right number into the address"
-        )
-    });
-    let range = survey.shortest.zip(survey.longest);
-    let range = range.filter(|(shortest, longest)| !(shortest..=longest).contains(&&DEFAULT_TERM));
-    let range = range.map(|(shortest, longest)| {
-        format!(
+        ));
+    }
+    if let Some((shortest, longest)) = survey.shortest.zip(survey.longest)
+        && !(shortest..=longest).contains(&DEFAULT_TTL)
+    {
+        findings.push(format!(
             "this server keeps every TTL between {shortest:?} and {longest:?}: set \
              minSessionTimeout and maxSessionTimeout to allow other TTLs"
-        )
-    });
-    let age = survey.version.filter(|&version| version < (3, 8, 0)).map(|(major, minor, patch)| {
-        format!("version {major}.{minor}.{patch} is no longer maintained: use 3.8 or later")
-    });
-    guarantees.findings =
-        [count, guessed, range, age].into_iter().flatten().map(Finding::new).collect();
-    SetUp { guarantees, tick: (!alone).then(|| tick.unwrap_or(DEFAULT_TICK)) }
+        ));
+    }
+    if let Some(version @ (major, minor, patch)) = survey.version
+        && version < OLDEST_MAINTAINED
+    {
+        findings.push(format!(
+            "version {major}.{minor}.{patch} is no longer maintained: use 3.8 or later"
+        ));
+    }
+    guarantees.findings = findings.into_iter().map(Finding::new).collect();
+
+    SetUp { guarantees, tick: (!is_standalone).then_some(tick) }
 }
 
 #[cfg(test)]
@@ -202,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn what_weakens_is_found() {
+    fn weak_settings_are_reported() {
         let old = Survey { version: Some((3, 6, 4)), ..GOOD };
         let short = Survey { longest: Some(Duration::from_secs(10)), ..GOOD };
         for (survey, voters, word) in [
@@ -217,12 +234,12 @@ mod tests {
         }
     }
 
-    /// Too long a tick costs a part of the term; too short a one may cost the lease.
+    /// Overestimating the tick wastes part of the TTL. Underestimating it can lose the lease.
     #[test]
-    fn a_tick_that_is_not_known_is_taken_for_what_is_likely_and_told() {
+    fn unknown_tick_is_estimated_and_reported() {
         let millis = Duration::from_millis;
         let hidden = Survey { tick: None, ..GOOD };
-        for (survey, stated, expected, told) in [
+        for (survey, stated, expected, is_reported) in [
             (GOOD, None, millis(2_000), false),
             (GOOD, Some(millis(700)), millis(700), false),
             (hidden, Some(millis(700)), millis(700), false),
@@ -233,7 +250,7 @@ mod tests {
             assert_eq!(tick, Some(expected));
             let found =
                 guarantees.findings.iter().any(|finding| finding.text.contains("tickTime="));
-            assert_eq!(found, told, "{guarantees}");
+            assert_eq!(found, is_reported, "{guarantees}");
         }
     }
 }

@@ -13,9 +13,10 @@ use zookeeper_client::Error;
 
 use crate::connection::{Connection, PendingResponse, Response};
 
-/// How many nodes are checked in one transaction, and how long their paths may be together: far below
-/// the size of a request that a server takes (`jute.maxbuffer`, 1 MiB).
+/// The most nodes that one transaction checks.
 const BATCH: usize = 256;
+/// The limit on the total length of their paths. It is far below a server's limit on the size of a
+/// request (`jute.maxbuffer`, 1 MiB).
 const BATCH_BYTES: usize = 128 * 1024;
 
 /// A session that the locks of one TTL share. Dropping it closes the connection, and leaves the
@@ -24,7 +25,7 @@ const BATCH_BYTES: usize = 128 * 1024;
 pub(crate) struct Session {
     connection: Arc<Connection>,
     checks: mpsc::UnboundedSender<Check>,
-    /// Ended with the session.
+    /// Background tasks, which are aborted when the session is dropped.
     tasks: Mutex<JoinSet<()>>,
 }
 
@@ -40,7 +41,7 @@ impl Session {
         let connection = Arc::new(connection);
         let (checks, queue) = mpsc::unbounded_channel();
         let mut tasks = JoinSet::new();
-        tasks.spawn(check(Arc::clone(&connection), queue));
+        tasks.spawn(send_checks(Arc::clone(&connection), queue));
         Self { connection, checks, tasks: Mutex::new(tasks) }
     }
 
@@ -57,14 +58,14 @@ impl Session {
     pub(crate) fn send<'a>(&'a self, operation: &'a Operation) -> PendingResponse<'a> {
         let Operation::Check(path) = operation else { return self.connection.send(operation) };
         let (answer, answered) = oneshot::channel();
-        // If the task is gone then so is the answer's sender.
+        // If the task has ended, the sender is dropped, and the future below returns an error.
         let _ = self.checks.send(Check { path: path.as_str().to_owned(), answer });
         Box::pin(async { answered.await.unwrap_or(Err(Error::ClientClosed)) })
     }
 }
 
 /// Sends the checks that were queued during the previous transaction as one transaction.
-async fn check(connection: Arc<Connection>, mut queue: mpsc::UnboundedReceiver<Check>) {
+async fn send_checks(connection: Arc<Connection>, mut queue: mpsc::UnboundedReceiver<Check>) {
     while let Some(first) = queue.recv().await {
         let mut bytes = first.path.len();
         let mut checks = vec![first];
@@ -75,26 +76,28 @@ async fn check(connection: Arc<Connection>, mut queue: mpsc::UnboundedReceiver<C
             bytes += next.path.len();
             checks.push(next);
         }
+
         // Skip those that were cancelled.
         checks.retain(|check| !check.answer.is_closed());
         if checks.is_empty() {
             continue;
         }
+
         let paths: Vec<&str> = checks.iter().map(|check| &*check.path).collect();
-        let together = connection.check(&paths).await;
-        let response = checks.iter().map(|check| {
-            let response: PendingResponse<'_> = match &together {
+        let batch_result = connection.check(&paths).await;
+        let mut responses: Vec<PendingResponse<'_>> = Vec::new();
+        for check in &checks {
+            responses.push(match &batch_result {
                 &Ok(Response::Checked { as_of }) => {
                     Box::pin(ready(Ok(Response::Checked { as_of })))
                 }
                 // One node is missing. Check each in its own transaction, all at once.
                 Ok(_) => connection.check(&[&check.path]),
                 Err(error) => Box::pin(ready(Err(error.clone()))),
-            };
-            response
-        });
-        let response: Vec<_> = response.collect();
-        for (check, response) in checks.into_iter().zip(response) {
+            });
+        }
+
+        for (check, response) in checks.into_iter().zip(responses) {
             let _ = check.answer.send(response.await);
         }
     }

@@ -15,10 +15,10 @@ use crate::{
 };
 
 /// The timeout of a session that is opened for no particular lock.
-pub(crate) const DEFAULT_TERM: Duration = Duration::from_secs(30);
+pub(crate) const DEFAULT_TTL: Duration = Duration::from_secs(30);
 
-/// No server grants less by default.
-const SHORTEST_TERM: Duration = Duration::from_millis(500);
+/// With default settings, no server grants a shorter timeout.
+const SHORTEST_TTL: Duration = Duration::from_millis(500);
 
 /// The latest session for each requested TTL, which locks with that TTL share. A session that was
 /// replaced lasts as long as an attempt refers to it.
@@ -47,57 +47,60 @@ impl Sessions {
         self.tick
     }
 
-    /// Returns a session for a new attempt with the TTL `term`, and waits up to `limit` for a new
+    /// Returns a session for a new attempt with this TTL, and waits up to `limit` for a new
     /// one. After an error, the caller's request has not been sent.
-    pub(crate) async fn of_term(
+    pub(crate) async fn for_ttl(
         self: &Arc<Self>,
-        term: Duration,
+        ttl: Duration,
         limit: Duration,
     ) -> Result<Arc<Session>, StoreError> {
-        self.get_or_open(term, limit, Connection::is_first).await
+        self.get_or_open(ttl, limit, Connection::is_first).await
     }
 
     /// Returns a session for requests that do not depend on its timeout.
     pub(crate) async fn any(self: &Arc<Self>) -> Result<Arc<Session>, StoreError> {
-        self.get_or_open(DEFAULT_TERM, timeouts::DEFAULT, |connection| !connection.is_over()).await
+        self.get_or_open(DEFAULT_TTL, timeouts::DEFAULT, |connection| !connection.is_over()).await
     }
 
     async fn get_or_open(
         self: &Arc<Self>,
-        term: Duration,
+        ttl: Duration,
         limit: Duration,
         is_usable: fn(&Connection) -> bool,
     ) -> Result<Arc<Session>, StoreError> {
-        let millis = u64::try_from(term.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
+        // The protocol has timeouts in whole milliseconds, as an `i32`.
+        let millis = u64::try_from(ttl.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
         let longest = Duration::from_millis(i32::MAX.unsigned_abs().into());
-        let term = Duration::from_millis(millis).clamp(SHORTEST_TERM, longest);
+        let ttl = Duration::from_millis(millis).clamp(SHORTEST_TTL, longest);
+
         let existing =
-            || locked(&self.open).get(&term).filter(|it| is_usable(it.connection())).cloned();
+            || locked(&self.open).get(&ttl).filter(|it| is_usable(it.connection())).cloned();
         let opening = || {
             let sessions = Arc::clone(self);
             async move {
-                // It continues after the caller's timeout, so that the next request finds the session.
+                // It continues after the caller's timeout, so that the next request finds the
+                // session.
                 let address = &sessions.address;
-                let opened = open(address, term, address.connect_timeout).await?;
+                let opened = open(address, ttl, address.connect_timeout).await?;
                 ensure_chroot(&opened, address).await?;
-                Ok(sessions.insert(term, opened))
+                Ok(sessions.insert(ttl, opened))
             }
         };
         self.gate.get_or_open(&self.address, limit, existing, opening).await
     }
 
     /// Adds a session, and drops unused ones. Call it on the store's runtime.
-    pub(crate) fn insert(&self, term: Duration, opened: Opened) -> Arc<Session> {
+    pub(crate) fn insert(&self, ttl: Duration, opened: Opened) -> Arc<Session> {
         let session = Arc::new(Session::new(Connection::new(opened, &self.address, self.tick)));
         upkeep::start(&session, &self.attempts, &self.address, HeartbeatTracker::beat(self.tick));
         let mut open = locked(&self.open);
         open.retain(|_, other| !other.connection().is_over() && Arc::strong_count(other) > 1);
-        open.insert(term, Arc::clone(&session));
+        open.insert(ttl, Arc::clone(&session));
         session
     }
 }
 
-/// The servers may have been rebuilt since the last session was opened.
+/// Creates the chroot if it is missing. The servers may have been rebuilt since the last session.
 async fn ensure_chroot(opened: &Opened, address: &Address) -> Result<(), StoreError> {
     let creating = async {
         let created = chroot::create_if_missing(&opened.client, address.acls).await;

@@ -1,7 +1,7 @@
 //! Gives the client library tokio as its runtime.
 //!
-//! The library would find tokio in a list that the linker collects. A C linker leaves that entry out
-//! of a static library, because nothing refers to it.
+//! The library would find tokio in a list that the linker collects. A C linker leaves that entry
+//! out of a static library, because nothing refers to it.
 
 use std::future::poll_fn;
 

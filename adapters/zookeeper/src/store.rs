@@ -19,9 +19,9 @@ use crate::{
     holder::{self, Holder},
     open::open,
     reach::Opened,
-    self_check::{SetUp, assess, check_one_server, check_rights, count_voters},
+    self_check::{SetUp, assess, check_one_server, check_permissions, count_voters},
     session::Session,
-    sessions::{DEFAULT_TERM, Sessions},
+    sessions::{DEFAULT_TTL, Sessions},
     survey::Survey,
 };
 
@@ -48,8 +48,8 @@ impl ZooKeeperStore {
     ///
     /// The URL is `zookeeper://user:password@host:2181,host2:2181/chroot`; the login and the chroot
     /// are optional. `zookeepers://` uses TLS, and installs ring as the process-wide
-    /// rustls provider if the program has set none. The sessions run on the calling tokio runtime. The
-    /// options are:
+    /// rustls provider if the program has set none. The sessions run on the calling tokio runtime.
+    /// The options are:
     ///
     /// - `layout=kazoo`, `layout=latch` or `layout=curator-rw`: name nodes like kazoo's locks,
     ///   Curator's `LeaderLatch` or its `InterProcessReadWriteLock`.
@@ -69,12 +69,14 @@ impl ZooKeeperStore {
     /// taken there, or the URL names several standalone servers.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        let (begun, limit) = (tokio::time::Instant::now(), address.connect_timeout);
+        let started = tokio::time::Instant::now();
+        let limit = address.connect_timeout;
         let server = address.to_string();
-        let opened = open(&address, DEFAULT_TERM, limit).await;
+        let opened = open(&address, DEFAULT_TTL, limit).await;
         let opened = opened.map_err(ConnectError::Unreachable)?;
-        let probe_time = connecting::time_for_others(begun, PROBE_TIME);
-        let rest = limit.saturating_sub(begun.elapsed()).max(timeouts::DEFAULT + 2 * probe_time);
+
+        let probe_time = connecting::time_for_others(started, PROBE_TIME);
+        let rest = limit.saturating_sub(started.elapsed()).max(timeouts::DEFAULT + 2 * probe_time);
         connecting::within(&server, rest, Self::check(address, opened, probe_time)).await
     }
 
@@ -84,7 +86,7 @@ impl ZooKeeperStore {
         probe_time: Duration,
     ) -> Result<Self, ConnectError> {
         let client = &opened.client;
-        check_rights(client, address.acls).await?;
+        check_permissions(client, address.acls).await?;
         let voters = count_voters(client).await?;
         if voters == Some(0) {
             check_one_server(client, &address, probe_time).await?;
@@ -95,7 +97,7 @@ impl ZooKeeperStore {
 
         let attempts = Arc::<Attempts>::default();
         let sessions = Arc::new(Sessions::new(address, Arc::clone(&attempts), tick));
-        sessions.insert(DEFAULT_TERM, opened);
+        sessions.insert(DEFAULT_TTL, opened);
         Ok(Self(Arc::new(Shared { sessions, attempts, guarantees, scope }), Mode::Exclusive))
     }
 
@@ -111,9 +113,8 @@ async fn survey(address: &Address, limit: Duration) -> Survey {
         return Survey::default();
     }
     let surveys = address.hosts().map(|(host, port)| async move {
-        Some(Survey::of(&host, port, limit).await)
-            .filter(|survey| *survey != Survey::default())
-            .ok_or(())
+        let survey = Survey::of(&host, port, limit).await;
+        if survey == Survey::default() { Err(()) } else { Ok(survey) }
     });
     race_connect(surveys.collect::<Vec<_>>(), SURVEY_STAGGER).await.unwrap_or_default()
 }
@@ -146,16 +147,19 @@ impl Shared {
         let Some((session, attempt)) = known else {
             return self.answer_unknown(lock, call.request);
         };
+
         session.connection().ready(limit).await?;
         if let RequestKind::Claim { term, .. } = call.request
             && self.attempts.watch_replaces_poll(nonce, term)
         {
             return Ok(Reply::NotYet { retry_after: None }.into());
         }
+
         let layout = self.sessions.address().layout;
         let conversation =
             mode.start(layout, &lock, session.connection().session(), attempt, call.request);
         let outcome = self.attempts.run(&session, conversation).await?;
+
         if let RequestKind::Enqueue { .. } = call.request {
             self.attempts.confirm_entry(nonce, &session)?;
         }
@@ -175,8 +179,8 @@ impl Shared {
         })
     }
 
-    /// Returns the session for an `Enqueue`. After a reconnect, only a holder or a waiter stays in its
-    /// session.
+    /// Returns the session for an `Enqueue`. After a reconnect, only a holder or a waiter stays in
+    /// its session.
     async fn session(
         &self,
         mode: Mode,
@@ -185,7 +189,7 @@ impl Shared {
         term: Duration,
         limit: Duration,
     ) -> Result<Arc<Session>, StoreError> {
-        let begun = now();
+        let started = now();
         if let Some(session) =
             self.attempts.session_of(nonce).filter(|it| !it.connection().is_over())
         {
@@ -195,10 +199,11 @@ impl Shared {
             session.connection().ready(limit).await?;
             self.leave_session(mode, lock, nonce).await?;
         }
-        self.sessions.of_term(term, limit.saturating_sub(now().saturating_since(begun))).await
+        self.sessions.for_ttl(term, limit.saturating_sub(now().saturating_since(started))).await
     }
 
-    /// Removes what an interrupted attempt has left in its session, which other locks may keep alive.
+    /// Removes what an interrupted attempt has left in its session, which other locks may keep
+    /// alive.
     ///
     /// This cannot free a grant (S47): none was reported for that node, and the attempt creates
     /// its next one only after the server has answered.
@@ -211,7 +216,8 @@ impl Shared {
         let Some((session, attempt)) = self.attempts.begin_release(nonce, now()) else {
             return Ok(());
         };
-        let (layout, id) = (self.sessions.address().layout, session.connection().session());
+        let layout = self.sessions.address().layout;
+        let id = session.connection().session();
         let release = mode.start(layout, &lock, id, attempt, RequestKind::Release { nonce });
         self.attempts.run(&session, release).await.map(drop)
     }
@@ -228,8 +234,8 @@ impl Shared {
         let layout = self.sessions.address().layout;
         match start(layout, &lock, no_session, Attempt::Fresh, request).1 {
             Step::Done(Ok(reply)) => Ok(reply.into()),
-            Step::Done(Err(trouble)) => Err(StoreError::new(trouble.failure(), trouble)),
-            Step::Send(_) => Err(StoreError::not_sent("nothing is known of this attempt")),
+            Step::Done(Err(error)) => Err(StoreError::new(error.failure(), error)),
+            Step::Send(_) => Err(StoreError::not_sent("this attempt is unknown")),
         }
     }
 

@@ -1,3 +1,5 @@
+//! Queries a server's version and timeout settings without a client session.
+
 use std::time::Duration;
 
 use tenure_dialects::zookeeper::survey::{self, CONF, SRVR};
@@ -8,29 +10,31 @@ use tokio::{
     time::timeout,
 };
 
-/// How long a session is waited for, only to be closed.
+/// How long to keep waiting for a probe session, only in order to close it.
 const LINGER: Duration = Duration::from_secs(30);
 
-/// No server says more.
-const LONGEST: u64 = 16 * 1024;
+/// An upper bound on the size of a server's response.
+const MAX_RESPONSE_BYTES: u64 = 16 * 1024;
 
-/// What a server says of itself before a session; `None` where it does not.
+/// A server's version and settings. A field is `None` if the server did not report it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Survey {
     pub(crate) version: Option<(u32, u32, u32)>,
     pub(crate) tick: Option<Duration>,
+    /// The shortest session timeout that the server grants.
     pub(crate) shortest: Option<Duration>,
+    /// The longest session timeout that the server grants.
     pub(crate) longest: Option<Duration>,
 }
 
 impl Survey {
-    /// Asks the server at `host`, which must not speak TLS.
+    /// Queries the server at `host`, which must not use TLS.
     pub(crate) async fn of(host: &str, port: u16, limit: Duration) -> Self {
         let (srvr, conf, shortest, longest) = tokio::join!(
-            text(host, port, SRVR, limit),
-            text(host, port, CONF, limit),
-            granted(host, port, 1, limit),
-            granted(host, port, i32::MAX, limit),
+            run_command(host, port, SRVR, limit),
+            run_command(host, port, CONF, limit),
+            granted_timeout(host, port, 1, limit),
+            granted_timeout(host, port, i32::MAX, limit),
         );
         Self {
             version: srvr.as_deref().and_then(survey::version),
@@ -41,23 +45,25 @@ impl Survey {
     }
 }
 
-async fn text(host: &str, port: u16, question: &[u8], limit: Duration) -> Option<String> {
-    let asked = async {
+/// Sends a four-letter command, and returns the response.
+async fn run_command(host: &str, port: u16, command: &[u8], limit: Duration) -> Option<String> {
+    let exchange = async {
         let mut stream = tcp::connect(host, port).await.ok()?;
-        stream.write_all(question).await.ok()?;
+        stream.write_all(command).await.ok()?;
         let mut answer = String::new();
-        stream.take(LONGEST).read_to_string(&mut answer).await.ok()?;
+        stream.take(MAX_RESPONSE_BYTES).read_to_string(&mut answer).await.ok()?;
         Some(answer)
     };
-    timeout(limit, asked).await.ok().flatten()
+    timeout(limit, exchange).await.ok().flatten()
 }
 
-/// The timeout that a session gets which asks for `millis`; the session is closed again.
-async fn granted(host: &str, port: u16, millis: i32, limit: Duration) -> Option<Duration> {
+/// Opens a session with a timeout of `millis`, closes it, and returns the timeout that was granted.
+async fn granted_timeout(host: &str, port: u16, millis: i32, limit: Duration) -> Option<Duration> {
     let host = host.to_owned();
-    let asked = async move {
+    let exchange = async move {
         let mut stream = timeout(limit, tcp::connect(&host, port)).await.ok()?.ok()?;
         stream.write_all(&survey::open(millis)).await.ok()?;
+
         let mut answer = [0; 64];
         let mut length = 0;
         let granted = loop {
@@ -69,14 +75,17 @@ async fn granted(host: &str, port: u16, millis: i32, limit: Duration) -> Option<
                 break granted;
             }
         };
+
         stream.write_all(&survey::close()).await.ok()?;
-        // Until it is closed there.
-        let _ = stream.take(LONGEST).read_to_end(&mut Vec::new()).await;
+        // Wait until the server has closed the session.
+        let _ = stream.take(MAX_RESPONSE_BYTES).read_to_end(&mut Vec::new()).await;
         Some(granted)
     };
-    // It goes on when it is not waited for any more. Broken off, it would leave a session of the longest timeout.
-    let asking = spawn(timeout(LINGER, asked));
-    timeout(limit, asking).await.ok()?.ok()?.ok()?
+
+    // The task continues after the caller's timeout. If it were cancelled, it would leave behind a
+    // session with the longest timeout.
+    let task = spawn(timeout(LINGER, exchange));
+    timeout(limit, task).await.ok()?.ok()?.ok()?
 }
 
 #[cfg(test)]
@@ -89,15 +98,16 @@ mod tests {
     async fn a_session_that_is_granted_too_late_is_closed() {
         let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = server.local_addr().unwrap().port();
-        assert_eq!(granted("127.0.0.1", port, i32::MAX, Duration::from_secs(1)).await, None);
+        let granted = granted_timeout("127.0.0.1", port, i32::MAX, Duration::from_secs(1)).await;
+        assert_eq!(granted, None);
 
         let (mut client, _) = server.accept().await.unwrap();
         let mut answer = [1; 41];
         answer[..4].copy_from_slice(&37_i32.to_be_bytes());
         client.write_all(&answer).await.unwrap();
         let expected = [&survey::open(i32::MAX)[..], &survey::close()].concat();
-        let mut said = vec![0; expected.len()];
-        client.read_exact(&mut said).await.unwrap();
-        assert_eq!(said, expected);
+        let mut received = vec![0; expected.len()];
+        client.read_exact(&mut received).await.unwrap();
+        assert_eq!(received, expected);
     }
 }

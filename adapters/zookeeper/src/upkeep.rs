@@ -18,18 +18,21 @@ use crate::{
     session::Session,
 };
 
-/// Starts the tasks, which end with `session`. `heartbeat` is the interval of heartbeats, if needed.
+/// Starts the tasks, which end with `session`. `heartbeat` is the interval of heartbeats, if
+/// needed.
 pub(crate) fn start(
     session: &Arc<Session>,
     attempts: &Arc<Attempts>,
     address: &Address,
     heartbeat: Option<Duration>,
 ) {
-    let (connection, layout) = (Arc::clone(session.connection()), address.layout);
+    let connection = Arc::clone(session.connection());
+    let layout = address.layout;
     session.spawn(report_end(connection, address.clone(), Arc::downgrade(attempts)));
     session.spawn(maintain(Arc::downgrade(session), Arc::downgrade(attempts), layout, heartbeat));
 }
 
+/// Resumes the session after each refused login, and notifies its attempts once it has ended.
 async fn report_end(connection: Arc<Connection>, address: Address, attempts: Weak<Attempts>) {
     while connection.terminated().await == SessionState::AuthFailed
         && let Some(client) = resume(connection.client(), &address).await
@@ -61,6 +64,7 @@ async fn maintain(
         if heartbeat.is_some() {
             session.connection().heartbeat().await;
         }
+
         let id = session.connection().session();
         for (nonce, lock, mode, attempt) in attempts.mark_abandoned(id, now()) {
             let release = mode.start(layout, &lock, id, attempt, RequestKind::Release { nonce });
