@@ -1,4 +1,4 @@
-//! Short ways to ask a store.
+//! Helpers that start servers and send requests to a store.
 
 use std::time::Duration;
 
@@ -9,19 +9,19 @@ use tenure_zookeeper::ZooKeeperStore;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use zookeeper_client::{Acls, Client, CreateMode};
 
-pub(crate) const TERM: Duration = Duration::from_secs(60);
+pub(crate) const TTL: Duration = Duration::from_secs(60);
 
-/// Lets a server grant [`TERM`]. The default limit is 20 ticks, which is 10 s on the test servers.
-pub(crate) const ALLOW_TERM: &str = "maxSessionTimeout=60000";
+/// Lets a server grant [`TTL`]. The default limit is 20 ticks, which is 10 s on the test servers.
+pub(crate) const ALLOW_TTL: &str = "maxSessionTimeout=60000";
 
-/// Longer than anything takes, however busy the machine is.
-pub(crate) const GENEROUS: Duration = Duration::from_secs(60);
+/// A timeout that no step reaches, even on a busy machine.
+pub(crate) const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) const REFUSED: Failure = Failure::Refused { permanent: true, retry_after: None };
 
-/// A server that stands alone.
+/// Starts a standalone server with these extra lines in its configuration.
 pub(crate) fn server(lines: &[&str]) -> Server {
-    zookeeper::start(&[&[ALLOW_TERM], lines].concat()).unwrap()
+    zookeeper::start(&[&[ALLOW_TTL], lines].concat()).unwrap()
 }
 
 pub(crate) fn url(port: u16) -> String {
@@ -29,7 +29,7 @@ pub(crate) fn url(port: u16) -> String {
 }
 
 pub(crate) async fn store(port: u16) -> ZooKeeperStore {
-    // On a busy machine a server may have no turn for as long as an attempt lasts.
+    // On a busy machine, the server may not be scheduled during a whole connection attempt.
     for _ in 0..10 {
         match ZooKeeperStore::connect(&url(port)).await {
             Err(ConnectError::Unreachable(_)) => {}
@@ -39,12 +39,12 @@ pub(crate) async fn store(port: u16) -> ZooKeeperStore {
     panic!("no answer for a minute")
 }
 
-/// Somebody else's client.
+/// Connects a plain ZooKeeper client, which stands for another application.
 pub(crate) async fn client(port: u16) -> Client {
     Client::connect(&format!("127.0.0.1:{port}")).await.unwrap()
 }
 
-/// Makes a node as somebody else would, and gives its `czxid`.
+/// Creates a node that is open to everyone, and returns its `czxid`.
 pub(crate) async fn create(client: &Client, path: &str, mode: CreateMode) -> i64 {
     let options = mode.with_acls(Acls::anyone_all());
     client.create(path, b"", &options).await.unwrap().0.czxid
@@ -59,15 +59,15 @@ pub(crate) const fn nonce(byte: u8) -> Nonce {
 }
 
 pub(crate) const fn enqueue(byte: u8) -> RequestKind {
-    RequestKind::Enqueue { nonce: nonce(byte), term: TERM }
+    RequestKind::Enqueue { nonce: nonce(byte), term: TTL }
 }
 
 pub(crate) const fn claim(byte: u8) -> RequestKind {
-    RequestKind::Claim { nonce: nonce(byte), term: TERM }
+    RequestKind::Claim { nonce: nonce(byte), term: TTL }
 }
 
 pub(crate) const fn renew(byte: u8) -> RequestKind {
-    RequestKind::Renew { nonce: nonce(byte), term: TERM }
+    RequestKind::Renew { nonce: nonce(byte), term: TTL }
 }
 
 pub(crate) const fn release(byte: u8) -> RequestKind {
@@ -78,23 +78,23 @@ pub(crate) const fn watch(byte: u8) -> RequestKind {
     RequestKind::Watch { nonce: nonce(byte) }
 }
 
-pub(crate) const RENEWED: Reply = Reply::Renewed { term: TERM };
+pub(crate) const RENEWED: Reply = Reply::Renewed { term: TTL };
 
 pub(crate) fn enqueued(byte: u8) -> Reply {
-    Reply::Enqueued { nonce: nonce(byte), term: TERM, retry_after: None }
+    Reply::Enqueued { nonce: nonce(byte), term: TTL, retry_after: None }
 }
 
-/// The token of a grant.
+/// Returns the token of a grant, and panics on any other reply.
 pub(crate) fn token(reply: Reply) -> Token {
     let Reply::Granted { token, .. } = reply else { panic!("not granted: {reply:?}") };
     token
 }
 
-pub(crate) fn deaf() -> Notices {
+pub(crate) fn ignore_notices() -> Notices {
     Notices::new(|_| {})
 }
 
-/// Notices, and where they arrive.
+/// Returns a `Notices` and the channel on which its notices arrive.
 pub(crate) fn notices() -> (Notices, UnboundedReceiver<Input>) {
     let (sender, receiver) = unbounded_channel();
     let notices = Notices::new(move |input| {
@@ -103,30 +103,31 @@ pub(crate) fn notices() -> (Notices, UnboundedReceiver<Input>) {
     (notices, receiver)
 }
 
-/// The next notice, which must come.
-pub(crate) async fn noticed(notices: &mut UnboundedReceiver<Input>) -> Input {
-    let notice = tokio::time::timeout(GENEROUS, notices.recv()).await;
+/// Waits for the next notice, and panics if none arrives.
+pub(crate) async fn next_notice(notices: &mut UnboundedReceiver<Input>) -> Input {
+    let notice = tokio::time::timeout(LONG_TIMEOUT, notices.recv()).await;
     notice.expect("a notice must come").unwrap()
 }
 
-/// One request, with a generous limit.
-pub(crate) async fn ask(
+/// Sends one request with a long timeout, and ignores notices.
+pub(crate) async fn send(
     store: &ZooKeeperStore,
     lock: &LockName,
     request: RequestKind,
 ) -> Result<Reply, StoreError> {
-    tell(store, lock, request, &deaf()).await.map(|answer| answer.reply)
+    send_with_notices(store, lock, request, &ignore_notices()).await.map(|answer| answer.reply)
 }
 
-/// The same, with notices, and with the instant that it counts from.
-pub(crate) async fn tell(
+/// Sends one request, and returns the whole answer, including the time from which its TTL counts.
+pub(crate) async fn send_with_notices(
     store: &ZooKeeperStore,
     lock: &LockName,
     request: RequestKind,
     notices: &Notices,
 ) -> Result<Answer, StoreError> {
-    let answer = store.execute(Call { lock, request, time_left: Some(GENEROUS), notices }).await;
-    // It may come without waiting, and a loop around it must let others run.
+    let answer =
+        store.execute(Call { lock, request, time_left: Some(LONG_TIMEOUT), notices }).await;
+    // The answer may be ready at once, and a loop around this function must let other tasks run.
     tokio::time::sleep(Duration::from_millis(1)).await;
     answer
 }

@@ -1,4 +1,4 @@
-//! Other libraries' clients at the same path.
+//! Mutual exclusion with other libraries that lock the same path.
 
 use std::{
     env,
@@ -13,10 +13,10 @@ use zookeeper_client::{Acls, LockOptions, LockPrefix};
 
 use crate::asking::*;
 
-/// A client of kazoo, in a process of its own.
+/// A kazoo client in a Python process, which takes one command per line.
 struct Kazoo {
     process: Child,
-    orders: ChildStdin,
+    commands: ChildStdin,
     answers: BufReader<ChildStdout>,
 }
 
@@ -24,15 +24,16 @@ impl Kazoo {
     fn start(port: u16, path: &str, patterns: &[&str]) -> Self {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/real_server/kazoo_client.py");
         let server = format!("127.0.0.1:{port}");
-        // One with the packages of `tests/system/interop/requirements.txt`, as `cargo xtask test` has it.
+        // `cargo xtask test` sets this to a Python with `tests/system/interop/requirements.txt`.
         let python = env::var_os("TENURE_PYTHON").unwrap_or_else(|| "python3".into());
         let mut command = Command::new(python);
         command.arg(script).arg(server).arg(path).args(patterns);
         let mut process =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("python3 must run");
-        let orders = process.stdin.take().unwrap();
+
+        let commands = process.stdin.take().unwrap();
         let answers = BufReader::new(process.stdout.take().unwrap());
-        let mut kazoo = Self { process, orders, answers };
+        let mut kazoo = Self { process, commands, answers };
         assert_eq!(
             kazoo.answer(),
             "ready",
@@ -41,8 +42,8 @@ impl Kazoo {
         kazoo
     }
 
-    fn order(&mut self, order: &str) {
-        writeln!(self.orders, "{order}").unwrap();
+    fn send_command(&mut self, command: &str) {
+        writeln!(self.commands, "{command}").unwrap();
     }
 
     fn answer(&mut self) -> String {
@@ -51,8 +52,9 @@ impl Kazoo {
         line.trim().to_owned()
     }
 
-    fn told(&mut self, order: &str) -> String {
-        self.order(order);
+    /// Sends a command and returns the answer.
+    fn run(&mut self, command: &str) -> String {
+        self.send_command(command);
         self.answer()
     }
 }
@@ -64,7 +66,8 @@ impl Drop for Kazoo {
     }
 }
 
-/// Both ways, in the order in which they came; `patterns` are what kazoo is told to heed besides.
+/// Checks that Tenure and kazoo exclude each other, and are granted in order of arrival.
+/// `patterns` are the additional node names that kazoo treats as queue entries.
 async fn exclude_each_other(layout: &str, patterns: &[&str]) {
     let server = server(&[]);
     let port = server.port();
@@ -72,49 +75,51 @@ async fn exclude_each_other(layout: &str, patterns: &[&str]) {
     let lock = name("jobs/nightly");
     let mut kazoo = Kazoo::start(port, "/jobs/nightly", patterns);
 
-    let first = token(ask(&store, &lock, enqueue(1)).await.unwrap());
-    assert_eq!(kazoo.told("try"), "busy");
-    kazoo.order("take");
+    let first = token(send(&store, &lock, enqueue(1)).await.unwrap());
+    assert_eq!(kazoo.run("try"), "busy");
+    kazoo.send_command("take");
     let client = client(port).await;
     while client.list_children("/jobs/nightly").await.unwrap().len() < 2 {
         tokio::task::yield_now().await;
     }
-    assert_eq!(ask(&store, &lock, enqueue(2)).await.unwrap(), enqueued(2));
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(send(&store, &lock, enqueue(2)).await.unwrap(), enqueued(2));
+    assert_eq!(send(&store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_eq!(kazoo.answer(), "taken");
 
     let seen = store.inspect(&lock).await.unwrap();
     let Inspection::Held { token: Some(theirs), holder, .. } = seen else { panic!("{seen:?}") };
     assert_eq!(holder.as_deref(), Some("kazoo"));
-    assert_eq!(ask(&store, &lock, claim(2)).await.unwrap(), Reply::NotYet { retry_after: None });
-    let (notices, mut heard) = notices();
-    tell(&store, &lock, enqueue(3), &notices).await.unwrap();
-    ask(&store, &lock, release(2)).await.unwrap();
-    assert_eq!(ask(&store, &lock, watch(3)).await.unwrap(), Reply::Watching);
-    assert_eq!(kazoo.told("free"), "freed");
-    assert_eq!(noticed(&mut heard).await, Input::Hint);
-    let last = token(ask(&store, &lock, claim(3)).await.unwrap());
+    assert_eq!(send(&store, &lock, claim(2)).await.unwrap(), Reply::NotYet { retry_after: None });
+
+    let (notices, mut received) = notices();
+    send_with_notices(&store, &lock, enqueue(3), &notices).await.unwrap();
+    send(&store, &lock, release(2)).await.unwrap();
+    assert_eq!(send(&store, &lock, watch(3)).await.unwrap(), Reply::Watching);
+    assert_eq!(kazoo.run("free"), "freed");
+    assert_eq!(next_notice(&mut received).await, Input::Hint);
+    let last = token(send(&store, &lock, claim(3)).await.unwrap());
     assert!(first < theirs && theirs < last);
 }
 
 #[tokio::test]
-async fn kazoo_and_its_layout_exclude_each_other() {
+async fn kazoo_layout_interoperates_with_kazoo() {
     exclude_each_other("kazoo", &[]).await;
 }
 
-/// kazoo can be told to heed Curator's places; Tenure heeds kazoo's by itself.
+/// kazoo must be configured to respect Curator's entries. Tenure always respects kazoo's.
 #[tokio::test]
-async fn kazoo_and_curator_s_layout_exclude_each_other() {
+async fn curator_layout_interoperates_with_kazoo() {
     exclude_each_other("curator", &["-lock-"]).await;
 }
 
 /// `zookeeper-client` has a lock of its own, in Curator's layout.
 #[tokio::test]
-async fn another_client_of_curator_s_layout_excludes_and_is_excluded() {
+async fn curator_layout_interoperates_with_zookeeper_client() {
     let server = server(&[]);
-    let (store, lock) = (store(server.port()).await, name("nightly"));
+    let store = store(server.port()).await;
+    let lock = name("nightly");
     let client = client(server.port()).await;
-    token(ask(&store, &lock, enqueue(1)).await.unwrap());
+    token(send(&store, &lock, enqueue(1)).await.unwrap());
 
     let prefix = LockPrefix::new_curator("/nightly", "lock-").unwrap();
     let options = LockOptions::new(Acls::anyone_all());
@@ -126,16 +131,18 @@ async fn another_client_of_curator_s_layout_excludes_and_is_excluded() {
     while watching.list_children("/nightly").await.unwrap().len() < 2 {
         tokio::task::yield_now().await;
     }
-    assert_eq!(ask(&store, &lock, enqueue(2)).await.unwrap(), enqueued(2));
+
+    assert_eq!(send(&store, &lock, enqueue(2)).await.unwrap(), enqueued(2));
     assert!(!theirs.is_finished());
-    ask(&store, &lock, release(1)).await.unwrap();
-    let theirs = tokio::time::timeout(GENEROUS, theirs).await.unwrap().unwrap();
-    assert_eq!(ask(&store, &lock, claim(2)).await.unwrap(), Reply::NotYet { retry_after: None });
+    send(&store, &lock, release(1)).await.unwrap();
+    let theirs = tokio::time::timeout(LONG_TIMEOUT, theirs).await.unwrap().unwrap();
+    assert_eq!(send(&store, &lock, claim(2)).await.unwrap(), Reply::NotYet { retry_after: None });
     drop(theirs);
     let granted = async {
-        while ask(&store, &lock, claim(2)).await.unwrap() == (Reply::NotYet { retry_after: None }) {
+        while send(&store, &lock, claim(2)).await.unwrap() == (Reply::NotYet { retry_after: None })
+        {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(GENEROUS, granted).await.unwrap();
+    tokio::time::timeout(LONG_TIMEOUT, granted).await.unwrap();
 }

@@ -1,4 +1,4 @@
-//! The store under the machine.
+//! The store used through `tenure::Lock`.
 
 use std::{
     sync::{
@@ -13,19 +13,21 @@ use tenure::Lock;
 use crate::asking::*;
 
 #[tokio::test]
-async fn many_take_turns_each_with_a_higher_token() {
-    const TURNS: u64 = 25;
+async fn contending_clients_get_increasing_tokens() {
+    const ROUNDS: u64 = 25;
     let server = server(&[]);
     let store = Arc::new(store(server.port()).await);
     let highest = Arc::new(AtomicU64::new(0));
     let held = Arc::new(AtomicBool::new(false));
+
     let clients: Vec<_> = (0..8)
         .map(|_| {
-            let (store, highest, held) =
-                (Arc::clone(&store), Arc::clone(&highest), Arc::clone(&held));
-            let lock = Lock::builder(store, "nightly").ttl(TERM).build().unwrap();
+            let store = Arc::clone(&store);
+            let highest = Arc::clone(&highest);
+            let held = Arc::clone(&held);
+            let lock = Lock::builder(store, "nightly").ttl(TTL).build().unwrap();
             tokio::spawn(async move {
-                for _ in 0..TURNS {
+                for _ in 0..ROUNDS {
                     let guard = lock.acquire().await.unwrap();
                     assert!(!held.swap(true, Ordering::SeqCst), "two hold it");
                     let token = guard.token().get();
@@ -38,18 +40,19 @@ async fn many_take_turns_each_with_a_higher_token() {
             })
         })
         .collect();
-    let turns = async {
+
+    let finished = async {
         for client in clients {
             client.await.unwrap();
         }
     };
-    tokio::time::timeout(GENEROUS, turns).await.unwrap();
+    tokio::time::timeout(LONG_TIMEOUT, finished).await.unwrap();
     let client = client(server.port()).await;
     assert_eq!(client.list_children("/nightly").await.unwrap(), [""; 0]);
 }
 
 #[tokio::test]
-async fn a_guard_holds_beyond_its_first_term() {
+async fn guard_is_renewed_beyond_first_ttl() {
     let server = server(&[]);
     let store = Arc::new(store(server.port()).await);
     let lock = Lock::builder(store, "nightly").ttl(Duration::from_secs(12)).build().unwrap();

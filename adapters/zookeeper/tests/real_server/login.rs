@@ -1,4 +1,4 @@
-//! Who may do what: logins, access lists, TLS.
+//! Logins, access control lists and TLS.
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tenure_core::Failure;
@@ -13,15 +13,15 @@ fn with_login(port: u16, login: &str, query: &str) -> String {
 }
 
 #[tokio::test]
-async fn who_logs_in_has_the_nodes_to_himself() {
+async fn login_makes_nodes_private() {
     let server = server(&[]);
     let lock = name("nightly");
     let alice = ZooKeeperStore::connect(&with_login(server.port(), "alice:s%40cret", "")).await;
     let alice = alice.unwrap();
-    token(ask(&alice, &lock, enqueue(1)).await.unwrap());
-    assert_eq!(ask(&alice, &lock, renew(1)).await.unwrap(), RENEWED);
+    token(send(&alice, &lock, enqueue(1)).await.unwrap());
+    assert_eq!(send(&alice, &lock, renew(1)).await.unwrap(), RENEWED);
 
-    // The chroot was made by alice, for alice.
+    // Alice created the chroot, so only she has access to it.
     for login in ["bob:secret", "alice:other"] {
         let bob = ZooKeeperStore::connect(&with_login(server.port(), login, "")).await;
         let error = bob.unwrap_err();
@@ -34,62 +34,65 @@ async fn who_logs_in_has_the_nodes_to_himself() {
 }
 
 #[tokio::test]
-async fn open_nodes_are_everybody_s() {
+async fn open_acl_lets_users_share_locks() {
     let server = server(&[]);
     let lock = name("nightly");
     let [alice, bob] =
         ["alice:a", "bob:b"].map(|login| with_login(server.port(), login, "acl=open"));
     let alice = ZooKeeperStore::connect(&alice).await.unwrap();
     let bob = ZooKeeperStore::connect(&bob).await.unwrap();
-    token(ask(&alice, &lock, enqueue(1)).await.unwrap());
-    assert_eq!(ask(&bob, &lock, enqueue(2)).await.unwrap(), enqueued(2));
+    token(send(&alice, &lock, enqueue(1)).await.unwrap());
+    assert_eq!(send(&bob, &lock, enqueue(2)).await.unwrap(), enqueued(2));
 }
 
 #[tokio::test]
-async fn who_may_make_locks_need_not_make_their_chroot() {
+async fn existing_chroot_needs_no_permission_on_its_parent() {
     use zookeeper_client::{Acl, Acls, AuthId, CreateMode, Permission};
     let server = server(&[]);
     let client = client(server.port()).await;
     let options = CreateMode::Persistent.with_acls(Acls::anyone_all());
     client.create("/locks", b"", &options).await.unwrap();
-    let shut = [Acl::new(Permission::READ | Permission::ADMIN, AuthId::anyone())];
-    client.set_acl("/", &shut, None).await.unwrap();
+    let no_create = [Acl::new(Permission::READ | Permission::ADMIN, AuthId::anyone())];
+    client.set_acl("/", &no_create, None).await.unwrap();
     let url = format!("zookeeper://127.0.0.1:{}/locks", server.port());
     ZooKeeperStore::connect(&url).await.unwrap();
 }
 
-/// Rights that are taken away later: a grant is not made up, and not forgotten.
+/// Permissions are revoked later. The store must neither invent a grant nor forget an entry.
 #[tokio::test]
-async fn a_place_that_may_not_be_seen_is_unknown() {
+async fn unreadable_queue_fails_as_unknown() {
     let server = server(&[]);
-    let (store, lock) = (store(server.port()).await, name("nightly"));
+    let store = store(server.port()).await;
+    let lock = name("nightly");
     let client = client(server.port()).await;
-    ask(&store, &lock, enqueue(1)).await.unwrap();
-    ask(&store, &lock, release(1)).await.unwrap();
+    send(&store, &lock, enqueue(1)).await.unwrap();
+    send(&store, &lock, release(1)).await.unwrap();
     let failure = |error: StoreError| error.failure();
     let acls =
         |permission| [zookeeper_client::Acl::new(permission, zookeeper_client::AuthId::anyone())];
 
     use zookeeper_client::Permission;
-    let blind = acls(Permission::CREATE | Permission::DELETE | Permission::ADMIN);
-    client.set_acl("/nightly", &blind, None).await.unwrap();
-    assert_eq!(failure(ask(&store, &lock, enqueue(2)).await.unwrap_err()), Failure::Unknown);
-    let mute = acls(Permission::READ | Permission::DELETE | Permission::ADMIN);
-    client.set_acl("/nightly", &mute, None).await.unwrap();
-    let error = ask(&store, &lock, enqueue(3)).await.unwrap_err();
+    let no_read = acls(Permission::CREATE | Permission::DELETE | Permission::ADMIN);
+    client.set_acl("/nightly", &no_read, None).await.unwrap();
+    assert_eq!(failure(send(&store, &lock, enqueue(2)).await.unwrap_err()), Failure::Unknown);
+
+    let no_create = acls(Permission::READ | Permission::DELETE | Permission::ADMIN);
+    client.set_acl("/nightly", &no_create, None).await.unwrap();
+    let error = send(&store, &lock, enqueue(3)).await.unwrap_err();
     assert!(error.to_string().contains("cdr"), "{error}");
     assert_eq!((error.kind(), error.code()), (ErrorKind::Permission, Some("-102")));
     assert_eq!(failure(error), REFUSED);
-    assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), tenure_core::Reply::Released);
+
+    assert_eq!(send(&store, &lock, release(2)).await.unwrap(), tenure_core::Reply::Released);
     assert_eq!(client.list_children("/nightly").await.unwrap(), [""; 0]);
 }
 
-/// A server that knows alice and bob by SASL, and lets nobody else in.
+/// Starts a server that admits only alice and bob, by SASL.
 fn sasl_server() -> Server {
     let users = "Server {\n  org.apache.zookeeper.server.auth.DigestLoginModule required\n  \
                  user_alice=\"s@cret\"\n  user_bob=\"b\";\n};\n";
     ZooKeeper::with(&[
-        ALLOW_TERM,
+        ALLOW_TTL,
         "authProvider.sasl=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
         "enforce.auth.enabled=true",
         "enforce.auth.schemes=sasl",
@@ -101,13 +104,13 @@ fn sasl_server() -> Server {
 }
 
 #[tokio::test]
-async fn sasl_lets_in_who_knows_the_password() {
+async fn sasl_requires_correct_password() {
     let server = sasl_server();
     let lock = name("nightly");
     let alice = with_login(server.port(), "alice:s%40cret", "auth=sasl");
     let alice = ZooKeeperStore::connect(&alice).await.unwrap();
-    token(ask(&alice, &lock, enqueue(1)).await.unwrap());
-    assert_eq!(ask(&alice, &lock, renew(1)).await.unwrap(), RENEWED);
+    token(send(&alice, &lock, enqueue(1)).await.unwrap());
+    assert_eq!(send(&alice, &lock, renew(1)).await.unwrap(), RENEWED);
 
     for url in [
         with_login(server.port(), "alice:wrong-one", "auth=sasl"),
@@ -122,7 +125,7 @@ async fn sasl_lets_in_who_knows_the_password() {
 }
 
 #[tokio::test]
-async fn a_user_of_sasl_is_told_which_right_it_lacks() {
+async fn sasl_error_names_missing_permission() {
     use zookeeper_client::{Acl, AuthId, Client, Permission, SaslOptions};
     let server = sasl_server();
     let [alice, bob] =
@@ -133,28 +136,31 @@ async fn a_user_of_sasl_is_told_which_right_it_lacks() {
 
     let admin = Client::connector().with_sasl(SaslOptions::digest_md5("alice", "s@cret"));
     let admin = admin.connect(&format!("127.0.0.1:{}", server.port())).await.unwrap();
-    let right = Acl::new(
+    let acl = Acl::new(
         Permission::CREATE | Permission::DELETE | Permission::READ,
         AuthId::new("sasl", "bob"),
     );
-    admin.set_acl("/locks", &[right], None).await.unwrap();
+    admin.set_acl("/locks", &[acl], None).await.unwrap();
     ZooKeeperStore::connect(&bob).await.unwrap();
 }
 
 #[tokio::test]
-async fn tls_takes_only_certificates_of_its_authority() {
+async fn tls_accepts_only_certificates_of_configured_ca() {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let issuer = || CertifiedIssuer::self_signed(params.clone(), KeyPair::generate().unwrap());
-    let (ours, another) = (issuer().unwrap(), issuer().unwrap());
+    let ours = issuer().unwrap();
+    let another = issuer().unwrap();
+
     let signed = |name: &str| {
         let key = KeyPair::generate().unwrap();
         let params = CertificateParams::new([name.to_owned()]).unwrap();
         (params.signed_by(&key, &ours).unwrap().pem(), key.serialize_pem())
     };
+
     let (certificate, key) = signed("localhost");
     let server = ZooKeeper::with(&[
-        ALLOW_TERM,
+        ALLOW_TTL,
         "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory",
         "ssl.keyStore.location=server.pem",
         "ssl.keyStore.type=PEM",
@@ -174,17 +180,20 @@ async fn tls_takes_only_certificates_of_its_authority() {
         std::fs::write(&path, content).unwrap();
         path.to_str().unwrap().to_owned()
     };
+
     let (certificate, key) = signed("app");
-    let (certificate, key) = (file("cert.pem", &certificate), file("key.pem", &key));
-    let (ours, another) = (file("ours.pem", &ours.pem()), file("another.pem", &another.pem()));
+    let certificate = file("cert.pem", &certificate);
+    let key = file("key.pem", &key);
+    let ours = file("ours.pem", &ours.pem());
+    let another = file("another.pem", &another.pem());
     let base = format!("zookeepers://localhost:{}", server.port());
 
     let url = format!("{base}?ca={ours}&cert={certificate}&key={key}");
     // The server's first handshake loads its TLS classes, which can outlast the connect timeout.
     let is_ready = async { while ZooKeeperStore::connect(&url).await.is_err() {} };
-    let _ = tokio::time::timeout(GENEROUS, is_ready).await;
+    let _ = tokio::time::timeout(LONG_TIMEOUT, is_ready).await;
     let store = ZooKeeperStore::connect(&url).await.unwrap();
-    token(ask(&store, &name("nightly"), enqueue(1)).await.unwrap());
+    token(send(&store, &name("nightly"), enqueue(1)).await.unwrap());
 
     let refused = async |url: String, kind: ErrorKind, remedy: &str| {
         let error = ZooKeeperStore::connect(&url).await.unwrap_err();

@@ -31,12 +31,15 @@ async fn hold_during_a_change(
         .option("-Djava.security.auth.login.config=jaas.conf")
         .start()
         .unwrap();
-    let (port, file) = (server.port(), server.folder().join("password"));
+
+    let port = server.port();
+    let file = server.folder().join("password");
     let url =
         format!("zookeeper://app@127.0.0.1:{port}?auth=sasl&password_file={}", file.display());
     let store = ZooKeeperStore::connect(&url).await.unwrap();
     let request = RequestKind::Enqueue { nonce: nonce(1), term };
-    let granted = tell(&store, lock, request, notices).await.unwrap();
+    let granted = send_with_notices(&store, lock, request, notices).await.unwrap();
+
     fs::write(server.folder().join("jaas.conf"), users("second")).unwrap();
     server.restart().unwrap();
     (server, store, granted.reply)
@@ -44,16 +47,19 @@ async fn hold_during_a_change(
 
 #[tokio::test]
 async fn a_lease_is_kept_when_the_password_file_follows_the_server() {
-    let (lock, term) = (name("nightly"), Duration::from_secs(600));
+    let lock = name("nightly");
+    let term = Duration::from_secs(600);
     let (notices, mut received) = notices();
     let (server, store, granted) = hold_during_a_change(&lock, term, &notices).await;
-    let renew = || tell(&store, &lock, RequestKind::Renew { nonce: nonce(1), term }, &notices);
+
+    let renew =
+        || send_with_notices(&store, &lock, RequestKind::Renew { nonce: nonce(1), term }, &notices);
     let refused = async {
         while renew().await.unwrap_err().kind() != ErrorKind::Authentication {
             sleep(PAUSE).await;
         }
     };
-    timeout(GENEROUS, refused).await.unwrap();
+    timeout(LONG_TIMEOUT, refused).await.unwrap();
 
     fs::write(server.folder().join("password"), "second").unwrap();
     let renewed = async {
@@ -64,18 +70,18 @@ async fn a_lease_is_kept_when_the_password_file_follows_the_server() {
             }
         }
     };
-    assert_eq!(timeout(GENEROUS, renewed).await.unwrap(), Reply::Renewed { term });
+    assert_eq!(timeout(LONG_TIMEOUT, renewed).await.unwrap(), Reply::Renewed { term });
     assert!(received.try_recv().is_err(), "the session was reported lost");
-    let again = ask(&store, &lock, RequestKind::Enqueue { nonce: nonce(1), term }).await;
+    let again = send(&store, &lock, RequestKind::Enqueue { nonce: nonce(1), term }).await;
     assert_eq!(token(again.unwrap()), token(granted));
-    ask(&store, &lock, release(1)).await.unwrap();
-    token(ask(&store, &lock, enqueue(2)).await.unwrap());
+    send(&store, &lock, release(1)).await.unwrap();
+    token(send(&store, &lock, enqueue(2)).await.unwrap());
 }
 
 #[tokio::test]
 async fn a_session_whose_login_stays_refused_is_reported_lost() {
     let (notices, mut received) = notices();
     let _held = hold_during_a_change(&name("nightly"), Duration::from_secs(12), &notices).await;
-    let notice = noticed(&mut received).await;
+    let notice = next_notice(&mut received).await;
     assert!(matches!(notice, Input::SessionLost { .. }), "{notice:?}");
 }

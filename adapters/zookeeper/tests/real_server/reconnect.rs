@@ -15,31 +15,35 @@ use zookeeper_client::Client;
 
 use crate::asking::*;
 
-const LOWERED: Duration = Duration::from_secs(40);
+const LOWERED_TTL: Duration = Duration::from_secs(40);
 const PAUSE: Duration = Duration::from_millis(20);
 
 fn restart_with_lowered_limit(server: &mut Server) {
     let file = server.folder().join("zoo.cfg");
     let settings = fs::read_to_string(&file).unwrap();
-    fs::write(file, format!("{settings}maxSessionTimeout={}\n", LOWERED.as_millis())).unwrap();
+    fs::write(file, format!("{settings}maxSessionTimeout={}\n", LOWERED_TTL.as_millis())).unwrap();
     server.restart().unwrap();
 }
 
 /// Repeats a request until it gets a reply.
-async fn insist(store: &ZooKeeperStore, lock: &LockName, request: RequestKind) -> Reply {
+async fn send_until_answered(
+    store: &ZooKeeperStore,
+    lock: &LockName,
+    request: RequestKind,
+) -> Reply {
     let replied = async {
         loop {
-            if let Ok(reply) = ask(store, lock, request).await {
+            if let Ok(reply) = send(store, lock, request).await {
                 return reply;
             }
         }
     };
-    timeout(GENEROUS, replied).await.expect("no reply")
+    timeout(LONG_TIMEOUT, replied).await.expect("no reply")
 }
 
 /// Waits until the client has noticed that the holder's connection is gone.
 async fn until_disconnected(store: &ZooKeeperStore, lock: &LockName) {
-    let call = Call { lock, request: renew(1), time_left: Some(PAUSE), notices: &deaf() };
+    let call = Call { lock, request: renew(1), time_left: Some(PAUSE), notices: &ignore_notices() };
     // A request that is queued just then waits for the next connection.
     while !matches!(timeout(10 * PAUSE, store.execute(call)).await, Ok(Err(_))) {}
 }
@@ -66,61 +70,65 @@ async fn is_connected(server: &Server, session: i64) -> bool {
 #[tokio::test]
 async fn a_new_lease_has_the_timeout_that_the_server_grants_now() {
     let mut server = server(&[]);
-    let (store, held, new) = (store(server.port()).await, name("held"), name("new"));
-    token(ask(&store, &held, enqueue(1)).await.unwrap());
+    let store = store(server.port()).await;
+    let held = name("held");
+    let new = name("new");
+    token(send(&store, &held, enqueue(1)).await.unwrap());
     restart_with_lowered_limit(&mut server);
-    assert_eq!(insist(&store, &held, renew(1)).await, RENEWED);
+    assert_eq!(send_until_answered(&store, &held, renew(1)).await, RENEWED);
 
-    let granted = insist(&store, &new, enqueue(2)).await;
+    let granted = send_until_answered(&store, &new, enqueue(2)).await;
     let Reply::Granted { promise, .. } = granted else { panic!("{granted:?}") };
-    assert_eq!(promise, Promise::Term(LOWERED));
+    assert_eq!(promise, Promise::Term(LOWERED_TTL));
 }
 
 #[tokio::test]
 async fn the_old_session_lasts_until_its_holders_and_waiters_have_finished() {
     let server = server(&[]);
     let proxy = Proxy::start(server.port()).await.unwrap();
-    let (store, lock) = (store(proxy.port()).await, name("nightly"));
+    let store = store(proxy.port()).await;
+    let lock = name("nightly");
     let client = client(server.port()).await;
-    token(ask(&store, &lock, enqueue(1)).await.unwrap());
-    assert_eq!(ask(&store, &lock, enqueue(2)).await.unwrap(), enqueued(2));
+    token(send(&store, &lock, enqueue(1)).await.unwrap());
+    assert_eq!(send(&store, &lock, enqueue(2)).await.unwrap(), enqueued(2));
     let old = owners(&client).await[0];
 
     let connections = proxy.connections();
     proxy.cut();
     while proxy.connections() == connections {
-        insist(&store, &lock, renew(1)).await;
+        send_until_answered(&store, &lock, renew(1)).await;
     }
     for byte in [3, 4] {
-        assert_eq!(insist(&store, &lock, enqueue(byte)).await, enqueued(byte));
+        assert_eq!(send_until_answered(&store, &lock, enqueue(byte)).await, enqueued(byte));
     }
     let mut new = owners(&client).await;
     new.retain(|&owner| owner != old);
     assert!(matches!(new[..], [third, fourth] if third == fourth), "{new:?}");
 
-    assert_eq!(insist(&store, &lock, renew(1)).await, RENEWED);
-    insist(&store, &lock, release(1)).await;
-    token(insist(&store, &lock, claim(2)).await);
-    assert_eq!(insist(&store, &lock, renew(2)).await, RENEWED);
+    assert_eq!(send_until_answered(&store, &lock, renew(1)).await, RENEWED);
+    send_until_answered(&store, &lock, release(1)).await;
+    token(send_until_answered(&store, &lock, claim(2)).await);
+    assert_eq!(send_until_answered(&store, &lock, renew(2)).await, RENEWED);
     assert!(is_connected(&server, old).await);
 
-    insist(&store, &lock, release(2)).await;
-    token(insist(&store, &lock, claim(3)).await);
+    send_until_answered(&store, &lock, release(2)).await;
+    token(send_until_answered(&store, &lock, claim(3)).await);
     let closed = async {
         while is_connected(&server, old).await {
             sleep(PAUSE).await;
         }
     };
-    timeout(GENEROUS, closed).await.expect("the old session is still kept alive");
+    timeout(LONG_TIMEOUT, closed).await.expect("the old session is still kept alive");
 }
 
 #[tokio::test]
 async fn an_attempt_that_a_reconnect_interrupts_moves_to_a_new_session() {
     let server = server(&[]);
     let proxy = Proxy::start(server.port()).await.unwrap();
-    let (store, lock) = (store(proxy.port()).await, name("nightly"));
+    let store = store(proxy.port()).await;
+    let lock = name("nightly");
     let client = client(server.port()).await;
-    token(ask(&store, &lock, enqueue(1)).await.unwrap());
+    token(send(&store, &lock, enqueue(1)).await.unwrap());
     let old = owners(&client).await[0];
 
     proxy.hold(true);
@@ -131,17 +139,17 @@ async fn an_attempt_that_a_reconnect_interrupts_moves_to_a_new_session() {
     };
     // The request stays unanswered, even if it fails before the entry is seen.
     let unanswered = async {
-        ask(&store, &lock, enqueue(2)).await.unwrap_err();
+        send(&store, &lock, enqueue(2)).await.unwrap_err();
         std::future::pending().await
     };
     tokio::select! {
         () = unanswered => {}
-        created = timeout(GENEROUS, created) => created.unwrap(),
+        created = timeout(LONG_TIMEOUT, created) => created.unwrap(),
     }
     proxy.cut();
     proxy.hold(false);
 
-    assert_eq!(insist(&store, &lock, enqueue(2)).await, enqueued(2));
+    assert_eq!(send_until_answered(&store, &lock, enqueue(2)).await, enqueued(2));
     let owners = owners(&client).await;
     assert_eq!(owners.len(), 2, "its first entry must be removed");
     assert_eq!(owners.iter().filter(|&&owner| owner == old).count(), 1);
@@ -152,13 +160,13 @@ async fn each_new_session_creates_a_missing_chroot() {
     let mut server = server(&[]);
     let store = ZooKeeperStore::connect(&format!("{}/a/b", url(server.port()))).await.unwrap();
     let lock = name("nightly");
-    token(ask(&store, &lock, enqueue(1)).await.unwrap());
+    token(send(&store, &lock, enqueue(1)).await.unwrap());
 
     server.kill();
     until_disconnected(&store, &lock).await;
     fs::remove_dir_all(server.folder().join("data/version-2")).unwrap();
     server.restart().unwrap();
-    token(insist(&store, &lock, enqueue(2)).await);
+    token(send_until_answered(&store, &lock, enqueue(2)).await);
     let client = client(server.port()).await;
     assert_eq!(client.list_children("/a/b/nightly").await.unwrap().len(), 1);
 }

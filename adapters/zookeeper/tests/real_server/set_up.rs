@@ -1,4 +1,4 @@
-//! What the self-check finds, and refuses.
+//! The self-check's findings and refusals.
 
 use std::time::Duration;
 
@@ -9,16 +9,16 @@ use zookeeper_client::{Acls, CreateMode};
 
 use crate::asking::*;
 
-/// With these timeouts the default term is granted.
-const LONG_TERMS: [&str; 2] = ["tickTime=2000", "maxSessionTimeout=60000"];
+/// Settings with which a server grants the default TTL.
+const LONG_TTLS: [&str; 2] = ["tickTime=2000", "maxSessionTimeout=60000"];
 
 fn findings(store: &ZooKeeperStore) -> Vec<String> {
     store.guarantees().findings.iter().map(|finding| finding.text.clone()).collect()
 }
 
 #[tokio::test]
-async fn a_server_alone_keeps_terms_and_has_no_failover() {
-    let server = server(&LONG_TERMS);
+async fn standalone_server_reports_ttl_and_no_failover() {
+    let server = server(&LONG_TTLS);
     let store = store(server.port()).await;
     let guarantees = store.guarantees();
     assert_eq!(findings(&store), [""; 0]);
@@ -30,7 +30,7 @@ async fn a_server_alone_keeps_terms_and_has_no_failover() {
 }
 
 #[tokio::test]
-async fn terms_that_are_cut_are_found() {
+async fn narrow_ttl_range_is_reported() {
     let server = server(&["maxSessionTimeout=8000"]);
     let found = findings(&store(server.port()).await);
     let [finding] = found.as_slice() else { panic!("{found:?}") };
@@ -38,13 +38,13 @@ async fn terms_that_are_cut_are_found() {
 }
 
 #[tokio::test]
-async fn a_chroot_is_made_and_locks_are_below_it() {
+async fn chroot_is_created_and_contains_locks() {
     let server = server(&[]);
     let url = format!("{}/a/b", url(server.port()));
     for _ in 0..2 {
         let store = ZooKeeperStore::connect(&url).await.unwrap();
-        token(ask(&store, &name("nightly"), enqueue(1)).await.unwrap());
-        ask(&store, &name("nightly"), release(1)).await.unwrap();
+        token(send(&store, &name("nightly"), enqueue(1)).await.unwrap());
+        send(&store, &name("nightly"), release(1)).await.unwrap();
     }
     let client = client(server.port()).await;
     assert!(client.check_stat("/a/b/nightly").await.unwrap().is_some());
@@ -52,7 +52,7 @@ async fn a_chroot_is_made_and_locks_are_below_it() {
 }
 
 #[tokio::test]
-async fn a_place_where_no_lock_can_be_taken_is_refused() {
+async fn read_only_chroot_is_refused() {
     let server = server(&[]);
     let client = client(server.port()).await;
     let options = CreateMode::Persistent.with_acls(Acls::anyone_read());
@@ -66,7 +66,7 @@ async fn a_place_where_no_lock_can_be_taken_is_refused() {
 }
 
 #[tokio::test]
-async fn nodes_for_their_creator_need_a_login() {
+async fn creator_acl_requires_login() {
     let server = server(&[]);
     let url = format!("{}?acl=creator", url(server.port()));
     let error = ZooKeeperStore::connect(&url).await.unwrap_err();
@@ -75,7 +75,7 @@ async fn nodes_for_their_creator_need_a_login() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_not_there_is_unreachable() {
+async fn stopped_server_is_unreachable() {
     let mut server = server(&[]);
     server.kill();
     let error = ZooKeeperStore::connect(&url(server.port())).await.unwrap_err();
@@ -83,20 +83,20 @@ async fn a_server_that_is_not_there_is_unreachable() {
     assert!(error.to_string().contains(&server.port().to_string()), "{error}");
 }
 
-/// A system accepts connections for a process that stands still.
+/// The operating system accepts connections even for a frozen process.
 #[tokio::test]
-async fn a_silent_server_is_left_for_another() {
+async fn unresponsive_server_is_skipped() {
     let server = server(&[]);
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("{},{}", url(server.port()), silent.local_addr().unwrap());
-    // Chance says which of them is tried first.
+    // The client picks the first server at random.
     for _ in 0..6 {
         ZooKeeperStore::connect(&url).await.unwrap();
     }
 }
 
 #[tokio::test]
-async fn too_many_connections_are_told() {
+async fn connection_limit_is_reported_as_unreachable() {
     let server = server(&["maxClientCnxns=1"]);
     let _first = client(server.port()).await;
     let error = ZooKeeperStore::connect(&url(server.port())).await.unwrap_err();
@@ -105,7 +105,7 @@ async fn too_many_connections_are_told() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_standalone_servers_in_one_url_are_refused() {
-    let servers = [(); 2].map(|()| server(&LONG_TERMS));
+    let servers = [(); 2].map(|()| server(&LONG_TTLS));
     let [one, other] = servers.each_ref().map(|server| format!("127.0.0.1:{}", server.port()));
     let store = ZooKeeperStore::connect(&format!("zookeeper://{one},{one}/locks")).await.unwrap();
     assert_eq!(store.scope(), Some(&*format!("chroot /locks on {one},{one}")));

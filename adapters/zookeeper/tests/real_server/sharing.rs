@@ -1,4 +1,4 @@
-//! Readers, their fence, and what operators see.
+//! Shared locks, read fences and the admin requests.
 
 use std::time::UNIX_EPOCH;
 
@@ -10,37 +10,39 @@ use zookeeper_client::{Acls, CreateMode};
 
 use crate::asking::*;
 
+/// Sends a request as a reader.
 async fn read(
     store: &ZooKeeperStore,
     lock: &LockName,
     request: RequestKind,
     notices: &Notices,
 ) -> Reply {
-    let call = Call { lock, request, time_left: Some(GENEROUS), notices };
+    let call = Call { lock, request, time_left: Some(LONG_TIMEOUT), notices };
     store.shared().unwrap().execute(call).await.unwrap().reply
 }
 
 #[tokio::test]
 async fn the_read_write_locks_of_other_clients_are_respected() {
     let server = server(&[]);
-    let (store, client) = (store(server.port()).await, client(server.port()).await);
+    let store = store(server.port()).await;
+    let client = client(server.port()).await;
     for (byte, mark, shared) in
         [(1, "__rlock__", true), (3, "__READ__", true), (5, "__WRIT__", false)]
     {
         let lock = name(format!("a{byte}"));
         create(&client, &format!("/{lock}"), CreateMode::Persistent).await;
         create(&client, &format!("/{lock}/x{mark}"), CreateMode::EphemeralSequential).await;
-        let reader = read(&store, &lock, enqueue(byte), &deaf()).await;
+        let reader = read(&store, &lock, enqueue(byte), &ignore_notices()).await;
         assert_eq!(matches!(reader, Reply::Granted { .. }), shared, "{mark}");
-        assert_eq!(read(&store, &lock, release(byte), &deaf()).await, Reply::Released);
+        assert_eq!(read(&store, &lock, release(byte), &ignore_notices()).await, Reply::Released);
 
         let (notices, mut hints) = notices();
-        let writer = tell(&store, &lock, enqueue(byte + 1), &notices).await.unwrap();
+        let writer = send_with_notices(&store, &lock, enqueue(byte + 1), &notices).await.unwrap();
         assert_eq!(writer.reply, enqueued(byte + 1), "{mark}");
-        ask(&store, &lock, watch(byte + 1)).await.unwrap();
+        send(&store, &lock, watch(byte + 1)).await.unwrap();
         client.delete(&format!("/{lock}/x{mark}0000000000"), None).await.unwrap();
-        assert_eq!(noticed(&mut hints).await, Input::Hint);
-        token(ask(&store, &lock, claim(byte + 1)).await.unwrap());
+        assert_eq!(next_notice(&mut hints).await, Input::Hint);
+        token(send(&store, &lock, claim(byte + 1)).await.unwrap());
     }
 }
 
@@ -48,7 +50,9 @@ async fn the_read_write_locks_of_other_clients_are_respected() {
 async fn concurrent_readers_pass_the_fence_until_a_later_writer() {
     let server = server(&[]);
     let store = store(server.port()).await;
-    let (writer, reader) = (|n| Token::new(n).unwrap(), |n| ReadToken::new(n).unwrap());
+    let writer = |n| Token::new(n).unwrap();
+    let reader = |n| ReadToken::new(n).unwrap();
+
     let installs = (1..8).map(|number| store.install_read(b"orders", reader(number)));
     join_all(installs).await.into_iter().for_each(Result::unwrap);
     assert!(matches!(store.install(b"orders", writer(6)).await, Err(FenceError::Stale(_))));
@@ -73,15 +77,17 @@ async fn a_listing_walks_the_tree_in_pages() {
         }
         data.commit().await.unwrap();
     }
+
     let store = store(server.port()).await;
     let locks = ["a", "a/100%", "b/0/x", "b/999/x", "c"];
-    let (admin, info) =
-        (store.admin().unwrap(), HolderInfo::new("web".into(), 7, None, UNIX_EPOCH));
+    let admin = store.admin().unwrap();
+    let info = HolderInfo::new("web".into(), 7, None, UNIX_EPOCH);
     for (byte, lock) in (1..).zip(locks.map(name)) {
-        let enqueue = RequestKind::Enqueue { nonce: nonce(byte), term: GENEROUS * 5 };
-        let token = token(read(&store, &lock, enqueue, &deaf()).await);
+        let enqueue = RequestKind::Enqueue { nonce: nonce(byte), term: LONG_TIMEOUT * 5 };
+        let token = token(read(&store, &lock, enqueue, &ignore_notices()).await);
         admin.record_holder(&lock, nonce(byte), token, &info).await.unwrap();
     }
+
     let first = admin.list(b"", None).await.unwrap();
     let second = admin.list(b"", first.next.as_deref()).await.unwrap();
     assert_eq!((first.locks.len(), second.next), (3, None));
@@ -97,22 +103,26 @@ async fn a_lock_that_is_named_like_a_queue_entry_does_not_hold_its_parent() {
     let server = server(&[]);
     let store = store(server.port()).await;
     for (byte, mark) in [(1, "__rlock__"), (3, "__READ__"), (5, "__WRIT__"), (7, "-lock-")] {
-        let (lock, nested) = (name(format!("a{byte}")), name(format!("a{byte}/x{mark}0000000000")));
-        token(ask(&store, &nested, enqueue(byte)).await.unwrap());
+        let lock = name(format!("a{byte}"));
+        let nested = name(format!("a{byte}/x{mark}0000000000"));
+        token(send(&store, &nested, enqueue(byte)).await.unwrap());
         assert!(!store.admin().unwrap().status(&lock).await.unwrap().is_held(), "{mark}");
-        token(ask(&store, &lock, enqueue(byte + 1)).await.unwrap());
+        token(send(&store, &lock, enqueue(byte + 1)).await.unwrap());
     }
 }
 
 #[tokio::test]
 async fn a_persistent_node_is_named_and_not_broken() {
     let server = server(&[]);
-    let (store, client) = (store(server.port()).await, client(server.port()).await);
-    let (admin, lock, path) = (store.admin().unwrap(), name("chain"), "/chain/block-0000000000");
+    let store = store(server.port()).await;
+    let client = client(server.port()).await;
+    let admin = store.admin().unwrap();
+    let lock = name("chain");
+    let path = "/chain/block-0000000000";
     create(&client, "/chain", CreateMode::Persistent).await;
     let czxid = create(&client, "/chain/block-", CreateMode::PersistentSequential).await;
     client.set_data(path, b"s3cr3t", None).await.unwrap();
-    assert_eq!(ask(&store, &lock, enqueue(1)).await.unwrap(), enqueued(1));
+    assert_eq!(send(&store, &lock, enqueue(1)).await.unwrap(), enqueued(1));
 
     let token = Token::new(czxid.try_into().unwrap()).unwrap();
     let refused = admin.break_lock(&lock, token).await.unwrap_err().to_string();
