@@ -1,3 +1,5 @@
+//! Parses an `etcd://` or `etcds://` URL into gRPC endpoints, a login and TLS settings.
+
 use std::{env, fmt, time::Duration};
 
 use tenure_store::{
@@ -6,36 +8,40 @@ use tenure_store::{
 use tenure_support::{connecting, tls};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
 
-/// Where etcd listens for clients, unless it is told otherwise.
-const PORT: u16 = 2379;
+/// etcd's default client port.
+const DEFAULT_PORT: u16 = 2379;
 
-/// How often a connection with a request under way is asked for a sign of life. etcd closes
-/// connections that ask more often than every 5 s (`--grpc-keepalive-min-time`).
-const PING: Duration = Duration::from_secs(10);
+/// The interval of keep-alive pings while a request is in flight. etcd closes connections that ping
+/// more often than every 5 s (`--grpc-keepalive-min-time`).
+const PING_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Where the members are and who we are there. Shows no secret.
+/// A parsed URL: the members, the login and the TLS settings. Formatting it reveals no secret.
 #[derive(Clone)]
 pub(crate) struct Address {
     members: Vec<Member>,
     pub(crate) connect_timeout: Duration,
     pub(crate) credentials: Option<Credentials>,
-    /// Any credentials come from the environment, so a cluster without authentication needs none.
+    /// Whether the URL has no login. Credentials from the environment are optional, because the
+    /// cluster may not have authentication enabled.
     pub(crate) login_is_optional: bool,
     pub(crate) tls: Option<Rotating<Tls>>,
 }
 
+/// The TLS configuration, which is rebuilt when its files change.
 #[derive(Clone)]
 pub(crate) struct Tls {
     /// The endpoint of each member. Building one is slow if it loads the system's CAs.
     endpoints: Vec<Endpoint>,
-    /// For diagnosing a failed connection.
+    /// The same certificates, for diagnosing a failed connection.
     pub(crate) settings: tls::Settings,
 }
 
+/// One server that the URL names.
 #[derive(Clone)]
 pub(crate) struct Member {
+    /// The host and port.
     name: String,
-    /// Without TLS settings; see [`Address::endpoint`].
+    /// The endpoint without TLS settings. [`Address::endpoint`] adds them.
     pub(crate) endpoint: Endpoint,
 }
 
@@ -46,14 +52,17 @@ pub(crate) struct Credentials {
 }
 
 impl Address {
+    /// Parses `url`.
+    ///
     /// # Errors
     ///
-    /// [`ConnectError::Invalid`], which does not repeat the address: it may hold the password.
+    /// Returns [`ConnectError::Invalid`]. Its text does not repeat the URL, which may hold a
+    /// password.
     pub(crate) fn parse(url: &str) -> Result<Self, ConnectError> {
         let (url, password_file) = StoreAddress::resolve_rotating("etcd", url)?;
         let mut url =
             StoreUrl::parse_with(url.expose(), AtAfterSlash::EndsLogin).map_err(invalid)?;
-        let tls = match url.scheme() {
+        let uses_tls = match url.scheme() {
             "etcd" => false,
             "etcds" => true,
             _ => return Err(invalid(UrlError::Scheme)),
@@ -64,29 +73,36 @@ impl Address {
         if url.hosts().is_empty() {
             return Err(invalid(UrlError::Host));
         }
-        let credentials = Credentials::of(&url, |name| env::var(name).ok())?.map(|login| {
-            Credentials { password: password_file.unwrap_or(login.password), ..login }
-        });
+
+        let mut credentials = Credentials::from_url_or_env(&url, |name| env::var(name).ok())?;
+        if let Some(credentials) = &mut credentials
+            && let Some(password) = password_file
+        {
+            credentials.password = password;
+        }
+
         let files = TlsFiles::take(url.options(), ["cacert", "cert", "key"]);
         let connect_timeout =
             connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
         url.options()
             .refuse_rest("cacert, cert, key, password_file, connect_timeout")
             .map_err(invalid)?;
-        if !tls {
+        if !uses_tls {
             files.refuse_without_tls("write etcds:// instead of etcd://")?;
         }
-        let member = |host| Member::new(host, tls);
-        let members: Vec<_> = url.hosts().iter().map(member).collect::<Result<_, _>>()?;
-        let tls = tls.then(|| rotating_tls(&files, members.clone())).transpose()?;
+
+        let members = url.hosts().iter().map(|host| Member::new(host, uses_tls));
+        let members = members.collect::<Result<Vec<_>, _>>()?;
+        let tls = if uses_tls { Some(rotating_tls(&files, members.clone())?) } else { None };
         Ok(Self { members, connect_timeout, credentials, login_is_optional: !has_login(&url), tls })
     }
 
-    /// Returns the endpoint of `member`, with the certificates that the files have now.
+    /// Returns the endpoint of `member`, with the certificates that the files currently hold.
     pub(crate) fn endpoint(&self, member: &Member) -> Endpoint {
-        let mut secured = self.tls.iter().flat_map(|tls| tls.current().endpoints);
-        let own = secured.find(|endpoint| endpoint.uri() == member.endpoint.uri());
-        own.unwrap_or_else(|| member.endpoint.clone())
+        let Some(tls) = &self.tls else { return member.endpoint.clone() };
+        let mut endpoints = tls.current().endpoints.into_iter();
+        let with_tls = endpoints.find(|endpoint| endpoint.uri() == member.endpoint.uri());
+        with_tls.unwrap_or_else(|| member.endpoint.clone())
     }
 
     pub(crate) fn members(&self) -> &[Member] {
@@ -97,11 +113,11 @@ impl Address {
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut separator = "";
-        self.members.iter().try_for_each(|member| {
+        for member in &self.members {
             write!(f, "{separator}{member}")?;
             separator = ",";
-            Ok(())
-        })
+        }
+        Ok(())
     }
 }
 
@@ -112,14 +128,17 @@ impl fmt::Debug for Address {
 }
 
 impl Credentials {
-    /// Completes the URL's login from the variables of `etcdctl`.
-    fn of(
+    /// Returns the URL's login, with missing parts taken from the environment variables of
+    /// `etcdctl`.
+    fn from_url_or_env(
         url: &StoreUrl,
         env: impl Fn(&str) -> Option<String>,
     ) -> Result<Option<Self>, ConnectError> {
         let env = |name| env(name).filter(|value| !value.is_empty());
-        let listed = env("ETCDCTL_USER");
-        let (listed_user, listed_password) = match (listed.as_deref(), env("ETCDCTL_PASSWORD")) {
+
+        // Without `ETCDCTL_PASSWORD`, `ETCDCTL_USER` may have the form `user:password`.
+        let env_login = env("ETCDCTL_USER");
+        let (env_user, env_password) = match (env_login.as_deref(), env("ETCDCTL_PASSWORD")) {
             (user, Some(password)) => (user, Some(password)),
             (Some(login), None) => match login.split_once(':') {
                 Some((user, password)) => (Some(user), Some(password.to_owned())),
@@ -127,10 +146,17 @@ impl Credentials {
             },
             (None, None) => (None, None),
         };
-        let user = url.user().or(listed_user);
-        let listed_password =
-            listed_password.filter(|_| listed_user.is_none() || listed_user == user);
-        match (user, url.password().cloned().or_else(|| listed_password.map(Secret::new))) {
+
+        // The URL takes precedence. Another user's password from the environment is never used.
+        let user = url.user().or(env_user);
+        let is_same_user = env_user.is_none() || env_user == user;
+        let password = match url.password() {
+            Some(password) => Some(password.clone()),
+            None if is_same_user => env_password.map(Secret::new),
+            None => None,
+        };
+
+        match (user, password) {
             (Some(user), Some(password)) => {
                 Ok(Some(Self { user: user.to_owned(), password: Rotating::fixed(password) }))
             }
@@ -150,13 +176,14 @@ impl Member {
         if host.name().is_empty() || host.name().contains(['/', '@', '?', '#']) {
             return Err(malformed());
         }
-        let name = host.with_default_port(PORT);
+
+        let name = host.with_default_port(DEFAULT_PORT);
         let scheme = if tls { "https" } else { "http" };
         let endpoint =
             Endpoint::from_shared(format!("{scheme}://{name}")).map_err(|_| malformed())?;
         let endpoint = endpoint
-            .http2_keep_alive_interval(PING)
-            .keep_alive_timeout(PING)
+            .http2_keep_alive_interval(PING_INTERVAL)
+            .keep_alive_timeout(PING_INTERVAL)
             .user_agent(concat!("tenure/", env!("CARGO_PKG_VERSION")))
             .map_err(|_| malformed())?;
         Ok(Self { name, endpoint })
@@ -173,6 +200,7 @@ fn has_login(url: &StoreUrl) -> bool {
     url.user().is_some() || url.password().is_some()
 }
 
+/// Builds the members' TLS endpoints from `files`, and again whenever the files change.
 fn rotating_tls(files: &TlsFiles, members: Vec<Member>) -> Result<Rotating<Tls>, ConnectError> {
     tls::rotating(files, move |ca, identity| {
         let mut config = match ca {
@@ -182,11 +210,12 @@ fn rotating_tls(files: &TlsFiles, members: Vec<Member>) -> Result<Rotating<Tls>,
         if let Some([cert, key]) = identity {
             config = config.identity(Identity::from_pem(cert, key));
         }
-        let secured = |member: &Member| member.endpoint.clone().tls_config(config.clone());
-        let endpoints = members.iter().map(secured).collect::<Result<_, _>>();
+
+        let with_tls = |member: &Member| member.endpoint.clone().tls_config(config.clone());
+        let endpoints = members.iter().map(with_tls).collect::<Result<_, _>>();
         let settings =
             tls::Settings::default().with_ca(ca.map(Vec::from)).with_identity(identity.cloned());
-        Ok(Tls { endpoints: endpoints.map_err(|_| unreadable())?, settings })
+        Ok(Tls { endpoints: endpoints.map_err(|_| invalid_pem())?, settings })
     })
 }
 
@@ -196,7 +225,7 @@ fn invalid(cause: impl fmt::Display) -> ConnectError {
     ConnectError::invalid_url("etcd", cause, expected)
 }
 
-fn unreadable() -> ConnectError {
+fn invalid_pem() -> ConnectError {
     ConnectError::Invalid("a file given for TLS holds no certificate, or no key, in PEM".into())
 }
 
@@ -205,8 +234,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_read() {
-        for (url, shown) in [
+    fn parses_valid_urls() {
+        for (url, expected) in [
             ("etcd://localhost", "localhost:2379"),
             ("etcd://10.0.0.1:7000/", "10.0.0.1:7000"),
             ("etcd://app:s%40cret@a,b:7000,[::1]", "a:2379,b:7000,[::1]:2379"),
@@ -215,7 +244,7 @@ mod tests {
             ("etcds://app:secret@example.org", "example.org:2379"),
         ] {
             let address = Address::parse(url).unwrap();
-            assert_eq!(address.to_string(), shown);
+            assert_eq!(address.to_string(), expected);
             assert!(!format!("{address:?}").contains("secret"));
         }
         let credentials = Address::parse("etcd://a%3Ap:s%40c:ret@a").unwrap().credentials.unwrap();
@@ -231,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_address_says_what_to_write_and_not_what_was_written() {
+    fn invalid_url_error_shows_format_and_hides_secrets() {
         for url in [
             "",
             "localhost:2379",
@@ -265,7 +294,7 @@ mod tests {
             let url = StoreUrl::parse(&format!("etcd://{login}h")).unwrap();
             let env =
                 |name: &str| Some(if name == "ETCDCTL_USER" { user } else { password }.into());
-            let found = Credentials::of(&url, env).unwrap();
+            let found = Credentials::from_url_or_env(&url, env).unwrap();
             let found =
                 found.map(|login| format!("{} {}", login.user, login.password.current().expose()));
             assert_eq!(found.as_deref(), expected, "{login} {user}");
@@ -273,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn what_tls_needs_is_asked_for() {
+    fn option_errors_name_the_problem() {
         for (url, word) in [
             ("etcd://host?cacert=/ca", "etcds://"),
             ("etcds://host?cacert=/nowhere/ca.pem", "/nowhere/ca.pem"),

@@ -35,7 +35,8 @@ impl Admin for Shared {
     ) -> AdminFuture<'a, ()> {
         Box::pin(async move {
             let Some(lease) = self.attempts.leases.attach(nonce) else { return Ok(()) };
-            let (lock, text) = (lock.as_bytes(), info.encode());
+            let lock = lock.as_bytes();
+            let text = info.encode();
             let key = dialect::key(lock, lease).parts().concat();
             self.send(admin::record(lock, &key, token, lease, text.as_bytes())).await.map(drop)
         })
@@ -63,6 +64,7 @@ impl Admin for Shared {
                     warning(found)
                 )));
             }
+
             let holder = admin::holders(lock, &queue).find(|holder| holder.token == token);
             let Some(holder) = holder else { return Ok(BreakOutcome::NotHeld) };
             let deleted = self.send(admin::break_lock(holder.key, token)).await?;
@@ -85,25 +87,26 @@ impl Shared {
         let mut status = LockStatus::new(lock.clone(), Inspection::Free);
         let foreign_keys = admin::foreign_keys(lock.as_bytes(), &queue);
         status.warnings.extend(foreign_keys.take(MAX_WARNINGS).map(warning));
-        if status.warnings.is_empty() {
-            let holds =
-                |found: &&dialect::KeyValue<'_>| holders.iter().any(|it| it.key == found.key);
-            let unsure = queue.iter().filter(holds).find(|found| !admin::is_lock(found));
-            status.warnings.extend(unsure.map(|found| {
-                format!(
-                    "the key \"{}\" has a value that Tenure did not write, and is another client's \
-                     election or application data: if it is data, give the lock another name",
-                    found.key.escape_ascii()
-                )
-            }));
+
+        let is_holder =
+            |found: &dialect::KeyValue<'_>| holders.iter().any(|it| it.key == found.key);
+        if status.warnings.is_empty()
+            && let Some(found) = queue.iter().find(|it| is_holder(it) && !admin::is_lock(it))
+        {
+            status.warnings.push(format!(
+                "the key \"{}\" has a value that Tenure did not write, and is another client's \
+                 election or application data: if it is data, give the lock another name",
+                found.key.escape_ascii()
+            ));
         }
+
+        // Readers hold the lock, so the first key behind them is a writer's.
         if holders.first().is_some_and(|first| first.shared) && status.warnings.is_empty() {
-            let waits =
-                |found: &&dialect::KeyValue<'_>| holders.iter().all(|it| it.key != found.key);
-            let waiters: Vec<_> = queue.iter().filter(waits).copied().collect();
-            let is_blocked = admin::holders(lock.as_bytes(), &waiters).next().is_some();
-            status.waiting_writer = is_blocked.then(Grant::default);
+            let waiters: Vec<_> = queue.iter().filter(|it| !is_holder(it)).copied().collect();
+            let has_waiter = admin::holders(lock.as_bytes(), &waiters).next().is_some();
+            status.waiting_writer = has_waiter.then(Grant::default);
         }
+
         for holder in holders {
             let mut grant = Grant::new(Some(holder.token), self.remaining(holder.lease).await?);
             grant.holder = holder.nonce.map(|nonce| nonce.to_string());
@@ -113,18 +116,21 @@ impl Shared {
         Ok(status)
     }
 
-    /// Reads the keys under `lock` with their values. If an application's data there exceeds the size
-    /// of a response, it reads only an exclusive holder's key.
+    /// Reads the keys under `lock` with their values. If an application's data there exceeds the
+    /// size of a response, it reads only an exclusive holder's key.
     async fn queue(&self, lock: &[u8]) -> Result<Vec<KeyValue>, StoreError> {
         let error = match self.read(admin::queue(lock)).await {
             // The gRPC client's status for a response above its limit.
             Err(error) if error.code() == Some("OutOfRange") => error,
             read => return read,
         };
+
+        // Look for the holder without values: first in the oldest key only, then in all keys.
         for one in [true, false] {
             let mut operation = admin::queue(lock);
             if let Operation::Range(range) = &mut operation {
-                (range.one, range.keys_only) = (one, true);
+                range.one = one;
+                range.keys_only = true;
             }
             let keys = self.read(operation).await?;
             let keys: Vec<_> = keys.iter().map(key_value).collect();
@@ -138,6 +144,7 @@ impl Shared {
         Ok(Vec::new())
     }
 
+    /// Reads the holders of a lock, with their records.
     async fn describe(&self, lock: LockName) -> Result<LockStatus, StoreError> {
         let mut status = self.holders(lock).await?;
         for grant in &mut status.grants {
@@ -154,7 +161,8 @@ impl Shared {
         Ok(status)
     }
 
-    /// A cursor is the last key of the previous page, after a byte that is 1 if that key's lock was listed.
+    /// A cursor is the last key of the previous page, after a byte that is 1 if that key's lock was
+    /// listed.
     async fn page(&self, prefix: &[u8], cursor: Option<&[u8]>) -> Result<Page, StoreError> {
         let (start, listed) = match cursor.and_then(<[u8]>::split_first) {
             Some((&listed, last)) => {
@@ -172,7 +180,10 @@ impl Shared {
             let (name, lease) = admin::lock_of(&found.key)?;
             let is_wanted = name.starts_with(prefix) && Some(name) != listed;
             let may_be_lock = !has_leases || found.lease == lease.get();
-            Some((LockName::new(name).ok()?, &found.key)).filter(|_| is_wanted && may_be_lock)
+            if !is_wanted || !may_be_lock {
+                return None;
+            }
+            Some((LockName::new(name).ok()?, &found.key))
         });
         let mut candidates: Vec<_> = candidates.collect();
         candidates.sort();
@@ -180,7 +191,8 @@ impl Shared {
         let reads = stream::iter(reads.collect::<Vec<_>>()).buffered(CONCURRENCY);
         let locks: Vec<_> = reads.try_collect::<Vec<_>>().await?.into_iter().flatten().collect();
 
-        let next = keys.last().filter(|_| keys.len() == usize::from(PAGE)).map(|last| {
+        let is_full_page = keys.len() == usize::from(PAGE);
+        let next = keys.last().filter(|_| is_full_page).map(|last| {
             let is_listed = admin::lock_of(&last.key).is_some_and(|(name, _)| {
                 Some(name) == listed || locks.iter().any(|lock| lock.name.as_bytes() == name)
             });

@@ -10,7 +10,7 @@ use crate::{
     attempts::transport::{BatchError, Subscription, Transport},
     connection::{Connection, WatchStream},
     connector::ClusterConnector,
-    error::{CallError, from_trouble},
+    error::{CallError, from_dialect},
     proto::{self, LeaseRequest, Response},
     wire::{self, Received},
 };
@@ -105,8 +105,8 @@ impl Transport for Client {
         response.pass_to(next)
     }
 
-    fn error(&self, trouble: DialectError, responses: &[Received]) -> StoreError {
-        from_trouble(self.address(), trouble, responses.iter().filter_map(Received::error))
+    fn error(&self, error: DialectError, responses: &[Received]) -> StoreError {
+        from_dialect(self.address(), error, responses.iter().filter_map(Received::error))
     }
 }
 

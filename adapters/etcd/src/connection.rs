@@ -77,6 +77,7 @@ impl Connection {
             .await
             .map_err(|_| StoreError::not_sent(format!("{member}: the connection timed out")))?
             .map_err(|error| from_transport(member, Failure::NotSent, &error))?;
+
         let connection = Self::new(member, channel, address.credentials.clone());
         match connection.log_in(deadline).await {
             Ok(()) => Ok(connection),
@@ -168,22 +169,24 @@ impl Connection {
         operation: &Operation<'_>,
         deadline: Instant,
     ) -> Result<Received, StoreError> {
-        let of = |lease: LeaseId| proto::LeaseRequest { id: lease.get() };
+        let request_for = |lease: LeaseId| proto::LeaseRequest { id: lease.get() };
         let received = match *operation {
             Operation::Grant { lease, ttl } => {
                 let request = proto::LeaseGrantRequest { ttl, id: lease.get() };
                 self.unary(proto::LEASE_GRANT, request, deadline).await.map(Received::Granted)
             }
             Operation::TimeToLive { lease } => {
-                self.unary(proto::LEASE_TIME_TO_LIVE, of(lease), deadline).await.map(Received::Left)
+                let left =
+                    self.unary(proto::LEASE_TIME_TO_LIVE, request_for(lease), deadline).await;
+                left.map(Received::Left)
             }
             Operation::Revoke { lease } => {
                 let revoked: Result<proto::Nothing, _> =
-                    self.unary(proto::LEASE_REVOKE, of(lease), deadline).await;
+                    self.unary(proto::LEASE_REVOKE, request_for(lease), deadline).await;
                 revoked.map(|_| Received::Revoked)
             }
             Operation::KeepAlive { lease } => {
-                let kept = self.keep_alive(vec![of(lease)], deadline).await;
+                let kept = self.keep_alive(vec![request_for(lease)], deadline).await;
                 kept.map(|kept| Received::KeptAlive(kept.first().copied().unwrap_or_default()))
             }
             Operation::Range(ref range) => {
@@ -197,6 +200,7 @@ impl Connection {
                 Ok(Received::Watching)
             }
         };
+
         match received {
             Ok(received) => Ok(received),
             Err(CallError::Server(mut error)) => {
@@ -219,12 +223,14 @@ impl Connection {
             filters: vec![proto::FilterType::NoPut.into()],
         };
         let request = proto::WatchRequest { create_request: Some(create) };
+
         let begin = async {
             let (requests, open) = held_open(vec![request]);
             let mut responses = self.stream(proto::WATCH, requests).await?;
             let first = responses.message().await.map_err(|status| self.call_error(&status))?;
             Ok((first, WatchStream { responses, _open: open }))
         };
+
         let begun: Result<(Option<proto::WatchResponse>, _), _> =
             self.with_deadline(deadline, begin).await;
         match begun {
@@ -260,7 +266,7 @@ impl Connection {
         self.with_deadline(deadline, exchange).await
     }
 
-    /// Keeps leases alive, one after another, and gives the answers in the same order.
+    /// Renews the leases one after another, and returns the responses in the same order.
     pub(crate) async fn keep_alive(
         &self,
         leases: Vec<proto::LeaseRequest>,
@@ -270,7 +276,8 @@ impl Connection {
             let exchange = async {
                 let answers: Streaming<proto::LeaseKeepAliveResponse> =
                     self.stream(proto::LEASE_KEEP_ALIVE, stream::iter(leases.clone())).await?;
-                // Read to the end: an abandoned stream is reset, and servers limit the number of resets.
+                // Read to the end: an abandoned stream is reset, and servers limit the number of
+                // resets.
                 answers.try_collect().await.map_err(|status| self.call_error(&status))
             };
             match self.with_deadline(deadline, exchange).await {
@@ -283,8 +290,8 @@ impl Connection {
         Box::pin(self.keep_alive_through_proxy(leases, deadline)).await
     }
 
-    /// The proxy sends keep-alives of its own. It passes their responses on in any order, and one may
-    /// be older than our request, so only the TTL that is read afterwards counts.
+    /// The proxy sends keep-alives of its own. It passes their responses on in any order, and one
+    /// may be older than our request, so only the TTL that is read afterwards counts.
     async fn keep_alive_through_proxy(
         &self,
         leases: Vec<proto::LeaseRequest>,
@@ -300,6 +307,7 @@ impl Connection {
             Ok(responses)
         };
         let mut responses = self.with_deadline(deadline, exchange).await?;
+
         let read_ttl = |lease: proto::LeaseRequest| async move {
             let proto::LeaseTimeToLiveResponse { ttl, granted_ttl } =
                 self.unary(proto::LEASE_TIME_TO_LIVE, lease, deadline).await?;
@@ -408,8 +416,8 @@ impl Connection {
     }
 }
 
-/// Returns a stream of `messages` that ends only when the sender is dropped. `etcd grpc-proxy` cancels
-/// a call as soon as its requests end.
+/// Returns a stream of `messages` that ends only when the sender is dropped. `etcd grpc-proxy`
+/// cancels a call as soon as its requests end.
 fn held_open<Q>(messages: Vec<Q>) -> (impl Stream<Item = Q>, oneshot::Sender<()>) {
     let (open, closed) = oneshot::channel();
     (stream::iter(messages).chain(stream::pending().take_until(closed)), open)

@@ -20,7 +20,7 @@ use crate::{
 /// How long a member may take before the next one is tried as well. A login takes about 100 ms.
 const CONNECT_STAGGER: Duration = Duration::from_millis(250);
 
-/// Connects to the members of a cluster in turn.
+/// Connects to one member of a cluster, and starts with a different member each time.
 pub(crate) struct ClusterConnector {
     address: Address,
     next_member: AtomicUsize,
@@ -55,10 +55,11 @@ impl ClusterConnector {
         deadline: Instant,
     ) -> Result<Connection, StoreError> {
         let connection = Connection::open(&self.address, member, deadline).await?;
-        // The self-check is the first answer of a single member's first connection.
+        // The first connection to a single member needs no probe, because the self-check follows.
         if self.address.members().len() > 1 || self.pinned.get().is_some() {
             connection.wait_for_answer(deadline).await?;
         }
+
         if let Some(Pinned { cluster, checked }) = self.pinned.get()
             && checked.get(index) != Some(&true)
             && settings::read(&connection, deadline).await.cluster() != Some(*cluster)
@@ -79,6 +80,7 @@ impl Connector for ClusterConnector {
     async fn connect(&self) -> Result<Connection, StoreError> {
         // Before the caller's timeout, so that a silent member does not hide another one's error.
         let deadline = Instant::now() + connecting::just_within(self.address.connect_timeout);
+
         let members = self.address.members();
         let first = self.next_member.load(Ordering::Relaxed);
         let mut attempts = Vec::new();
@@ -103,9 +105,11 @@ impl Connector for ClusterConnector {
 
 /// Prefers a member's refusal, such as a wrong password, to the errors of members that are down.
 fn most_informative(mut errors: Vec<StoreError>) -> StoreError {
-    let refusal = errors.iter().position(|error| error.kind() != ErrorKind::Unreachable);
-    if let Some(index) = refusal.or_else(|| (errors.len() == 1).then_some(0)) {
-        return errors.swap_remove(index);
+    if let Some(refusal) = errors.iter().position(|error| error.kind() != ErrorKind::Unreachable) {
+        return errors.swap_remove(refusal);
+    }
+    if errors.len() == 1 {
+        return errors.swap_remove(0);
     }
     StoreError::not_sent(errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
 }

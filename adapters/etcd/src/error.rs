@@ -33,9 +33,9 @@ impl ServerError {
         status: &tonic::Status,
         secrets: impl IntoIterator<Item = &'a str>,
     ) -> Self {
-        let (code, message) = (i32::from(status.code()).unsigned_abs(), status.message());
+        let message = status.message();
         Self {
-            code,
+            code: i32::from(status.code()).unsigned_abs(),
             message: message.to_owned(),
             quoted: server_text(message, secrets),
             denied_keys: Vec::new(),
@@ -46,7 +46,7 @@ impl ServerError {
         Status::read(self.code, &self.message)
     }
 
-    /// The code is `Cancelled` or `Unknown`, depending on the release.
+    /// Returns whether the call was cancelled. The code for that varies between etcd's releases.
     pub(crate) fn is_cancelled(&self) -> bool {
         self.message.contains("context canceled")
     }
@@ -71,17 +71,17 @@ impl ServerError {
     }
 
     fn kind(&self, code: Code) -> ErrorKind {
-        let says = |text| self.message.contains(text);
+        let mentions = |text| self.message.contains(text);
         if code == Code::Unauthenticated
             || self.status().wants_log_in()
             || self.is_auth_disabled()
-            || says("authentication failed")
-            || says("user name is empty")
+            || mentions("authentication failed")
+            || mentions("user name is empty")
         {
             ErrorKind::Authentication
         } else if code == Code::PermissionDenied {
             ErrorKind::Permission
-        } else if code == Code::ResourceExhausted && !says("larger than max") {
+        } else if code == Code::ResourceExhausted && !mentions("larger than max") {
             ErrorKind::Overloaded
         } else if self.status().wants_another_member()
             || matches!(code, Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled)
@@ -94,17 +94,18 @@ impl ServerError {
 }
 
 /// Converts the dialect's error, and quotes the one of `errors` that caused it, if any.
-pub(crate) fn from_trouble<'a>(
+pub(crate) fn from_dialect<'a>(
     server: &dyn Display,
-    trouble: DialectError,
+    dialect_error: DialectError,
     errors: impl IntoIterator<Item = &'a ServerError>,
 ) -> StoreError {
-    if let DialectError::Answered(status) | DialectError::Halfway(status) = trouble
+    if let DialectError::Answered(status) | DialectError::Halfway(status) = dialect_error
         && let Some(error) = errors.into_iter().find(|error| error.status() == status)
     {
-        return error.explained(server, trouble.failure(), &trouble);
+        return error.explained(server, dialect_error.failure(), &dialect_error);
     }
-    StoreError::new(trouble.failure(), format!("{server}: {trouble}")).with_kind(ErrorKind::Other)
+    StoreError::new(dialect_error.failure(), format!("{server}: {dialect_error}"))
+        .with_kind(ErrorKind::Other)
 }
 
 /// Converts an error of the transport. `failure` says whether the request may have been written.
@@ -117,6 +118,7 @@ pub(crate) fn from_transport(
     if let Some(error) = tls::find_error(error) {
         return tls_error(format!("{server}: {}", tls::explain(error, "cacert=FILE")));
     }
+
     let cause = server_text(&sources(error).last().unwrap_or(error).to_string(), []);
     // With TLS 1.3 a client certificate is rejected after the handshake, and the HTTP/2 layer keeps
     // only the error's text.
@@ -125,6 +127,7 @@ pub(crate) fn from_transport(
             "{server}: {cause} (name a client certificate that etcd trusts with cert=FILE&key=FILE)"
         ));
     }
+
     let text = if failure == Failure::NotSent {
         format!("{server}: cannot connect: {cause}")
     } else {

@@ -25,11 +25,11 @@ impl EtcdStore {
         key: &[u8],
         value: &[u8],
     ) -> Result<(), FenceError> {
-        self.offer(fence::write(resource, token, key, value)).await
+        self.run_check(fence::write(resource, token, key, value)).await
     }
 
-    /// Returns the value at `key`, or `None` if there is none, unless a writer after this reader was
-    /// installed for `resource`. Call [`install_read`](Fences::install_read) once before.
+    /// Returns the value at `key`, or `None` if there is none, unless a writer after this reader
+    /// was installed for `resource`. Call [`install_read`](Fences::install_read) once before.
     /// With your own client, read first and call [`admit_read`](Fences::admit_read) afterwards.
     ///
     /// # Errors
@@ -66,30 +66,31 @@ impl EtcdStore {
         let received = self.0.client.send(&operation, deadline(None)).await?;
         received
             .pass_to(|answer| find.read(answer).map(|key| key.map(<[u8]>::to_vec)))
-            .map_err(|trouble| self.0.error(trouble, received.error()))
+            .map_err(|error| self.0.error(error, received.error()))
     }
 
-    async fn offer(
+    /// Runs a fence check, with the write that it guards, if any.
+    async fn run_check(
         &self,
-        (offer, step): (FenceCheck, Step<'_, Verdict>),
+        (check, step): (FenceCheck, Step<'_, Verdict>),
     ) -> Result<(), FenceError> {
-        Ok(self.0.run(step, |answer| offer.next(answer)).await??)
+        Ok(self.0.run(step, |answer| check.next(answer)).await??)
     }
 }
 
 impl Fences for EtcdStore {
     fn install<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
-        Box::pin(self.offer(fence::install(resource, token)))
+        Box::pin(self.run_check(fence::install(resource, token)))
     }
 
     fn install_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
-        let (mut offer, step) = read_fence::install(resource, token);
-        Box::pin(async move { Ok(self.0.run(step, |answer| offer.next(answer)).await??) })
+        let (mut check, step) = read_fence::install(resource, token);
+        Box::pin(async move { Ok(self.0.run(step, |answer| check.next(answer)).await??) })
     }
 
     fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
-        let (mut offer, step) = read_fence::admit(resource, token);
-        Box::pin(async move { Ok(self.0.run(step, |answer| offer.next(answer)).await??) })
+        let (mut check, step) = read_fence::admit(resource, token);
+        Box::pin(async move { Ok(self.0.run(step, |answer| check.next(answer)).await??) })
     }
 
     fn reset_period<'a>(

@@ -14,18 +14,18 @@ impl Leaders for EtcdStore {
         Box::pin(async move {
             let lease = self.0.attempts.leases.proclaim(leader.nonce, leader.edition);
             let lease = lease.ok_or_else(StoreError::deposed)?;
-            let (mut proclaim, step) = leader::proclaim(lock.as_bytes(), leader, lease, value);
-            let shown = self.0.run(step, |answer| proclaim.next(answer)).await?;
-            shown.then_some(()).ok_or_else(StoreError::deposed)
+            let (mut conversation, step) = leader::proclaim(lock.as_bytes(), leader, lease, value);
+            let published = self.0.run(step, |answer| conversation.next(answer)).await?;
+            if published { Ok(()) } else { Err(StoreError::deposed()) }
         })
     }
 
     fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(async move {
-            let shown = |leader, value: &[u8]| LeaderRecord::new(leader, None, value);
-            let (mut look, step) = leader::look(lock.as_bytes(), shown);
-            let seen = self.0.run(step, |answer| look.next(answer)).await?;
-            Ok(seen.map(|(shown, remaining)| LeaderRecord { remaining, ..shown }))
+            let to_record = |leader, value: &[u8]| LeaderRecord::new(leader, None, value);
+            let (mut conversation, step) = leader::look(lock.as_bytes(), to_record);
+            let found = self.0.run(step, |answer| conversation.next(answer)).await?;
+            Ok(found.map(|(record, remaining)| LeaderRecord { remaining, ..record }))
         })
     }
 }

@@ -1,5 +1,5 @@
-//! The messages of etcd's API that a lock needs, with the fields that it needs: from
-//! `api/etcdserverpb/rpc.proto` and `api/mvccpb/kv.proto`, whose names these are.
+//! The messages and fields of etcd's API that Tenure uses. The names are those of
+//! `api/etcdserverpb/rpc.proto` and `api/mvccpb/kv.proto`.
 
 use std::fmt;
 
@@ -96,7 +96,7 @@ pub(crate) struct DeleteRangeRequest {
     pub(crate) key: Vec<u8>,
 }
 
-/// An answer that holds nothing that is needed.
+/// A message whose fields are all empty or ignored.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct Nothing {}
 
@@ -207,7 +207,7 @@ pub(crate) struct LeaseGrantResponse {
     pub(crate) ttl: i64,
 }
 
-/// Of `LeaseRevoke`, `LeaseKeepAlive` and `LeaseTimeToLive`.
+/// The request of `LeaseRevoke`, `LeaseKeepAlive` and `LeaseTimeToLive`.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct LeaseRequest {
     #[prost(int64, tag = "1")]
@@ -269,7 +269,7 @@ pub(crate) struct AuthenticateRequest {
     pub(crate) password: String,
 }
 
-/// Without the password.
+/// Omits the password.
 impl fmt::Debug for AuthenticateRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("AuthenticateRequest").field("name", &self.name).finish_non_exhaustive()
@@ -283,7 +283,7 @@ pub(crate) struct AuthenticateResponse {
     pub(crate) token: String,
 }
 
-/// Without the token, which is worth as much as the password.
+/// Omits the token, which is as secret as the password.
 impl fmt::Debug for AuthenticateResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("AuthenticateResponse").finish_non_exhaustive()

@@ -21,25 +21,30 @@ use crate::{
 /// Checks that the cluster accepts this client and judges every member in the URL. Returns the
 /// guarantees and the scope.
 pub(crate) async fn self_check(client: &Client) -> Result<(Guarantees, String), ConnectError> {
-    let (started, limit) = (Instant::now(), client.address().connect_timeout);
+    let started = Instant::now();
+    let limit = client.address().connect_timeout;
     let deadline = started + limit;
-    let connection = match readable(client, deadline).await {
+    let connection = match working_connection(client, deadline).await {
         Ok(connection) => connection,
         Err(error) => {
             return Err(ConnectError::Unreachable(diagnose(client.address(), error).await));
         }
     };
-    let soon = Instant::now() + connecting::time_for_others(started, timeouts::DEFAULT / 4);
+
+    let members_deadline =
+        Instant::now() + connecting::time_for_others(started, timeouts::DEFAULT / 4);
     let named = join_all(client.address().members().iter().map(|member| async move {
-        let settings = match Connection::open(client.address(), member, soon).await {
-            Ok(connection) => settings::read(&connection, soon).await,
+        let settings = match Connection::open(client.address(), member, members_deadline).await {
+            Ok(connection) => settings::read(&connection, members_deadline).await,
             Err(_) => Settings::default(),
         };
         (member.to_string(), settings)
     }));
     // Behind a load balancer, the connection in use may lead elsewhere than the new ones.
-    let (in_use, named) = join(settings::read(&connection, deadline.max(soon)), named).await;
+    let (in_use, named) =
+        join(settings::read(&connection, deadline.max(members_deadline)), named).await;
     let guarantees = judge(in_use, &named)?;
+
     let cluster = named.iter().fold(in_use, |all, (_, member)| all.merge(*member)).cluster();
     let Some(id) = cluster else {
         return Ok((guarantees, format!("the cluster at {}", client.address())));
@@ -50,15 +55,19 @@ pub(crate) async fn self_check(client: &Client) -> Result<(Guarantees, String), 
     Ok((guarantees, format!("cluster {id:x} at {}", client.address())))
 }
 
-/// A connection to a member that the cluster answers through.
-async fn readable(client: &Client, deadline: Instant) -> Result<Arc<Connection>, StoreError> {
+/// Returns a connection to a member through which the cluster answers a read.
+async fn working_connection(
+    client: &Client,
+    deadline: Instant,
+) -> Result<Arc<Connection>, StoreError> {
     let mut members = client.address().members().len();
     loop {
         let connection = client.connection(deadline).await?;
         members = members.saturating_sub(1);
-        match may_read(&connection, deadline).await {
+        match check_read(&connection, deadline).await {
             Ok(()) => return Ok(connection),
-            // A learner, or one that is cut off: the client has left it.
+            // The connection to a learner or an isolated member is marked as broken, so that the
+            // next one is tried. Any other error is final.
             Err(error) if members == 0 || !connection.is_broken() => return Err(error),
             // The next member would have no time to answer, and would get the blame.
             Err(error) if Instant::now() >= deadline => return Err(error),
@@ -82,9 +91,9 @@ async fn diagnose(address: &Address, error: StoreError) -> StoreError {
     failures.await.into_iter().flatten().next().unwrap_or(error)
 }
 
-/// A read that a majority must confirm. It matters not whether this key may be read, but whether
-/// anything may.
-async fn may_read(connection: &Connection, deadline: Instant) -> Result<(), StoreError> {
+/// Sends a read that a majority must confirm. A denied permission counts as success, because it
+/// shows that the cluster answers this client.
+async fn check_read(connection: &Connection, deadline: Instant) -> Result<(), StoreError> {
     let request = proto::RangeRequest {
         key: b"tenure:1:self-check".to_vec(),
         limit: 1,
@@ -104,16 +113,17 @@ async fn may_read(connection: &Connection, deadline: Instant) -> Result<(), Stor
 /// Judges the member of the connection in use together with those that the URL names.
 fn judge(in_use: Settings, named: &[(String, Settings)]) -> Result<Guarantees, ConnectError> {
     let all = named.iter().fold(in_use, |all, (_, member)| all.merge(*member));
-    if let Some(concern) = all.concerns().find(|concern| concern.is_unsafe()) {
+    if let Some(issue) = all.concerns().find(|issue| issue.is_unsafe()) {
         let names: Vec<_> = named.iter().map(|(name, _)| name.as_str()).collect();
-        let refuse = if concern == SettingsIssue::OnlyLearners {
+        let refuse = if issue == SettingsIssue::OnlyLearners {
             ConnectError::not_primary
         } else {
             ConnectError::Unsafe
         };
-        return Err(refuse(format!("{}: {}", names.join(","), concern.text())));
+        return Err(refuse(format!("{}: {}", names.join(","), issue.text())));
     }
-    let has = |wanted: &[SettingsIssue]| all.concerns().any(|concern| wanted.contains(&concern));
+
+    let has = |wanted: &[SettingsIssue]| all.concerns().any(|issue| wanted.contains(&issue));
     let unknown = has(&[SettingsIssue::StatusUnknown, SettingsIssue::VersionUnknown]);
     let fencing = if unknown || has(&[SettingsIssue::RevisionsMayGoBack]) {
         Fencing::LostWithData
@@ -127,9 +137,12 @@ fn judge(in_use: Settings, named: &[(String, Settings)]) -> Result<Guarantees, C
     } else {
         Failover::Keeps
     };
+
     let mut findings: Vec<_> = named
         .iter()
-        .flat_map(|(name, member)| member.concerns().filter_map(move |c| finding(name, member, c)))
+        .flat_map(|(name, member)| {
+            member.concerns().filter_map(move |issue| finding(name, member, issue))
+        })
         .collect();
     match all.voters() {
         None => findings.push(SettingsIssue::MembersUnknown.text().into()),
@@ -139,6 +152,7 @@ fn judge(in_use: Settings, named: &[(String, Settings)]) -> Result<Guarantees, C
         )),
         Some(_) => {}
     }
+
     let mut guarantees = Guarantees::new(fencing, Tenancy::Term, failover, Fairness::Fifo)
         .with_sharing(Sharing::Queued);
     guarantees.unique_tokens = true;
@@ -146,12 +160,12 @@ fn judge(in_use: Settings, named: &[(String, Settings)]) -> Result<Guarantees, C
     Ok(guarantees)
 }
 
-/// Describes a concern about one member, unless it is judged for the cluster as a whole.
-fn finding(name: &str, member: &Settings, concern: SettingsIssue) -> Option<String> {
-    let text = concern.text();
-    Some(match (concern, member.version()) {
+/// Describes an issue of one member, unless it is judged for the cluster as a whole.
+fn finding(name: &str, member: &Settings, issue: SettingsIssue) -> Option<String> {
+    let text = issue.text();
+    Some(match (issue, member.version()) {
         (SettingsIssue::OnlyLearners | SettingsIssue::MembersUnknown, _) => return None,
-        (SettingsIssue::StatusUnknown, _) => format!("{name} did not say how it is: {text}"),
+        (SettingsIssue::StatusUnknown, _) => format!("{name} did not report its status: {text}"),
         (
             SettingsIssue::RevisionsMayGoBack | SettingsIssue::LeasesMayEndEarly,
             Some((major, minor, patch)),
@@ -240,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_with_a_fault_promises_less() {
+    fn buggy_versions_weaken_guarantees() {
         for (version, fencing, failover) in [
             ("3.3.27", Fencing::LostWithData, Failover::MayLose),
             ("3.4.30", Fencing::LostWithData, Failover::MayLose),
@@ -266,13 +280,13 @@ mod tests {
     }
 
     #[test]
-    fn what_could_not_be_checked_is_not_claimed() {
+    fn unknown_status_weakens_guarantees() {
         let mut members = named([(); 3].map(|()| status("3.6.5")));
         members[1].1 = None;
         let guarantees = assess(Some(3), &members).unwrap();
         assert_eq!(guarantees.fencing, Fencing::LostWithData);
         assert_eq!(guarantees.failover, Failover::MayLose);
-        assert!(guarantees.findings[0].text.contains("two did not say"));
+        assert!(guarantees.findings[0].text.contains("two did not report"));
 
         let guarantees = assess(None, &named([status("3.6.5")])).unwrap();
         assert_eq!(guarantees.failover, Failover::MayLose);
@@ -281,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_member_is_found() {
+    fn member_problems_are_reported() {
         let good = || status("3.6.5");
         for (member, word) in [
             (proto::StatusResponse { leader: 0, ..good() }, "knows no leader"),
@@ -303,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_keep_a_lock_is_refused() {
+    fn unsafe_clusters_are_refused() {
         let good = || status("3.6.5");
         let elsewhere = Some(proto::ResponseHeader { cluster_id: 8, revision: 1 });
         for (members, word) in [

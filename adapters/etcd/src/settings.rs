@@ -11,12 +11,14 @@ pub(crate) async fn read(connection: &Connection, deadline: Instant) -> Settings
     if let Some(status) = reader.ask(Query::Status, proto::STATUS).await {
         note_status(&mut reader.settings, &status);
     }
+
     let list: Option<proto::MemberListResponse> =
         reader.ask(Query::Members, proto::MEMBER_LIST).await;
     if let Some(proto::MemberListResponse { header, members }) = list {
         reader.settings.note_cluster(header.map_or(0, |header| header.cluster_id));
         reader.settings.note_voters(members.iter().filter(|member| !member.is_learner).count());
     }
+
     if let Some(proto::AlarmResponse { alarms }) = reader.ask(Query::Alarms, proto::ALARM).await {
         reader.settings.note_alarms(alarms.iter().map(|member| match member.alarm {
             1 => &b"NOSPACE"[..],

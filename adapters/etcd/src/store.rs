@@ -11,7 +11,7 @@ use crate::{
     address::Address,
     attempts::{Attempts, Mode, transport::Transport},
     client::{Client, deadline},
-    error::{ServerError, from_trouble},
+    error::{ServerError, from_dialect},
     self_check::self_check,
 };
 
@@ -57,8 +57,8 @@ impl EtcdStore {
 
 impl Shared {
     async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
-        let (mut look, step) = dialect::inspect(lock.as_bytes());
-        match self.run(step, |answer| look.next(answer)).await? {
+        let (mut conversation, step) = dialect::inspect(lock.as_bytes());
+        match self.run(step, |answer| conversation.next(answer)).await? {
             Observation::Free => Ok(Inspection::Free),
             Observation::Held { token, nonce, remaining, .. } => {
                 // A reader looks like another client's holder.
@@ -91,7 +91,7 @@ impl Shared {
                     step = received.pass_to(&mut next);
                 }
                 Step::Done(result) => {
-                    return result.map_err(|trouble| self.error(trouble, &errors));
+                    return result.map_err(|error| self.error(error, &errors));
                 }
             }
         }
@@ -99,10 +99,10 @@ impl Shared {
 
     pub(crate) fn error<'a>(
         &self,
-        trouble: DialectError,
+        error: DialectError,
         errors: impl IntoIterator<Item = &'a ServerError>,
     ) -> StoreError {
-        from_trouble(self.client.address(), trouble, errors)
+        from_dialect(self.client.address(), error, errors)
     }
 }
 
@@ -114,7 +114,7 @@ impl Renewals for Shared {
 
 impl Store for EtcdStore {
     fn profile(&self) -> Profile {
-        // Terms are whole seconds, but counted from the instant of the request, by a fine clock.
+        // TTLs are whole seconds, but etcd counts them from the request with a precise clock.
         Profile::new(Waiting::Queue, Duration::from_millis(1))
     }
 

@@ -1,4 +1,5 @@
-//! Operations as messages of etcd's API, and its answers as the dialect takes them.
+//! Converts the dialect's operations to etcd's messages, and etcd's responses to the dialect's
+//! answers.
 
 use tenure_dialects::etcd::{
     Answer, Bytes, Compare, KeyValue, Operation, Property, Range, Relation, Status, Txn, TxnOp,
@@ -23,7 +24,7 @@ pub(crate) enum Received {
 }
 
 impl Received {
-    /// Hands it to a conversation.
+    /// Passes the response to `next` in the dialect's form.
     pub(crate) fn pass_to<R>(&self, next: impl FnOnce(Answer<'_>) -> R) -> R {
         match self {
             Self::Granted(granted) => next(Answer::Granted { id: granted.id, ttl: granted.ttl }),
@@ -59,6 +60,7 @@ impl Received {
     }
 }
 
+/// Returns the keys that a read in a transaction found, or `None` for any other operation.
 fn found(response: &proto::ResponseOp) -> Option<Vec<KeyValue<'_>>> {
     let Some(Response::Range(range)) = &response.response else { return None };
     Some(range.kvs.iter().map(key_value).collect())
@@ -72,14 +74,14 @@ pub(crate) fn key_value(found: &proto::KeyValue) -> KeyValue<'_> {
 pub(crate) fn txn(txn: &Txn<'_>) -> proto::TxnRequest {
     proto::TxnRequest {
         compare: txn.compare.iter().map(compare).collect(),
-        success: txn.success().map(act).collect(),
-        failure: txn.failure().map(act).collect(),
+        success: txn.success().map(request_op).collect(),
+        failure: txn.failure().map(request_op).collect(),
     }
 }
 
-/// Reads all of these at the same revision.
+/// Returns a transaction that reads all `ranges` at the same revision.
 pub(crate) fn reads<'a>(ranges: impl Iterator<Item = &'a Range<'a>>) -> proto::TxnRequest {
-    let success = ranges.map(|range| act(&TxnOp::Range(*range))).collect();
+    let success = ranges.map(|range| request_op(&TxnOp::Range(*range))).collect();
     proto::TxnRequest { success, ..proto::TxnRequest::default() }
 }
 
@@ -104,8 +106,8 @@ fn compare(compare: &Compare<'_>) -> proto::Compare {
     }
 }
 
-fn act(act: &TxnOp<'_>) -> proto::RequestOp {
-    let request = match act {
+fn request_op(op: &TxnOp<'_>) -> proto::RequestOp {
+    let request = match op {
         TxnOp::Range(read) => Request::Range(range(read)),
         TxnOp::Put { key, value, lease } => Request::Put(proto::PutRequest {
             key: bytes(key),
@@ -124,8 +126,8 @@ pub(crate) fn range(range: &Range<'_>) -> proto::RangeRequest {
         token.and_then(|token| i64::try_from(token.get()).ok()).unwrap_or_default()
     };
     let order = if range.latest_first { SortOrder::Descend } else { SortOrder::Ascend };
-    // Keys are stored in order. With any sort order, etcd would read the whole range before it applies
-    // the limit.
+    // Keys are stored in order. With any sort order, etcd would read the whole range before it
+    // applies the limit.
     let (limit, order, target) = match range.page {
         Some(limit) => (limit.into(), SortOrder::None, proto::SortTarget::Key),
         None => (range.one.into(), order, proto::SortTarget::Create),
@@ -152,11 +154,11 @@ pub(crate) fn keys(operation: &Operation<'_>) -> Vec<String> {
     let mut keys = match operation {
         Operation::Range(read) => vec![range(read)],
         Operation::Txn(txn) => {
-            let acts = txn.success().chain(txn.failure()).map(|act| match act {
+            let ops = txn.success().chain(txn.failure()).map(|op| match op {
                 TxnOp::Range(read) => range(read),
                 TxnOp::Put { key: written, .. } | TxnOp::Delete { key: written } => key(written),
             });
-            acts.chain(txn.compare.iter().map(|compare| key(&compare.key))).collect()
+            ops.chain(txn.compare.iter().map(|compare| key(&compare.key))).collect()
         }
         Operation::Watch { key: watched } => vec![key(watched)],
         Operation::Grant { .. }

@@ -1,3 +1,5 @@
+//! Reuses etcd leases between attempts, which saves an acquire the round trip that creates one.
+
 use std::{
     collections::HashMap,
     fmt, mem,
@@ -11,6 +13,12 @@ use tenure_support::locked;
 
 /// The maximum number of idle leases. Any others are left to expire.
 const MAX_IDLE: usize = 1024;
+
+/// An attempt is abandoned once its lease has not been renewed for this many TTLs.
+const ABANDONED_AFTER_TTLS: u32 = 4;
+
+/// The smallest threshold, in attempts, for the next removal of abandoned ones.
+const MIN_SWEEP_AT: usize = 64;
 
 /// The lease of each attempt, and the idle leases that later attempts can reuse.
 #[derive(Default)]
@@ -31,7 +39,7 @@ struct State {
 /// An attempt's lease, and what decides whether it can be reused.
 #[derive(Clone, Copy)]
 struct Attempt {
-    seat: ReusableLease,
+    reusable_lease: ReusableLease,
     /// A lower bound on when the lease was granted or last renewed.
     as_of: Instant,
     /// The requested TTL, which etcd may have raised.
@@ -49,9 +57,9 @@ struct Attempt {
 }
 
 impl Attempt {
-    const fn new(seat: ReusableLease, as_of: Instant, requested_ttl: Duration) -> Self {
+    const fn new(reusable_lease: ReusableLease, as_of: Instant, requested_ttl: Duration) -> Self {
         Self {
-            seat,
+            reusable_lease,
             as_of,
             requested_ttl,
             unresolved: 0,
@@ -65,7 +73,7 @@ impl Attempt {
 
 #[derive(Clone, Copy)]
 struct IdleLease {
-    seat: ReusableLease,
+    reusable_lease: ReusableLease,
     as_of: Instant,
 }
 
@@ -74,7 +82,7 @@ struct IdleLease {
 pub(crate) struct Pending {
     request: RequestKind,
     began: Instant,
-    pub(crate) seat: ReusableLease,
+    pub(crate) reusable_lease: ReusableLease,
     /// When the lease's TTL started, if that was before this request.
     pub(crate) as_of: Option<Instant>,
 }
@@ -88,7 +96,8 @@ impl LeasePool {
         if let RequestKind::Acquire { term, .. } | RequestKind::Enqueue { term, .. } = request {
             return state.check_out(request, term, now);
         }
-        let seat = match state.in_use.get_mut(&nonce) {
+
+        let reusable_lease = match state.in_use.get_mut(&nonce) {
             Some(attempt) => {
                 attempt.blocked = false;
                 // A request in flight could affect the lease's next user. A leader's key has a
@@ -98,27 +107,27 @@ impl LeasePool {
                 if !keep && matches!(request, RequestKind::Release { .. }) {
                     attempt.unresolved = attempt.unresolved.saturating_add(1);
                 }
-                attempt.seat.keeping(keep)
+                attempt.reusable_lease.keeping(keep)
             }
             // The attempt is unknown, and another may be using its lease and key by now. A release
             // must only delete the key, and only if its value matches.
             None => ReusableLease::own(nonce).keeping(true),
         };
-        Pending { request, began: now, seat, as_of: None }
+        Pending { request, began: now, reusable_lease, as_of: None }
     }
 
     /// Records a request's outcome. Not called if its future was dropped.
     pub(crate) fn finish(
         &self,
         pending: Pending,
-        seat: ReusableLease,
+        reusable_lease: ReusableLease,
         outcome: Result<Reply, Failure>,
     ) {
         let nonce = pending.request.nonce();
         let mut state = self.state();
         match (pending.request, outcome) {
             (RequestKind::Acquire { .. } | RequestKind::Enqueue { .. }, _) => {
-                state.finish_acquire(nonce, seat, outcome);
+                state.finish_acquire(nonce, reusable_lease, outcome);
             }
             (RequestKind::Renew { .. }, Ok(Reply::Renewed { .. })) => {
                 if let Some(attempt) = state.in_use.get_mut(&nonce) {
@@ -126,7 +135,7 @@ impl LeasePool {
                 }
             }
             (RequestKind::Release { .. }, Ok(Reply::Released)) => {
-                state.check_in(nonce, pending.seat.keep);
+                state.check_in(nonce, pending.reusable_lease.keep);
             }
             (RequestKind::Release { .. }, Ok(Reply::Gone)) => state.check_in(nonce, false),
             _ => {}
@@ -149,11 +158,12 @@ impl LeasePool {
     /// attempt is unknown or has proclaimed a later edition.
     pub(crate) fn proclaim(&self, nonce: Nonce, edition: u32) -> Option<LeaseId> {
         let mut state = self.state();
-        let attempt =
-            state.in_use.get_mut(&nonce).filter(|attempt| attempt.edition <= Some(edition));
-        let attempt = attempt?;
+        let attempt = state.in_use.get_mut(&nonce)?;
+        if attempt.edition.is_some_and(|latest| latest > edition) {
+            return None;
+        }
         attempt.edition = Some(edition);
-        Some(attempt.seat.lease)
+        Some(attempt.reusable_lease.lease)
     }
 
     /// Returns the attempt's lease, to attach another key to. The release will revoke it.
@@ -161,7 +171,7 @@ impl LeasePool {
         let mut state = self.state();
         let attempt = state.in_use.get_mut(&nonce)?;
         attempt.attached = true;
-        Some(attempt.seat.lease)
+        Some(attempt.reusable_lease.lease)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -170,67 +180,81 @@ impl LeasePool {
 }
 
 impl State {
-    fn check_out(&mut self, request: RequestKind, term: Duration, now: Instant) -> Pending {
+    /// Assigns a lease to an acquire: the one from its earlier try, an idle one, or a new one.
+    fn check_out(&mut self, request: RequestKind, ttl: Duration, now: Instant) -> Pending {
         self.sweep(now);
         let nonce = request.nonce();
         let attempt = match self.in_use.get(&nonce) {
             Some(attempt) => *attempt,
-            None => match self.take_idle(term, now) {
-                Some(IdleLease { seat, as_of }) => Attempt::new(seat, as_of, term),
-                None => Attempt::new(ReusableLease::own(nonce), now, term),
+            None => match self.take_idle(ttl, now) {
+                Some(IdleLease { reusable_lease, as_of }) => {
+                    Attempt::new(reusable_lease, as_of, ttl)
+                }
+                None => Attempt::new(ReusableLease::own(nonce), now, ttl),
             },
         };
+
         self.in_use
             .insert(nonce, Attempt { unresolved: attempt.unresolved.saturating_add(1), ..attempt });
-        let as_of = attempt.seat.term.is_some().then_some(attempt.as_of);
-        Pending { request, began: now, seat: attempt.seat, as_of }
+        let as_of = attempt.reusable_lease.term.is_some().then_some(attempt.as_of);
+        Pending { request, began: now, reusable_lease: attempt.reusable_lease, as_of }
     }
 
     fn finish_acquire(
         &mut self,
         nonce: Nonce,
-        seat: ReusableLease,
+        reusable_lease: ReusableLease,
         outcome: Result<Reply, Failure>,
     ) {
         let Some(attempt) = self.in_use.get_mut(&nonce) else { return };
-        attempt.seat = seat;
-        attempt.key_created |=
-            matches!(outcome, Ok(Reply::Granted { .. } | Reply::Enqueued { .. }));
+        attempt.reusable_lease = reusable_lease;
+        if matches!(outcome, Ok(Reply::Granted { .. } | Reply::Enqueued { .. })) {
+            attempt.key_created = true;
+        }
         if outcome != Err(Failure::Unknown) {
             attempt.unresolved = attempt.unresolved.saturating_sub(1);
         }
+
+        // Without a key or a request in flight, the attempt is over.
         if attempt.unresolved == 0 && !attempt.key_created {
             let not_sent = outcome == Err(Failure::NotSent);
-            self.check_in(nonce, seat.keep && (not_sent || outcome.is_ok()));
+            self.check_in(nonce, reusable_lease.keep && (not_sent || outcome.is_ok()));
         }
     }
 
     /// Ends an attempt, and returns its lease to the pool if it is `reusable`.
     fn check_in(&mut self, nonce: Nonce, reusable: bool) {
-        let Some(Attempt { seat, as_of, requested_ttl, .. }) = self.in_use.remove(&nonce) else {
+        let Some(Attempt { reusable_lease, as_of, requested_ttl, .. }) = self.in_use.remove(&nonce)
+        else {
             return;
         };
-        if let (true, Some(term)) = (reusable, seat.term)
+        if reusable
+            && let Some(ttl) = reusable_lease.term
             && self.idle_count < MAX_IDLE
         {
-            let idle = IdleLease { seat: ReusableLease::on(seat.lease, term), as_of };
+            let idle =
+                IdleLease { reusable_lease: ReusableLease::on(reusable_lease.lease, ttl), as_of };
             self.idle.entry(requested_ttl).or_default().push(idle);
             self.idle_count += 1;
         }
     }
 
     /// Takes the most recently returned lease, unless it is already due for renewal.
-    fn take_idle(&mut self, term: Duration, now: Instant) -> Option<IdleLease> {
-        let stack = self.idle.get_mut(&term)?;
+    fn take_idle(&mut self, ttl: Duration, now: Instant) -> Option<IdleLease> {
+        let stack = self.idle.get_mut(&ttl)?;
         let found = stack.pop()?;
         self.idle_count -= 1;
-        let fresh =
-            found.seat.term.is_some_and(|term| now.saturating_since(found.as_of) < term / 3);
+        let fresh = found
+            .reusable_lease
+            .term
+            .is_some_and(|ttl| now.saturating_since(found.as_of) < ttl / 3);
         if fresh {
             return Some(found);
         }
+
+        // The rest of the stack was returned even earlier.
         self.idle_count -= stack.len();
-        self.idle.remove(&term);
+        self.idle.remove(&ttl);
         None
     }
 
@@ -240,10 +264,10 @@ impl State {
             return;
         }
         self.in_use.retain(|_, attempt| {
-            let term = attempt.seat.term.unwrap_or(attempt.requested_ttl);
-            now.saturating_since(attempt.as_of) < term.saturating_mul(4)
+            let ttl = attempt.reusable_lease.term.unwrap_or(attempt.requested_ttl);
+            now.saturating_since(attempt.as_of) < ttl.saturating_mul(ABANDONED_AFTER_TTLS)
         });
-        self.sweep_at = (self.in_use.len() * 2).max(64);
+        self.sweep_at = (self.in_use.len() * 2).max(MIN_SWEEP_AT);
     }
 }
 
@@ -260,7 +284,7 @@ mod tests {
 
     use super::*;
 
-    const TERM: Duration = Duration::from_secs(30);
+    const TTL: Duration = Duration::from_secs(30);
 
     fn at(seconds: u64) -> Instant {
         Instant::from_micros(seconds * 1_000_000)
@@ -271,24 +295,23 @@ mod tests {
     }
 
     const fn enqueue(byte: u8) -> RequestKind {
-        RequestKind::Enqueue { nonce: nonce(byte), term: TERM }
+        RequestKind::Enqueue { nonce: nonce(byte), term: TTL }
     }
 
     fn granted(byte: u8) -> Result<Reply, Failure> {
-        let (token, promise) = (Token::MIN, Promise::Term(TERM));
-        Ok(Reply::Granted { nonce: nonce(byte), token, promise })
+        Ok(Reply::Granted { nonce: nonce(byte), token: Token::MIN, promise: Promise::Term(TTL) })
     }
 
     /// Enqueues at `now` and is granted the lock.
     fn grant(leases: &LeasePool, byte: u8, now: Instant) -> Pending {
         let pending = leases.begin(enqueue(byte), now);
-        leases.finish(pending, ReusableLease::on(pending.seat.lease, TERM), granted(byte));
+        leases.finish(pending, ReusableLease::on(pending.reusable_lease.lease, TTL), granted(byte));
         pending
     }
 
     fn release(leases: &LeasePool, byte: u8, outcome: Result<Reply, Failure>) -> Pending {
         let pending = leases.begin(RequestKind::Release { nonce: nonce(byte) }, at(99));
-        leases.finish(pending, pending.seat, outcome);
+        leases.finish(pending, pending.reusable_lease, outcome);
         pending
     }
 
@@ -296,18 +319,18 @@ mod tests {
     fn a_reused_lease_keeps_its_renewal_time() {
         let leases = LeasePool::default();
         let own = grant(&leases, 1, at(100));
-        assert_eq!((own.seat, own.as_of), (ReusableLease::own(nonce(1)), None));
-        let renewal = leases.begin(RequestKind::Renew { nonce: nonce(1), term: TERM }, at(107));
-        leases.finish(renewal, renewal.seat, Ok(Reply::Renewed { term: TERM }));
-        assert!(release(&leases, 1, Ok(Reply::Released)).seat.keep);
+        assert_eq!((own.reusable_lease, own.as_of), (ReusableLease::own(nonce(1)), None));
+        let renewal = leases.begin(RequestKind::Renew { nonce: nonce(1), term: TTL }, at(107));
+        leases.finish(renewal, renewal.reusable_lease, Ok(Reply::Renewed { term: TTL }));
+        assert!(release(&leases, 1, Ok(Reply::Released)).reusable_lease.keep);
 
         let next = grant(&leases, 2, at(116));
-        assert_eq!((next.seat.lease, next.as_of), (LeaseId::of(nonce(1)), Some(at(107))));
+        assert_eq!((next.reusable_lease.lease, next.as_of), (LeaseId::of(nonce(1)), Some(at(107))));
         // While it is in use, others get their own.
-        assert_eq!(grant(&leases, 3, at(116)).seat, ReusableLease::own(nonce(3)));
+        assert_eq!(grant(&leases, 3, at(116)).reusable_lease, ReusableLease::own(nonce(3)));
         release(&leases, 2, Ok(Reply::Released));
-        // A third of the term has passed.
-        assert_eq!(grant(&leases, 4, at(117)).seat, ReusableLease::own(nonce(4)));
+        // A third of the TTL has passed.
+        assert_eq!(grant(&leases, 4, at(117)).reusable_lease, ReusableLease::own(nonce(4)));
     }
 
     #[test]
@@ -315,8 +338,8 @@ mod tests {
         let leases = LeasePool::default();
         grant(&leases, 1, at(100));
         release(&leases, 1, Ok(Reply::Released));
-        let longer = RequestKind::Enqueue { nonce: nonce(2), term: TERM * 2 };
-        assert_eq!(leases.begin(longer, at(100)).seat, ReusableLease::own(nonce(2)));
+        let longer = RequestKind::Enqueue { nonce: nonce(2), term: TTL * 2 };
+        assert_eq!(leases.begin(longer, at(100)).reusable_lease, ReusableLease::own(nonce(2)));
     }
 
     /// The machine timed out before the grant arrived, and retried.
@@ -327,15 +350,15 @@ mod tests {
             let leases = LeasePool::default();
             grant(&leases, 1, at(100));
             release(&leases, 1, Ok(Reply::Released));
-            let lease = grant(&leases, 2, at(101)).seat.lease;
+            let lease = grant(&leases, 2, at(101)).reusable_lease.lease;
             let again = leases.begin(enqueue(2), at(101));
-            leases.finish(again, again.seat, Err(failure));
+            leases.finish(again, again.reusable_lease, Err(failure));
             assert_eq!(
-                grant(&leases, 3, at(102)).seat,
+                grant(&leases, 3, at(102)).reusable_lease,
                 ReusableLease::own(nonce(3)),
                 "its key may exist"
             );
-            assert_eq!(release(&leases, 2, Ok(Reply::Released)).seat.lease, lease);
+            assert_eq!(release(&leases, 2, Ok(Reply::Released)).reusable_lease.lease, lease);
         }
     }
 
@@ -345,14 +368,17 @@ mod tests {
         // Its future was dropped, so it never finishes.
         leases.begin(enqueue(1), at(100));
         let again = leases.begin(enqueue(1), at(101));
-        leases.finish(again, ReusableLease::on(again.seat.lease, TERM), granted(1));
-        assert!(!release(&leases, 1, Ok(Reply::Released)).seat.keep, "its lease must be revoked");
-        assert_eq!(grant(&leases, 2, at(102)).seat, ReusableLease::own(nonce(2)));
+        leases.finish(again, ReusableLease::on(again.reusable_lease.lease, TTL), granted(1));
+        assert!(
+            !release(&leases, 1, Ok(Reply::Released)).reusable_lease.keep,
+            "its lease must be revoked"
+        );
+        assert_eq!(grant(&leases, 2, at(102)).reusable_lease, ReusableLease::own(nonce(2)));
 
         let pending = leases.begin(enqueue(3), at(100));
-        leases.finish(pending, pending.seat, Err(Failure::Unknown));
-        assert!(!release(&leases, 3, Err(Failure::Unknown)).seat.keep);
-        assert!(!release(&leases, 3, Ok(Reply::Gone)).seat.keep);
+        leases.finish(pending, pending.reusable_lease, Err(Failure::Unknown));
+        assert!(!release(&leases, 3, Err(Failure::Unknown)).reusable_lease.keep);
+        assert!(!release(&leases, 3, Ok(Reply::Gone)).reusable_lease.keep);
     }
 
     #[test]
@@ -362,9 +388,9 @@ mod tests {
         release(&leases, 1, Ok(Reply::Released));
         let enqueuing = leases.begin(enqueue(2), at(101));
         let revoking = leases.begin(RequestKind::Release { nonce: nonce(2) }, at(101));
-        assert!(!revoking.seat.keep);
-        leases.finish(enqueuing, enqueuing.seat, Err(Failure::NotSent));
-        assert_eq!(grant(&leases, 3, at(102)).seat, ReusableLease::own(nonce(3)));
+        assert!(!revoking.reusable_lease.keep);
+        leases.finish(enqueuing, enqueuing.reusable_lease, Err(Failure::NotSent));
+        assert_eq!(grant(&leases, 3, at(102)).reusable_lease, ReusableLease::own(nonce(3)));
     }
 
     #[test]
@@ -373,20 +399,20 @@ mod tests {
         grant(&leases, 1, at(100));
         release(&leases, 1, Ok(Reply::Released));
         let pending = leases.begin(enqueue(2), at(101));
-        leases.finish(pending, pending.seat, Err(Failure::NotSent));
-        assert_eq!(grant(&leases, 3, at(102)).seat.lease, LeaseId::of(nonce(1)));
+        leases.finish(pending, pending.reusable_lease, Err(Failure::NotSent));
+        assert_eq!(grant(&leases, 3, at(102)).reusable_lease.lease, LeaseId::of(nonce(1)));
     }
 
     #[test]
     fn releasing_an_unknown_attempt_deletes_only_its_key() {
         let leases = LeasePool::default();
         let pending = leases.begin(RequestKind::Release { nonce: nonce(1) }, at(100));
-        assert!(pending.seat.keep);
-        leases.finish(pending, pending.seat, Ok(Reply::Released));
+        assert!(pending.reusable_lease.keep);
+        leases.finish(pending, pending.reusable_lease, Ok(Reply::Released));
         assert_eq!(
-            grant(&leases, 2, at(100)).seat,
+            grant(&leases, 2, at(100)).reusable_lease,
             ReusableLease::own(nonce(2)),
-            "nothing is known of it"
+            "an unknown attempt's lease must not be reused"
         );
     }
 
@@ -396,7 +422,7 @@ mod tests {
         for second in 0..100_000_u64 {
             let mut bytes = [0; 16];
             bytes[..8].copy_from_slice(&second.to_le_bytes());
-            let request = RequestKind::Enqueue { nonce: Nonce::from_bytes(bytes), term: TERM };
+            let request = RequestKind::Enqueue { nonce: Nonce::from_bytes(bytes), term: TTL };
             leases.begin(request, at(second));
         }
         assert!(leases.state().in_use.len() < 1_000);

@@ -1,8 +1,8 @@
 //! Executes the requests of lock attempts: reuses leases, replaces polls with watches, and batches
 //! renewals.
 //!
-//! `tests/verification/sim-client` compiles this folder with a simulated [`Transport`], so it must not use the
-//! rest of this crate, and must be deterministic on a paused clock.
+//! `tests/verification/sim-client` compiles this folder with a simulated [`Transport`], so it must
+//! not use the rest of this crate, and must be deterministic on a paused clock.
 
 mod leases;
 mod renewals;
@@ -40,6 +40,7 @@ impl Attempts {
         Self { leases: LeasePool::default(), watches: Watches::default(), clock: Box::new(clock) }
     }
 
+    /// Executes one request of an attempt. The future may be dropped at any time.
     pub(crate) async fn execute<T: Transport>(
         &self,
         transport: &T,
@@ -50,22 +51,22 @@ impl Attempts {
         if let RequestKind::Unwatch { nonce } = call.request {
             self.watches.stop(nonce);
         }
-        // The previous response or the watch shows that there is still a predecessor.
         if let RequestKind::Claim { nonce, term } = call.request
-            && (self.leases.take_blocked(nonce) && self.watches.has_fired(nonce) != Some(true)
-                || self.watches.replaces_poll(nonce, term))
+            && self.can_skip_claim(nonce, term)
         {
             return Ok(self.not_yet(nonce).into());
         }
+
         let pending = self.leases.begin(call.request, self.clock.now());
         let start = if mode == Mode::Shared { dialect::start_shared } else { dialect::start };
-        let (mut conversation, mut step) = start(call.lock.as_bytes(), call.request, pending.seat);
+        let (mut conversation, mut step) =
+            start(call.lock.as_bytes(), call.request, pending.reusable_lease);
         let mut responses = Vec::new();
         let outcome = loop {
             let operation = match step {
                 Step::Send(operation) => operation,
                 Step::Done(outcome) => {
-                    break outcome.map_err(|trouble| transport.error(trouble, &responses));
+                    break outcome.map_err(|error| transport.error(error, &responses));
                 }
             };
             let next = if let Operation::Watch { key } = &operation {
@@ -88,9 +89,12 @@ impl Attempts {
                 }
             }
         };
+
         let summary = outcome.as_ref().map_err(StoreError::failure).copied();
         self.leases.finish(pending, conversation.reusable_lease(), summary);
-        let (mut reply, nonce) = (outcome?, call.request.nonce());
+
+        let mut reply = outcome?;
+        let nonce = call.request.nonce();
         if conversation.waits() {
             self.watches.verify(nonce);
         }
@@ -101,10 +105,24 @@ impl Attempts {
             self.watches.confirm(nonce);
             reply = self.not_yet(nonce);
         }
-        Ok(pending.as_of.map_or_else(|| Answer::from(reply), |as_of| Answer::shared(reply, as_of)))
+        Ok(match pending.as_of {
+            Some(as_of) => Answer::shared(reply, as_of),
+            None => Answer::from(reply),
+        })
     }
 
-    /// An active watch reports when the predecessor leaves. Without one, the machine requests it.
+    /// Returns whether the previous response or the watch shows that there is still a predecessor.
+    /// The previous response counts for only one claim.
+    fn can_skip_claim(&self, nonce: Nonce, ttl: Duration) -> bool {
+        let was_blocked = self.leases.take_blocked(nonce);
+        if was_blocked && self.watches.has_fired(nonce) != Some(true) {
+            return true;
+        }
+        self.watches.replaces_poll(nonce, ttl)
+    }
+
+    /// Returns the reply for a waiter that still has a predecessor. With an active watch it need
+    /// not poll soon. Without one, its machine requests a watch.
     fn not_yet(&self, nonce: Nonce) -> Reply {
         let is_watching = self.watches.has_fired(nonce) == Some(false);
         Reply::NotYet { retry_after: is_watching.then_some(RECHECK_INTERVAL) }

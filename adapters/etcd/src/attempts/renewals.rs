@@ -41,6 +41,7 @@ impl Attempts {
                 Err(BatchError::Rejected) => {}
             }
         }
+
         let alone = renewals.iter().map(async |&Renewal { lock, nonce, term }| {
             let request = RequestKind::Renew { nonce, term };
             let notices = &Notices::new(|_| {});
@@ -64,13 +65,14 @@ impl Attempts {
         let begun = renewals.iter().map(|&Renewal { lock, nonce, term }| {
             let request = RequestKind::Renew { nonce, term };
             let pending = self.leases.begin(request, now);
-            let (conversation, step) = dialect::start(lock.as_bytes(), request, pending.seat);
+            let (conversation, step) =
+                dialect::start(lock.as_bytes(), request, pending.reusable_lease);
             InFlight { pending, conversation, step }
         });
         let mut in_flight: Vec<_> = begun.collect();
 
-        let leases = in_flight.iter().filter_map(|one| {
-            let Step::Send(Operation::KeepAlive { lease }) = one.step else { return None };
+        let leases = in_flight.iter().filter_map(|renewal| {
+            let Step::Send(Operation::KeepAlive { lease }) = renewal.step else { return None };
             Some(lease)
         });
         let leases: Vec<_> = leases.collect();
@@ -79,8 +81,8 @@ impl Attempts {
             &transport.keep_alive(&connection, &leases, deadline).await?,
         );
 
-        let ranges = in_flight.iter().filter_map(|one| {
-            let Step::Send(Operation::Range(range)) = one.step else { return None };
+        let ranges = in_flight.iter().filter_map(|renewal| {
+            let Step::Send(Operation::Range(range)) = renewal.step else { return None };
             Some(range)
         });
         let ranges: Vec<_> = ranges.collect();
@@ -91,13 +93,18 @@ impl Attempts {
                 Step::Done(outcome) => outcome,
                 Step::Send(_) => Err(DialectError::Garbled),
             };
-            self.leases.finish(pending, pending.seat, outcome.map_err(DialectError::failure));
-            outcome.map_err(|trouble| transport.error(trouble, &[]))
+            self.leases.finish(
+                pending,
+                pending.reusable_lease,
+                outcome.map_err(DialectError::failure),
+            );
+            outcome.map_err(|error| transport.error(error, &[]))
         };
         Ok(in_flight.into_iter().map(end).collect())
     }
 }
 
+/// One renewal of a batch.
 struct InFlight<'a> {
     pending: Pending,
     conversation: Conversation<'a>,
@@ -106,8 +113,8 @@ struct InFlight<'a> {
 
 /// Passes the responses, in order, to the renewals that have not finished.
 fn distribute<T: Transport>(in_flight: &mut [InFlight<'_>], responses: &[T::Response]) {
-    let waiting = in_flight.iter_mut().filter(|one| matches!(one.step, Step::Send(_)));
-    for (one, response) in waiting.zip(responses) {
-        one.step = T::decode(response, |answer| one.conversation.next(answer));
+    let waiting = in_flight.iter_mut().filter(|renewal| matches!(renewal.step, Step::Send(_)));
+    for (renewal, response) in waiting.zip(responses) {
+        renewal.step = T::decode(response, |answer| renewal.conversation.next(answer));
     }
 }

@@ -43,7 +43,7 @@ pub(crate) trait Transport {
     fn decode<R>(response: &Self::Response, next: impl FnOnce(Answer<'_>) -> R) -> R;
 
     /// Converts the dialect's error, which one of `responses` may have caused.
-    fn error(&self, trouble: DialectError, responses: &[Self::Response]) -> StoreError;
+    fn error(&self, error: DialectError, responses: &[Self::Response]) -> StoreError;
 }
 
 /// A watch that etcd has confirmed.

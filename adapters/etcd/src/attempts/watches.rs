@@ -26,7 +26,8 @@ struct Watch {
     /// Set before the waiter is woken.
     fired: Arc<AtomicBool>,
     is_broken: Box<dyn Fn() -> bool + Send>,
-    /// `None` until its key is known to have outlived the start of the watch. Otherwise no event may come.
+    /// `None` until its key is known to have outlived the start of the watch. Otherwise no event
+    /// may come.
     check: Option<WatchCheck>,
 }
 
@@ -41,6 +42,7 @@ impl Watches {
             flag.store(true, Ordering::Release);
             notices.hint();
         }));
+
         let mut watches = self.watches();
         watches.retain(|_, watch| !watch.task.0.is_finished());
         watches.insert(nonce, Watch { task, fired, is_broken, check: None });
@@ -51,8 +53,8 @@ impl Watches {
         self.watches().get(&nonce).map(|watch| watch.fired.load(Ordering::Acquire))
     }
 
-    /// Returns whether the attempt can skip a poll, because its watch would have reported any change.
-    /// Its renewals reveal a connection that has gone silent.
+    /// Returns whether the attempt can skip a poll, because its watch would have reported any
+    /// change. Its renewals reveal a connection that has gone silent.
     pub(super) fn replaces_poll(&self, nonce: Nonce, ttl: Duration) -> bool {
         self.watches().get(&nonce).is_some_and(|watch| {
             !watch.fired.load(Ordering::Acquire)
@@ -70,8 +72,10 @@ impl Watches {
 
     /// Records that a poll has found the attempt still waiting.
     pub(super) fn confirm(&self, nonce: Nonce) {
-        if let Some(watch) = self.watches().get_mut(&nonce) {
-            watch.check = watch.check.map(|_| WatchCheck::default());
+        if let Some(watch) = self.watches().get_mut(&nonce)
+            && let Some(check) = &mut watch.check
+        {
+            *check = WatchCheck::default();
         }
     }
 
