@@ -1,4 +1,4 @@
-//! Short ways to ask a store.
+//! Helpers that start servers and send requests to a store.
 
 use std::{
     io::{Read as _, Write as _},
@@ -13,7 +13,7 @@ use tenure_servers::{Server, etcd};
 use tenure_store::{Answer, Call, LockName, Notices, Store as _, StoreError};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-pub(crate) const TERM: Duration = Duration::from_secs(30);
+pub(crate) const TTL: Duration = Duration::from_secs(30);
 pub(crate) const REFUSED: Failure = Failure::Refused { permanent: true, retry_after: None };
 pub(crate) const REFUSED_FOR_NOW: Failure =
     Failure::Refused { permanent: false, retry_after: None };
@@ -27,7 +27,7 @@ pub(crate) const fn nonce(byte: u8) -> Nonce {
 }
 
 pub(crate) const fn enqueue(byte: u8) -> RequestKind {
-    RequestKind::Enqueue { nonce: nonce(byte), term: TERM }
+    RequestKind::Enqueue { nonce: nonce(byte), term: TTL }
 }
 
 pub(crate) const fn enqueue_for(byte: u8, term: Duration) -> RequestKind {
@@ -35,15 +35,15 @@ pub(crate) const fn enqueue_for(byte: u8, term: Duration) -> RequestKind {
 }
 
 pub(crate) const fn acquire(byte: u8) -> RequestKind {
-    RequestKind::Acquire { nonce: nonce(byte), term: TERM, block: false }
+    RequestKind::Acquire { nonce: nonce(byte), term: TTL, block: false }
 }
 
 pub(crate) const fn claim(byte: u8) -> RequestKind {
-    RequestKind::Claim { nonce: nonce(byte), term: TERM }
+    RequestKind::Claim { nonce: nonce(byte), term: TTL }
 }
 
 pub(crate) const fn renew(byte: u8) -> RequestKind {
-    RequestKind::Renew { nonce: nonce(byte), term: TERM }
+    RequestKind::Renew { nonce: nonce(byte), term: TTL }
 }
 
 pub(crate) const fn release(byte: u8) -> RequestKind {
@@ -58,11 +58,11 @@ pub(crate) const fn unwatch(byte: u8) -> RequestKind {
     RequestKind::Unwatch { nonce: nonce(byte) }
 }
 
-pub(crate) fn deaf() -> Notices {
+pub(crate) fn ignore_notices() -> Notices {
     Notices::new(|_| {})
 }
 
-/// Notices, and where the hints among them arrive.
+/// Returns a `Notices` and the channel on which its hints arrive.
 pub(crate) fn hints() -> (Notices, UnboundedReceiver<()>) {
     let (sender, receiver) = unbounded_channel();
     let notices = Notices::new(move |input| {
@@ -73,7 +73,8 @@ pub(crate) fn hints() -> (Notices, UnboundedReceiver<()>) {
     (notices, receiver)
 }
 
-pub(crate) async fn answer(
+/// Sends one request, and returns the whole answer.
+pub(crate) async fn execute(
     store: &EtcdStore,
     lock: &LockName,
     request: RequestKind,
@@ -81,31 +82,31 @@ pub(crate) async fn answer(
     time_left: Duration,
 ) -> Result<Answer, StoreError> {
     let answer = store.execute(Call { lock, request, time_left: Some(time_left), notices }).await;
-    // It may come without waiting, and a loop around it must let others run.
+    // The answer may be ready at once, and a loop around this function must let other tasks run.
     tokio::time::sleep(Duration::from_millis(1)).await;
     answer
 }
 
-/// Asks with time enough.
-pub(crate) async fn ask(
+/// Sends one request with a long timeout.
+pub(crate) async fn send(
     store: &EtcdStore,
     lock: &LockName,
     request: RequestKind,
 ) -> Result<Reply, Failure> {
-    ask_for(store, lock, request, Duration::from_secs(60)).await
+    send_with_timeout(store, lock, request, Duration::from_secs(60)).await
 }
 
-pub(crate) async fn ask_for(
+pub(crate) async fn send_with_timeout(
     store: &EtcdStore,
     lock: &LockName,
     request: RequestKind,
     time_left: Duration,
 ) -> Result<Reply, Failure> {
-    let answer = answer(store, lock, request, &deaf(), time_left).await;
+    let answer = execute(store, lock, request, &ignore_notices(), time_left).await;
     answer.map(|answer| answer.reply).map_err(|error| error.failure())
 }
 
-/// The token of a grant, and how it is promised.
+/// Returns the token and promise of a grant, and panics on any other result.
 pub(crate) fn grant(reply: Result<Reply, Failure>) -> (Token, Promise) {
     match reply {
         Ok(Reply::Granted { token, promise, .. }) => (token, promise),
@@ -125,27 +126,28 @@ pub(crate) async fn store(server: &Server) -> EtcdStore {
     EtcdStore::connect(&url(server.port())).await.unwrap()
 }
 
-/// What `etcdctl` says.
+/// Runs `etcdctl`, and returns its output.
 pub(crate) fn etcdctl(port: u16, args: &[&str]) -> String {
-    said(etcd::etcdctl(port).args(args))
+    stdout_of(etcd::etcdctl(port).args(args))
 }
 
-pub(crate) fn said(command: &mut Command) -> String {
+/// Runs a command that must succeed, and returns its standard output.
+pub(crate) fn stdout_of(command: &mut Command) -> String {
     let output = command.output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{command:?}: {text}{complaint}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{command:?}: {text}{stderr}");
     text
 }
 
-/// The keys that exist under a lock.
+/// Returns the keys in a lock's queue.
 pub(crate) fn keys(server: &Server, lock: &str) -> Vec<String> {
     let prefix = format!("{lock}/");
-    let said = etcdctl(server.port(), &["get", "--prefix", "--keys-only", &prefix]);
-    said.lines().filter(|line| !line.is_empty()).map(str::to_owned).collect()
+    let output = etcdctl(server.port(), &["get", "--prefix", "--keys-only", &prefix]);
+    output.lines().filter(|line| !line.is_empty()).map(str::to_owned).collect()
 }
 
-/// A number among the server's metrics.
+/// Reads one of the server's Prometheus metrics.
 pub(crate) fn metric(server: &Server, name: &str) -> f64 {
     let mut stream = TcpStream::connect(("127.0.0.1", server.port())).unwrap();
     stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();

@@ -1,4 +1,4 @@
-//! Three members, of whom some fail.
+//! A cluster of three members, some of which fail.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ fn address(servers: &[Server]) -> String {
     format!("etcd://{}", hosts.join(","))
 }
 
-/// Asks until there is an answer. Whether it was executed before does not matter.
-async fn ask_until_answered(store: &EtcdStore, request: tenure_core::RequestKind) -> Reply {
+/// Repeats a request until it gets a reply, whether or not an earlier try was executed.
+async fn send_until_answered(store: &EtcdStore, request: tenure_core::RequestKind) -> Reply {
     loop {
-        match ask_for(store, &name("nightly"), request, Duration::from_secs(2)).await {
+        match send_with_timeout(store, &name("nightly"), request, Duration::from_secs(2)).await {
             Ok(reply) => return reply,
             Err(Failure::Refused { permanent: true, .. }) => panic!("refused"),
             Err(_) => {}
@@ -27,23 +27,23 @@ async fn ask_until_answered(store: &EtcdStore, request: tenure_core::RequestKind
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_fails_is_left_for_another() {
+async fn store_fails_over_to_another_member() {
     let mut servers = etcd::start_three(&[]).unwrap();
     let store = EtcdStore::connect(&address(&servers)).await.unwrap();
     let lock = name("nightly");
-    let (token, _) = grant(ask(&store, &lock, enqueue(1)).await);
+    let (token, _) = grant(send(&store, &lock, enqueue(1)).await);
 
     for server in &mut servers {
         server.kill();
-        assert_eq!(ask_until_answered(&store, renew(1)).await, Reply::Renewed { term: TERM });
+        assert_eq!(send_until_answered(&store, renew(1)).await, Reply::Renewed { term: TTL });
         server.restart().unwrap();
     }
     for server in &servers {
         server.freeze();
-        assert_eq!(ask_until_answered(&store, renew(1)).await, Reply::Renewed { term: TERM });
+        assert_eq!(send_until_answered(&store, renew(1)).await, Reply::Renewed { term: TTL });
         server.thaw();
     }
-    let again = ask_until_answered(&store, enqueue(1)).await;
+    let again = send_until_answered(&store, enqueue(1)).await;
     assert!(matches!(again, Reply::Granted { token: again, .. } if again == token), "{again:?}");
 }
 
@@ -52,28 +52,28 @@ async fn without_a_majority_nothing_is_granted() {
     let mut servers = etcd::start_three(&[]).unwrap();
     let store = EtcdStore::connect(&address(&servers)).await.unwrap();
     let lock = name("nightly");
-    grant(ask(&store, &lock, enqueue(1)).await);
+    grant(send(&store, &lock, enqueue(1)).await);
     let [_, two, three] = &mut servers;
     two.kill();
     three.kill();
     for request in [enqueue(2), claim(1), renew(1)] {
-        let soon = Duration::from_secs(2);
-        let answer = ask_for(&store, &lock, request, soon).await;
+        let short_timeout = Duration::from_secs(2);
+        let answer = send_with_timeout(&store, &lock, request, short_timeout).await;
         assert!(answer.is_err(), "{request:?}: {answer:?}");
     }
     let refused = EtcdStore::connect(&address(&servers)).await;
     assert!(matches!(refused, Err(ConnectError::Unreachable(_))), "{refused:?}");
     servers[1].restart().unwrap();
-    assert_eq!(ask_until_answered(&store, renew(1)).await, Reply::Renewed { term: TERM });
+    assert_eq!(send_until_answered(&store, renew(1)).await, Reply::Renewed { term: TTL });
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_cluster_promises_depends_on_whom_one_asks() {
+async fn guarantees_depend_on_named_members() {
     let mut servers = etcd::start_three(&[]).unwrap();
     let text = |store: &EtcdStore| store.guarantees().to_string();
 
     let all = EtcdStore::connect(&address(&servers)).await.unwrap();
-    // A version with a fault in leases.
+    // This version has a bug that can end leases early.
     assert_eq!(all.guarantees().failover, Failover::MayLose);
     assert!(text(&all).contains("stuck disk"), "{}", text(&all));
     assert!(!text(&all).contains("names 1 of 3"), "{}", text(&all));
@@ -82,7 +82,7 @@ async fn what_a_cluster_promises_depends_on_whom_one_asks() {
     assert!(text(&one).contains("the address names 1 of 3 members"), "{}", text(&one));
 
     servers[2].kill();
-    // It may have been the leader, and until there is another the rest answers nothing.
+    // It may have been the leader, and the others do not answer until they have elected a new one.
     let two = loop {
         match EtcdStore::connect(&address(&servers)).await {
             Ok(store) => break store,
@@ -92,10 +92,10 @@ async fn what_a_cluster_promises_depends_on_whom_one_asks() {
             Err(error) => panic!("{error}"),
         }
     };
-    assert!(text(&two).contains("did not say how it is"), "{}", text(&two));
+    assert!(text(&two).contains("did not report its status"), "{}", text(&two));
 
-    let stranger = server();
-    let address = format!("{},127.0.0.1:{}", address(&servers[..1]), stranger.port());
+    let foreign = server();
+    let address = format!("{},127.0.0.1:{}", address(&servers[..1]), foreign.port());
     let refused = EtcdStore::connect(&address).await;
     let Err(ConnectError::Unsafe(text)) = refused else { panic!("{refused:?}") };
     assert!(text.contains("different clusters"), "{text}");
@@ -113,7 +113,7 @@ async fn a_learner_takes_no_locks() {
     let both = format!("{of_learner},127.0.0.1:{}", server.port());
     let store = EtcdStore::connect(&both).await.unwrap();
     assert!(store.guarantees().to_string().contains("is a learner"), "{}", store.guarantees());
-    grant(ask(&store, &name("nightly"), enqueue(1)).await);
+    grant(send(&store, &name("nightly"), enqueue(1)).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -125,14 +125,16 @@ async fn a_member_of_another_cluster_that_was_down_at_connect_is_not_used() {
     servers[1].restart().unwrap();
     servers[0].kill();
     for _ in 0..4 {
-        let reply = ask_for(&store, &name("nightly"), enqueue(1), Duration::from_secs(2)).await;
+        let reply =
+            send_with_timeout(&store, &name("nightly"), enqueue(1), Duration::from_secs(2)).await;
         assert!(reply.is_err(), "{reply:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connect_that_uses_most_of_its_timeout_still_checks_every_member() {
-    let (servers, mut hosts) = ([server(), server()], Vec::new());
+    let servers = [server(), server()];
+    let mut hosts = Vec::new();
     for server in &servers {
         let proxy = tenure_servers::Proxy::start(server.port()).await.unwrap();
         proxy.stall_new_connections(Duration::from_secs(7));

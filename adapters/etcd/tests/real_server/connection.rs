@@ -1,4 +1,4 @@
-//! What becomes of a request when the connection, the server or the machine's patience ends.
+//! Requests when the connection or the server fails, or the request times out.
 
 use std::time::Duration;
 
@@ -9,16 +9,17 @@ use tenure_store::{ConnectError, Renewal, Store as _};
 
 use crate::{asking::*, tap::Tap};
 
-/// Lets everything that is under way in this host come to an end.
-async fn notice() {
+/// Gives the client time to notice that its connection has closed.
+async fn let_client_notice_disconnect() {
     tokio::time::sleep(Duration::from_millis(200)).await;
 }
 
 #[tokio::test]
-async fn a_kept_lease_saves_the_first_round_trip() {
+async fn reused_lease_saves_a_round_trip() {
     let server = server();
-    let tap = Tap::before(server.port()).await;
-    let (store, lock) = (EtcdStore::connect(&url(tap.port)).await.unwrap(), name("nightly"));
+    let tap = Tap::start(server.port()).await;
+    let store = EtcdStore::connect(&url(tap.port)).await.unwrap();
+    let lock = name("nightly");
     let connections = tap.connections();
     for (request, wanted) in [
         (enqueue(1), 2),
@@ -28,75 +29,77 @@ async fn a_kept_lease_saves_the_first_round_trip() {
         (release(2), 1),
         (enqueue(3), 1),
         (enqueue(4), 2),
-        // That it has to wait was in the answer before.
+        // The enqueue's response already showed that this client must wait.
         (claim(4), 0),
         (release(3), 1),
         (claim(4), 1),
         (release(4), 1),
     ] {
         let before = tap.requests();
-        ask(&store, &lock, request).await.unwrap();
+        send(&store, &lock, request).await.unwrap();
         assert_eq!(tap.requests() - before, wanted, "{request:?}");
     }
     assert_eq!(tap.connections(), connections);
 }
 
-/// A connection bears only so many streams that are left before their end.
+/// A connection tolerates only a limited number of streams that are reset before their end.
 #[tokio::test]
-async fn a_renewal_leaves_no_stream_before_its_end() {
+async fn renewals_reset_no_streams() {
     let server = server();
-    let tap = Tap::before(server.port()).await;
-    let (store, lock) = (EtcdStore::connect(&url(tap.port)).await.unwrap(), name("nightly"));
-    grant(ask(&store, &lock, enqueue(1)).await);
+    let tap = Tap::start(server.port()).await;
+    let store = EtcdStore::connect(&url(tap.port)).await.unwrap();
+    let lock = name("nightly");
+    grant(send(&store, &lock, enqueue(1)).await);
     for _ in 0..100 {
-        assert_eq!(ask(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TERM }));
+        assert_eq!(send(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TTL }));
     }
     assert_eq!(tap.resets(), 0);
 }
 
 #[tokio::test]
-async fn renewals_go_together_and_each_has_its_own_answer() {
+async fn renewals_are_batched_with_separate_replies() {
     const HELD: u8 = 96;
     const ALL: u8 = HELD + 16;
-    // Where etcd takes no transaction of so many reads, each goes alone.
-    for (flags, each) in [(&[][..], 0.25), (&["--max-txn-ops", "4"], 2.5)] {
+    // If etcd rejects a transaction with so many reads, each renewal is sent alone.
+    for (flags, requests_per_lock) in [(&[][..], 0.25), (&["--max-txn-ops", "4"], 2.5)] {
         let server = etcd::start(flags).unwrap();
-        let tap = Tap::before(server.port()).await;
+        let tap = Tap::start(server.port()).await;
         let store = EtcdStore::connect(&url(tap.port)).await.unwrap();
         let locks: Vec<_> = (1..=ALL).map(|byte| name(format!("lock-{byte}"))).collect();
         for (byte, lock) in (1..=HELD).zip(&locks) {
-            grant(ask(&store, lock, enqueue(byte)).await);
+            grant(send(&store, lock, enqueue(byte)).await);
         }
         etcdctl(server.port(), &["del", "lock-7/707070707070707"]);
         etcdctl(server.port(), &["lease", "revoke", "909090909090909"]);
 
-        let renewal = |(byte, lock)| Renewal { lock, nonce: nonce(byte), term: TERM };
+        let renewal = |(byte, lock)| Renewal { lock, nonce: nonce(byte), term: TTL };
         let renewals: Vec<_> = (1..).zip(&locks).map(renewal).collect();
         let before = tap.requests();
         let replies = store.renewals().unwrap().renew(&renewals, Duration::from_secs(60)).await;
         let requests = u32::try_from(tap.requests() - before).unwrap();
-        assert!(f64::from(requests) <= f64::from(ALL) * each, "{requests} requests");
+        assert!(f64::from(requests) <= f64::from(ALL) * requests_per_lock, "{requests} requests");
         assert_eq!(replies.len(), renewals.len());
         for (byte, reply) in (1..).zip(replies) {
             let gone = byte == 7 || byte == 9 || byte > HELD;
-            let wanted = if gone { Reply::Gone } else { Reply::Renewed { term: TERM } };
+            let wanted = if gone { Reply::Gone } else { Reply::Renewed { term: TTL } };
             assert_eq!(reply.unwrap(), wanted, "{byte}");
         }
     }
 }
 
 #[tokio::test]
-async fn a_server_that_is_down_was_sent_nothing_and_is_found_again() {
+async fn request_to_stopped_server_is_not_sent_and_restart_recovers() {
     let mut server = server();
-    let (store, lock) = (store(&server).await, name("nightly"));
-    grant(ask(&store, &lock, enqueue(1)).await);
+    let store = store(&server).await;
+    let lock = name("nightly");
+    grant(send(&store, &lock, enqueue(1)).await);
     server.kill();
-    notice().await;
-    let patience = Duration::from_secs(10);
-    assert_eq!(ask_for(&store, &lock, renew(1), patience).await, Err(Failure::NotSent));
-    assert_eq!(ask_for(&store, &lock, enqueue(2), patience).await, Err(Failure::NotSent));
+    let_client_notice_disconnect().await;
+    let timeout = Duration::from_secs(10);
+    assert_eq!(send_with_timeout(&store, &lock, renew(1), timeout).await, Err(Failure::NotSent));
+    assert_eq!(send_with_timeout(&store, &lock, enqueue(2), timeout).await, Err(Failure::NotSent));
     server.restart().unwrap();
-    assert_eq!(ask(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TERM }));
+    assert_eq!(send(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TTL }));
 
     let address = url(server.port());
     drop(server);
@@ -107,69 +110,79 @@ async fn a_server_that_is_down_was_sent_nothing_and_is_found_again() {
 }
 
 #[tokio::test]
-async fn a_connection_that_ended_while_idle_costs_no_request() {
+async fn idle_disconnect_fails_no_request() {
     let server = server();
     let proxy = Proxy::start(server.port()).await.unwrap();
-    let (store, lock) = (EtcdStore::connect(&url(proxy.port())).await.unwrap(), name("nightly"));
-    grant(ask(&store, &lock, enqueue(1)).await);
+    let store = EtcdStore::connect(&url(proxy.port())).await.unwrap();
+    let lock = name("nightly");
+    grant(send(&store, &lock, enqueue(1)).await);
     for _ in 0..3 {
         proxy.cut();
-        notice().await;
-        assert_eq!(ask(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TERM }));
+        let_client_notice_disconnect().await;
+        assert_eq!(send(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TTL }));
     }
 }
 
 #[tokio::test]
-async fn silence_is_unknown_and_another_connection_is_made() {
+async fn timeout_is_unknown_and_replaces_connection() {
     let server = server();
     let proxy = Proxy::start(server.port()).await.unwrap();
-    let (store, lock) = (EtcdStore::connect(&url(proxy.port())).await.unwrap(), name("nightly"));
-    grant(ask(&store, &lock, enqueue(1)).await);
+    let store = EtcdStore::connect(&url(proxy.port())).await.unwrap();
+    let lock = name("nightly");
+    grant(send(&store, &lock, enqueue(1)).await);
     let before = proxy.connections();
     proxy.hold(true);
-    let soon = Duration::from_millis(200);
-    assert_eq!(ask_for(&store, &lock, release(1), soon).await, Err(Failure::Unknown));
+    let short_timeout = Duration::from_millis(200);
+    assert_eq!(
+        send_with_timeout(&store, &lock, release(1), short_timeout).await,
+        Err(Failure::Unknown)
+    );
     proxy.hold(false);
-    // It was executed, which the machine could not know.
-    assert_eq!(ask(&store, &lock, release(1)).await, Ok(Reply::Gone));
+    // The release was executed, although the client could not know that.
+    assert_eq!(send(&store, &lock, release(1)).await, Ok(Reply::Gone));
     assert_eq!(proxy.connections(), before + 1);
 }
 
-/// That no answer came within so little says nothing of a connection that others use.
+/// A missing response within so short a time is no evidence against a shared connection.
 #[tokio::test]
-async fn who_hardly_waits_leaves_the_connection_to_the_others() {
+async fn very_short_timeout_keeps_connection() {
     let server = server();
     let proxy = Proxy::start(server.port()).await.unwrap();
-    let (store, lock) = (EtcdStore::connect(&url(proxy.port())).await.unwrap(), name("nightly"));
-    grant(ask(&store, &lock, enqueue(1)).await);
-    let is_left = async || {
+    let store = EtcdStore::connect(&url(proxy.port())).await.unwrap();
+    let lock = name("nightly");
+    grant(send(&store, &lock, enqueue(1)).await);
+    let keeps_connection = async || {
         let before = proxy.connections();
         proxy.hold(true);
-        let at_once = Duration::from_millis(10);
-        assert_eq!(ask_for(&store, &lock, renew(1), at_once).await, Err(Failure::Unknown));
+        let tiny_timeout = Duration::from_millis(10);
+        assert_eq!(
+            send_with_timeout(&store, &lock, renew(1), tiny_timeout).await,
+            Err(Failure::Unknown)
+        );
         proxy.hold(false);
-        assert_eq!(ask(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TERM }));
+        assert_eq!(send(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TTL }));
         proxy.connections() == before
     };
-    // A busy machine may let it wait for longer than it wants to; not each time.
-    let mut turns = 0;
-    while !is_left().await {
-        turns += 1;
-        assert!(turns < 10, "each time another connection");
+    // On a busy machine the request may wait longer than its timeout, but not every time.
+    let mut tries = 0;
+    while !keeps_connection().await {
+        tries += 1;
+        assert!(tries < 10, "the connection was replaced every time");
     }
 }
 
 #[tokio::test]
-async fn what_was_cut_off_may_have_been_executed_and_was_not_sent_twice() {
+async fn interrupted_request_is_unknown_and_not_resent() {
     let server = server();
     let proxy = Proxy::start(server.port()).await.unwrap();
-    let (store, lock) = (EtcdStore::connect(&url(proxy.port())).await.unwrap(), name("nightly"));
-    // Sits on a lease already, so that the first request is the one that takes the place.
-    grant(ask(&store, &name("other"), enqueue(1)).await);
-    assert_eq!(ask(&store, &name("other"), release(1)).await, Ok(Reply::Released));
+    let store = EtcdStore::connect(&url(proxy.port())).await.unwrap();
+    let lock = name("nightly");
+    // Leave a reusable lease, so that the next enqueue's first request creates the key.
+    grant(send(&store, &name("other"), enqueue(1)).await);
+    assert_eq!(send(&store, &name("other"), release(1)).await, Ok(Reply::Released));
 
     proxy.hold(true);
-    let asking = ask(&store, &lock, enqueue(2));
+    let request = send(&store, &lock, enqueue(2));
     let cutting = async {
         while keys(&server, "nightly").is_empty() {
             tokio::task::yield_now().await;
@@ -177,49 +190,54 @@ async fn what_was_cut_off_may_have_been_executed_and_was_not_sent_twice() {
         proxy.cut();
         proxy.hold(false);
     };
-    assert_eq!(tokio::join!(asking, cutting).0, Err(Failure::Unknown));
-    let said = etcdctl(server.port(), &["get", "--prefix", "nightly/", "-w", "fields"]);
-    assert!(said.contains("\"Version\" : 1"), "{said}");
+    assert_eq!(tokio::join!(request, cutting).0, Err(Failure::Unknown));
+    let output = etcdctl(server.port(), &["get", "--prefix", "nightly/", "-w", "fields"]);
+    assert!(output.contains("\"Version\" : 1"), "{output}");
 
-    // The same attempt finds out; and the lease it may still come back to is not passed on.
-    grant(ask(&store, &lock, enqueue(2)).await);
-    assert_eq!(ask(&store, &lock, release(2)).await, Ok(Reply::Released));
+    // A retry finds the grant. Its lease is not reused, because the lost request may still arrive.
+    grant(send(&store, &lock, enqueue(2)).await);
+    assert_eq!(send(&store, &lock, release(2)).await, Ok(Reply::Released));
     let leases = etcdctl(server.port(), &["lease", "list"]);
     assert!(leases.starts_with("found 0 leases"), "{leases}");
 }
 
 #[tokio::test]
-async fn an_attempt_that_was_dropped_is_undone_by_its_nonce() {
+async fn cancelled_attempt_is_undone_by_release() {
     let server = server();
     let proxy = Proxy::start(server.port()).await.unwrap();
-    let (store, lock) = (EtcdStore::connect(&url(proxy.port())).await.unwrap(), name("nightly"));
+    let store = EtcdStore::connect(&url(proxy.port())).await.unwrap();
+    let lock = name("nightly");
     for byte in 1..=20 {
         proxy.hold(byte % 2 == 0);
-        let asking = ask(&store, &lock, enqueue(byte));
+        let request = send(&store, &lock, enqueue(byte));
         tokio::select! {
-            _ = asking => {}
+            _ = request => {}
             () = proxy.heard() => {}
         }
         proxy.hold(false);
-        let released = ask(&store, &lock, release(byte)).await;
+        let released = send(&store, &lock, release(byte)).await;
         assert!(matches!(released, Ok(Reply::Released | Reply::Gone)), "{released:?}");
     }
-    // What was on its way when it was released found no lease to sit on.
-    grant(ask(&store, &lock, enqueue(99)).await);
-    assert_eq!(ask(&store, &lock, release(99)).await, Ok(Reply::Released));
+    // A request that was in flight during its release found no lease to attach its key to.
+    grant(send(&store, &lock, enqueue(99)).await);
+    assert_eq!(send(&store, &lock, release(99)).await, Ok(Reply::Released));
     assert_eq!(keys(&server, "nightly"), [""; 0]);
 }
 
 #[tokio::test]
-async fn a_server_that_stands_still_is_not_waited_for_longer_than_the_machine_does() {
+async fn request_to_frozen_server_ends_at_its_timeout() {
     let server = server();
-    let (store, lock) = (store(&server).await, name("nightly"));
-    grant(ask(&store, &lock, enqueue(1)).await);
+    let store = store(&server).await;
+    let lock = name("nightly");
+    grant(send(&store, &lock, enqueue(1)).await);
     server.freeze();
-    let soon = Duration::from_millis(200);
-    assert_eq!(ask_for(&store, &lock, renew(1), soon).await, Err(Failure::Unknown));
-    let again = ask_for(&store, &lock, renew(1), soon).await;
+    let short_timeout = Duration::from_millis(200);
+    assert_eq!(
+        send_with_timeout(&store, &lock, renew(1), short_timeout).await,
+        Err(Failure::Unknown)
+    );
+    let again = send_with_timeout(&store, &lock, renew(1), short_timeout).await;
     assert!(matches!(again, Err(Failure::Unknown | Failure::NotSent)), "{again:?}");
     server.thaw();
-    assert_eq!(ask(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TERM }));
+    assert_eq!(send(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TTL }));
 }

@@ -1,4 +1,4 @@
-//! The checks for data that live in etcd.
+//! Fences for data that is stored in etcd.
 
 use tenure_core::Token;
 use tenure_store::{FenceError, Store as _};
@@ -9,14 +9,14 @@ fn token(number: u64) -> Token {
     Token::new(number).unwrap()
 }
 
-/// The token that was refused, and the one that refused it.
+/// Returns the rejected token and the fence's highest one, and panics on any other result.
 fn stale(answer: Result<(), FenceError>) -> (u64, u64) {
     let Err(FenceError::Stale(stale)) = answer else { panic!("not refused: {answer:?}") };
     (stale.offered.get(), stale.highest.get())
 }
 
 #[tokio::test]
-async fn no_older_write_comes_after_a_newer_holder() {
+async fn stale_write_is_rejected() {
     let server = server();
     let store = store(&server).await;
     let value = || etcdctl(server.port(), &["get", "--print-value-only", "total"]);
@@ -33,17 +33,18 @@ async fn no_older_write_comes_after_a_newer_holder() {
     assert_eq!(value(), "4\n");
     fences.admit(b"orders", Token::MAX).await.unwrap();
     assert_eq!(stale(fences.admit(b"orders", token(34)).await), (34, Token::MAX.get()));
+
     // Another resource has a fence of its own.
     fences.admit(b"orders2", Token::MIN).await.unwrap();
 }
 
 #[tokio::test]
-async fn of_many_at_once_the_highest_stays() {
+async fn concurrent_writes_end_with_highest_token() {
     let server = server();
     let store = store(&server).await;
     let writes = (1..=100).map(|number| {
         let store = store.clone();
-        // Not in order: 37 and 101 have no common divisor.
+        // Shuffle the numbers: 37 and 101 are coprime.
         let number = number * 37 % 101;
         tokio::spawn(async move {
             let value = number.to_string();
@@ -60,7 +61,7 @@ async fn of_many_at_once_the_highest_stays() {
 }
 
 #[tokio::test]
-async fn a_fence_that_holds_no_token_admits_nobody() {
+async fn corrupt_fence_rejects_all_tokens() {
     let server = server();
     let store = store(&server).await;
     etcdctl(server.port(), &["put", "orders:fence:1", "x"]);
@@ -70,27 +71,29 @@ async fn a_fence_that_holds_no_token_admits_nobody() {
     assert!(error.to_string().contains("holds no token"), "{error}");
 }
 
-/// The comparison for a transaction of the user's own, here that of `etcdctl txn`.
+/// An application can guard its own transaction with `holding_key`. This one uses `etcdctl txn`.
 #[tokio::test]
 async fn a_transaction_is_applied_only_while_the_lock_is_held() {
     let server = server();
-    let (store, lock) = (store(&server).await, name("nightly"));
-    let (token, _) = grant(ask(&store, &lock, enqueue(1)).await);
-    grant(ask(&store, &name("nightly/more"), enqueue(3)).await);
+    let store = store(&server).await;
+    let lock = name("nightly");
+    let (token, _) = grant(send(&store, &lock, enqueue(1)).await);
+    grant(send(&store, &name("nightly/more"), enqueue(3)).await);
     let key = store.holding_key(&lock, token).await.unwrap().unwrap();
     let key = String::from_utf8(key).unwrap();
     assert_eq!(key, "nightly/101010101010101");
+
     let write = |value: &str| {
         let txn = format!("c(\"{key}\") = \"{token}\"\n\nput total {value}\n\n\n");
         let script = format!(
             "printf '%s' '{txn}' | ETCDCTL_API=3 etcdctl --endpoints=127.0.0.1:{} txn",
             server.port()
         );
-        said(std::process::Command::new("sh").args(["-c", &script]))
+        stdout_of(std::process::Command::new("sh").args(["-c", &script]))
     };
     assert!(write("1").starts_with("SUCCESS"));
-    ask(&store, &lock, enqueue(2)).await.unwrap();
-    ask(&store, &lock, release(1)).await.unwrap();
+    send(&store, &lock, enqueue(2)).await.unwrap();
+    send(&store, &lock, release(1)).await.unwrap();
     assert!(write("2").starts_with("FAILURE"));
     assert_eq!(store.holding_key(&lock, token).await.unwrap(), None);
     assert_eq!(etcdctl(server.port(), &["get", "--print-value-only", "total"]), "1\n");

@@ -20,36 +20,40 @@ async fn each_renewal_gets_the_remaining_ttl_of_its_own_lease() {
     let mut renewals = Vec::new();
     for (byte, lock) in &locks {
         let term = LIMIT * u32::from(*byte);
-        grant(ask(&store, lock, enqueue_for(*byte, term)).await);
+        grant(send(&store, lock, enqueue_for(*byte, term)).await);
         renewals.push(Renewal { lock, nonce: nonce(*byte), term });
     }
     let [key] = &keys(&server, "lock-5")[..] else { panic!("one key") };
     etcdctl(server.port(), &["lease", "revoke", key.rsplit('/').next().unwrap()]);
 
     let replies = store.renewals().unwrap().renew(&renewals, LIMIT).await;
-    for (asked, reply) in renewals.iter().zip(replies) {
+    for (renewal, reply) in renewals.iter().zip(replies) {
         if let Reply::Renewed { term } = reply.as_ref().unwrap() {
             // The proxy's own response has the whole TTL, however old it is.
-            assert!((asked.term - LIMIT..asked.term).contains(term), "{term:?} for {asked:?}");
+            assert!(
+                (renewal.term - LIMIT..renewal.term).contains(term),
+                "{term:?} for {renewal:?}"
+            );
         }
-        assert_eq!(reply.unwrap() == Reply::Gone, asked.nonce == nonce(5));
+        assert_eq!(reply.unwrap() == Reply::Gone, renewal.nonce == nonce(5));
     }
     assert!(metric(&server, "etcd_debugging_lease_renewed_total") >= 11.0);
-    assert!(matches!(ask(&store, &locks[11].1, renew(12)).await, Ok(Reply::Renewed { .. })));
+    assert!(matches!(send(&store, &locks[11].1, renew(12)).await, Ok(Reply::Renewed { .. })));
 }
 
 #[tokio::test]
 async fn a_watch_lasts_until_the_release() {
     let server = server();
     let proxy = etcd::start_proxy(server.port()).unwrap();
-    let (store, lock) = (store(&proxy).await, name("nightly"));
-    grant(ask(&store, &lock, enqueue(1)).await);
-    ask(&store, &lock, enqueue(2)).await.unwrap();
+    let store = store(&proxy).await;
+    let lock = name("nightly");
+    grant(send(&store, &lock, enqueue(1)).await);
+    send(&store, &lock, enqueue(2)).await.unwrap();
     let (notices, mut hints) = hints();
-    answer(&store, &lock, watch(2), &notices, LIMIT).await.unwrap();
+    execute(&store, &lock, watch(2), &notices, LIMIT).await.unwrap();
     sleep(Duration::from_millis(300)).await;
     assert!(hints.is_empty(), "the watch has ended");
-    ask(&store, &lock, release(1)).await.unwrap();
+    send(&store, &lock, release(1)).await.unwrap();
     timeout(LIMIT, hints.recv()).await.unwrap();
-    grant(ask(&store, &lock, claim(2)).await);
+    grant(send(&store, &lock, claim(2)).await);
 }

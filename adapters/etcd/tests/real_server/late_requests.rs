@@ -14,7 +14,8 @@ use tenure_servers::Server;
 use crate::asking::*;
 
 fn post(server: &Server, operation: &Operation<'_>) -> String {
-    let (path, body) = (gateway::path(operation), gateway::body(operation).to_string());
+    let path = gateway::path(operation);
+    let body = gateway::body(operation).to_string();
     let mut stream = TcpStream::connect(("127.0.0.1", server.port())).unwrap();
     write!(stream, "POST {path} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
     let mut response = String::new();
@@ -22,7 +23,8 @@ fn post(server: &Server, operation: &Operation<'_>) -> String {
     response.split_once("\r\n\r\n").unwrap().1.to_owned()
 }
 
-/// Runs a request. `intercept` sees each operation before it is sent, and may answer in etcd's place.
+/// Runs a request. `intercept` sees each operation before it is sent, and may answer in etcd's
+/// place.
 fn drive(
     server: &Server,
     request: RequestKind,
@@ -51,7 +53,7 @@ fn run(server: &Server, request: RequestKind) -> Reply {
 
 fn is_put(operation: &Operation<'_>) -> bool {
     let Operation::Txn(txn) = operation else { return false };
-    txn.success().any(|act| matches!(act, TxnOp::Put { .. }))
+    txn.success().any(|op| matches!(op, TxnOp::Put { .. }))
 }
 
 /// Gets the lock with the nonce of the `late` operations, and then lets them arrive.

@@ -1,4 +1,4 @@
-//! Whole locks: with `etcdctl lock` in one queue, many at once, and through the faults of a server.
+//! The store used through `tenure::Lock`: with `etcdctl lock`, under contention, and with failures.
 
 use std::{pin::pin, process::Stdio, time::Duration};
 
@@ -16,25 +16,25 @@ use tokio::{
 
 use crate::{asking::*, tap::Tap};
 
-/// `etcdctl lock NAME`, which waits for the lock and shows its key when it has it.
+/// Starts `etcdctl lock NAME`, which waiter for the lock and then prints its key.
 fn etcdctl_lock(port: u16, name: &str) -> Child {
     let mut command = Command::from(etcd::etcdctl(port));
     command.args(["lock", name]).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap()
 }
 
-/// The key that it has the lock by.
-async fn has_it(child: &mut Child) -> String {
+/// Waits until `etcdctl lock` has the lock, and returns its key.
+async fn until_acquired(child: &mut Child) -> String {
     let mut lines = BufReader::new(child.stdout.as_mut().unwrap()).lines();
     lines.next_line().await.unwrap().unwrap()
 }
 
-/// Ends it as a person would, so that it gives the lock back.
+/// Sends SIGINT, on which `etcdctl lock` releases the lock.
 fn interrupt(child: &Child) {
     let pid = child.id().unwrap().to_string();
-    said(std::process::Command::new("kill").args(["-INT", &pid]));
+    stdout_of(std::process::Command::new("kill").args(["-INT", &pid]));
 }
 
-/// Until so many hold it or wait for it.
+/// Waits until the lock has `count` holders and waiters in total.
 async fn until_queued(server: &Server, lock: &str, count: usize) {
     while keys(server, lock).len() != count {
         sleep(Duration::from_millis(10)).await;
@@ -48,7 +48,7 @@ async fn etcdctl_and_tenure_wait_in_one_queue() {
     let lock = Lock::new(store.clone(), "deploy/site").unwrap();
 
     let mut first = etcdctl_lock(server.port(), "deploy/site");
-    let key = has_it(&mut first).await;
+    let key = until_acquired(&mut first).await;
     assert!(key.starts_with("deploy/site/"), "{key}");
     let held = store.inspect(lock.name()).await.unwrap();
     let Inspection::Held { token: Some(first_token), remaining: Some(_), holder: None } = held
@@ -56,7 +56,7 @@ async fn etcdctl_and_tenure_wait_in_one_queue() {
         panic!("{held:?}")
     };
     assert!(lock.try_acquire().await.is_err());
-    // Its place is given back in the background.
+    // The failed attempt's key is removed in the background.
     until_queued(&server, "deploy/site", 1).await;
 
     let second = tokio::spawn({
@@ -72,41 +72,42 @@ async fn etcdctl_and_tenure_wait_in_one_queue() {
     assert!(second.token() > first_token);
     assert_eq!(keys(&server, "deploy/site").len(), 2);
     assert!(second.release().await.confirmed);
-    assert!(has_it(&mut third).await.starts_with("deploy/site/"));
+    assert!(until_acquired(&mut third).await.starts_with("deploy/site/"));
     interrupt(&third);
     third.wait().await.unwrap();
     assert!(lock.acquire().await.unwrap().token() > first_token);
 }
 
-/// To wait in line, and to have it: a place, two looks for the one before it, a watch, a look whether that came in
-/// time, and a claim.
+/// A contended acquire sends an enqueue, two reads of its predecessor, a watch, a read that checks
+/// whether the watch started in time, and a claim.
 #[tokio::test]
-async fn a_turn_takes_six_requests_and_no_new_key() {
+async fn contended_acquire_takes_six_requests_and_reuses_key() {
     let server = server();
-    let tap = Tap::before(server.port()).await;
-    // No poll falls into the test, however late the server confirms the watch.
+    let tap = Tap::start(server.port()).await;
+    // No poll happens during the test, however late the server confirms the watch.
     let pause = Duration::from_secs(600);
     let next = Lock::builder(EtcdStore::connect(&url(tap.port)).await.unwrap(), "deploy");
     let next = next.poll_pause(pause, pause).build().unwrap();
     let first = Lock::new(store(&server).await, "deploy").unwrap();
-    let mut places = Vec::new();
+    let mut used_keys = Vec::new();
     for _ in 0..3 {
-        // It leaves its lease to the next attempt.
+        // Each attempt leaves its etcd lease for the next one to reuse.
         let guard = next.acquire().await.unwrap();
-        places.push(keys(&server, "deploy"));
+        used_keys.push(keys(&server, "deploy"));
         assert!(guard.release().await.confirmed);
     }
-    assert_eq!(places, vec![places[0].clone(); 3]);
+    assert_eq!(used_keys, vec![used_keys[0].clone(); 3]);
 
-    let (before, started) = (tap.requests(), Instant::now());
+    let before = tap.requests();
+    let started = Instant::now();
     let held = first.acquire().await.unwrap();
-    let waits = tokio::spawn(async move { next.acquire().await.unwrap() });
+    let waiter = tokio::spawn(async move { next.acquire().await.unwrap() });
     // A release that overtakes the fifth request costs another one.
     while tap.requests() < before + 5 || !tap.latest_is_answered() {
         sleep(Duration::from_millis(1)).await;
     }
     assert!(held.release().await.confirmed);
-    let guard = waits.await.unwrap();
+    let guard = waiter.await.unwrap();
     // A waiter checks its watch at most every 2.5 s, and renews less often than that.
     let periodic = 2 * usize::try_from(started.elapsed().as_millis() / 2_500).unwrap();
     let requests = tap.requests() - before;
@@ -117,13 +118,14 @@ async fn a_turn_takes_six_requests_and_no_new_key() {
 #[tokio::test]
 async fn a_waiter_with_a_watch_stops_polling() {
     let server = server();
-    let tap = Tap::before(server.port()).await;
+    let tap = Tap::start(server.port()).await;
     let pause = Duration::from_millis(10);
     let next = Lock::builder(EtcdStore::connect(&url(tap.port)).await.unwrap(), "deploy");
     let next = next.poll_pause(pause, pause).build().unwrap();
     let held = Lock::new(store(&server).await, "deploy").unwrap().acquire().await.unwrap();
-    let waits = tokio::spawn(async move { next.acquire().await.unwrap() });
+    let waiter = tokio::spawn(async move { next.acquire().await.unwrap() });
     until_queued(&server, "deploy", 2).await;
+
     let mut quiet = false;
     for _ in 0..60 {
         let before = tap.requests();
@@ -135,7 +137,7 @@ async fn a_waiter_with_a_watch_stops_polling() {
     }
     assert!(quiet, "it still polls");
     assert!(held.release().await.confirmed);
-    assert!(waits.await.unwrap().release().await.confirmed);
+    assert!(waiter.await.unwrap().release().await.confirmed);
 }
 
 #[tokio::test]
@@ -145,20 +147,21 @@ async fn etcdctl_waits_for_tenure() {
     let guard = lock.acquire().await.unwrap();
     let mut other = etcdctl_lock(server.port(), "deploy");
     until_queued(&server, "deploy", 2).await;
-    let none = timeout(Duration::from_millis(300), has_it(&mut other)).await;
+    let none = timeout(Duration::from_millis(300), until_acquired(&mut other)).await;
     assert!(none.is_err(), "{none:?}");
     guard.release().await;
-    has_it(&mut other).await;
+    until_acquired(&mut other).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_hundred_wait_and_each_has_its_turn() {
+async fn two_hundred_waiters_each_acquire_once() {
     let server = server();
     let lock = Lock::new(store(&server).await, "nightly").unwrap();
     let held = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(false));
     let waiters: Vec<_> = (0..200)
         .map(|_| {
-            let (lock, held) = (lock.clone(), held.clone());
+            let lock = lock.clone();
+            let held = held.clone();
             tokio::spawn(async move {
                 let guard = lock.acquire().await.unwrap();
                 assert!(!held.swap(true, std::sync::atomic::Ordering::SeqCst), "two hold it");
@@ -169,6 +172,7 @@ async fn two_hundred_wait_and_each_has_its_turn() {
             })
         })
         .collect();
+
     let mut tokens = Vec::new();
     for waiter in waiters {
         tokens.push(waiter.await.unwrap());
@@ -182,7 +186,7 @@ async fn two_hundred_wait_and_each_has_its_turn() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_thousand_are_held_over_one_connection() {
     let server = server();
-    let tap = Tap::before(server.port()).await;
+    let tap = Tap::start(server.port()).await;
     let store = EtcdStore::connect(&url(tap.port)).await.unwrap();
     let connections = tap.connections();
     let acquiring: Vec<_> = (0..1_000)
@@ -196,6 +200,7 @@ async fn a_thousand_are_held_over_one_connection() {
     for acquiring in acquiring {
         guards.push(acquiring.await.unwrap());
     }
+
     let taken: Vec<_> = guards.iter().map(|guard| guard.held().unwrap()).collect();
     while guards.iter().zip(&taken).any(|(guard, taken)| guard.held() == Some(*taken)) {
         sleep(Duration::from_millis(50)).await;
@@ -210,7 +215,7 @@ async fn a_thousand_are_held_over_one_connection() {
 }
 
 #[tokio::test]
-async fn a_holder_whose_key_vanished_is_told() {
+async fn holder_loses_lease_when_its_key_is_deleted() {
     let server = server();
     let lock = Lock::builder(store(&server).await, "nightly").ttl(Duration::from_secs(12));
     let guard = lock.build().unwrap().acquire().await.unwrap();
@@ -231,7 +236,7 @@ async fn tokens_rise_over_a_restart_of_the_server() {
     assert_eq!(after.token_went_back(), None);
 }
 
-/// A backup that was restored without raising its revision: the tokens begin where the backup was.
+/// After a backup is restored without a revision bump, tokens continue from the backup's revision.
 #[tokio::test]
 async fn tokens_that_went_back_are_noticed() {
     let old = server();
@@ -253,15 +258,15 @@ async fn tokens_that_went_back_are_noticed() {
 #[tokio::test]
 async fn a_waiter_with_a_live_watch_polls_once_per_ttl() {
     let server = server();
-    let tap = Tap::before(server.port()).await;
+    let tap = Tap::start(server.port()).await;
     let store = EtcdStore::connect(&url(tap.port)).await.unwrap();
     for request in [enqueue(1), enqueue(2), watch(2)] {
-        ask(&store, &name("deploy"), request).await.unwrap();
+        send(&store, &name("deploy"), request).await.unwrap();
     }
     let before = tap.requests();
-    for (term, requests) in [(TERM, 0), (TERM, 0), (Duration::ZERO, 1)] {
+    for (term, requests) in [(TTL, 0), (TTL, 0), (Duration::ZERO, 1)] {
         let reply =
-            ask(&store, &name("deploy"), RequestKind::Claim { nonce: nonce(2), term }).await;
+            send(&store, &name("deploy"), RequestKind::Claim { nonce: nonce(2), term }).await;
         assert!(matches!(reply, Ok(Reply::NotYet { .. })), "{reply:?}");
         assert_eq!(tap.requests() - before, requests);
     }
@@ -269,26 +274,29 @@ async fn a_waiter_with_a_live_watch_polls_once_per_ttl() {
 
 #[tokio::test]
 async fn a_release_at_any_step_of_setting_up_a_watch_is_noticed() {
-    let (server, lock) = (server(), name("deploy"));
-    let (store, pause) = (store(&server).await, Duration::from_millis(20));
+    let server = server();
+    let lock = name("deploy");
+    let store = store(&server).await;
+    let pause = Duration::from_millis(20);
     for steps in 0..6 {
-        let (holder, waiter) = (2 * steps + 1, 2 * steps + 2);
-        ask(&store, &lock, enqueue(holder)).await.unwrap();
-        ask(&store, &lock, enqueue(waiter)).await.unwrap();
-        let mut watching = pin!(maybe_done(ask(&store, &lock, watch(waiter))));
+        let holder = 2 * steps + 1;
+        let waiter = 2 * steps + 2;
+        send(&store, &lock, enqueue(holder)).await.unwrap();
+        send(&store, &lock, enqueue(waiter)).await.unwrap();
+        let mut watching = pin!(maybe_done(send(&store, &lock, watch(waiter))));
         for _ in 0..steps {
             (&mut watching).now_or_never();
             sleep(pause).await;
         }
-        ask(&store, &lock, release(holder)).await.unwrap();
+        send(&store, &lock, release(holder)).await.unwrap();
         watching.await;
-        let claim = RequestKind::Claim { nonce: nonce(waiter), term: TERM };
+        let claim = RequestKind::Claim { nonce: nonce(waiter), term: TTL };
         let granted = async {
-            while !matches!(ask(&store, &lock, claim).await, Ok(Reply::Granted { .. })) {
+            while !matches!(send(&store, &lock, claim).await, Ok(Reply::Granted { .. })) {
                 sleep(pause).await;
             }
         };
-        assert!(timeout(TERM * 2 / 3, granted).await.is_ok(), "after {steps} steps");
-        ask(&store, &lock, release(waiter)).await.unwrap();
+        assert!(timeout(TTL * 2 / 3, granted).await.is_ok(), "after {steps} steps");
+        send(&store, &lock, release(waiter)).await.unwrap();
     }
 }

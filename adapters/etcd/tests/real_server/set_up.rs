@@ -1,4 +1,4 @@
-//! What the self-check finds in a server.
+//! The self-check's findings and refusals.
 
 use tenure_core::Reply;
 use tenure_etcd::EtcdStore;
@@ -7,12 +7,13 @@ use tenure_store::{ConnectError, Failover, Fairness, Fencing, Store as _, Tenanc
 
 use crate::asking::*;
 
-/// The version that is tested with is below the floors, see `self_check.rs` for those above.
+/// The test server's version has known bugs. The tests in `self_check.rs` cover later versions.
 #[tokio::test]
-async fn an_old_server_promises_less_and_says_why() {
+async fn old_server_reports_weaker_guarantees_with_findings() {
     let server = server();
-    let version = said(std::process::Command::new("etcd").arg("--version"));
+    let version = stdout_of(std::process::Command::new("etcd").arg("--version"));
     assert!(version.contains("etcd Version: 3.4.23"), "this test is for 3.4.23, not {version}");
+
     let store = store(&server).await;
     let guarantees = store.guarantees();
     assert_eq!(guarantees.fencing, Fencing::LostWithData);
@@ -27,32 +28,37 @@ async fn an_old_server_promises_less_and_says_why() {
 }
 
 #[tokio::test]
-async fn a_full_database_is_found() {
+async fn full_database_is_reported() {
     let server = etcd::start(&["--quota-backend-bytes", "65536"]).unwrap();
-    let (store, held) = (store(&server).await, name("held"));
-    grant(ask(&store, &held, enqueue(1)).await);
-    assert!(matches!(ask(&store, &held, enqueue(2)).await, Ok(Reply::Enqueued { .. })));
+    let store = store(&server).await;
+    let held = name("held");
+    grant(send(&store, &held, enqueue(1)).await);
+    assert!(matches!(send(&store, &held, enqueue(2)).await, Ok(Reply::Enqueued { .. })));
+
     let full = |_| {
         let mut put = etcd::etcdctl(server.port());
         !put.args(["put", "a", &"x".repeat(20_000)]).output().unwrap().status.success()
     };
     assert!((0..100).any(full));
+
     let found = self::store(&server).await.guarantees().to_string();
     assert!(found.contains("alarm NOSPACE"), "{found}");
-    let error = answer(&store, &name("nightly"), enqueue(3), &deaf(), TERM).await.unwrap_err();
+    let error =
+        execute(&store, &name("nightly"), enqueue(3), &ignore_notices(), TTL).await.unwrap_err();
     assert_eq!(error.failure(), REFUSED_FOR_NOW);
     assert!(error.to_string().contains("database is full"), "{error}");
     assert_eq!(error.kind(), tenure_store::ErrorKind::Overloaded);
-    // Who has a lock, or a place, keeps it. Some versions (3.5.1) refuse that it is given back.
+
+    // Holders and waiters can still renew. Some versions (3.5.1) refuse a release.
     for byte in [1, 2] {
-        assert_eq!(ask(&store, &held, renew(byte)).await, Ok(Reply::Renewed { term: TERM }));
+        assert_eq!(send(&store, &held, renew(byte)).await, Ok(Reply::Renewed { term: TTL }));
     }
-    let released = ask(&store, &held, release(1)).await;
+    let released = send(&store, &held, release(1)).await;
     assert!(matches!(released, Ok(Reply::Released) | Err(REFUSED_FOR_NOW)), "{released:?}");
 }
 
 #[tokio::test]
-async fn what_is_no_etcd_is_refused() {
+async fn non_etcd_server_is_unreachable() {
     let server = tenure_servers::redis::start(&[]).unwrap();
     let refused = EtcdStore::connect(&url(server.port())).await;
     assert!(matches!(refused, Err(ConnectError::Unreachable(_))), "{refused:?}");

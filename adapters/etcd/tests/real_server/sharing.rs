@@ -1,4 +1,4 @@
-//! Readers, their fence, and what operators see.
+//! Shared locks, read fences and the admin requests.
 
 use std::time::UNIX_EPOCH;
 
@@ -13,7 +13,7 @@ use tenure_store::{
 use crate::asking::*;
 
 async fn read(store: &EtcdStore, lock: &LockName, request: RequestKind) -> Result<Reply, Failure> {
-    read_with(store, lock, request, &deaf()).await
+    read_with(store, lock, request, &ignore_notices()).await
 }
 
 async fn read_with(
@@ -22,7 +22,7 @@ async fn read_with(
     request: RequestKind,
     notices: &Notices,
 ) -> Result<Reply, Failure> {
-    let call = Call { lock, request, time_left: Some(TERM), notices };
+    let call = Call { lock, request, time_left: Some(TTL), notices };
     let answer = store.shared().unwrap().execute(call).await;
     answer.map(|answer| answer.reply).map_err(|error| error.failure())
 }
@@ -30,11 +30,13 @@ async fn read_with(
 #[tokio::test]
 async fn a_reader_waits_for_the_last_exclusive_key_before_it() {
     let server = server();
-    let (store, lock) = (store(&server).await, name("a"));
+    let store = store(&server).await;
+    let lock = name("a");
     let first = [1, 2].map(|byte| read(&store, &lock, enqueue(byte)));
     let mut first: Vec<_> = join_all(first).await.into_iter().map(|it| Some(grant(it).0)).collect();
     first.sort();
     assert_eq!(store.look(&lock).await.unwrap(), None, "a reader is not a leader");
+
     etcdctl(server.port(), &["put", "a/f", ""]);
     for byte in [3, 4] {
         assert!(matches!(read(&store, &lock, enqueue(byte)).await, Ok(Reply::Enqueued { .. })));
@@ -46,16 +48,17 @@ async fn a_reader_waits_for_the_last_exclusive_key_before_it() {
     let (notices, mut hints) = hints();
     assert_eq!(read_with(&store, &lock, watch(4), &notices).await, Ok(Reply::Watching));
     etcdctl(server.port(), &["del", "a/f"]);
-    tokio::time::timeout(TERM, hints.recv()).await.unwrap();
+    tokio::time::timeout(TTL, hints.recv()).await.unwrap();
     grant(read(&store, &lock, claim(4)).await);
-    assert!(matches!(ask(&store, &lock, acquire(6)).await, Ok(Reply::Busy { .. })));
+    assert!(matches!(send(&store, &lock, acquire(6)).await, Ok(Reply::Busy { .. })));
 }
 
 #[tokio::test]
 async fn concurrent_readers_pass_the_fence_until_a_later_writer() {
     let server = server();
     let store = store(&server).await;
-    let (writer, reader) = (|n| Token::new(n).unwrap(), |n| ReadToken::new(n).unwrap());
+    let writer = |n| Token::new(n).unwrap();
+    let reader = |n| ReadToken::new(n).unwrap();
     store.write(b"orders", writer(1), b"total", b"42").await.unwrap();
     let installs = (2..20).map(|number| store.install_read(b"orders", reader(number)));
     join_all(installs).await.into_iter().for_each(Result::unwrap);
@@ -68,20 +71,21 @@ async fn concurrent_readers_pass_the_fence_until_a_later_writer() {
 #[tokio::test]
 async fn a_record_is_outside_the_queue_and_goes_with_the_release() {
     let server = server();
-    let (store, lock) = (store(&server).await, name("a"));
-    let (admin, info) =
-        (store.admin().unwrap(), HolderInfo::new("web".into(), 7, None, UNIX_EPOCH));
-    let (token, _) = grant(ask(&store, &lock, enqueue(1)).await);
+    let store = store(&server).await;
+    let lock = name("a");
+    let admin = store.admin().unwrap();
+    let info = HolderInfo::new("web".into(), 7, None, UNIX_EPOCH);
+    let (token, _) = grant(send(&store, &lock, enqueue(1)).await);
     admin.record_holder(&lock, nonce(1), token, &info).await.unwrap();
     assert_eq!(admin.status(&lock).await.unwrap().grants[0].info, Some(info));
     assert_eq!(keys(&server, "a").len(), 1);
 
-    ask(&store, &lock, enqueue(2)).await.unwrap();
+    send(&store, &lock, enqueue(2)).await.unwrap();
     let waiter = Token::new(token.get() + 2).unwrap();
     assert_eq!(admin.break_lock(&lock, waiter).await.unwrap(), BreakOutcome::NotHeld);
     assert_eq!(keys(&server, "a").len(), 2);
     for byte in [1, 2] {
-        assert_eq!(ask(&store, &lock, release(byte)).await, Ok(Reply::Released));
+        assert_eq!(send(&store, &lock, release(byte)).await, Ok(Reply::Released));
     }
     assert_eq!(etcdctl(server.port(), &["get", "--prefix", ""]), "");
 }
@@ -99,14 +103,15 @@ async fn a_listing_is_paged_and_has_each_lock_once() {
     for (byte, lock) in (1..).zip(["b", "b", "b", "b/c", "c"]) {
         read(&store, &name(lock), enqueue(byte)).await.unwrap();
     }
+
     let admin = store.admin().unwrap();
     let first = admin.list(b"", None).await.unwrap();
     let second = admin.list(b"", first.next.as_deref()).await.unwrap();
-    let shown = |page: &tenure_store::Page| -> Vec<_> {
+    let summary = |page: &tenure_store::Page| -> Vec<_> {
         page.locks.iter().map(|lock| format!("{} {}", lock.name, lock.grants.len())).collect()
     };
-    assert_eq!(shown(&first), ["b 3"]);
-    assert_eq!(shown(&second), ["b/c 1", "c 1"]);
+    assert_eq!(summary(&first), ["b 3"]);
+    assert_eq!(summary(&second), ["b/c 1", "c 1"]);
     assert_eq!(second.next, None);
-    assert_eq!(shown(&admin.list(b"b/", None).await.unwrap()), ["b/c 1"]);
+    assert_eq!(summary(&admin.list(b"b/", None).await.unwrap()), ["b/c 1"]);
 }

@@ -1,5 +1,5 @@
-//! Counts the requests on the way to a server. A proxy that counts who speaks when is of no use here:
-//! HTTP/2 has pings and windows between request and answer.
+//! A proxy that counts gRPC requests. Counting changes of direction would not work, because HTTP/2
+//! sends pings and window updates between a request and its response.
 
 use std::{
     net::Ipv4Addr,
@@ -14,8 +14,15 @@ use tokio::{
     net::{TcpListener, TcpStream, tcp::OwnedReadHalf},
 };
 
+// HTTP/2 frame types.
 const HEADERS: u8 = 1;
 const RST_STREAM: u8 = 3;
+
+const FRAME_HEADER_LEN: usize = 9;
+/// The position of the type in a frame's header.
+const TYPE_OFFSET: usize = 3;
+/// The length of the client's connection preface, which is not a frame.
+const PREFACE_LEN: usize = 24;
 
 pub(crate) struct Tap {
     pub(crate) port: u16,
@@ -32,8 +39,8 @@ struct Counts {
 }
 
 impl Tap {
-    /// On the way to the server on this port.
-    pub(crate) async fn before(server_port: u16) -> Self {
+    /// Starts a proxy for the server on this port.
+    pub(crate) async fn start(server_port: u16) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let counts = Arc::<Counts>::default();
@@ -41,13 +48,13 @@ impl Tap {
         tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
                 counts.connections.fetch_add(1, Ordering::SeqCst);
-                tokio::spawn(carry(client, server_port, Arc::clone(&counts)));
+                tokio::spawn(forward(client, server_port, Arc::clone(&counts)));
             }
         });
         tap
     }
 
-    /// How many requests were begun: each is a stream of its own, and its answer is waited for.
+    /// Returns the number of requests started. Each is a separate stream.
     pub(crate) fn requests(&self) -> usize {
         self.counts.requests.load(Ordering::SeqCst)
     }
@@ -56,7 +63,7 @@ impl Tap {
         self.counts.unanswered.load(Ordering::SeqCst) == 0
     }
 
-    /// How many of them the client left before their end.
+    /// Returns the number of streams that the client reset before their end.
     pub(crate) fn resets(&self) -> usize {
         self.counts.resets.load(Ordering::SeqCst)
     }
@@ -66,17 +73,18 @@ impl Tap {
     }
 }
 
-async fn carry(client: TcpStream, server_port: u16, counts: Arc<Counts>) -> std::io::Result<()> {
+async fn forward(client: TcpStream, server_port: u16, counts: Arc<Counts>) -> std::io::Result<()> {
     let server = TcpStream::connect((Ipv4Addr::LOCALHOST, server_port)).await?;
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
     let (mut from_client, mut to_client) = client.into_split();
     let (mut from_server, mut to_server) = server.into_split();
+
     let shared = Arc::clone(&counts);
     tokio::spawn(async move {
         while let Ok((frame, stream)) = read_frame(&mut from_server).await {
             to_client.write_all(&frame).await?;
-            if frame[3] == HEADERS {
+            if frame[TYPE_OFFSET] == HEADERS {
                 let order = Ordering::SeqCst;
                 let _earlier_request = shared.unanswered.compare_exchange(stream, 0, order, order);
             }
@@ -84,28 +92,29 @@ async fn carry(client: TcpStream, server_port: u16, counts: Arc<Counts>) -> std:
         std::io::Result::Ok(())
     });
 
-    let mut preface = [0; 24];
+    let mut preface = [0; PREFACE_LEN];
     from_client.read_exact(&mut preface).await?;
     to_server.write_all(&preface).await?;
     loop {
         let (frame, stream) = read_frame(&mut from_client).await?;
-        if frame[3] == HEADERS {
+        if frame[TYPE_OFFSET] == HEADERS {
             counts.unanswered.store(stream, Ordering::SeqCst);
             counts.requests.fetch_add(1, Ordering::SeqCst);
-        } else if frame[3] == RST_STREAM {
+        } else if frame[TYPE_OFFSET] == RST_STREAM {
             counts.resets.fetch_add(1, Ordering::SeqCst);
         }
         to_server.write_all(&frame).await?;
     }
 }
 
-/// Returns a frame and its stream. The header has three bytes of length, a type, flags and the stream.
+/// Returns a frame and its stream. The header has three bytes of length, a type, flags and the
+/// stream.
 async fn read_frame(from: &mut OwnedReadHalf) -> std::io::Result<(Vec<u8>, u32)> {
-    let mut frame = vec![0; 9];
+    let mut frame = vec![0; FRAME_HEADER_LEN];
     from.read_exact(&mut frame).await?;
     let length = u32::from_be_bytes([0, frame[0], frame[1], frame[2]]);
     let stream = u32::from_be_bytes([frame[5], frame[6], frame[7], frame[8]]);
-    frame.resize(9 + usize::try_from(length).unwrap(), 0);
-    from.read_exact(&mut frame[9..]).await?;
+    frame.resize(FRAME_HEADER_LEN + usize::try_from(length).unwrap(), 0);
+    from.read_exact(&mut frame[FRAME_HEADER_LEN..]).await?;
     Ok((frame, stream))
 }

@@ -1,4 +1,4 @@
-//! `etcds://`: both sides show a certificate.
+//! `etcds://` with mutual TLS.
 
 use std::{fs, path::Path};
 
@@ -20,7 +20,7 @@ fn sign(folder: &Path, name: &str, host: &str, issuer: &Issuer<'_, KeyPair>) {
 }
 
 #[tokio::test]
-async fn both_sides_show_a_certificate() {
+async fn mutual_tls_authenticates_client_and_explains_errors() {
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
     let mut params = CertificateParams::default();
@@ -29,6 +29,7 @@ async fn both_sides_show_a_certificate() {
     fs::write(file("ca.pem"), authority.pem()).unwrap();
     sign(folder.path(), "server", "127.0.0.1", &authority);
     sign(folder.path(), "client", "app", &authority);
+
     let server = etcd::start(&[
         &format!("--cert-file={}", file("server.pem")),
         &format!("--key-file={}", file("server.key")),
@@ -37,14 +38,16 @@ async fn both_sides_show_a_certificate() {
     ])
     .unwrap();
     let host = format!("127.0.0.1:{}", server.port());
-    let (ca, cert, key) = (file("ca.pem"), file("client.pem"), file("client.key"));
+    let ca = file("ca.pem");
+    let cert = file("client.pem");
+    let key = file("client.key");
 
-    let whole = format!("etcds://{host}?cacert={ca}&cert={cert}&key={key}");
-    let store = EtcdStore::connect(&whole).await.unwrap();
+    let full_url = format!("etcds://{host}?cacert={ca}&cert={cert}&key={key}");
+    let store = EtcdStore::connect(&full_url).await.unwrap();
     let lock = name("nightly");
-    grant(ask(&store, &lock, enqueue(1)).await);
-    assert_eq!(ask(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TERM }));
-    assert_eq!(ask(&store, &lock, release(1)).await, Ok(Reply::Released));
+    grant(send(&store, &lock, enqueue(1)).await);
+    assert_eq!(send(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TTL }));
+    assert_eq!(send(&store, &lock, release(1)).await, Ok(Reply::Released));
 
     // The certificate's common name is the user, once there are users.
     for args in [
@@ -59,11 +62,11 @@ async fn both_sides_show_a_certificate() {
         let mut etcdctl = std::process::Command::new("etcdctl");
         etcdctl.env("ETCDCTL_API", "3").args(["--endpoints", &format!("https://{host}")]);
         etcdctl.args(["--cacert", &ca, "--cert", &cert, "--key", &key]);
-        said(etcdctl.args(args));
+        stdout_of(etcdctl.args(args));
     }
-    let store = EtcdStore::connect(&whole).await.unwrap();
-    grant(ask(&store, &name("jobs/nightly"), enqueue(2)).await);
-    assert_eq!(ask(&store, &name("others"), enqueue(3)).await, Err(REFUSED));
+    let store = EtcdStore::connect(&full_url).await.unwrap();
+    grant(send(&store, &name("jobs/nightly"), enqueue(2)).await);
+    assert_eq!(send(&store, &name("others"), enqueue(3)).await, Err(REFUSED));
 
     for (url, kind, remedy) in [
         (format!("etcds://{host}?cert={cert}&key={key}"), ErrorKind::Tls, "cacert=FILE"),
@@ -75,6 +78,7 @@ async fn both_sides_show_a_certificate() {
         assert_eq!(error.kind(), kind, "{url}: {error:?}");
         assert!(error.to_string().contains(remedy), "{url}: {error}");
     }
+
     let garbage = file("garbage");
     fs::write(&garbage, "-----BEGIN CERTIFICATE-----").unwrap();
     let refused = EtcdStore::connect(&format!("etcds://{host}?cacert={garbage}")).await;
