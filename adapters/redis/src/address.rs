@@ -8,8 +8,8 @@ use tenure_store::{Rotating, Secret};
 pub(crate) struct Address {
     pub(crate) endpoint: Endpoint,
     pub(crate) tls: Option<Rotating<Arc<ClientConfig>>>,
-    /// The host in the URL, if this node was discovered through it. A managed cluster announces its nodes
-    /// by IP address, and gives them all a certificate for that name.
+    /// The host in the URL, if this node was discovered through it. A managed cluster announces its
+    /// nodes by IP address, and gives them all a certificate for that name.
     pub(crate) seed_host: Option<String>,
     pub(crate) login: Login,
     /// Tried if the server rejects `login`.

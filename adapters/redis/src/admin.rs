@@ -34,14 +34,14 @@ impl Admin for Client {
             else {
                 return Ok(BreakOutcome::NotHeld);
             };
-            queue::hand_on(self, lock.as_bytes()).await;
+            queue::hand_off(self, lock.as_bytes()).await;
             Ok(BreakOutcome::Freed { remaining: freed.remaining })
         })
     }
 }
 
-/// Scans the primaries in the order of their addresses. A cursor is the server's own, a space and the
-/// address.
+/// Scans the primaries in the order of their addresses. A cursor consists of the server's own
+/// cursor, a space and the server's address.
 async fn page(client: &Client, prefix: &[u8], cursor: Option<&[u8]>) -> Result<Page, StoreError> {
     let primaries = client.nodes.primaries(client.layout).await?;
     let (position, address) = match cursor {
@@ -52,6 +52,7 @@ async fn page(client: &Client, prefix: &[u8], cursor: Option<&[u8]>) -> Result<P
             (position.parse().map_err(|_| scan::invalid_cursor())?, Some(address))
         }
     };
+
     let is_done =
         |server: &&Arc<Server>| address.is_some_and(|it| server.address().to_string() != it);
     let mut rest = primaries.iter().skip_while(is_done);

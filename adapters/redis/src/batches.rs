@@ -1,7 +1,8 @@
 //! Sends the acquires and releases that are ready at the same time as one script.
 //!
-//! A request that finds no other in progress is sent by its caller. The others go to a task, which sends
-//! whatever has arrived each time it runs. It waits neither for more requests nor for earlier replies.
+//! A request that finds no other in progress is sent by its caller. The others go to a task, which
+//! sends whatever has arrived each time it runs. It waits neither for more requests nor for earlier
+//! replies.
 
 use std::{
     sync::{
@@ -46,16 +47,18 @@ struct Shared {
     is_disabled: AtomicBool,
 }
 
+/// A request that waits to be sent in a batch.
 struct Entry {
     lock: LockName,
     request: RequestKind,
     seniority: Option<Seniority>,
     /// Gets `None` if the request must be sent alone.
     reply: oneshot::Sender<Option<Result<Reply, StoreError>>>,
-    /// It outlasts a caller that gives up, whose release must not overtake its acquire.
+    /// Counts the request even after its caller gives up, so that a release cannot overtake it.
     counted: InProgress,
 }
 
+/// Counts as one request in progress until it is dropped.
 struct InProgress(Arc<Shared>);
 
 impl Batches {
@@ -83,7 +86,9 @@ impl Batches {
                 reply,
                 counted,
             };
-            drop(self.task.get_or_init(|| self.start(keys.clone())).0.send(entry));
+            let (queue, _) = self.task.get_or_init(|| self.start(keys.clone()));
+            drop(queue.send(entry));
+
             let unanswered = session.timeout_guard(call.time_left);
             let replied = replied.await;
             unanswered.over();
@@ -98,6 +103,7 @@ impl Batches {
         alone().await
     }
 
+    /// Starts the task that sends batches, and returns its queue.
     fn start(&self, keys: KeyOptions) -> (mpsc::UnboundedSender<Entry>, JoinSet<()>) {
         let (sender, mut receiver) = mpsc::unbounded_channel();
         let batches = stream::poll_fn(move |cx| {
@@ -105,7 +111,9 @@ impl Batches {
             let count = ready!(receiver.poll_recv_many(cx, &mut entries, MOST));
             Poll::Ready((count > 0).then_some(entries))
         });
-        let (shared, mut task) = (Arc::clone(&self.shared), JoinSet::new());
+
+        let shared = Arc::clone(&self.shared);
+        let mut task = JoinSet::new();
         let send_all = async move {
             batches.for_each_concurrent(None, |entries| shared.send(&keys, entries)).await;
         };
@@ -115,13 +123,16 @@ impl Batches {
 }
 
 impl Shared {
+    /// Sends one batch, and passes each entry its result.
     async fn send(&self, keys: &KeyOptions, entries: Vec<Entry>) {
-        let (address, mut line) = (self.session.address(), String::new());
+        let address = self.session.address();
+        let mut line = String::new();
         let Some(command) = pack(keys, &entries) else { return finish(entries, |_| None) };
         let value = match self.session.send(&command, None).await {
             Ok(value) => value,
             Err(error) => return finish(entries, |_| Some(Err(error.clone()))),
         };
+
         let garbled = || self.session.close_as_garbled();
         let outcome = batch::read(answer(&value, &mut line), entries.len());
         // The cause of an abort may recur, and would fail every retry too.
@@ -157,12 +168,16 @@ impl Drop for InProgress {
     }
 }
 
+/// Builds the command for a batch.
 fn pack(keys: &KeyOptions, entries: &[Entry]) -> Option<Cmd> {
-    let (mut command, mut joined) = (Cmd::new(), Vec::new());
+    let mut command = Cmd::new();
+    let mut joined = Vec::new();
     let requests = entries.iter().map(|entry| (entry.lock.as_bytes(), entry.request));
     batch::write(&keys.namespace().ok()?, requests, |parts| {
         joined.clear();
-        parts.iter().for_each(|part| joined.extend_from_slice(part.as_bytes()));
+        for part in parts {
+            joined.extend_from_slice(part.as_bytes());
+        }
         command.arg(joined.as_slice());
     });
     for entry in entries {
@@ -171,12 +186,13 @@ fn pack(keys: &KeyOptions, entries: &[Entry]) -> Option<Cmd> {
     Some(command)
 }
 
+/// Passes each entry its result. `None` tells the caller to send its request alone.
 fn finish(
     entries: Vec<Entry>,
     mut result: impl FnMut(RequestKind) -> Option<Result<Reply, StoreError>>,
 ) {
     for Entry { request, reply, counted, .. } in entries {
-        // First, so that the caller's next request does not find this one in progress.
+        // Uncount it first, so that the caller's next request does not find this one in progress.
         drop(counted);
         drop(reply.send(result(request)));
     }

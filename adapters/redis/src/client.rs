@@ -59,7 +59,8 @@ impl Client {
     /// Executes a `Watch` or an `Unwatch` for the waiter that is registered under `key`.
     pub(crate) async fn watch(&self, key: &[u8], call: Call<'_>) -> Result<Answer, StoreError> {
         self.resubscribe();
-        let (waiters, nonce) = (&self.wakeups.waiters, call.request.nonce());
+        let waiters = &self.wakeups.waiters;
+        let nonce = call.request.nonce();
         if let RequestKind::Unwatch { .. } = call.request {
             waiters.remove(key, nonce);
             return Ok(Reply::Released.into());
@@ -85,8 +86,8 @@ impl Client {
         Box::pin(executing)
     }
 
-    /// In a cluster a waiter may poll one node and get wake-ups from another, so its own requests do
-    /// not restore that connection.
+    /// Restores the subscription in a cluster. There a waiter may poll one node and get wake-ups
+    /// from another, so its own requests do not restore that connection.
     pub(crate) fn resubscribe(&self) {
         if self.layout == Layout::Cluster
             && !self.wakeups.waiters.is_empty()

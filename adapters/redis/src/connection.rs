@@ -24,8 +24,8 @@ use crate::{
     wakeups::Wakeups,
 };
 
-/// A primary that becomes a replica keeps its connections, while its name may lead to the new one. A
-/// connection is therefore replaced after `READONLY`, but not more often than this.
+/// A primary that becomes a replica keeps its connections, while its name may lead to the new one.
+/// A connection is therefore replaced after `READONLY`, but not more often than this.
 const MIN_RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Connection {
@@ -43,8 +43,8 @@ pub(crate) struct Connection {
 impl Connection {
     /// Selects the database, reads the settings and loads `scripts`, in one round trip.
     ///
-    /// Every connection refuses Garnet, and a server that may evict the token counter, because after a
-    /// restart or a failover the same address can lead to another server.
+    /// Every connection refuses Garnet, and a server that may evict the token counter, because
+    /// after a restart or a failover the same address can lead to another server.
     pub(crate) async fn prepare(
         session: Session,
         scripts: &[Script],
@@ -63,21 +63,25 @@ impl Connection {
         for script in scripts {
             pipeline.cmd("SCRIPT").arg("LOAD").arg(script.source);
         }
+
         let replies = session.send_all(&pipeline, None).await.map_err(before_request)?;
         let (selected, replies) = replies.split_at_checked(selects.into()).unwrap_or_default();
-        let report = selected.iter().find_map(error_in).map_or_else(|| Report::read(replies), Err);
+        let report = match selected.iter().find_map(error_in) {
+            Some(line) => Err(line),
+            None => Report::read(replies),
+        };
         let report = report.map_err(|line| before_request(server_error(address, &line)))?;
 
-        let is_refused = |concern: &SettingsIssue| {
+        let is_refused = |issue: &SettingsIssue| {
             matches!(
-                concern,
+                issue,
                 SettingsIssue::EvictsCounter(_)
                     | SettingsIssue::UnknownEviction
                     | SettingsIssue::Garnet
             )
         };
-        if let Some(concern) = report.settings.concerns().find(is_refused) {
-            let text = format!("{address}: {}", report.describe(concern));
+        if let Some(issue) = report.settings.concerns().find(is_refused) {
+            let text = format!("{address}: {}", report.describe(issue));
             return Err(StoreError::not_sent(text).with_kind(ErrorKind::UnsafeSettings));
         }
         let session = Arc::new(session);
@@ -111,6 +115,7 @@ impl Connection {
             Some(reply) if !self.fallbacks.learn(&reply) => reply,
             Some(_) | None => Box::pin(self.fallbacks.send(&self.session, request)).await?,
         };
+
         if error_in(&reply)
             .is_some_and(|line| ErrorReply::read(line.as_bytes()).code() == "READONLY")
             && self.opened.elapsed() > MIN_RECONNECT_INTERVAL
@@ -120,8 +125,8 @@ impl Connection {
         Ok(reply)
     }
 
-    /// Returns `None` if keys may be on several shards, or if scripts need a fallback, which batches
-    /// do not have.
+    /// Returns `None` if keys may be on several shards, or if scripts need a fallback, which
+    /// batches do not have.
     pub(crate) fn batches(&self) -> Option<&Batches> {
         let can_batch = self.report.settings.is_single_server() && !self.fallbacks.are_needed();
         can_batch.then_some(&self.batches)

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use crate::{
     address::Address,
     connection::Connection,
-    failure::{error_line, refused_keys, timed_out, trouble_error, with_keys, wrong_type},
+    failure::{dialect_error, error_line, refused_keys, timed_out, with_keys, wrong_type},
     key_options::KeyOptions,
 };
 
@@ -47,13 +47,15 @@ pub(crate) async fn run<'a, A: Ask>(
     time_left: Option<Duration>,
 ) -> Result<A::Reply, StoreError> {
     let (mut conversation, step) = start();
-    let (mut next, mut reply, mut refused) = (pack(keys, step), None, None);
+    let mut next = pack(keys, step);
+    let mut reply = None;
+    let mut refused = None;
     loop {
         let command = match next {
             ControlFlow::Continue(command) => command,
             ControlFlow::Break(outcome) => {
-                return outcome.map_err(|trouble| {
-                    with_keys(trouble_error(route.address(), trouble, reply.as_ref()), refused)
+                return outcome.map_err(|error| {
+                    with_keys(dialect_error(route.address(), error, reply.as_ref()), refused)
                 });
             }
         };
@@ -64,8 +66,8 @@ pub(crate) async fn run<'a, A: Ask>(
         }
         refused = refused_keys(&command, value);
         next = pack(keys, conversation.next(answer(value, &mut String::new())));
-        if let ControlFlow::Break(Err(trouble)) = next {
-            received.connection.session.close_if_garbled(trouble);
+        if let ControlFlow::Break(Err(error)) = next {
+            received.connection.session.close_if_garbled(error);
         }
     }
 }
@@ -93,12 +95,13 @@ pub(crate) fn answer<'v>(value: &'v Value, line: &'v mut String) -> Answer<'v> {
     }
 }
 
-/// A [`Step`] is too large to keep across an `await`.
+/// Converts a step to the next command or the outcome. A [`Step`] is too large to keep across an
+/// `await`.
 fn pack<R>(keys: &KeyOptions, step: Step<'_, R>) -> ControlFlow<Result<R, DialectError>, Cmd> {
     match step {
         Step::Send(command) => match keys.pack(&command) {
             Ok(command) => ControlFlow::Continue(command),
-            Err(trouble) => ControlFlow::Break(Err(trouble)),
+            Err(error) => ControlFlow::Break(Err(error)),
         },
         Step::Done(outcome) => ControlFlow::Break(outcome),
     }

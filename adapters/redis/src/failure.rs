@@ -19,15 +19,17 @@ pub(crate) fn server_error(address: &Address, line: &str) -> StoreError {
 pub(crate) fn server_error_with(address: &Address, line: &str, advice: Option<&str>) -> StoreError {
     let reply = ErrorReply::read(line.as_bytes());
     // What follows is the start of the command, which may include a part of the password.
-    let said = line.split(", with args beginning with").next().unwrap_or(line);
-    let said = server_text(said, address.passwords());
+    let quoted = line.split(", with args beginning with").next().unwrap_or(line);
+    let quoted = server_text(quoted, address.passwords());
     let text = match advice.or_else(|| reply.advice()) {
-        Some(advice) => format!("{address}: {advice} (the server replied: {said})"),
-        None => format!("{address}: the server replied: {said}"),
+        Some(advice) => format!("{address}: {advice} (the server replied: {quoted})"),
+        None => format!("{address}: the server replied: {quoted}"),
     };
+
     let error = StoreError::new(reply.failure(), text).with_kind(kind(reply.code(), line));
+    // Prefer the code that the dialect has recognised to the reply's first word.
     let is_code = |word: &&str| !word.is_empty() && word.bytes().all(|b| b.is_ascii_uppercase());
-    match [reply.code()].into_iter().chain(said.split(' ').next()).find(is_code) {
+    match [reply.code()].into_iter().chain(quoted.split(' ').next()).find(is_code) {
         Some(code) => error.with_code(code),
         None => error,
     }
@@ -41,6 +43,7 @@ fn kind(code: &str, line: &str) -> ErrorKind {
         "OOM" | "BUSY" => ErrorKind::Overloaded,
         "LOADING" | "READONLY" | "MASTERDOWN" | "CLUSTERDOWN" | "NOREPLICAS" | "MOVED" | "ASK"
         | "TRYAGAIN" => ErrorKind::Unreachable,
+        // Matches both "unknown" and "Unknown".
         "ERR" if mentions(&["nknown "]) => ErrorKind::Other,
         "ERR" if mentions(&["max number of clients"]) => ErrorKind::Overloaded,
         "ERR" if mentions(&["password configured"]) => ErrorKind::Authentication,
@@ -51,15 +54,15 @@ fn kind(code: &str, line: &str) -> ErrorKind {
 }
 
 /// Describes why a conversation failed. `reply` is the last one that the server sent.
-pub(crate) fn trouble_error(
+pub(crate) fn dialect_error(
     address: &Address,
-    trouble: DialectError,
+    cause: DialectError,
     reply: Option<&Value>,
 ) -> StoreError {
-    if let (DialectError::Answered(_), Some(Value::ServerError(error))) = (trouble, reply) {
+    if let (DialectError::Answered(_), Some(Value::ServerError(error))) = (cause, reply) {
         return server_error(address, &error_line(error));
     }
-    StoreError::new(trouble.failure(), format!("{address}: {trouble}")).with_kind(ErrorKind::Other)
+    StoreError::new(cause.failure(), format!("{address}: {cause}")).with_kind(ErrorKind::Other)
 }
 
 /// Names the lock's key if `reply` says that a key of the script `command` has another type.
@@ -95,40 +98,42 @@ pub(crate) fn refused_keys(command: &Cmd, reply: &Value) -> Option<Box<str>> {
 /// Adds the result of [`refused_keys`] to `error`.
 pub(crate) fn with_keys(error: StoreError, keys: Option<Box<str>>) -> StoreError {
     let Some(keys) = keys else { return error };
-    like(&error, error.failure(), format!("{error}; the request's keys are {keys}"))
+    with_kind_of(&error, error.failure(), format!("{error}; the request's keys are {keys}"))
 }
 
-/// The connection ended after the request was written.
+/// Returns the error for a connection that ended after the request was written.
 pub(crate) fn connection_lost(address: &Address, error: &RedisError) -> StoreError {
     let cause = server_text(&error.to_string(), address.passwords());
     StoreError::unknown(format!("{address}: the connection ended before the reply: {cause}"))
 }
 
-/// The request may have been sent.
+/// Returns the error for a request that timed out, and may have been sent.
 pub(crate) fn timed_out(address: &Address, limit: Duration) -> StoreError {
     StoreError::unknown(format!("{address}: no reply within {limit:?}"))
 }
 
-/// Reclassifies an error that occurred while preparing for the caller's request, which was not sent.
+/// Reclassifies an error that occurred while preparing for the caller's request, which was not
+/// sent.
 pub(crate) fn before_request(error: StoreError) -> StoreError {
     if error.failure() == Failure::Unknown { error.with_failure(Failure::NotSent) } else { error }
 }
 
-/// Combines the errors of several hosts. The kind is that of the most specific one, and the result is
-/// permanent only if every error is.
+/// Combines the errors of several hosts. The kind is that of the most specific one, and the result
+/// is permanent only if every error is.
 pub(crate) fn combine(errors: &[StoreError]) -> StoreError {
     let text = errors.iter().map(StoreError::to_string).collect::<Vec<_>>().join("; ");
     let specific = errors.iter().find(|error| error.kind() != ErrorKind::Unreachable);
     match specific.or_else(|| errors.first()) {
         Some(error) if errors.len() == 1 || errors.iter().all(is_permanent) => {
-            before_request(like(error, error.failure(), text))
+            before_request(with_kind_of(error, error.failure(), text))
         }
-        Some(error) => like(error, Failure::NotSent, text),
+        Some(error) => with_kind_of(error, Failure::NotSent, text),
         None => StoreError::not_sent(text),
     }
 }
 
-fn like(error: &StoreError, failure: Failure, text: String) -> StoreError {
+/// Returns a new error with the kind and the code of `error`.
+fn with_kind_of(error: &StoreError, failure: Failure, text: String) -> StoreError {
     let new = StoreError::new(failure, text).with_kind(error.kind());
     match error.code() {
         Some(code) => new.with_code(code),

@@ -23,11 +23,19 @@ pub(crate) struct Fallbacks {
     substitutes: AtomicBool,
 }
 
+/// The values of [`Fallbacks`] at one moment.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Snapshot {
+    no_evalsha: bool,
+    no_eval: bool,
+    substitutes: bool,
+}
+
 /// A command for one session.
 #[derive(Clone, Copy)]
 pub(crate) struct Request<'a> {
     pub(crate) command: &'a Cmd,
-    /// It follows an `ASK` redirect.
+    /// Whether it follows an `ASK` redirect.
     pub(crate) asking: bool,
     pub(crate) time_left: Option<Duration>,
 }
@@ -84,17 +92,20 @@ impl Fallbacks {
             _ => (None, &[][..]),
         };
         let Some(source) = source else { return request.send(session).await };
+
         loop {
-            let known = self.state();
+            let known = self.snapshot();
             let reply = Self::send_as(known, session, request, source, rest).await?;
-            if !self.learn(&reply) || self.state() == known {
+            if !self.learn(&reply) || self.snapshot() == known {
                 return Ok(reply);
             }
         }
     }
 
+    /// Sends the script `source` with the arguments `rest`, avoiding what is known to be
+    /// unavailable.
     async fn send_as(
-        [no_evalsha, no_eval, substitutes]: [bool; 3],
+        Snapshot { no_evalsha, no_eval, substitutes }: Snapshot,
         session: &Session,
         request: Request<'_>,
         source: &[u8],
@@ -111,6 +122,7 @@ impl Fallbacks {
         if no_evalsha {
             return Request { command: &command("EVAL", &source), ..request }.send(session).await;
         }
+
         let by_hash =
             command("EVALSHA", sha1_smol::Sha1::from(&source).digest().to_string().as_bytes());
         let by_hash = Request { command: &by_hash, ..request };
@@ -118,6 +130,7 @@ impl Fallbacks {
         if !error_in(&reply).is_some_and(|line| line.starts_with("NOSCRIPT")) {
             return Ok(reply);
         }
+
         if !no_eval {
             return Request { command: &command("EVAL", &source), ..request }.send(session).await;
         }
@@ -127,8 +140,12 @@ impl Fallbacks {
         if error_in(&loaded).is_some() { Ok(loaded) } else { by_hash.send(session).await }
     }
 
-    fn state(&self) -> [bool; 3] {
-        [&self.no_evalsha, &self.no_eval, &self.substitutes].map(|flag| flag.load(Relaxed))
+    fn snapshot(&self) -> Snapshot {
+        Snapshot {
+            no_evalsha: self.no_evalsha.load(Relaxed),
+            no_eval: self.no_eval.load(Relaxed),
+            substitutes: self.substitutes.load(Relaxed),
+        }
     }
 }
 

@@ -7,8 +7,8 @@ use crate::{conversation::Started, store::RedisStore};
 impl RedisStore {
     /// Sets `key` to `value` unless a token higher than `token` has been installed for `resource`.
     /// The check and the write are atomic. In a cluster, `key` must be in the hash slot of
-    /// `resource`, as `{orders}:total` is for `orders`. The URL option `prefix` applies to the fence,
-    /// but not to `key`.
+    /// `resource`, as `{orders}:total` is for `orders`. The URL option `prefix` applies to the
+    /// fence, but not to `key`.
     ///
     /// # Errors
     ///
@@ -22,12 +22,13 @@ impl RedisStore {
         value: &[u8],
     ) -> Result<(), FenceError> {
         let fence = Self::fence_key(resource);
-        self.offer(fence::write(&fence, token, key, value)).await
+        self.run_check(fence::write(&fence, token, key, value)).await
     }
 
-    /// Returns the value of `key`, or `None` if it does not exist, unless a writer after this reader has
-    /// been installed for `resource`. The check and the read are atomic. Call
-    /// [`install_read`](Fences::install_read) once before. `key` is placed as for [`write`](Self::write).
+    /// Returns the value of `key`, or `None` if it does not exist, unless a writer after this
+    /// reader has been installed for `resource`. The check and the read are atomic. Call
+    /// [`install_read`](Fences::install_read) once before. `key` is placed as for
+    /// [`write`](Self::write).
     ///
     /// # Errors
     ///
@@ -39,24 +40,25 @@ impl RedisStore {
         token: ReadToken,
         key: &[u8],
     ) -> Result<Option<Vec<u8>>, FenceError> {
-        let (fence, note) = (Self::fence_key(resource), note_key(resource));
+        let fence = Self::fence_key(resource);
+        let note = note_key(resource);
         Ok(self.client().run_once(fence::read(&fence, &note, token, key, <[u8]>::to_vec)).await??)
     }
 
     /// Returns the key of the fence of `resource`, which is in the resource's hash slot. To use it
     /// in your own script, start with the check from
-    /// [`Script::WRITE`](tenure_dialects::redis::Script::WRITE). With the URL option `prefix`, put the
-    /// prefix before this key.
+    /// [`Script::WRITE`](tenure_dialects::redis::Script::WRITE). With the URL option `prefix`, put
+    /// the prefix before this key.
     #[must_use]
     pub fn fence_key(resource: &[u8]) -> Vec<u8> {
         [fence::key_prefix(resource).as_bytes(), resource].concat()
     }
 
     async fn install_at(&self, fence: Vec<u8>, token: Token) -> Result<(), FenceError> {
-        self.offer(fence::install(&fence, token)).await
+        self.run_check(fence::install(&fence, token)).await
     }
 
-    async fn offer(&self, started: Started<'_, FenceCheck>) -> Result<(), FenceError> {
+    async fn run_check(&self, started: Started<'_, FenceCheck>) -> Result<(), FenceError> {
         self.client().run_once(started).await?.map_err(FenceError::from)
     }
 }
@@ -67,13 +69,15 @@ impl Fences for RedisStore {
     }
 
     fn install_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
-        let (fence, note) = (Self::fence_key(resource), note_key(resource));
-        Box::pin(async move { self.offer(fence::install_read(&fence, &note, token)).await })
+        let fence = Self::fence_key(resource);
+        let note = note_key(resource);
+        Box::pin(async move { self.run_check(fence::install_read(&fence, &note, token)).await })
     }
 
     fn admit_read<'a>(&'a self, resource: &'a [u8], token: ReadToken) -> Admitting<'a> {
-        let (fence, note) = (Self::fence_key(resource), note_key(resource));
-        Box::pin(async move { self.offer(fence::admit_read(&fence, &note, token)).await })
+        let fence = Self::fence_key(resource);
+        let note = note_key(resource);
+        Box::pin(async move { self.run_check(fence::admit_read(&fence, &note, token)).await })
     }
 
     fn reset_period<'a>(

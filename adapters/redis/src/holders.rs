@@ -1,4 +1,4 @@
-//! What holders record about themselves, and how it is read back.
+//! Stores, refreshes and reads the records in which holders identify themselves.
 
 use std::{
     collections::HashMap,
@@ -27,7 +27,16 @@ pub(crate) struct HolderRecords<R> {
     tasks: Arc<Mutex<HashMap<Nonce, Refreshing>>>,
 }
 
+/// Aborts a refresh task when dropped.
 struct Refreshing(AbortHandle);
+
+/// A holder's record, and where to write it.
+struct Record<R> {
+    route: Arc<R>,
+    keys: KeyOptions,
+    lock: LockName,
+    text: String,
+}
 
 impl<R: Route + Send + 'static> HolderRecords<R> {
     pub(crate) fn new(route: Arc<R>, keys: KeyOptions) -> Self {
@@ -42,22 +51,32 @@ impl<R: Route + Send + 'static> HolderRecords<R> {
         token: Token,
         info: &HolderInfo,
     ) -> Result<(), StoreError> {
-        let text = format!("{token} {}", info.encode());
-        let (route, keys, lock) = (Arc::clone(&self.route), self.keys.clone(), lock.clone());
-        let record = Arc::new((route, keys, lock, text));
-        let (refreshed, tasks) = (Arc::clone(&record), Arc::downgrade(&self.tasks));
+        let record = Arc::new(Record {
+            text: format!("{token} {}", info.encode()),
+            route: Arc::clone(&self.route),
+            keys: self.keys.clone(),
+            lock: lock.clone(),
+        });
+
+        let refreshed = Arc::clone(&record);
+        let tasks = Arc::downgrade(&self.tasks);
         let task = spawn(async move {
             loop {
                 sleep(admin::REFRESH).await;
-                if matches!(write(&refreshed, nonce).await, Ok(false)) {
+                if matches!(refreshed.write(nonce).await, Ok(false)) {
                     break;
                 }
             }
-            tasks.upgrade().and_then(|tasks| locked(&tasks).remove(&nonce));
+            if let Some(tasks) = tasks.upgrade() {
+                // Bound to a name, so that it is dropped after the mutex is unlocked.
+                let _finished = locked(&tasks).remove(&nonce);
+            }
         });
-        // Before the request, so that a release deletes the record even if this future is dropped.
+
+        // Register it before the request, so that a release deletes the record even if this future
+        // is dropped.
         locked(&self.tasks).insert(nonce, Refreshing(task.abort_handle()));
-        write(&record, nonce).await.map(drop)
+        record.write(nonce).await.map(drop)
     }
 
     /// Stops refreshing the record of `nonce`, and returns whether it has one.
@@ -88,12 +107,12 @@ impl<R: Route + Send + 'static> HolderRecords<R> {
     }
 }
 
-async fn write<R: Route>(
-    (route, keys, lock, text): &(Arc<R>, KeyOptions, LockName, String),
-    nonce: Nonce,
-) -> Result<bool, StoreError> {
-    let record = admin::record(lock.as_bytes(), nonce, text.as_bytes());
-    run_within(&**route, keys, record, timeouts::DEFAULT).await
+impl<R: Route> Record<R> {
+    /// Writes the record, and returns whether `nonce` still holds the lock.
+    async fn write(&self, nonce: Nonce) -> Result<bool, StoreError> {
+        let record = admin::record(self.lock.as_bytes(), nonce, self.text.as_bytes());
+        run_within(&*self.route, &self.keys, record, timeouts::DEFAULT).await
+    }
 }
 
 /// Describes a key that Tenure did not write. A plain `SET NX` lock cannot be told from data.

@@ -1,7 +1,7 @@
 //! The task that reads and writes a connection.
 //!
-//! On plain TCP, a request that comes alone is written by its sender. Waking the task, perhaps on another
-//! thread, takes about as long as a nearby server needs to reply.
+//! On plain TCP, a request that comes alone is written by its sender. Waking the task, perhaps on
+//! another thread, takes about as long as a nearby server needs to reply.
 
 use std::{
     future::poll_fn,
@@ -43,7 +43,8 @@ pub(crate) struct IoTask {
 }
 
 impl IoTask {
-    /// Logs in and starts the task, which does all I/O. For `is_garbled`, see [`CheckedStream::new`].
+    /// Logs in and starts the task, which does all I/O. For `is_garbled`, see
+    /// [`CheckedStream::new`].
     pub(crate) async fn start(
         stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         is_garbled: Arc<AtomicBool>,
@@ -74,14 +75,16 @@ impl IoTask {
 
     fn spawn(driver: BoxFuture<'static, ()>, wakers: Arc<Wakers>, direct_writes: usize) -> Self {
         let driver = Arc::new(Mutex::new(driver.fuse()));
-        let (weak, task_wakers) = (Arc::downgrade(&driver), Arc::clone(&wakers));
+        let weak = Arc::downgrade(&driver);
+        let task_wakers = Arc::clone(&wakers);
         let waker = Waker::from(Arc::clone(&wakers));
         let task = spawn(poll_fn(move |cx| {
             task_wakers.task.register(cx.waker());
             let Ok(mut driver) = driver.lock() else { return Poll::Ready(()) };
             driver.poll_unpin(&mut Context::from_waker(&waker))
         }));
-        let (task, direct_write) = (task.abort_handle(), Semaphore::new(direct_writes));
+        let task = task.abort_handle();
+        let direct_write = Semaphore::new(direct_writes);
         Self { driver: weak, wakers, task, direct_write }
     }
 
@@ -106,17 +109,20 @@ impl IoTask {
         self.task.is_finished()
     }
 
-    /// The first poll of a request hands it to the driver, and the driver's next poll writes it.
+    /// Polls `request` once, which hands it to the driver. Then polls the driver, which writes it.
     fn send<F: Future>(&self, request: Pin<&mut F>, cx: &mut Context<'_>) -> Poll<F::Output> {
         let Some(driver) = self.driver.upgrade() else { return request.poll(cx) };
         let Ok(mut driver) = driver.try_lock() else { return request.poll(cx) };
+
+        // Suppress the wake-up of the task, since this sender polls the driver itself.
         self.wakers.muted.swap(true, Ordering::Relaxed);
         let polled = request.poll(cx);
         self.wakers.muted.swap(false, Ordering::Acquire);
 
         let waker = Waker::from(Arc::clone(&self.wakers));
         self.wakers.sending.store(true, Ordering::Relaxed);
-        // If the sender's budget deferred it, it would be woken only when the sender's thread yields.
+        // Ignore tokio's cooperative budget. If that deferred the write, the driver would be woken
+        // only when the sender's thread yields.
         if unconstrained(&mut *driver).poll_unpin(&mut Context::from_waker(&waker)).is_ready() {
             self.stop();
         }
@@ -132,12 +138,13 @@ impl Drop for IoTask {
     }
 }
 
-/// The driver's waker, whichever task polled it. Replies must not depend on a sender, which may never
-/// be polled again.
+/// The driver's waker, whichever task polled it. Replies must not depend on a sender, which may
+/// never be polled again.
 #[derive(Default)]
 struct Wakers {
     task: AtomicWaker,
-    /// Woken as soon as the socket is readable: waking a thread takes longer than reading its reply.
+    /// Woken as soon as the socket is readable: waking a thread takes longer than reading its
+    /// reply.
     sender: AtomicWaker,
     /// A sender is about to poll the driver anyway.
     muted: AtomicBool,
@@ -154,8 +161,8 @@ impl Wake for Wakers {
     }
 }
 
-/// Leaves all reading to the task. A sender has its state machine locked, and a server that never stops
-/// sending would make it miss its deadline.
+/// A read half that leaves all reading to the task. A sender has its state machine locked, and a
+/// server that never stops sending would make it miss its deadline.
 struct Reader {
     half: OwnedReadHalf,
     wakers: Arc<Wakers>,
@@ -205,7 +212,7 @@ mod tests {
     struct Client(MultiplexedConnection, IoTask);
 
     impl Client {
-        async fn and_server() -> (Self, net::TcpStream) {
+        async fn connect() -> (Self, net::TcpStream) {
             let listener = TcpListener::bind("127.0.0.1:0").unwrap();
             let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
             stream.set_nodelay(true).unwrap();
@@ -231,9 +238,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_first_request_leaves_at_once_and_the_next_does_not_depend_on_its_sender() {
-        let (client, mut server) = Client::and_server().await;
-        let (mut first, mut second) = (pin!(client.ping()), pin!(client.ping()));
+    async fn first_request_is_written_by_its_sender_and_second_by_task() {
+        let (client, mut server) = Client::connect().await;
+        let mut first = pin!(client.ping());
+        let mut second = pin!(client.ping());
         assert!(poll!(&mut first).is_pending() && poll!(&mut second).is_pending());
         assert_eq!(received(&mut server), PING);
         yield_now().await;
@@ -243,9 +251,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_comes_in_while_somebody_sends_is_left_to_the_task() {
-        let (client, mut server) = Client::and_server().await;
-        let (mut commands, ping) = (client.0.clone(), cmd("PING"));
+    async fn sender_leaves_incoming_replies_to_task() {
+        let (client, mut server) = Client::connect().await;
+        let mut commands = client.0.clone();
+        let ping = cmd("PING");
         let mut first = pin!(commands.send_packed_command(&ping));
         assert!(poll!(&mut first).is_pending());
         yield_now().await;
@@ -259,24 +268,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_leaves_though_it_took_the_last_of_its_senders_budget() {
-        let (client, mut server) = Client::and_server().await;
+    async fn request_is_written_when_senders_budget_is_exhausted() {
+        let (client, mut server) = Client::connect().await;
         let request = pin!(async {
-            let (mut commands, ping) = (client.0.clone(), cmd("PING"));
-            let mut asked = pin!(commands.send_packed_command(&ping));
-            assert!(poll!(&mut asked).is_pending());
+            let mut commands = client.0.clone();
+            let ping = cmd("PING");
+            let mut pending = pin!(commands.send_packed_command(&ping));
+            assert!(poll!(&mut pending).is_pending());
             while has_budget_remaining() {
                 consume_budget().await;
             }
-            asked.await
+            pending.await
         });
         assert!(poll!(pin!(client.1.run(request))).is_pending());
         assert_eq!(received(&mut server), PING);
     }
 
     #[tokio::test]
-    async fn dropped_it_hangs_up() {
-        let (Client(_commands, io_task), mut server) = Client::and_server().await;
+    async fn drop_closes_connection() {
+        let (Client(_commands, io_task), mut server) = Client::connect().await;
         drop(io_task);
         yield_now().await;
         assert_eq!(received(&mut server), b"");

@@ -35,7 +35,7 @@ impl KeyOptions {
         if self.prefix.is_empty() { place } else { format!("prefix {:?} in {place}", self.prefix) }
     }
 
-    /// It cannot fail, because `new` has checked the prefix.
+    /// Returns the options as a namespace. This cannot fail, because `new` has checked the prefix.
     pub(crate) fn namespace(&self) -> Result<Namespace<'_>, DialectError> {
         let namespace =
             Namespace::new(self.prefix.as_bytes()).map_err(|_| DialectError::ReservedName)?;

@@ -18,8 +18,8 @@ impl Leaders for RedisStore {
             let lock = lock.as_bytes();
             let key = key(lock);
             let started = leader::proclaim(lock, &key, leader, value);
-            let shown = self.client().run_once(started).await?;
-            shown.then_some(()).ok_or_else(StoreError::deposed)
+            let published = self.client().run_once(started).await?;
+            if published { Ok(()) } else { Err(StoreError::deposed()) }
         })
     }
 
@@ -44,8 +44,8 @@ impl Ask for ReadLeader {
     type Reply = Option<LeaderRecord>;
 
     fn read(&self, answer: Answer<'_>) -> Option<Option<LeaderRecord>> {
-        let shown =
-            |sight: Observation<'_>| LeaderRecord::new(sight.leader, sight.remaining, sight.value);
-        Some(Observation::read(answer)?.map(shown))
+        let to_record =
+            |found: Observation<'_>| LeaderRecord::new(found.leader, found.remaining, found.value);
+        Some(Observation::read(answer)?.map(to_record))
     }
 }

@@ -29,10 +29,12 @@ use crate::{
 /// How many redirects one command follows while a cluster is being resharded.
 const MAX_REDIRECTS: usize = 3;
 
+/// The known nodes of a cluster, or the one standalone server.
 pub(crate) struct Nodes {
     /// The node in the URL.
     seed: Arc<Server>,
     in_cluster: AtomicBool,
+    /// Whether a waiter has ever asked for wake-ups.
     has_listened: AtomicBool,
     topology: Mutex<Topology>,
 }
@@ -61,8 +63,8 @@ impl Nodes {
         }
     }
 
-    /// Discovers the other nodes now, and again on each new connection to the entry, so that they are
-    /// known when it fails. Returns all nodes, or none if the user may not ask.
+    /// Discovers the other nodes now, and again on each new connection to the entry, so that they
+    /// are known when it fails. Returns all nodes, or none if the user may not ask.
     pub(crate) async fn join_cluster(
         &self,
         connection: &Connection,
@@ -73,7 +75,8 @@ impl Nodes {
         self.discover(connection, None).await
     }
 
-    /// Returns whether wake-ups have stopped, with no connection on the way that would restore them.
+    /// Returns whether wake-ups have stopped, with no connection on the way that would restore
+    /// them.
     pub(crate) fn needs_subscription(&self) -> bool {
         let entry = self.entry();
         self.has_listened.load(Ordering::Relaxed)
@@ -125,6 +128,7 @@ impl Nodes {
         if let Some(line) = error_in(&slots) {
             return Err(server_error(self.address(), &line));
         }
+
         let mut topology = locked(&self.topology);
         let nodes =
             endpoints(&slots, 1).map(|(host, port)| self.node_at(&mut topology, host, port));
@@ -143,8 +147,11 @@ impl Nodes {
         time_left: Option<Duration>,
     ) -> Result<Arc<Connection>, StoreError> {
         let connection = node.get(time_left).await;
-        let connection =
-            connection.inspect_err(|_| locked(&self.topology).lose(node, &self.seed))?;
+        if connection.is_err() {
+            locked(&self.topology).lose(node, &self.seed);
+        }
+        let connection = connection?;
+
         if self.in_cluster.load(Ordering::Relaxed)
             && Arc::ptr_eq(node, &self.entry())
             && connection.take_new()
@@ -154,6 +161,7 @@ impl Nodes {
         Ok(connection)
     }
 
+    /// Updates the known nodes from `CLUSTER SLOTS`, and returns them, or none if it lists none.
     async fn discover(
         &self,
         connection: &Connection,
@@ -168,6 +176,7 @@ impl Nodes {
             // Keep the nodes that redirects have revealed.
             return Ok(listed);
         }
+
         let is_listed = |node: &Arc<Server>| listed.iter().any(|other| Arc::ptr_eq(other, node));
         topology.by_address.retain(|_, node| Arc::ptr_eq(node, &self.seed) || is_listed(node));
         Ok(topology.by_address.values().map(Arc::clone).collect())
@@ -210,7 +219,9 @@ impl Route for Nodes {
         command: &Cmd,
         time_left: Option<Duration>,
     ) -> Result<Received, StoreError> {
-        let (mut node, mut asking, mut redirects) = (self.node_for(command), false, 0);
+        let mut node = self.node_for(command);
+        let mut asking = false;
+        let mut redirects = 0;
         loop {
             let connection = self.connection(&node, time_left).await?;
             let reply = connection.run(Request { command, asking, time_left }).await?;
@@ -229,8 +240,8 @@ impl Route for Nodes {
 }
 
 impl Topology {
-    /// Forgets an unreachable node. After any other entry, the seed is tried again, because its name
-    /// may lead to another host by now.
+    /// Forgets an unreachable node. After any other entry, the seed is tried again, because its
+    /// name may lead to another host by now.
     fn lose(&mut self, node: &Arc<Server>, seed: &Arc<Server>) {
         let was_entry = Arc::ptr_eq(&self.entry, node);
         self.avoid(node);
@@ -244,8 +255,8 @@ impl Topology {
         self.by_address.retain(|_, other| !Arc::ptr_eq(other, node));
     }
 
-    /// Sends the requests for the slots of `node` to the entry. If it is the entry, the next node in
-    /// rotation replaces it, since several may be down.
+    /// Sends the requests for the slots of `node` to the entry. If it is the entry, the next node
+    /// in rotation replaces it, since several may be down.
     fn avoid(&mut self, node: &Arc<Server>) {
         self.by_slot.retain(|_, other| !Arc::ptr_eq(other, node));
         if Arc::ptr_eq(&self.entry, node) {
@@ -258,8 +269,8 @@ impl Topology {
     }
 }
 
-/// Returns up to `limit` nodes of each range in a reply to `CLUSTER SLOTS`, the primary first. `None` is
-/// the host that replied.
+/// Returns up to `limit` nodes of each range in a reply to `CLUSTER SLOTS`, the primary first.
+/// `None` is the host that replied.
 fn endpoints(slots: &Value, limit: usize) -> impl Iterator<Item = (Option<&str>, u16)> {
     let ranges = slots.as_sequence().unwrap_or_default().iter();
     let nodes = ranges

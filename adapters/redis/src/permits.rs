@@ -1,4 +1,4 @@
-//! A semaphore's permit in one script.
+//! Acquires, renews and releases a semaphore's permit with one script.
 
 use futures_util::future::join3;
 use redis::Cmd;
@@ -9,7 +9,7 @@ use tenure_store::{Call, PermitFuture, Permits, StoreError};
 use crate::{
     client::Client,
     conversation::{Received, Route as _, answer},
-    failure::trouble_error,
+    failure::dialect_error,
 };
 
 impl Permits for Client {
@@ -22,6 +22,8 @@ impl Permits for Client {
             let RequestKind::Release { nonce } = call.request else {
                 return self.run_permit(call, permit).await;
             };
+
+            // A release also deletes the holder's records, of the slot and of the shared hold.
             let lock = call.lock.as_bytes();
             let forget_slot = async {
                 let nonce = PermitLease::slot_nonce(nonce);
@@ -46,12 +48,13 @@ impl Client {
         call: Call<'_>,
         permit: PermitRequest,
     ) -> Result<PermitReply, StoreError> {
-        let not_sent = |trouble| trouble_error(self.nodes.address(), trouble, None);
+        let not_sent = |error| dialect_error(self.nodes.address(), error, None);
         let namespace = self.keys.namespace().map_err(not_sent)?;
         let mut conversation =
             Conversation::new(namespace, call.lock.as_bytes(), permit).map_err(not_sent)?;
         loop {
-            let (mut buffer, mut command) = (vec![0; conversation.buffer_len()], Cmd::new());
+            let mut buffer = vec![0; conversation.buffer_len()];
+            let mut command = Cmd::new();
             let mut add = |arg: &[u8]| {
                 command.arg(arg);
             };
@@ -59,13 +62,14 @@ impl Client {
                 .command(&mut buffer, &mut add)
                 .ok_or(DialectError::Unsupported)
                 .map_err(not_sent)?;
+
             let Received { reply, connection } = self.nodes.send(&command, call.time_left).await?;
             if let Some(outcome) = conversation.next(answer(&reply, &mut String::new())) {
-                if let Err(trouble) = outcome {
-                    connection.session.close_if_garbled(trouble);
+                if let Err(error) = outcome {
+                    connection.session.close_if_garbled(error);
                 }
                 return outcome
-                    .map_err(|trouble| trouble_error(self.nodes.address(), trouble, Some(&reply)));
+                    .map_err(|error| dialect_error(self.nodes.address(), error, Some(&reply)));
             }
         }
     }

@@ -25,12 +25,14 @@ pub(crate) fn key(lock: &[u8]) -> Vec<u8> {
 
 /// Hands `lock` to its first waiter if it is free, which any claim does. If that fails, the waiter
 /// notices when it polls.
-pub(crate) async fn hand_on(client: &Client, lock: &[u8]) {
-    let (key, nobody) = (key(lock), queue::Client::from_bytes([0; 8]));
+pub(crate) async fn hand_off(client: &Client, lock: &[u8]) {
+    let key = key(lock);
+    let nobody = queue::Client::from_bytes([0; 8]);
     let claim = RequestKind::Claim { nonce: Nonce::from_bytes([0; 16]), term: queue::HANDED };
     let _ = client.run_once(queue::start(client.layout, lock, &key, nobody, claim)).await;
 }
 
+/// Executes `call` for the store whose queue ID is `id`.
 pub(crate) async fn execute(
     client: &Client,
     id: queue::Client,
@@ -38,29 +40,34 @@ pub(crate) async fn execute(
 ) -> Result<Answer, StoreError> {
     client.resubscribe();
     let Call { request, time_left, notices, .. } = call;
-    // It waits for the subscription, which an enqueue does not.
+    // A watch waits for the subscription, which an enqueue does not.
     if let RequestKind::Watch { .. } = request {
         client.nodes.listen(time_left).await?;
         return Ok(Reply::Watching.into());
     }
+
+    // A hand-off message has already brought the grant, so the claim needs no request.
     if let RequestKind::Claim { nonce, .. } = request
         && let Some((token, since)) = client.wakeups.take_hand_off(nonce)
     {
         let promise = Promise::Term(queue::HANDED);
         return Ok(Answer::shared(Reply::Granted { nonce, token, promise }, since));
     }
+
     let lock = call.lock.as_bytes();
     let key = key(lock);
-    let (nonce, waiters) = (request.nonce(), &client.wakeups.waiters);
+    let nonce = request.nonce();
+    let waiters = &client.wakeups.waiters;
     let waiter_key = Arg::from(nonce);
     let waiter_key = waiter_key.as_bytes();
     let was_waiting = waiters.contains(waiter_key);
     if let RequestKind::Enqueue { .. } = request {
-        // Even without a reply it may be in the queue, until it releases.
+        // Even without a reply the waiter may be in the queue, until it releases.
         waiters.add(waiter_key, nonce, notices).keep();
     } else if let RequestKind::Release { .. } = request {
         waiters.remove(waiter_key, nonce);
     }
+
     let start = || queue::start(client.layout, lock, &key, id, request);
     let mut reply = client.run(start, time_left).await;
     if let RequestKind::Renew { .. } | RequestKind::Release { .. } = request
@@ -68,16 +75,19 @@ pub(crate) async fn execute(
         && reply.as_ref().is_err_and(|error| error.failure() == REFUSED_FOR_NOW)
     {
         // While a slot migrates, a node refuses a script if it lacks one of its keys, such as an
-        // empty queue. A holder does not need the queue. A waiter is gone only if the queue says so.
+        // empty queue. A holder does not need the queue. A waiter is gone only if the queue says
+        // so.
         let start = || dialect::start(client.layout, lock, request);
         let without_queue = Box::pin(client.run(start, time_left)).await;
         if !matches!(without_queue, Ok(Reply::Gone)) {
             reply = without_queue;
         }
     }
+
     let waits = match (&reply, request) {
         (Ok(Reply::Granted { .. } | Reply::Gone), _) => false,
-        // A hand-off to an earlier copy may still be on its way, and must count from that copy's time.
+        // A hand-off to an earlier copy may still be on its way, and must count from that copy's
+        // time.
         (Err(error), RequestKind::Enqueue { .. }) => {
             was_waiting || error.failure() == Failure::Unknown
         }

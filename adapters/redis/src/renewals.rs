@@ -10,7 +10,7 @@ use tenure_store::{Renewal, Renewing, StoreError};
 
 use crate::{
     conversation::{self, Route as _, answer},
-    failure::trouble_error,
+    failure::dialect_error,
     fallback::Request,
     key_options::{KeyOptions, packed},
     server::Server,
@@ -37,6 +37,8 @@ impl Renewals {
             Ok(None) => renewals.iter().map(|_| None).collect(),
             Err(error) => return renewals.iter().map(|_| Err(error.clone())).collect(),
         };
+
+        // Send the renewals without an outcome alone, and fill in their results in order.
         let singles = renewals.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_none());
         let singles = singles.map(|(renewal, _)| self.renew_one(renewal, time_left));
         let mut singles = join_all(singles).await.into_iter();
@@ -49,10 +51,13 @@ impl Renewals {
         renewals: &[Renewal<'_>],
         time_left: Duration,
     ) -> Result<Option<Vec<Outcome>>, StoreError> {
+        if renewals.len() < 2 {
+            return Ok(None);
+        }
+        let Ok(namespace) = self.keys.namespace() else { return Ok(None) };
         let mut buffer = Vec::new();
-        let namespace = self.keys.namespace().ok().filter(|_| renewals.len() > 1);
-        let entries = namespace.and_then(|namespace| entries(renewals, namespace, &mut buffer));
-        let Some(entries) = entries else { return Ok(None) };
+        let Some(entries) = entries(renewals, namespace, &mut buffer) else { return Ok(None) };
+
         let (mut conversation, mut command) = renew_many(&entries);
         loop {
             // A new connection may lead to a proxy although the first one did not.
@@ -63,9 +68,9 @@ impl Renewals {
             let packed = packed(command.args());
             let request = Request { command: &packed, asking: false, time_left: Some(time_left) };
             let reply = connection.run(request).await?;
-            let error = |trouble| {
-                connection.session.close_if_garbled(trouble);
-                trouble_error(self.server.address(), trouble, Some(&reply))
+            let error = |cause| {
+                connection.session.close_if_garbled(cause);
+                dialect_error(self.server.address(), cause, Some(&reply))
             };
             match conversation.next(answer(&reply, &mut String::new())) {
                 Step::Send(again) => command = again,
@@ -89,7 +94,8 @@ impl Renewals {
     }
 }
 
-/// Returns `None` if one of the renewals is invalid. `buffer` receives prefixed keys.
+/// Converts the renewals for the dialect, or returns `None` if one is invalid. `buffer` receives
+/// the prefixed keys.
 fn entries<'a>(
     renewals: &[Renewal<'a>],
     namespace: Namespace<'_>,

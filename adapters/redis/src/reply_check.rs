@@ -1,8 +1,10 @@
 //! Ends a connection at the first reply that cannot belong to its command.
 //!
-//! Replies are matched to commands only by their order, so one stray value gives every later request
-//! the reply to an earlier one, which may be a grant. The check therefore sits below the client
-//! library. A request cannot make it in time: it may have been cancelled, or be polled after the next.
+//! Replies are matched to commands only by their order, so one stray value gives every later
+//! request the reply to an earlier one, which may be a grant. The check therefore sits below the
+//! client
+//! library. A request cannot make it in time: it may have been cancelled, or be polled after the
+//! next.
 
 use std::{
     collections::VecDeque,

@@ -10,7 +10,7 @@ use tenure_support::timeouts;
 
 use crate::{
     conversation::Route as _,
-    failure::{error_in, server_error, timed_out, trouble_error},
+    failure::{dialect_error, error_in, server_error, timed_out},
     key_options::KeyOptions,
     server::Server,
     settings::text,
@@ -43,7 +43,7 @@ async fn read(
     cursor: u64,
 ) -> Result<(Vec<LockName>, u64), StoreError> {
     let address = server.address();
-    let namespace = keys.namespace().map_err(|trouble| trouble_error(address, trouble, None))?;
+    let namespace = keys.namespace().map_err(|error| dialect_error(address, error, None))?;
     let connection = server.get(None).await?;
     let mut scan = cmd("SCAN");
     scan.arg(cursor).arg("MATCH").arg(pattern(keys.prefix().as_bytes(), prefix));
@@ -51,12 +51,14 @@ async fn read(
     if let Some(line) = error_in(&reply) {
         return Err(server_error(address, &line));
     }
+
     let garbled = || connection.session.close_as_garbled();
     let Some([next, Value::Array(found)]) = reply.as_sequence() else { return Err(garbled()) };
     let next = text(next).and_then(|next| next.parse().ok()).ok_or_else(garbled)?;
 
     // Only the start of each value is read, because the keys may be an application's large ones.
-    let (mut names, mut heads) = (Vec::new(), Pipeline::new());
+    let mut names = Vec::new();
+    let mut heads = Pipeline::new();
     for key in found {
         let Value::BulkString(key) = key else { return Err(garbled()) };
         let name = namespace.lock_name(key);
@@ -69,6 +71,7 @@ async fn read(
     if names.is_empty() {
         return Ok((names, next));
     }
+
     let mut locks = Vec::new();
     for (name, head) in names.into_iter().zip(connection.session.send_all(&heads, None).await?) {
         let may_be_held = match error_in(&head) {
@@ -80,7 +83,9 @@ async fn read(
             Some(line) if line.starts_with("ASK") || line.starts_with("MOVED") => true,
             Some(line) => return Err(server_error(address, &line)),
         };
-        locks.extend(may_be_held.then_some(name));
+        if may_be_held {
+            locks.push(name);
+        }
     }
     Ok((locks, next))
 }

@@ -16,9 +16,10 @@ use crate::{
     settings::Report,
 };
 
+/// Returns the guarantees of the connection's server, or refuses the server.
 pub(crate) fn guarantees_of(connection: &Connection) -> Result<Guarantees, ConnectError> {
-    let concern = connection.report.settings.concerns().find(|concern| concern.is_unsafe());
-    let refuse = if concern == Some(SettingsIssue::Replica) {
+    let issue = connection.report.settings.concerns().find(|issue| issue.is_unsafe());
+    let refuse = if issue == Some(SettingsIssue::Replica) {
         ConnectError::not_primary
     } else {
         ConnectError::Unsafe
@@ -37,7 +38,8 @@ pub(crate) async fn check(
     Ok((connection, guarantees))
 }
 
-/// Lowers `all` to the guarantees of the weakest of `nodes`. Replicas count, since they may take over.
+/// Lowers `all` to the guarantees of the weakest of `nodes`. Replicas count, since they may take
+/// over.
 pub(crate) async fn check_cluster(
     nodes: &[Arc<Server>],
     limit: Duration,
@@ -73,6 +75,7 @@ pub(crate) fn lower(
         }
         Err(error) => return Err(error),
     };
+
     all.fencing = all.fencing.min(guarantees.fencing);
     all.failover = all.failover.min(guarantees.failover);
     for finding in guarantees.findings {
@@ -84,10 +87,11 @@ pub(crate) fn lower(
     Ok(())
 }
 
-/// A primary that was just promoted may show neither replicas nor Sentinels yet.
+/// Reports that a server behind Sentinels may fail over. A primary that was just promoted may show
+/// neither replicas nor Sentinels yet.
 pub(crate) fn allow_for_sentinels(guarantees: &mut Guarantees) {
-    let warned = |concern: SettingsIssue| {
-        guarantees.findings.iter().any(|finding| finding.text.starts_with(concern.text()))
+    let warned = |issue: SettingsIssue| {
+        guarantees.findings.iter().any(|finding| finding.text.starts_with(issue.text()))
     };
     if !warned(SettingsIssue::HasReplicas) && !warned(SettingsIssue::WatchedBySentinel) {
         guarantees.findings.push(Finding::new(SettingsIssue::WatchedBySentinel.text()));
@@ -95,8 +99,8 @@ pub(crate) fn allow_for_sentinels(guarantees: &mut Guarantees) {
     guarantees.failover = Failover::MayLose;
 }
 
-/// Checks that `tokens=clock` can work, and states its assumptions. Without the option, recommends it
-/// where tokens may go back. It never raises the guarantees.
+/// Checks that `tokens=clock` can work, and states its assumptions. Without the option, recommends
+/// it where tokens may go back. It never raises the guarantees.
 pub(crate) async fn check_tokens(
     connection: &Connection,
     clock_tokens: bool,
@@ -112,6 +116,7 @@ pub(crate) async fn check_tokens(
             return Err(ConnectError::Unreachable(error));
         }
     }
+
     if guarantees.fencing == Fencing::Durable && guarantees.failover != Failover::MayLose {
         return Ok(());
     }
@@ -129,16 +134,17 @@ pub(crate) async fn check_tokens(
 /// Returns the guarantees, or the reason to refuse the server.
 fn judge(report: &Report) -> Result<Guarantees, String> {
     let settings = report.settings;
-    if let Some(concern) = settings.concerns().find(|concern| concern.is_unsafe()) {
-        return Err(report.describe(concern));
+    if let Some(issue) = settings.concerns().find(|issue| issue.is_unsafe()) {
+        return Err(report.describe(issue));
     }
+
     let fencing = if settings.is_durable() { Fencing::Durable } else { Fencing::LostWithData };
     let failover = if settings.may_fail_over() { Failover::MayLose } else { Failover::Impossible };
     let mut guarantees = Guarantees::new(fencing, Tenancy::Term, failover, Fairness::None);
     // A cluster has a counter in each hash slot, and a proxy one on each shard.
     guarantees.unique_tokens = settings.is_single_server();
     guarantees.findings =
-        settings.concerns().map(|concern| Finding::new(report.describe(concern))).collect();
+        settings.concerns().map(|issue| Finding::new(report.describe(issue))).collect();
     Ok(guarantees)
 }
 
@@ -160,7 +166,8 @@ mod tests {
         appendfsync: Option<&str>,
         sentinels: Option<i64>,
     ) -> Result<(Layout, Guarantees), ConnectError> {
-        let (mut settings, info) = (Settings::default(), info.unwrap_or_default());
+        let mut settings = Settings::default();
+        let info = info.unwrap_or_default();
         let sentinels = sentinels.map(|count| count.to_string()).unwrap_or_default();
         settings.read_text(Query::Info, info.as_bytes());
         settings.read_text(Query::AppendFsync, appendfsync.unwrap_or_default().as_bytes());
@@ -183,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_crash_loses_is_found() {
+    fn weak_persistence_is_reported() {
         for (aof, appendfsync, word) in [
             ("aof_enabled:1", Some("everysec"), "last second"),
             ("aof_enabled:1", Some("no"), "last second"),
@@ -199,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn eviction_is_refused_or_found() {
+    fn eviction_is_refused_or_reported() {
         for policy in ["allkeys-lru", "allkeys-lfu", "allkeys-random", "optimistic-volatile", "new"]
         {
             let info = GOOD.replace("noeviction", policy);
@@ -215,14 +222,14 @@ mod tests {
     #[test]
     fn a_failover_may_lose_a_lease() {
         let sentinels = |count| assess(Some(GOOD), Some("always"), count).unwrap();
-        for ((layout, guarantees), word, is) in [
+        for ((layout, guarantees), word, expected_layout) in [
             (with("connected_slaves:0", "connected_slaves:2"), "connected_slaves is 2", STANDALONE),
             (with("connected_slaves:0", ""), "connected_slaves is ?", STANDALONE),
             (with("cluster_enabled:0", "cluster_enabled:1"), "RedLock", Layout::Cluster),
             (sentinels(Some(1)), "a Sentinel watches", STANDALONE),
             (sentinels(None), "allow +pubsub|numsub", STANDALONE),
         ] {
-            assert_eq!((layout, guarantees.failover), (is, Failover::MayLose));
+            assert_eq!((layout, guarantees.failover), (expected_layout, Failover::MayLose));
             let [finding] = guarantees.findings.as_slice() else { panic!("{guarantees:?}") };
             assert!(finding.text.contains(word), "{finding}");
         }
@@ -246,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn old_versions_are_found() {
+    fn old_versions_are_reported() {
         assert!(with("7.0.15", "6.0.16").1.findings[0].text.contains("6.0.16"));
         for version in ["6.2.0", "7.0.15", "10.1", "unstable"] {
             assert_eq!(with("7.0.15", version).1.findings, [], "{version}");
@@ -254,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_claimed_of_a_server_that_may_not_be_asked() {
+    fn unreadable_settings_give_weakest_guarantees() {
         let (layout, guarantees) = assess(None, None, None).unwrap();
         assert_eq!((layout, guarantees.fencing), (Layout::Standalone, Fencing::LostWithData));
         assert_eq!(guarantees.failover, Failover::MayLose);

@@ -19,7 +19,8 @@ use crate::{
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the other Sentinels may take after the first has answered.
 const GRACE: Duration = Duration::from_millis(200);
-/// Sentinels also announce a switch, but only once the replicas follow, and a message can be lost.
+/// How often each Sentinel is polled. They also announce a switch, but only once the replicas
+/// follow, and a message can be lost.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Sentinels {
@@ -62,9 +63,13 @@ impl Sentinels {
                 None => return Err(combine(&errors)),
             }
         };
+
         let others = async {
             while let Some(answer) = answers.next().await {
-                if let Some(primary) = answer.ok().filter(|primary| primary.epoch > newest.epoch) {
+                // A hidden epoch, `None`, is older than any other.
+                if let Ok(primary) = answer
+                    && primary.epoch > newest.epoch
+                {
                     newest = primary;
                 }
             }
@@ -90,16 +95,19 @@ impl Sentinels {
         }
     }
 
+    /// Asks the Sentinel with the index `source` for the primary.
     async fn ask(
         &self,
         source: usize,
         sentinel: &Reconnecting<Sentinel>,
     ) -> Result<Primary, StoreError> {
-        let (address, name) = (&sentinel.connector().address, &self.name);
+        let address = &sentinel.connector().address;
+        let name = &self.name;
         // In this order, a failover between the two cannot give the old address the new epoch.
         let mut queries = Pipeline::new();
         queries.cmd("SENTINEL").arg("MASTER").arg(name);
         queries.cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(name);
+
         let session = sentinel.get_within(just_within(address.connect_timeout)).await?;
         let replies = timeout(TIMEOUT, session.send_all(&queries, Some(TIMEOUT))).await;
         let replies = replies.unwrap_or_else(|_| Err(timed_out(address, TIMEOUT)));
@@ -114,6 +122,7 @@ impl Sentinels {
             let error = server_error_with(address, &line, Some(advice));
             return Err(error.with_kind(ErrorKind::InvalidAddress));
         }
+
         let place = match location.as_sequence() {
             Some([host, port]) => text(host).zip(text(port).and_then(|port| port.parse().ok())),
             _ => None,
@@ -132,11 +141,15 @@ impl Sentinels {
 }
 
 impl Primary {
-    /// A Sentinel that lags behind does not count, unless the epochs are hidden.
+    /// Returns whether this answer supersedes `current`. That of a lagging Sentinel does not,
+    /// unless the epochs are hidden.
     fn replaces(&self, current: &Self) -> bool {
-        let newer = self.epoch.is_none() || self.epoch > current.epoch;
-        (&self.host, self.port) != (&current.host, current.port)
-            && (newer || self.source == current.source)
+        let is_other_server = self.host != current.host || self.port != current.port;
+        let is_newer = match (self.epoch, current.epoch) {
+            (Some(epoch), Some(current)) => epoch > current,
+            (None, _) | (_, None) => true,
+        };
+        is_other_server && (is_newer || self.source == current.source)
     }
 }
 

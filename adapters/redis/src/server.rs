@@ -34,18 +34,25 @@ pub(crate) struct ServerConnector {
     sentinels: Option<Arc<Sentinels>>,
     scripts: &'static [Script],
     wakeups: Arc<Wakeups>,
-    /// Wake-ups were received through this server, so a new connection subscribes again.
+    /// Whether wake-ups were received through this server, so that a new connection must subscribe.
     listens: AtomicBool,
     connected_before: AtomicBool,
 }
 
 impl ServerConnector {
-    /// `scripts` are loaded by each new connection.
+    /// Creates a connector whose connections each load `scripts`.
     pub(crate) fn new(address: Address, scripts: &'static [Script], wakeups: Arc<Wakeups>) -> Self {
-        let (listens, connected_before) = (false.into(), false.into());
-        Self { address, sentinels: None, scripts, wakeups, listens, connected_before }
+        Self {
+            address,
+            sentinels: None,
+            scripts,
+            wakeups,
+            listens: AtomicBool::new(false),
+            connected_before: AtomicBool::new(false),
+        }
     }
 
+    /// Makes this connector ask `sentinels` for the server's address.
     pub(crate) fn through(self, sentinels: Sentinels) -> Self {
         Self { sentinels: Some(Arc::new(sentinels)), ..self }
     }
@@ -62,35 +69,40 @@ impl ServerConnector {
     }
 
     async fn open(&self, address: &Address) -> Result<Connection, StoreError> {
-        let session = Session::open(address, None, !self.connected_before.load(Relaxed)).await?;
+        let diagnose = !self.connected_before.load(Relaxed);
+        let session = Session::open(address, None, diagnose).await?;
         self.connected_before.store(true, Relaxed);
         Connection::prepare(session, self.scripts, Arc::clone(&self.wakeups)).await
     }
 
+    /// Connects to the primary that the Sentinels name, and closes the connection when they replace
+    /// it.
     async fn open_primary(&self, sentinels: &Arc<Sentinels>) -> Result<Connection, StoreError> {
         let mut primary = sentinels.primary().await?;
         // A primary that hangs is abandoned as soon as the Sentinels have replaced it.
-        let mut connection =
-            loop {
-                let address = self.address.at(Some(&primary.host), primary.port);
-                let successor =
-                    match select(pin!(self.open(&address)), pin!(sentinels.successor(&primary)))
-                        .await
-                    {
-                        Either::Left((connection, _)) => break connection?,
-                        Either::Right((successor, _)) => successor,
-                    };
-                primary = successor;
+        let mut connection = loop {
+            let address = self.address.at(Some(&primary.host), primary.port);
+            let successor = {
+                let opening = pin!(self.open(&address));
+                let replaced = pin!(sentinels.successor(&primary));
+                match select(opening, replaced).await {
+                    Either::Left((connection, _)) => break connection?,
+                    Either::Right((successor, _)) => successor,
+                }
             };
-        if connection.report.settings.concerns().any(|concern| concern == SettingsIssue::Replica) {
+            primary = successor;
+        };
+        if connection.report.settings.concerns().any(|issue| issue == SettingsIssue::Replica) {
             return Err(StoreError::not_sent(format!(
                 "{}: the Sentinels name this server as the primary, but it is a replica: retry when \
                  the failover has finished",
                 connection.address()
             )));
         }
+
         // A replaced primary may accept writes for many seconds, or never reply again.
-        let (sentinels, wakeups) = (Arc::clone(sentinels), Arc::clone(&self.wakeups));
+        let sentinels = Arc::clone(sentinels);
+        let wakeups = Arc::clone(&self.wakeups);
         let session = Arc::clone(&connection.session);
         connection.tasks.spawn(async move {
             sentinels.successor(&primary).await;

@@ -20,8 +20,8 @@ use tenure_support::{timeouts, tls};
 use crate::{
     address::{Address, Login},
     failure::{
-        before_request, connection_lost, error_in, reply_of, server_error, server_error_with,
-        trouble_error,
+        before_request, connection_lost, dialect_error, error_in, reply_of, server_error,
+        server_error_with,
     },
     io_task::IoTask,
     transport::{self, CA_OPTION, Stream},
@@ -30,7 +30,7 @@ use crate::{
 /// Is called for each published message.
 pub(crate) type Listener = Arc<dyn Fn() + Send + Sync>;
 
-/// Many requests share it. Replies arrive in order, also for requests that were cancelled.
+/// A connection that many requests share. Replies arrive in order, also for cancelled requests.
 pub(crate) struct Session {
     address: Address,
     /// The login that the server accepted.
@@ -59,7 +59,7 @@ impl Session {
             return first;
         }
         match Self::open_as(address, second, listener, false).await {
-            // That a password was wrong says more than that one is required.
+            // "Wrong password" is a more useful error than "password required".
             Err(error) if rejected(&error) && second.password.is_none() => first,
             second => second,
         }
@@ -77,7 +77,9 @@ impl Session {
             Ok(session) => return Ok(session),
             Err(error) => error,
         };
-        // Valkey asks for a login before it looks a command up, so it replies NOAUTH to an unknown one.
+
+        // Valkey asks for a login before it looks a command up, so it replies NOAUTH to an unknown
+        // one.
         let lacks_hello = |line: &str| {
             Unavailable::read(line.as_bytes()) == Some(Unavailable::Hello)
                 || login.password.is_some() && line.starts_with("NOAUTH")
@@ -91,12 +93,14 @@ impl Session {
         }
     }
 
-    /// Logs in with `AUTH`. The client library would do that too, but it discards the server's error.
+    /// Logs in with `AUTH`. The client library would do that too, but it discards the server's
+    /// error.
     async fn open_resp2(address: &Address, login: &Login) -> Result<Self, StoreError> {
         let stream = transport::open(address).await?;
         let settings = settings_for(&Login::default(), ProtocolVersion::RESP2);
         let session = Self::start(address, login, stream, settings, None).await;
         let session = session.map_err(|error| connection_lost(address, &error))?;
+
         let mut command = cmd(if login.password.is_some() { "AUTH" } else { "PING" });
         if let Some(password) = &login.password {
             command.arg(login.user.as_ref().map(Secret::expose)).arg(password.expose());
@@ -122,7 +126,8 @@ impl Session {
         let mut config =
             AsyncConnectionConfig::new().set_connection_timeout(None).set_response_timeout(None);
         if resp3 {
-            let (listener, broken) = (listener.cloned(), Arc::clone(&broken));
+            let listener = listener.cloned();
+            let broken = Arc::clone(&broken);
             config = config.set_push_sender(move |push: PushInfo| {
                 match (&push.kind, &listener) {
                     (PushKind::Disconnection, _) => broken.store(true, Ordering::Relaxed),
@@ -145,7 +150,8 @@ impl Session {
         }
 
         let (commands, io) = started?;
-        let (address, login) = (address.clone(), login.clone());
+        let address = address.clone();
+        let login = login.clone();
         Ok(Self { address, login, commands, io, broken, is_garbled, resp3 })
     }
 
@@ -194,7 +200,8 @@ impl Session {
         replies.map_err(|error| self.lost(&error))
     }
 
-    /// Only for a Sentinel. A server that keeps locks has a [`Subscriber`](crate::subscriber::Subscriber).
+    /// Subscribes on a Sentinel. A server that keeps locks uses a
+    /// [`Subscriber`](crate::subscriber::Subscriber) instead.
     pub(crate) async fn subscribe(&self, channel: &[u8]) -> Result<(), StoreError> {
         if !self.resp3 {
             let address = &self.address;
@@ -220,16 +227,17 @@ impl Session {
         Ok(())
     }
 
-    /// Hangs up after an impossible reply, and returns the error of every request that is in progress.
+    /// Hangs up after an impossible reply, and returns the error of every request that is in
+    /// progress.
     pub(crate) fn close_as_garbled(&self) -> StoreError {
         self.is_garbled.store(true, Ordering::Release);
         self.close();
-        trouble_error(&self.address, DialectError::Garbled, None)
+        dialect_error(&self.address, DialectError::Garbled, None)
     }
 
     /// Hangs up if the dialect has found a reply impossible.
-    pub(crate) fn close_if_garbled(&self, trouble: DialectError) {
-        if trouble == DialectError::Garbled {
+    pub(crate) fn close_if_garbled(&self, error: DialectError) {
+        if error == DialectError::Garbled {
             self.close_as_garbled();
         }
     }
@@ -245,7 +253,7 @@ impl Session {
         self.io.stop();
     }
 
-    /// Returns what retires the session if it is dropped after a request has timed out.
+    /// Returns a guard that retires the session if it is dropped after a request has timed out.
     pub(crate) fn timeout_guard(&self, time_left: Option<Duration>) -> Unanswered<impl FnOnce()> {
         Unanswered::new(time_left.unwrap_or(timeouts::DEFAULT), || self.retire())
     }
@@ -257,8 +265,8 @@ impl Session {
 }
 
 fn settings_for(login: &Login, protocol: ProtocolVersion) -> RedisConnectionInfo {
-    // With only one command in the handshake, the library reports the error of a server that replies
-    // and hangs up, as a full one does.
+    // With only one command in the handshake, the library reports the error of a server that
+    // replies and hangs up, as a full one does.
     let mut settings =
         RedisConnectionInfo::default().set_protocol(protocol).set_skip_set_lib_name();
     if let Some(user) = &login.user {

@@ -26,7 +26,8 @@ impl Report {
     /// Reads `replies`, which start with those to the queries. Fails with an error reply that makes
     /// the check incomplete.
     pub(crate) fn read(replies: &[Value]) -> Result<Self, String> {
-        let (mut settings, mut info) = (Settings::default(), "");
+        let mut settings = Settings::default();
+        let mut info = "";
         for (&query, reply) in QUERIES.iter().zip(replies) {
             let value = if let Value::ServerError(error) = reply {
                 let line = error_line(error);
@@ -44,6 +45,8 @@ impl Report {
                 settings.read_text(query, text.as_bytes());
             }
         }
+
+        // The reply to `HELLO` follows those to the queries.
         for (name, value) in replies.get(QUERIES.len()).into_iter().flat_map(pairs) {
             settings.read_hello(name.as_bytes(), text(value).unwrap_or_default().as_bytes());
         }
@@ -55,11 +58,12 @@ impl Report {
         self.info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
     }
 
-    /// Adds the server's own values to the text of a concern.
-    pub(crate) fn describe(&self, concern: SettingsIssue) -> String {
-        let (text, value) = (concern.text(), |name| self.field(name).unwrap_or("?").escape_debug());
-        #[expect(clippy::wildcard_enum_match_arm, reason = "most concerns need no value")]
-        let name = match concern {
+    /// Returns the text of an issue, with the server's own values.
+    pub(crate) fn describe(&self, issue: SettingsIssue) -> String {
+        let text = issue.text();
+        let value = |name| self.field(name).unwrap_or("?").escape_debug();
+        #[expect(clippy::wildcard_enum_match_arm, reason = "most issues need no value")]
+        let name = match issue {
             SettingsIssue::Replica if !self.info.is_empty() => {
                 return format!("{text}, {}:{}", value("master_host"), value("master_port"));
             }

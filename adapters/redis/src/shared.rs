@@ -21,16 +21,18 @@ pub(crate) struct SharedView {
 impl SharedView {
     async fn execute(&self, call: Call<'_>) -> Result<Answer, StoreError> {
         let Call { lock, request, time_left, .. } = call;
-        let (client, lock) = (&*self.client, lock.as_bytes());
+        let client = &*self.client;
+        let lock = lock.as_bytes();
         if let RequestKind::Watch { .. } | RequestKind::Unwatch { .. } = request {
             return client.watch(&client.wakeups.expect_readers(lock), call).await;
         }
+
         client.resubscribe();
         let queue = queue::key(lock);
         let start = || shared::start(client.layout, lock, &queue, request);
         let reply = client.run(start, time_left).await?;
         if reply == Reply::Released && self.base.profile().waiting == Waiting::Queue {
-            Box::pin(queue::hand_on(client, lock)).await;
+            Box::pin(queue::hand_off(client, lock)).await;
         }
         Ok(reply.into())
     }

@@ -10,10 +10,11 @@ use tenure_support::{connecting, race_connect, timeouts};
 use tokio::time::Instant;
 
 use crate::{
-    address::Endpoint,
+    address::{Address, Endpoint},
     client::Client,
+    connection::Connection,
     conversation::Route as _,
-    failure::{combine, connect_error, trouble_error},
+    failure::{combine, connect_error, dialect_error},
     holders::HolderRecords,
     nodes::Nodes,
     queue,
@@ -44,8 +45,8 @@ const CONNECT_STAGGER: Duration = Duration::from_millis(250);
 /// The least time that the other nodes of a cluster have for their self-check.
 const NODE_TIMEOUT: Duration = Duration::from_millis(1_800);
 
-/// A store on one Redis or Valkey server, on the primary that Sentinels name, or on a cluster. Clones
-/// share their connections.
+/// A store on one Redis or Valkey server, on the primary that Sentinels name, or on a cluster.
+/// Clones share their connections.
 #[derive(Clone)]
 pub struct RedisStore(Arc<Shared>);
 
@@ -64,7 +65,8 @@ impl RedisStore {
     ///
     /// `url` is `redis://user:password@host:6379/0`, `rediss://…` for TLS,
     /// `redis+sentinel://host:26379,host:26379/NAME/0`, or `unix:///path/to/socket`. Percent-encode
-    /// `%`, `@`, `:`, `/`, `?` and `#` in a login. Without a password in it, `REDISCLI_AUTH` is used.
+    /// `%`, `@`, `:`, `/`, `?` and `#` in a login. Without a password in it, `REDISCLI_AUTH` is
+    /// used.
     ///
     /// | Option | Effect |
     /// |---|---|
@@ -78,24 +80,15 @@ impl RedisStore {
     ///   concerns encryption or which lock is taken.
     /// - [`ConnectError::Unreachable`] if the server refuses the login or does not answer in time.
     /// - [`ConnectError::Unsafe`] if it or another node of its cluster may evict the token
-    ///   counter or is Garnet, or if a `redis://` URL names a Sentinel, or a replica outside a cluster.
+    ///   counter or is Garnet, or if a `redis://` URL names a Sentinel, or a replica outside a
+    ///   cluster.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let Url { servers, sentinels, keys, fair, findings } = Url::parse(url)?;
         let limit = servers.first().map_or(connecting::TIMEOUT, |it| it.connect_timeout);
         let started = Instant::now();
-        let queue_id = fair.then(queue::new_id).transpose()?;
+        let queue_id = if fair { Some(queue::new_id()?) } else { None };
         let wakeups = Arc::new(Wakeups::new(keys.clone(), queue_id));
-        let attempts = servers.iter().map(|address| {
-            let mut connector =
-                ServerConnector::new(address.clone(), SCRIPTS, Arc::clone(&wakeups));
-            if let Endpoint::Primary(name) = &address.endpoint {
-                connector = connector.through(Sentinels::new(name, sentinels.clone()));
-            }
-            let server = Arc::new(Server::new(connector));
-            async move { server.get_within(limit).await.map(|connection| (server, connection)) }
-        });
-        let connected = race_connect(attempts.collect::<Vec<_>>(), CONNECT_STAGGER).await;
-        let (server, connection) = connected.map_err(|errors| connect_error(combine(&errors)))?;
+        let (server, connection) = connect_to_any(&servers, &sentinels, &wakeups, limit).await?;
 
         let layout = connection.report.settings.layout();
         if servers.len() > 1 && layout != Layout::Cluster {
@@ -106,6 +99,7 @@ impl RedisStore {
                 server.address()
             )));
         }
+
         let mut guarantees = self_check::guarantees_of(&connection)?;
         let nodes = Arc::new(Nodes::new(Arc::clone(&server)));
         let mut place = server.address().scope();
@@ -121,14 +115,16 @@ impl RedisStore {
         }
         let tokens = self_check::check_tokens(&connection, keys.clock_tokens(), &mut guarantees);
         connecting::within(server.address(), limit, tokens).await?;
-        guarantees.sharing = Sharing::Turnstile;
         if fair {
-            (guarantees.fairness, guarantees.sharing) = (Fairness::Fifo, Sharing::Queued);
+            guarantees.fairness = Fairness::Fifo;
+            guarantees.sharing = Sharing::Queued;
+        } else {
+            guarantees.sharing = Sharing::Turnstile;
         }
         guarantees.findings.extend(findings);
 
         let scope = keys.scope(place);
-        // Not the node that answered first, which differs between clients of one cluster.
+        // A ticket names all hosts, because the one that answers first differs between clients.
         let mut addresses: Vec<_> = servers.iter().map(ToString::to_string).collect();
         addresses.sort();
         let ticket_scope = TicketScope {
@@ -148,7 +144,7 @@ impl RedisStore {
         &self.0.client
     }
 
-    async fn look_at(&self, lock: &LockName) -> Result<Inspection, StoreError> {
+    async fn inspect_lock(&self, lock: &LockName) -> Result<Inspection, StoreError> {
         match self.client().run_once(dialect::inspect(lock.as_bytes())).await? {
             Observation::Free => Ok(Inspection::Free),
             Observation::Held { token, remaining, .. } => {
@@ -166,9 +162,28 @@ impl RedisStore {
                 }
                 Ok(Inspection::Held { token, remaining, holder: None })
             }
-            _ => Err(trouble_error(self.client().nodes.address(), DialectError::Garbled, None)),
+            _ => Err(dialect_error(self.client().nodes.address(), DialectError::Garbled, None)),
         }
     }
+}
+
+/// Connects to whichever of `servers` answers first.
+async fn connect_to_any(
+    servers: &[Address],
+    sentinels: &[Address],
+    wakeups: &Arc<Wakeups>,
+    limit: Duration,
+) -> Result<(Arc<Server>, Arc<Connection>), ConnectError> {
+    let attempts = servers.iter().map(|address| {
+        let mut connector = ServerConnector::new(address.clone(), SCRIPTS, Arc::clone(wakeups));
+        if let Endpoint::Primary(name) = &address.endpoint {
+            connector = connector.through(Sentinels::new(name, sentinels.to_vec()));
+        }
+        let server = Arc::new(Server::new(connector));
+        async move { server.get_within(limit).await.map(|connection| (server, connection)) }
+    });
+    let connected = race_connect(attempts.collect::<Vec<_>>(), CONNECT_STAGGER).await;
+    connected.map_err(|errors| connect_error(combine(&errors)))
 }
 
 impl Store for RedisStore {
@@ -199,7 +214,7 @@ impl Store for RedisStore {
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        Box::pin(self.look_at(lock))
+        Box::pin(self.inspect_lock(lock))
     }
 
     fn fences(&self) -> Option<&dyn Fences> {
@@ -211,7 +226,8 @@ impl Store for RedisStore {
     }
 
     fn shared(&self) -> Option<Arc<dyn Store>> {
-        let (base, client) = (Arc::new(self.clone()), Arc::clone(&self.0.client));
+        let base = Arc::new(self.clone());
+        let client = Arc::clone(&self.0.client);
         Some(Arc::new(SharedView { base, client }))
     }
 

@@ -40,7 +40,8 @@ use crate::{
 /// The least time between two connects, so that a full server does not get one with every poll.
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The subscription beside one [`Session`]. It connects at the first wait, and ends when it is dropped.
+/// The subscription beside one [`Session`]. It connects at the first wait, and ends when it is
+/// dropped.
 pub(crate) struct Subscriber {
     shared: Arc<Shared>,
     /// The session's runtime. That of a caller may stop while others are waiting.

@@ -18,7 +18,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use crate::address::{Address, Endpoint};
 
-/// How users name a CA.
+/// The URL option that names a CA, for error messages.
 pub(crate) const CA_OPTION: &str = "cacert=FILE";
 
 /// How long a TLS handshake may be silent before the port is tested for plain text, and the timeout

@@ -18,16 +18,21 @@ const FORMS: &str = "redis://host, redis://user:password@host:6379/0, rediss://h
 const SENTINEL_FORM: &str = "redis+sentinel://host:26379,host:26379/NAME[/DATABASE]";
 const REDLOCK_FORM: &str = "redlock://HOST,HOST,HOST";
 
-/// Everything that a URL says.
+const DEFAULT_PORT: u16 = 6379;
+const DEFAULT_SENTINEL_PORT: u16 = 26379;
+
+/// A parsed URL.
 pub(crate) struct Url {
     /// The hosts, or the one primary that the `sentinels` know.
     pub(crate) servers: Vec<Address>,
     pub(crate) sentinels: Vec<Address>,
     pub(crate) keys: KeyOptions,
+    /// Whether `queue=fair` is set.
     pub(crate) fair: bool,
     pub(crate) findings: Vec<Finding>,
 }
 
+/// The kind of URL, which its scheme selects.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Form {
     Tcp,
@@ -51,15 +56,7 @@ impl Url {
     ) -> Result<Self, ConnectError> {
         let (text, fragment) = split_fragment(text.expose());
         let (scheme, rest) = text.split_once(':').unwrap_or_default();
-        let (form, tls) = match (scheme, redlock) {
-            ("redis" | "rediss", false) => (Form::Tcp, scheme == "rediss"),
-            ("redis+sentinel", false) => (Form::Sentinel, false),
-            ("rediss+sentinel", false) => (Form::Sentinel, true),
-            ("unix", false) => (Form::Unix, false),
-            ("redlock" | "redlocks", true) => (Form::Redlock, scheme == "redlocks"),
-            (_, false) => return Err(Form::Tcp.invalid(UrlError::Scheme)),
-            (_, true) => return Err(Form::Redlock.invalid(UrlError::Scheme)),
-        };
+        let (form, tls) = Form::from_scheme(scheme, redlock)?;
         let url = if form == Form::Unix {
             StoreUrl::parse(&socket_url(rest))
         } else {
@@ -67,17 +64,19 @@ impl Url {
         };
         let mut url = url.map_err(|error| form.invalid(error))?;
         let mut options = url.options().clone();
-        let (options, mut findings) = (&mut options, Vec::new());
+        let options = &mut options;
+        let mut findings = Vec::new();
 
         let (endpoints, database) = match form {
             Form::Tcp | Form::Redlock => {
-                (hosts(&url, form, 6379)?, tcp_database(&url, form, options)?)
+                (hosts(&url, form, DEFAULT_PORT)?, tcp_database(&url, form, options)?)
             }
             Form::Unix => socket(&url, options)?,
             Form::Sentinel => primary(&url, options)?,
         };
         let (login, second_login) = url_options::logins(options, url.user(), url.password())?;
         let login = Login { file: password_file, ..login };
+
         let tls = url_options::uses_tls(options, tls)?;
         if tls && form == Form::Unix {
             return Err(form.invalid("a Unix socket has no TLS: remove the option `ssl` or `tls`"));
@@ -90,35 +89,31 @@ impl Url {
         let mut sentinels = Vec::new();
         if form == Form::Sentinel {
             let (login, second_login) = url_options::sentinel_logins(options, &login)?;
-            sentinels.extend(hosts(&url, form, 26379)?.into_iter().map(|endpoint| {
-                let (login, second_login) = (login.clone(), second_login.clone());
-                let tls = config.clone().filter(|_| sentinel_tls);
-                Address {
+            for endpoint in hosts(&url, form, DEFAULT_SENTINEL_PORT)? {
+                sentinels.push(Address {
                     endpoint,
-                    tls,
+                    tls: if sentinel_tls { config.clone() } else { None },
                     seed_host: None,
-                    login,
-                    second_login,
+                    login: login.clone(),
+                    second_login: second_login.clone(),
                     database: 0,
                     connect_timeout,
-                }
-            }));
-        }
-        let server = |endpoint| {
-            let (login, second_login) = (login.clone(), second_login.clone());
-            Address {
-                endpoint,
-                tls: config.clone().filter(|_| tls),
-                seed_host: None,
-                login,
-                second_login,
-                database,
-                connect_timeout,
+                });
             }
+        }
+        let server = |endpoint| Address {
+            endpoint,
+            tls: if tls { config.clone() } else { None },
+            seed_host: None,
+            login: login.clone(),
+            second_login: second_login.clone(),
+            database,
+            connect_timeout,
         };
         let servers = endpoints.into_iter().map(server).collect();
 
-        let (keys, fair) = (url_options::keys(options)?, url_options::fair_queue(options)?);
+        let keys = url_options::keys(options)?;
+        let fair = url_options::fair_queue(options)?;
         url_options::skip_irrelevant(options)?;
         findings.extend(options.ignore_rest(url_options::SUPPORTED)?);
         match fragment {
@@ -140,6 +135,19 @@ impl Url {
 }
 
 impl Form {
+    /// Returns the form that `scheme` selects, and whether it uses TLS.
+    fn from_scheme(scheme: &str, redlock: bool) -> Result<(Self, bool), ConnectError> {
+        match (scheme, redlock) {
+            ("redis" | "rediss", false) => Ok((Self::Tcp, scheme == "rediss")),
+            ("redis+sentinel", false) => Ok((Self::Sentinel, false)),
+            ("rediss+sentinel", false) => Ok((Self::Sentinel, true)),
+            ("unix", false) => Ok((Self::Unix, false)),
+            ("redlock" | "redlocks", true) => Ok((Self::Redlock, scheme == "redlocks")),
+            (_, false) => Err(Self::Tcp.invalid(UrlError::Scheme)),
+            (_, true) => Err(Self::Redlock.invalid(UrlError::Scheme)),
+        }
+    }
+
     fn invalid(self, cause: impl fmt::Display) -> ConnectError {
         match self {
             Self::Tcp | Self::Unix => ConnectError::invalid_url("Redis", cause, FORMS),
@@ -156,17 +164,20 @@ impl Form {
 /// Splits at the first `#` that cannot be part of a password.
 fn split_fragment(text: &str) -> (&str, Option<&str>) {
     let after_login = text.rsplit('@').next().unwrap_or(text);
-    let fragment = after_login.split_once('#').map(|(_, fragment)| fragment);
-    (fragment.map_or(text, |fragment| &text[..text.len() - fragment.len() - 1]), fragment)
+    match after_login.split_once('#') {
+        Some((_, fragment)) => (&text[..text.len() - fragment.len() - 1], Some(fragment)),
+        None => (text, None),
+    }
 }
 
-/// A socket's URL may be `unix:/path`, and a `+` in its options is a space.
+/// Normalises a socket's URL, which may be `unix:/path`, and in whose options a `+` is a space.
 fn socket_url(rest: &str) -> String {
     let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
     let place = place.strip_prefix("//").unwrap_or(place);
     format!("unix://{place}?{}", query.replace('+', "%20"))
 }
 
+/// Returns the endpoint and the database of a `unix://` URL.
 fn socket(url: &StoreUrl, options: &mut UrlOptions) -> Result<(Vec<Endpoint>, i64), ConnectError> {
     if url.path().is_empty() || url.hosts().iter().any(|host| host.name() != "localhost") {
         return Err(Form::Unix.invalid("the socket's path is not absolute"));
@@ -187,6 +198,7 @@ fn hosts(url: &StoreUrl, form: Form, default_port: u16) -> Result<Vec<Endpoint>,
     endpoints.collect()
 }
 
+/// Returns the database in the path, and rejects options that name another one.
 fn tcp_database(url: &StoreUrl, form: Form, options: &mut UrlOptions) -> Result<i64, ConnectError> {
     let in_path = match url.path().trim_matches('/') {
         "" => 0,
@@ -207,7 +219,8 @@ fn tcp_database(url: &StoreUrl, form: Form, options: &mut UrlOptions) -> Result<
     Ok(in_path)
 }
 
-/// Reads `/NAME[/DATABASE]`. Other clients give the name as an option, and the database as the path.
+/// Reads `/NAME[/DATABASE]`. Other clients give the name as an option, and the database as the
+/// path.
 fn primary(url: &StoreUrl, options: &mut UrlOptions) -> Result<(Vec<Endpoint>, i64), ConnectError> {
     let form = Form::Sentinel;
     let names = ["master_name", "master", "service_name", "sentinel_service", "sentinel_master"];
@@ -220,6 +233,7 @@ fn primary(url: &StoreUrl, options: &mut UrlOptions) -> Result<(Vec<Endpoint>, i
         (Some(name), &[database]) | (None, &[name, database]) => (name, Some(database)),
         _ => return Err(form.invalid("the path is not /NAME or /NAME/DATABASE")),
     };
+
     let in_option = url_options::one(options, &["db", "database"])?;
     let [in_path, in_option] =
         [in_path, in_option.as_deref()].map(|number| number.map(|number| form.database(number)));
@@ -277,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_read() {
+    fn parses_valid_urls() {
         for (url, expected) in [
             ("valkeys://:pw@[::1]:1?ssl=true&ssl_cert_reqs=required", ":pw@[::1]:1/0 tls"),
             ("redis://host?ssl=True", ":@host:6379/0 tls"),

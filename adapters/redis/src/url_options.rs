@@ -28,7 +28,10 @@ const IRRELEVANT: &str = "timeout socket_timeout socket_connect_timeout connect_
 
 /// Removes the options that need no action.
 pub(crate) fn skip_irrelevant(options: &mut UrlOptions) -> Result<(), ConnectError> {
-    IRRELEVANT.split_whitespace().for_each(|name| drop(options.take_like(name)));
+    for name in IRRELEVANT.split_whitespace() {
+        drop(options.take_like(name));
+    }
+
     let protocols = options.take_like("protocol");
     if protocols.iter().all(|name| ["2", "3", "resp2", "resp3"].contains(&&*name.to_lowercase())) {
         return Ok(());
@@ -56,8 +59,9 @@ pub(crate) fn keys(options: &mut UrlOptions) -> Result<KeyOptions, ConnectError>
     KeyOptions::new(one(options, &["prefix", "key_prefix"])?.unwrap_or_default(), clock)
 }
 
-/// Combines the login before the `@` with the options. Without a password there, it uses the one that
-/// `redis-cli` would, and then also returns the login without it: the variable may be meant for
+/// Combines the login before the `@` with the options. Without a password there, it uses the one
+/// that `redis-cli` would, and then also returns the login without it: the variable may be meant
+/// for
 /// another server.
 pub(crate) fn logins(
     options: &mut UrlOptions,
@@ -76,6 +80,7 @@ pub(crate) fn logins(
     let user = merge(user, &["username", "user"])?;
     let password = merge(password.map(Secret::expose), &["password", "pass"])?;
     let login = Login { user, password, ..Login::default() };
+
     let from_environment = ["REDISCLI_AUTH", "VALKEYCLI_AUTH"].into_iter().find_map(|variable| {
         let password = env::var(variable).ok().filter(|password| !password.is_empty())?;
         let password = Some(Secret::new(password));
@@ -112,14 +117,17 @@ pub(crate) fn sentinel_logins(
 
 /// Returns whether the connection uses TLS, which an option may turn on but not off.
 pub(crate) fn uses_tls(options: &mut UrlOptions, by_scheme: bool) -> Result<bool, ConnectError> {
-    let mut said = None;
+    let mut by_option = None;
     for name in ["ssl", "tls", "use_ssl", "use_tls"] {
         let Some(on) = flag(options, name)? else { continue };
-        if by_scheme && !on || said.replace(on) == Some(!on) {
+        let contradicts_scheme = by_scheme && !on;
+        let contradicts_option = by_option == Some(!on);
+        if contradicts_scheme || contradicts_option {
             return Err(invalid(name, "contradicts the scheme or another option: remove it"));
         }
+        by_option = Some(on);
     }
-    Ok(by_scheme || said == Some(true))
+    Ok(by_scheme || by_option == Some(true))
 }
 
 /// Returns the TLS configuration if it is `needed`, and warns if it does not verify the server.
@@ -133,6 +141,7 @@ pub(crate) fn tls_config(
         "cert certfile cert_file ssl_cert ssl_certfile sslcert tls_cert_file",
         "key keyfile key_file ssl_key ssl_keyfile sslkey tls_key_file",
     ];
+    // For each file, use the spelling that the URL has, or else Tenure's own.
     let names = FILES.map(|names| {
         let given = names.split(' ').find(|name| options.clone().take(name).is_some());
         given.or_else(|| names.split(' ').next()).unwrap_or_default()
@@ -144,17 +153,19 @@ pub(crate) fn tls_config(
         let remedy = "needs TLS, but this URL would connect unencrypted: write rediss://";
         return strict_option.map_or(Ok(None), |name| Err(invalid(name, remedy)));
     }
+
     let unchecked = match verify {
         Verify::ChainAndName => None,
         Verify::Chain => Some("the host name in the server's certificate"),
         Verify::Nothing => Some("the server's certificate"),
     };
-    findings.extend(unchecked.map(|what| {
-        Finding::new(format!(
+    if let Some(what) = unchecked {
+        findings.push(Finding::new(format!(
             "the URL turns off the check of {what}, so another host could pose as the server and \
              read the password; remove that option, and name a private CA with cacert=FILE"
-        ))
-    }));
+        )));
+    }
+
     // A CA file must exist, but its contents matter only if the server is verified.
     files.ca()?;
     let ca = files.ca_file().filter(|_| verify != Verify::Nothing);
@@ -166,40 +177,61 @@ pub(crate) fn tls_config(
     config.map(Some)
 }
 
+/// The first option that turns a certificate check on, and the first that turns it off.
+#[derive(Default)]
+struct Check {
+    enabled_by: Option<&'static str>,
+    disabled_by: Option<&'static str>,
+}
+
+impl Check {
+    fn set(&mut self, option: &'static str, is_on: bool) {
+        let first = if is_on { &mut self.enabled_by } else { &mut self.disabled_by };
+        first.get_or_insert(option);
+    }
+}
+
 /// Returns what to verify, and the name of an option that explicitly asks for verification.
 fn verification(options: &mut UrlOptions) -> Result<(Verify, Option<&'static str>), ConnectError> {
-    let (mut chain, mut name) = (Vec::new(), Vec::new());
+    let mut chain = Check::default();
+    let mut host_name = Check::default();
     for option in ["ssl_cert_reqs", "verify_peer"] {
         let Some(value) = one(options, &[option])? else { continue };
         match value.to_lowercase().trim_start_matches("ssl.").trim_start_matches("cert_") {
-            "none" | "false" | "no" | "0" => chain.push((option, false)),
+            "none" | "false" | "no" | "0" => chain.set(option, false),
             "required" | "optional" | "full" | "true" | "yes" | "1" | "2" => {
-                chain.push((option, true));
+                chain.set(option, true)
             }
             "ca" => {
-                chain.push((option, true));
-                name.push((option, false));
+                chain.set(option, true);
+                host_name.set(option, false);
             }
             _ => return Err(invalid(option, "is `required` or `none`")),
         }
     }
-    for (option, inverted) in
-        [("reject_unauthorized", false), ("skip_verify", true), ("insecure_skip_verify", true)]
-    {
-        chain.extend(flag(options, option)?.map(|on| (option, on != inverted)));
+    if let Some(rejects) = flag(options, "reject_unauthorized")? {
+        chain.set("reject_unauthorized", rejects);
     }
-    name.extend(flag(options, "ssl_check_hostname")?.map(|on| ("ssl_check_hostname", on)));
-    let find = |said: &[(&'static str, bool)], on| said.iter().find(|s| s.1 == on).map(|s| s.0);
-    let strict = find(&chain, true).or_else(|| find(&name, true));
-    let verify = match (find(&chain, false), strict) {
+    for option in ["skip_verify", "insecure_skip_verify"] {
+        if let Some(skips) = flag(options, option)? {
+            chain.set(option, !skips);
+        }
+    }
+    if let Some(checks) = flag(options, "ssl_check_hostname")? {
+        host_name.set("ssl_check_hostname", checks);
+    }
+
+    let strict = chain.enabled_by.or(host_name.enabled_by);
+    let verify = match (chain.disabled_by, strict) {
         (Some(lax), Some(strict)) => return Err(invalid(lax, &format!("contradicts `{strict}`"))),
         (Some(_), None) => Verify::Nothing,
-        (None, _) if find(&name, false).is_some() => Verify::Chain,
+        (None, _) if host_name.disabled_by.is_some() => Verify::Chain,
         (None, _) => Verify::ChainAndName,
     };
     Ok((verify, strict))
 }
 
+/// Takes a boolean option.
 pub(crate) fn flag(options: &mut UrlOptions, name: &str) -> Result<Option<bool>, ConnectError> {
     match one(options, &[name])?.map(|value| value.to_lowercase()).as_deref() {
         None => Ok(None),
@@ -218,7 +250,9 @@ pub(crate) fn one(
     let mut values: Vec<_> = names.iter().flat_map(|name| options.take_like(name)).collect();
     values.retain(|value| !value.is_empty());
     values.dedup();
-    if let ([_, _, ..], [name, ..]) = (&values[..], names) {
+    if values.len() > 1
+        && let Some(name) = names.first()
+    {
         return Err(invalid(name, "is given twice, with different values"));
     }
     Ok(values.pop())

@@ -13,21 +13,23 @@ use crate::key_options::KeyOptions;
 /// Passes the messages of the store's channels to its waiters.
 #[derive(Default)]
 pub(crate) struct Wakeups {
-    /// By lock name, or with a queue by nonce in hexadecimal. Readers and permits have keys of their
-    /// own.
+    /// By lock name, or with a queue by nonce in hexadecimal. Readers and permits have keys of
+    /// their own.
     pub(crate) waiters: Waiters<Vec<u8>, Waiter>,
     channel: Vec<u8>,
     /// The channel of releases. Without a queue it is the same as `channel`.
     releases: Vec<u8>,
     keys: KeyOptions,
+    /// Whether the store has a fair queue.
     queued: bool,
-    /// A reader has waited.
+    /// Whether a reader has ever waited.
     readers: AtomicBool,
-    /// A permit has been waited for.
+    /// Whether a permit has ever been waited for.
     permits: AtomicBool,
 }
 
 pub(crate) struct Waiter {
+    /// When it first enqueued.
     since: Instant,
     /// The token under which the lock was handed to it.
     handed: Option<Token>,
@@ -54,8 +56,8 @@ impl Wakeups {
         permits_key(lock)
     }
 
-    /// Returns the channels to subscribe to. A store with a queue needs a second one once a reader has
-    /// waited.
+    /// Returns the channels to subscribe to. A store with a queue needs a second one once a reader
+    /// has waited.
     pub(crate) fn channels(&self) -> impl Iterator<Item = &[u8]> {
         let has_second = self.queued && self.readers.load(Ordering::Relaxed);
         let second = has_second.then_some(self.releases.as_slice());
@@ -83,15 +85,15 @@ impl Wakeups {
         }
     }
 
-    /// If the lock was handed to `nonce`, removes that waiter, and returns its token and the time at
-    /// which it first enqueued.
+    /// If the lock was handed to `nonce`, removes that waiter, and returns its token and the time
+    /// at which it first enqueued.
     pub(crate) fn take_hand_off(&self, nonce: Nonce) -> Option<(Token, Instant)> {
         let handed = |waiter: &Waiter| Some((waiter.handed?, waiter.since));
         self.waiters.take_if(Arg::from(nonce).as_bytes(), handed)
     }
 }
 
-/// No lock has such a name.
+/// Returns the key under which the readers of `lock` wait. No lock can have such a name.
 fn readers_key(lock: &[u8]) -> Vec<u8> {
     [RESERVED.as_bytes(), lock].concat()
 }

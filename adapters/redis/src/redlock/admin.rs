@@ -25,12 +25,16 @@ impl Admin for Redlock {
             let records =
                 self.0.nodes.iter().map(|node| node.holders.record(lock, nonce, token, info));
             let mut records: FuturesUnordered<_> = records.collect();
-            let (mut recorded, mut outcome) = (0, Ok(()));
+            let mut recorded = 0;
+            let mut outcome = Ok(());
             while let Some(record) = records.next().await {
-                recorded += usize::from(record.is_ok());
+                if record.is_ok() {
+                    recorded += 1;
+                }
                 if recorded == majority(self.0.nodes.len()) {
                     return Ok(());
                 }
+                // Keep the first error.
                 outcome = outcome.and(record);
             }
             outcome
@@ -73,6 +77,7 @@ impl Shared {
                 None => break,
             }
         }
+
         let mut status = LockStatus::new(lock.clone(), self.inspect(lock).await?);
         if status.is_held() {
             status.warnings.extend(seen.into_iter().find_map(|(mut it, _)| it.warnings.pop()));
@@ -80,12 +85,14 @@ impl Shared {
         Ok(status)
     }
 
-    /// Scans one server after the other. A held lock is on a majority, so any minority may be skipped.
+    /// Scans one server after the other. A held lock is on a majority, so any minority may be
+    /// skipped.
     async fn page(&self, prefix: &[u8], cursor: Option<&[u8]>) -> Result<Page, StoreError> {
         let Cursor { index, mut skipped, position } = cursor
             .map_or_else(|| Some(Cursor::default()), Cursor::decode)
             .ok_or_else(invalid_cursor)?;
         let node = self.nodes.get(usize::from(index)).ok_or_else(invalid_cursor)?;
+
         let spare = self.nodes.len() - majority(self.nodes.len());
         let (names, position) = match node.scan(prefix, position).await {
             Ok(page) => page,
@@ -95,7 +102,10 @@ impl Shared {
                 (Vec::new(), 0)
             }
         };
-        let scanned = || (0..index).zip(&self.nodes).filter(move |(at, _)| skipped & 1 << at == 0);
+
+        // A lock that is held on a server that was scanned earlier has already been listed.
+        let was_skipped = move |index: u8| skipped & (1 << index) != 0;
+        let scanned = || (0..index).zip(&self.nodes).filter(move |(at, _)| !was_skipped(*at));
         let reads = names.iter().map(|name| async move {
             for (_, earlier) in scanned() {
                 if earlier.holders.read(name).await.is_ok_and(|(status, _)| status.is_held()) {
@@ -108,8 +118,10 @@ impl Shared {
         for read in join_all(reads).await {
             locks.extend(read?.filter(LockStatus::is_held));
         }
+
+        // Position 0 means that this server's scan is complete.
+        let index = if position == 0 { index + 1 } else { index };
         // Every majority includes one of any `spare + 1` servers.
-        let index = index + u8::from(position == 0);
         let is_done = usize::from(index) > spare + skipped.count_ones() as usize;
         Ok(Page::new(locks, (!is_done).then(|| Cursor { index, skipped, position }.encode())))
     }

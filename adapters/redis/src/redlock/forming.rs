@@ -1,3 +1,8 @@
+//! Finds the quorum that a list of servers belongs to, or forms a new one.
+//!
+//! Forming takes two steps. First every server is marked with a random node ID. Then each marked
+//! server is allowed to vote in the quorum that those IDs identify.
+
 use std::collections::HashSet;
 
 use futures_util::future::join_all;
@@ -9,48 +14,55 @@ use tenure_support::timeouts;
 use super::node::Node;
 use crate::failure::combine;
 
-/// How often the servers are looked at: after each of two steps, and once more for a client that was
-/// faster.
-const LOOKS: usize = 4;
+/// How often the servers' membership is read: once for each of the two steps, once for the result,
+/// and once more in case another client was faster.
+const MAX_ROUNDS: usize = 4;
 
-/// A quorum, and which node each server is, if it votes.
+/// A quorum and its voting servers.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Formed {
     pub(super) quorum: Nonce,
-    pub(super) seated: Vec<Option<Nonce>>,
+    /// The node ID of each server, or `None` if it does not vote.
+    pub(super) node_ids: Vec<Option<Nonce>>,
 }
 
-/// Finds the quorum that the servers are, or makes them one. A server that has one of the
+/// Returns the servers' quorum, after forming it if there is none. A server that has one of the
 /// `connect_errors` is not asked again.
-pub(super) async fn gather(
+pub(super) async fn find_or_form(
     nodes: &[Node],
     connect_errors: &[Option<StoreError>],
 ) -> Result<Formed, ConnectError> {
-    let census = async |(node, error): (&Node, &Option<StoreError>)| match error {
+    let read_report = async |(node, error): (&Node, &Option<StoreError>)| match error {
         None => node.census(timeouts::DEFAULT).await,
         Some(error) => Err(error.clone()),
     };
-    for _ in 0..LOOKS {
-        let censuses = join_all(nodes.iter().zip(connect_errors).map(census)).await;
+    for _ in 0..MAX_ROUNDS {
+        let mut memberships = Vec::new();
         let mut errors = Vec::new();
-        let standings: Vec<_> = censuses
-            .into_iter()
-            .map(|census| census.map_err(|error| errors.push(error)).ok())
-            .map(|census| census.map(|census| census.standing))
-            .collect();
-        match next_step(&standings, (!errors.is_empty()).then(|| combine(&errors)))? {
+        for report in join_all(nodes.iter().zip(connect_errors).map(read_report)).await {
+            match report {
+                Ok(report) => memberships.push(Some(report.standing)),
+                Err(error) => {
+                    memberships.push(None);
+                    errors.push(error);
+                }
+            }
+        }
+
+        let unreachable = (!errors.is_empty()).then(|| combine(&errors));
+        match next_step(&memberships, unreachable)? {
             Next::Use(formed) => return Ok(formed),
             Next::Mark => {
-                for (node, standing) in nodes.iter().zip(standings) {
-                    if standing == Some(Membership::Vacant) {
-                        node.change(quorum::form(fresh()?)).await?;
+                for (node, membership) in nodes.iter().zip(memberships) {
+                    if membership == Some(Membership::Vacant) {
+                        node.change(quorum::form(random_id()?)).await?;
                     }
                 }
             }
-            Next::Seat(quorum) => {
+            Next::EnableVoting(quorum) => {
                 let size = u8::try_from(nodes.len()).unwrap_or(u8::MAX);
-                for (node, standing) in nodes.iter().zip(standings) {
-                    if let Some(Membership::Forming(id)) = standing {
+                for (node, membership) in nodes.iter().zip(memberships) {
+                    if let Some(Membership::Forming(id)) = membership {
                         node.change(quorum::enable_voting(Member::new(id, quorum, size), None))
                             .await?;
                     }
@@ -63,19 +75,19 @@ pub(super) async fn gather(
     ))
 }
 
-/// More than half.
+/// Returns the smallest number that is more than half of `nodes`.
 pub(super) const fn majority(nodes: usize) -> usize {
     nodes / 2 + 1
 }
 
-/// Such a server would have several votes (S25).
+/// Returns the error for a server that is named twice, and so would have two votes (S25).
 pub(super) fn named_twice() -> ConnectError {
     let text = "two of the addresses lead to the same server: name each server once";
     ConnectError::Invalid(text.into())
 }
 
-/// An id that nothing else has.
-pub(super) fn fresh() -> Result<Nonce, ConnectError> {
+/// Returns a new random node ID.
+pub(super) fn random_id() -> Result<Nonce, ConnectError> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(|error| {
         let text = format!("cannot get random bytes from the system: {error}");
@@ -84,36 +96,42 @@ pub(super) fn fresh() -> Result<Nonce, ConnectError> {
     Ok(Nonce::from_bytes(bytes))
 }
 
+/// The next step towards a usable quorum.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Next {
-    /// A majority votes.
+    /// Use this quorum, since a majority votes in it.
     Use(Formed),
-    /// Mark the vacant ones.
+    /// Give a node ID to each server that has none.
     Mark,
-    /// Let the marked ones vote in this quorum.
-    Seat(Nonce),
+    /// Let the marked servers vote in this quorum.
+    EnableVoting(Nonce),
 }
 
-/// What is to be done with servers of these standings; `None`: no answer, the last of them `silent`.
+/// Decides the next step from the servers' memberships. `None` is a server that did not answer, and
+/// `unreachable` is the error of those servers.
 pub(super) fn next_step(
-    standings: &[Option<Membership>],
-    silent: Option<StoreError>,
+    memberships: &[Option<Membership>],
+    unreachable: Option<StoreError>,
 ) -> Result<Next, ConnectError> {
-    let size = standings.len();
-    let ids: Vec<_> = standings.iter().flatten().filter_map(id).collect();
+    let size = memberships.len();
+    let ids: Vec<_> = memberships.iter().flatten().filter_map(id).collect();
     let distinct: HashSet<_> = ids.iter().collect();
     if distinct.len() < ids.len() {
         return Err(named_twice());
     }
-    let members: Vec<_> = standings.iter().flatten().filter_map(member).collect();
+
+    let members: Vec<_> = memberships.iter().flatten().filter_map(member).collect();
     let Some(&Member { quorum, nodes, .. }) = members.first() else {
-        return match silent {
+        // No server votes yet. Forming a quorum needs all of them.
+        return match unreachable {
             Some(error) => Err(ConnectError::Unreachable(error)),
             None if ids.len() < size => Ok(Next::Mark),
-            None => Ok(Next::Seat(quorum_of(ids))),
+            None => Ok(Next::EnableVoting(quorum_of(ids))),
         };
     };
-    // Two lists of servers that met at their first connect: each might find a majority of its own (S26).
+
+    // Two clients with overlapping lists have formed quorums at the same time. Each could find its
+    // own majority (S26).
     if members.iter().any(|member| member.quorum != quorum) {
         return Err(ConnectError::Unsafe(format!(
             "these servers vote in different quorums: name the same ones everywhere, and delete the \
@@ -124,42 +142,41 @@ pub(super) fn next_step(
     }
     if usize::from(nodes) != size {
         return Err(ConnectError::Invalid(format!(
-            "these servers are of a quorum of {nodes}, and {size} were named: name all of them"
+            "these servers belong to a quorum of {nodes}, but {size} were named: name all of them"
         )));
     }
 
     let voters = members.len();
+    // Complete a partly formed quorum, but only with the nodes that it was started with.
     if voters < size && ids.len() == size && quorum_of(ids) == quorum {
-        return Ok(Next::Seat(quorum));
+        return Ok(Next::EnableVoting(quorum));
     }
     if voters >= majority(size) {
-        let member = |standing: &Option<_>| standing.as_ref().and_then(member);
-        let seated = standings.iter().map(|standing| Some(member(standing)?.node)).collect();
-        return Ok(Next::Use(Formed { quorum, seated }));
+        let node_id = |membership: &Option<Membership>| Some(member(membership.as_ref()?)?.node);
+        let node_ids = memberships.iter().map(node_id).collect();
+        return Ok(Next::Use(Formed { quorum, node_ids }));
     }
-    Err(silent.map_or_else(
-        || {
-            ConnectError::Unsafe(format!(
-                "only {voters} of the {size} servers know that they are of this quorum: the others have \
-                 lost their data, and with them the highest token may be lost; when no lock is held, \
-                 delete the key {} (after the prefix, if any) on all of them to start again, with \
-                 tokens from 1",
-                quorum::NODE
-            ))
-        },
-        ConnectError::Unreachable,
-    ))
+
+    if let Some(error) = unreachable {
+        return Err(ConnectError::Unreachable(error));
+    }
+    Err(ConnectError::Unsafe(format!(
+        "only {voters} of the {size} servers still belong to this quorum: the others have lost \
+         their data, and with them the highest token may be lost; when no lock is held, delete the \
+         key {} (after the prefix, if any) on all of them to start again, with tokens from 1",
+        quorum::NODE
+    )))
 }
 
-const fn id(standing: &Membership) -> Option<Nonce> {
-    match standing {
+const fn id(membership: &Membership) -> Option<Nonce> {
+    match membership {
         Membership::Vacant => None,
         Membership::Forming(id) | Membership::Seated(Member { node: id, .. }) => Some(*id),
     }
 }
 
-const fn member(standing: &Membership) -> Option<Member> {
-    match standing {
+const fn member(membership: &Membership) -> Option<Member> {
+    match membership {
         Membership::Vacant | Membership::Forming(_) => None,
         Membership::Seated(member) => Some(*member),
     }
@@ -180,13 +197,13 @@ mod tests {
         Some(Membership::Forming(node))
     }
 
-    fn seated(node: Nonce) -> Option<Membership> {
+    fn voting(node: Nonce) -> Option<Membership> {
         Some(Membership::Seated(Member::new(node, quorum_of([A, B, C]), 3)))
     }
 
-    fn next(standings: &[Option<Membership>]) -> Result<Next, ConnectError> {
-        let silent = standings.contains(&None).then(|| StoreError::not_sent("silent"));
-        next_step(standings, silent)
+    fn next(memberships: &[Option<Membership>]) -> Result<Next, ConnectError> {
+        let unreachable = memberships.contains(&None).then(|| StoreError::not_sent("no answer"));
+        next_step(memberships, unreachable)
     }
 
     #[test]
@@ -194,38 +211,41 @@ mod tests {
         assert_eq!(next(&[VACANT; 3]).unwrap(), Next::Mark);
         assert_eq!(next(&[forming(A), VACANT, forming(C)]).unwrap(), Next::Mark);
         let quorum = quorum_of([A, B, C]);
-        assert_eq!(next(&[forming(A), forming(B), forming(C)]).unwrap(), Next::Seat(quorum));
+        assert_eq!(
+            next(&[forming(A), forming(B), forming(C)]).unwrap(),
+            Next::EnableVoting(quorum)
+        );
         let unreachable = next(&[forming(A), forming(B), None]);
         assert!(matches!(unreachable, Err(ConnectError::Unreachable(_))), "{unreachable:?}");
     }
 
     #[test]
-    fn a_half_formed_quorum_is_completed_by_whom_it_was_begun_with() {
+    fn partly_formed_quorum_is_completed_only_with_original_nodes() {
         let quorum = quorum_of([A, B, C]);
-        assert_eq!(next(&[seated(A), forming(B), forming(C)]).unwrap(), Next::Seat(quorum));
-        // D was marked after A had begun to vote: it may have been C, and forgotten.
-        let Next::Use(formed) = next(&[seated(A), seated(B), forming(D)]).unwrap() else {
-            panic!("seated without its memory");
+        assert_eq!(next(&[voting(A), forming(B), forming(C)]).unwrap(), Next::EnableVoting(quorum));
+        // D was marked after A began to vote, so it may be C after a data loss.
+        let Next::Use(formed) = next(&[voting(A), voting(B), forming(D)]).unwrap() else {
+            panic!("a server that may have lost its data must not vote");
         };
-        assert_eq!(formed, Formed { quorum, seated: vec![Some(A), Some(B), None] });
+        assert_eq!(formed, Formed { quorum, node_ids: vec![Some(A), Some(B), None] });
     }
 
     #[test]
-    fn a_majority_that_votes_is_enough_and_who_forgot_does_not() {
+    fn voting_majority_is_used_without_servers_that_lost_data() {
         let quorum = quorum_of([A, B, C]);
         for lost in [VACANT, None, forming(D)] {
-            let formed = Formed { quorum, seated: vec![Some(A), None, Some(C)] };
-            assert_eq!(next(&[seated(A), lost, seated(C)]).unwrap(), Next::Use(formed));
+            let formed = Formed { quorum, node_ids: vec![Some(A), None, Some(C)] };
+            assert_eq!(next(&[voting(A), lost, voting(C)]).unwrap(), Next::Use(formed));
         }
     }
 
-    /// One named A, B and C, the other D besides; or B, C and D.
+    /// One client named A, B and C. The other named A, B, C and D, or else B, C and D.
     #[test]
-    fn two_lists_that_meet_at_the_first_connect_make_no_two_quorums() {
+    fn servers_of_different_quorums_are_refused() {
         for other in [Member::new(A, quorum_of([A, B, C, D]), 4), Member::new(A, D, 3)] {
             let other = Some(Membership::Seated(other));
-            for standings in [[other, seated(B), seated(C)], [seated(B), seated(C), other]] {
-                let refused = next(&standings);
+            for memberships in [[other, voting(B), voting(C)], [voting(B), voting(C), other]] {
+                let refused = next(&memberships);
                 assert!(matches!(refused, Err(ConnectError::Unsafe(_))), "{refused:?}");
             }
         }
@@ -233,21 +253,21 @@ mod tests {
 
     #[test]
     fn without_a_majority_there_is_no_quorum() {
-        let forgotten = next(&[seated(A), VACANT, VACANT]);
-        assert!(matches!(forgotten, Err(ConnectError::Unsafe(_))), "{forgotten:?}");
-        let silent = next(&[seated(A), VACANT, None]);
-        assert!(matches!(silent, Err(ConnectError::Unreachable(_))), "{silent:?}");
+        let flushed = next(&[voting(A), VACANT, VACANT]);
+        assert!(matches!(flushed, Err(ConnectError::Unsafe(_))), "{flushed:?}");
+        let no_answer = next(&[voting(A), VACANT, None]);
+        assert!(matches!(no_answer, Err(ConnectError::Unreachable(_))), "{no_answer:?}");
     }
 
     #[test]
-    fn a_server_named_twice_or_not_at_all_is_refused() {
-        for standings in [
-            &[seated(A), seated(A), seated(B)][..],
+    fn duplicate_missing_or_extra_server_is_refused() {
+        for memberships in [
+            &[voting(A), voting(A), voting(B)][..],
             &[forming(A), forming(A), VACANT],
-            &[seated(A), seated(B)],
-            &[seated(A), seated(B), seated(C), VACANT],
+            &[voting(A), voting(B)],
+            &[voting(A), voting(B), voting(C), VACANT],
         ] {
-            let refused = next(standings);
+            let refused = next(memberships);
             assert!(matches!(refused, Err(ConnectError::Invalid(_))), "{refused:?}");
         }
     }

@@ -17,8 +17,8 @@ impl Leaders for Redlock {
         value: &'a [u8],
     ) -> Proclaiming<'a> {
         Box::pin(async move {
-            let shown = self.0.show(lock, leader, value).await?;
-            shown.then_some(()).ok_or_else(StoreError::deposed)
+            let published = self.0.publish(lock, leader, value).await?;
+            if published { Ok(()) } else { Err(StoreError::deposed()) }
         })
     }
 
@@ -28,25 +28,29 @@ impl Leaders for Redlock {
 }
 
 impl Shared {
-    async fn show(
+    /// Sends the value to all servers. Returns whether a majority accepted it or rejected it.
+    async fn publish(
         &self,
         lock: &LockName,
         leader: Leader,
         value: &[u8],
     ) -> Result<bool, StoreError> {
-        // The lock has no token on a node, so the value has it.
+        // A node's lock key holds no token, so the token is stored with the value.
         let value = [leader.token.to_string().as_bytes(), b" ", value].concat();
         let proclaim = async |node: &Node| node.proclaim(lock.as_bytes(), leader, &value).await;
-        let (mut taken, mut refused, mut failed) = (0, 0, None);
+        let mut accepted = 0;
+        let mut refused = 0;
+        let mut failed = None;
+
         let mut answers: FuturesUnordered<_> = self.nodes.iter().map(proclaim).collect();
         while let Some(answer) = answers.next().await {
             match answer {
-                Ok(true) => taken += 1,
+                Ok(true) => accepted += 1,
                 Ok(false) => refused += 1,
                 Err(error) => failed = Some(error),
             }
-            if taken.max(refused) == majority(self.nodes.len()) {
-                return Ok(taken > refused);
+            if accepted.max(refused) == majority(self.nodes.len()) {
+                return Ok(accepted > refused);
             }
         }
         Err(failed.unwrap_or_else(StoreError::deposed))
@@ -54,45 +58,50 @@ impl Shared {
 
     async fn look(&self, lock: &LockName) -> Result<Option<LeaderRecord>, StoreError> {
         let majority = majority(self.nodes.len());
-        let mut seen = self.seen(lock, |seen| seen.len() == majority).await?;
-        let newest =
-            seen.iter().flatten().max_by_key(|shown| (shown.leader.token, shown.leader.edition));
-        let Some(newest) = newest.cloned() else { return Ok(None) };
-        let same = |shown: &&LeaderRecord| shown.leader == newest.leader;
-        let agrees =
-            |seen: &[Option<LeaderRecord>]| seen.iter().flatten().filter(same).count() == majority;
-        if !agrees(&seen) {
-            // Not all have it yet, or any more. Whoever saw it leaves it on a majority, so that nobody sees
-            // an earlier value later (S32).
-            if !self.show(lock, newest.leader, &newest.value).await? {
+        let mut records = self.read_until(lock, |records| records.len() == majority).await?;
+        let order = |record: &&LeaderRecord| (record.leader.token, record.leader.edition);
+        let Some(newest) = records.iter().flatten().max_by_key(order).cloned() else {
+            return Ok(None);
+        };
+
+        let is_newest = |record: &&LeaderRecord| record.leader == newest.leader;
+        let majority_agrees = |records: &[Option<LeaderRecord>]| {
+            records.iter().flatten().filter(is_newest).count() == majority
+        };
+        if !majority_agrees(&records) {
+            // Some servers do not have the value yet, or have lost it. Write it back to a majority,
+            // so that no later read returns an older value (S32).
+            if !self.publish(lock, newest.leader, &newest.value).await? {
                 return Ok(None);
             }
-            seen = self.seen(lock, agrees).await?;
+            records = self.read_until(lock, majority_agrees).await?;
         }
-        let remaining =
-            seen.iter().flatten().filter(same).filter_map(|shown| shown.remaining).min();
+
+        let copies = records.iter().flatten().filter(is_newest);
+        let remaining = copies.filter_map(|record| record.remaining).min();
         Ok(Some(LeaderRecord { remaining, ..newest }))
     }
 
-    /// What the servers show that answer first, until those are `enough`.
-    async fn seen(
+    /// Collects the servers' records as they arrive, until `enough` accepts them.
+    async fn read_until(
         &self,
         lock: &LockName,
         enough: impl Fn(&[Option<LeaderRecord>]) -> bool,
     ) -> Result<Vec<Option<LeaderRecord>>, StoreError> {
-        let (mut seen, mut failed) = (Vec::new(), None);
-        let looks = self.nodes.iter().map(|node| node.look(lock.as_bytes()));
-        let mut looks: FuturesUnordered<_> = looks.collect();
-        while let Some(look) = looks.next().await {
-            match look {
-                Ok(shown) => seen.push(shown),
+        let mut records = Vec::new();
+        let mut failed = None;
+        let reads = self.nodes.iter().map(|node| node.look(lock.as_bytes()));
+        let mut reads: FuturesUnordered<_> = reads.collect();
+        while let Some(read) = reads.next().await {
+            match read {
+                Ok(record) => records.push(record),
                 Err(error) => failed = Some(error),
             }
-            if enough(&seen) {
-                return Ok(seen);
+            if enough(&records) {
+                return Ok(records);
             }
         }
-        let differ = || StoreError::refused_for_now("the servers show different values: ask again");
+        let differ = || StoreError::refused_for_now("the servers have different values: try again");
         Err(failed.unwrap_or_else(differ))
     }
 }

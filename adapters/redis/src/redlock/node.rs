@@ -33,7 +33,8 @@ pub(super) struct Node {
 impl Node {
     pub(super) fn new(address: Address, keys: KeyOptions) -> Self {
         let server = Server::new(ServerConnector::new(address, SCRIPTS, Arc::default()));
-        let (server, keys) = (Arc::new(server), keys.for_quorum());
+        let server = Arc::new(server);
+        let keys = keys.for_quorum();
         Self { holders: HolderRecords::new(Arc::clone(&server), keys.clone()), server, keys }
     }
 

@@ -13,24 +13,33 @@ use super::{forming::majority, node::Node};
 pub(super) async fn check_each(
     nodes: &[Node],
 ) -> Vec<Result<(Guarantees, Option<String>), ConnectError>> {
-    let (started, needed) = (Instant::now(), majority(nodes.len()));
+    let started = Instant::now();
+    let needed = majority(nodes.len());
     let mut running = FuturesUnordered::new();
     for (index, node) in nodes.iter().enumerate() {
         running.push(async move { (index, node.check().await) });
     }
-    let (mut results, mut passed) = (HashMap::new(), 0);
+
+    // Wait until a majority has passed, or no longer can.
+    let mut results = HashMap::new();
+    let mut passed = 0;
     while passed < needed
         && passed + running.len() >= needed
         && let Some((index, result)) = running.next().await
     {
-        passed += usize::from(result.is_ok());
+        if result.is_ok() {
+            passed += 1;
+        }
         results.insert(index, result);
     }
+
+    // Give the remaining servers a shorter time.
     let rest = connecting::time_for_others(started, timeouts::before_sending(None));
     let deadline = Instant::now() + rest;
     while let Ok(Some((index, result))) = timeout_at(deadline, running.next()).await {
         results.insert(index, result);
     }
+
     let result = |(index, node): (usize, &Node)| {
         results.remove(&index).unwrap_or_else(|| {
             let text =

@@ -20,7 +20,7 @@ use tenure_support::{locked, timeouts};
 use tokio::time::sleep;
 
 use super::{
-    forming::{Formed, Next, fresh, gather, majority, named_twice, next_step},
+    forming::{Formed, Next, find_or_form, majority, named_twice, next_step, random_id},
     node::Node,
     self_check::check_each,
 };
@@ -36,7 +36,8 @@ pub struct Redlock(pub(super) Arc<Shared>);
 
 pub(super) struct Shared {
     pub(super) nodes: Vec<Node>,
-    /// Which node each of them is; `None` until it was asked, and after it refused to be that one.
+    /// Each server's node ID. It is `None` until it has been read, and after the server rejected
+    /// it.
     ids: Mutex<Vec<Option<Nonce>>>,
     quorum: Nonce,
     guarantees: Guarantees,
@@ -80,7 +81,8 @@ impl Redlock {
     }
 
     async fn connect_to(urls: Vec<Url>) -> Result<Self, ConnectError> {
-        let (mut nodes, mut url_findings) = (Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut url_findings = Vec::new();
         for url in urls {
             if url.fair {
                 let text = "a RedLock has no queue: leave out ?queue=fair";
@@ -94,20 +96,23 @@ impl Redlock {
             nodes.extend(url.servers.into_iter().map(|server| Node::new(server, url.keys.clone())));
             url_findings.extend(url.findings);
         }
+
         if !(1..=9).contains(&nodes.len()) {
             let text = format!("a quorum has 1 to 9 servers, not {}", nodes.len());
             return Err(ConnectError::Invalid(text));
         }
+
         let (mut guarantees, errors) = check(&nodes).await?;
         for finding in url_findings {
             if !guarantees.findings.contains(&finding) {
                 guarantees.findings.push(finding);
             }
         }
+
         let scopes: Vec<_> = nodes.iter().map(Node::scope).collect();
         let scope = format!("a majority of: {}", scopes.join(", "));
-        let Formed { quorum, seated } = gather(&nodes, &errors).await?;
-        Ok(Self(Arc::new(Shared { nodes, ids: Mutex::new(seated), quorum, guarantees, scope })))
+        let Formed { quorum, node_ids } = find_or_form(&nodes, &errors).await?;
+        Ok(Self(Arc::new(Shared { nodes, ids: Mutex::new(node_ids), quorum, guarantees, scope })))
     }
 
     /// Restores the vote of a server that lost its data, was replaced, or was restored from a
@@ -133,7 +138,9 @@ impl Redlock {
             return Err(ConnectError::Invalid(format!("{address} is not a server of this quorum")));
         };
         let Some(node) = nodes.get(index) else { return Ok(()) };
-        self.highest_beside(node).await?;
+        // Fail before changing anything if too few of the others vote.
+        self.highest_of_others(node).await?;
+
         let change = |done: bool| {
             let text = format!("{address}: another client changed it concurrently: try again");
             if done { Ok(()) } else { Err(ConnectError::Unsafe(text)) }
@@ -146,28 +153,33 @@ impl Redlock {
                 change(node.change(quorum::remove_node(id)).await?)?;
             }
         }
-        let id = fresh()?;
+        let id = random_id()?;
         change(node.change(quorum::form(id)).await?)?;
-        // The tenth is for clocks that differ in rate.
+
+        // Wait for every lease that the server voted for to expire. The tenth allows for drift.
         sleep(longest_term + longest_term / 10).await;
 
-        let floor = self.highest_beside(node).await?.map(|highest| {
-            // Equal would do too, since a node accepts only what is above; this is easier to see.
+        let floor = self.highest_of_others(node).await?.map(|highest| {
+            // `highest` would be enough, since a node accepts only greater tokens, but this is
+            // clearer.
             Token::new(highest.get() + 1).unwrap_or(Token::MAX)
         });
         let size = self.count();
         change(node.change(quorum::enable_voting(Member::new(id, *quorum, size), floor)).await?)
     }
 
-    /// The highest counter of the other nodes that vote, which must be a majority of all.
-    async fn highest_beside(&self, node: &Node) -> Result<Option<Token>, ConnectError> {
+    /// Returns the highest counter of the other voting nodes, which must be a majority of all
+    /// nodes.
+    async fn highest_of_others(&self, node: &Node) -> Result<Option<Token>, ConnectError> {
         let Shared { nodes, quorum, .. } = &*self.0;
-        let censuses = join_all(nodes.iter().map(|node| node.census(timeouts::DEFAULT))).await;
-        let standings: Vec<_> =
-            censuses.iter().map(|census| Some(census.as_ref().ok()?.standing)).collect();
-        let (mut voters, mut highest, mut silent) = (0, None, None);
-        for (other, census) in nodes.iter().zip(censuses) {
-            match census {
+        let reports = join_all(nodes.iter().map(|node| node.census(timeouts::DEFAULT))).await;
+        let memberships: Vec<_> =
+            reports.iter().map(|report| Some(report.as_ref().ok()?.standing)).collect();
+        let mut voters = 0;
+        let mut highest = None;
+        let mut unreachable = None;
+        for (other, report) in nodes.iter().zip(reports) {
+            match report {
                 Ok(NodeReport {
                     standing: Membership::Seated(member), highest: theirs, ..
                 }) if member.quorum == *quorum && !std::ptr::eq(other, node) => {
@@ -175,23 +187,25 @@ impl Redlock {
                     highest = highest.max(theirs);
                 }
                 Ok(_) => {}
-                Err(error) => silent = Some(error),
+                Err(error) => unreachable = Some(error),
             }
         }
+
         if voters >= majority(nodes.len()) {
             return Ok(highest);
         }
-        if let Some(error) = silent {
+        if let Some(error) = unreachable {
             return Err(ConnectError::Unreachable(error));
         }
-        // If too few vote of all, it says how to start again.
-        Err(ConnectError::Unsafe(match next_step(&standings, None)? {
+        // If no majority votes at all, `next_step` returns an error that explains how to start
+        // again.
+        Err(ConnectError::Unsafe(match next_step(&memberships, None)? {
             Next::Use(formed) if formed.quorum == *quorum => format!(
-                "only {voters} of the other servers vote, and it takes {} to know the highest token: \
+                "only {voters} of the other servers vote, but {} are needed to know the highest token: \
                  readmit others first",
                 majority(nodes.len())
             ),
-            Next::Use(_) | Next::Mark | Next::Seat(_) => {
+            Next::Use(_) | Next::Mark | Next::EnableVoting(_) => {
                 "all servers have lost their data: connect again".into()
             }
         }))
@@ -205,14 +219,16 @@ impl Shared {
         let Some(node) = self.nodes.get(index) else {
             return Err(StoreError::refused(format!("there is no node {index}")));
         };
+
         let known = locked(&self.ids).get(index).copied().flatten();
         let votes = matches!(request, NodeRequest::Lock { .. } | NodeRequest::Raise { .. });
         let id = match known {
             Some(id) => id,
-            None if votes => self.recognise(index, node, time_left).await?,
-            // All else names a nonce, which no other server has.
+            None if votes => self.read_id(index, node, time_left).await?,
+            // Other requests name a holder's nonce, so they need no node ID.
             None => Nonce::from_bytes([0; 16]),
         };
+
         let reply = node.request(id, lock.as_bytes(), request, time_left).await;
         if reply.as_ref().is_err_and(|error| error.code() == Some("TENURENODE")) {
             self.forget(index);
@@ -220,17 +236,17 @@ impl Shared {
         reply
     }
 
-    /// Finds out which node it is that was silent so far, or refused to be the one that it was.
-    async fn recognise(
+    /// Reads the ID of a node that has not answered before, or that rejected its previous ID.
+    async fn read_id(
         &self,
         index: usize,
         node: &Node,
         time_left: Duration,
     ) -> Result<Nonce, StoreError> {
-        let standing = node.census(time_left).await?.standing;
+        let membership = node.census(time_left).await?.standing;
         let address = node.address();
         let refused = |why| Err(StoreError::refused(format!("{address} {why}")));
-        let Membership::Seated(member) = standing else {
+        let Membership::Seated(member) = membership else {
             return refused(
                 "does not vote: it has lost its data, or is another server: readmit it, or connect \
                  again if all servers have lost theirs",
@@ -242,9 +258,10 @@ impl Shared {
                  started again, else correct the address or readmit it",
             );
         }
+
         let mut ids = locked(&self.ids);
         if ids.iter().enumerate().any(|(other, id)| other != index && *id == Some(member.node)) {
-            return refused("is another of the servers that were named: correct the address");
+            return refused("is the same server as another in the list: correct the address");
         }
         if let Some(id) = ids.get_mut(index) {
             *id = Some(member.node);
@@ -260,22 +277,25 @@ impl Shared {
 
     pub(super) async fn inspect(&self, lock: &LockName) -> Result<Inspection, StoreError> {
         let majority = majority(self.nodes.len());
-        // A term without an end is the longest.
-        let (mut held, mut least, mut free, mut failed) = (0, Duration::MAX, 0, None);
-        let sights = self.nodes.iter().map(|node| node.inspect(lock.as_bytes()));
-        let mut sights: FuturesUnordered<_> = sights.collect();
-        while let Some(sight) = sights.next().await {
-            match sight {
+        // `Duration::MAX` stands for a key without an expiry.
+        let mut held = 0;
+        let mut shortest = Duration::MAX;
+        let mut free = 0;
+        let mut failed = None;
+        let observations = self.nodes.iter().map(|node| node.inspect(lock.as_bytes()));
+        let mut observations: FuturesUnordered<_> = observations.collect();
+        while let Some(observation) = observations.next().await {
+            match observation {
                 Ok(Observation::Held { remaining, .. }) => {
                     held += 1;
-                    least = least.min(remaining.unwrap_or(Duration::MAX));
+                    shortest = shortest.min(remaining.unwrap_or(Duration::MAX));
                 }
                 Ok(Observation::Free) => free += 1,
                 Ok(_) => failed = Some(StoreError::unknown(DialectError::Garbled)),
                 Err(error) => failed = Some(error),
             }
             if held == majority {
-                let remaining = (least < Duration::MAX).then_some(least);
+                let remaining = (shortest < Duration::MAX).then_some(shortest);
                 return Ok(Inspection::Held { token: None, remaining, holder: None });
             }
             if self.nodes.len() - free < majority {
@@ -297,7 +317,7 @@ async fn check(nodes: &[Node]) -> Result<(Guarantees, Vec<Option<StoreError>>), 
     let errors = checks.iter().map(error).collect();
     let mut run_ids = HashSet::new();
     for (node, checked) in nodes.iter().zip(checks) {
-        // Its databases are marked each for itself, but live and die together.
+        // Two databases of one server have separate memberships, but fail together.
         if let Ok((_, Some(run_id))) = &checked
             && !run_ids.insert(run_id.clone())
         {
