@@ -1,4 +1,4 @@
-//! What operators see and do.
+//! The admin requests: listing, holder records and breaking a lock.
 
 use std::{collections::BTreeSet, time::UNIX_EPOCH};
 
@@ -9,7 +9,7 @@ use tenure_store::{BreakOutcome, ErrorKind, HolderInfo, Store as _};
 use crate::{
     asking::*,
     cluster::until,
-    sharing::ask_shared,
+    sharing::send_shared,
     support::{Server, listed},
 };
 
@@ -20,12 +20,13 @@ fn info() -> HolderInfo {
 #[tokio::test]
 async fn a_listing_has_only_locks_and_takes_the_prefix_literally() {
     let server = Server::start(&[]);
-    let (plain, shop) = (server.store().await, connect(server.url() + "?prefix=[s]*:").await);
+    let plain = server.store().await;
+    let shop = connect(server.url() + "?prefix=[s]*:").await;
     for lock in ["a*1", "a?", "a[b]", "ab", "a\\"] {
-        ask(&plain, &name(lock), acquire(1)).await.unwrap();
+        send(&plain, &name(lock), acquire(1)).await.unwrap();
     }
-    ask_shared(&plain, &name("a*2"), acquire(2)).await;
-    ask(&shop, &name("a*3"), acquire(3)).await.unwrap();
+    send_shared(&plain, &name("a*2"), acquire(2)).await;
+    send(&shop, &name("a*3"), acquire(3)).await.unwrap();
     run(&server, "SET a*session data PX 900000").await;
     run(&server, "HSET a*hash field value").await;
     run(&server, &format!("SET a*digest {}:7", nonce(1))).await;
@@ -46,7 +47,8 @@ async fn a_long_listing_comes_in_bounded_pages() {
         "for n = 1, ARGV[2] do redis.call('SET', 'l' .. n, ARGV[1] .. ':' .. n, 'PX', 900000) end";
     server.raw::<()>(&["EVAL", fill, "0", &nonce(1).to_string(), &LOCKS.to_string()]).await;
     let store = server.store().await;
-    let (mut names, mut cursor) = (BTreeSet::new(), None);
+    let mut names = BTreeSet::new();
+    let mut cursor = None;
     loop {
         let page = store.admin().unwrap().list(b"", cursor.as_deref()).await.unwrap();
         assert!(page.locks.len() < 2_000);
@@ -63,9 +65,10 @@ async fn a_long_listing_comes_in_bounded_pages() {
 #[tokio::test]
 async fn a_holders_record_is_refreshed_and_goes_with_the_release() {
     let server = Server::start(&[]);
-    let (store, lock) = (server.store().await, name("orders"));
+    let store = server.store().await;
+    let lock = name("orders");
     let admin = store.admin().unwrap();
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    send(&store, &lock, acquire(1)).await.unwrap();
     admin.record_holder(&lock, nonce(1), Token::MIN, &info()).await.unwrap();
     run(&server, "PEXPIRE orders 900000").await;
     let key = format!("__tenure:1:holder:{{a`ng}}:{}", nonce(1));
@@ -77,36 +80,38 @@ async fn a_holders_record_is_refreshed_and_goes_with_the_release() {
     until("refreshed", async || server.raw::<u64>(&["PTTL", &key]).await > 900_000).await;
     assert_eq!(admin.status(&lock).await.unwrap().grants[0].info, Some(info()));
 
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(send(&store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_eq!(server.raw::<Vec<String>>(&["KEYS", "*"]).await, ["__tenure:1:token"]);
 }
 
 #[tokio::test]
 async fn a_break_hands_the_lock_to_the_first_in_a_queue() {
     let server = Server::start(&[]);
-    let (fair, lock) = (connect(server.url() + "?queue=fair").await, name("orders"));
+    let fair = connect(server.url() + "?queue=fair").await;
+    let lock = name("orders");
     let (notices, mut hints) = hints();
     for byte in [1, 2] {
-        ask_with(&fair, &lock, enqueue(byte), &notices).await;
+        send_with_notices(&fair, &lock, enqueue(byte), &notices).await;
     }
     let outcome = server.store().await.admin().unwrap().break_lock(&lock, Token::MIN).await;
     assert!(matches!(outcome.unwrap(), BreakOutcome::Freed { remaining: Some(_) }));
-    hinted(&mut hints).await;
+    next_hint(&mut hints).await;
     assert_eq!(server.raw::<String>(&["GET", "orders"]).await, format!("{}:2", nonce(2)));
 }
 
 #[tokio::test]
-async fn only_a_listing_needs_more_rights() {
+async fn only_listing_needs_extra_permissions() {
     let server = Server::start(&[]);
-    let store = connect(url_with_the_rights_of_the_readme(&server).await).await;
-    let (admin, lock) = (store.admin().unwrap(), name("lock:a"));
-    ask(&store, &lock, acquire(1)).await.unwrap();
-    ask(&server.store().await, &name("hidden"), acquire(2)).await.unwrap();
+    let store = connect(url_with_documented_acl(&server).await).await;
+    let admin = store.admin().unwrap();
+    let lock = name("lock:a");
+    send(&store, &lock, acquire(1)).await.unwrap();
+    send(&server.store().await, &name("hidden"), acquire(2)).await.unwrap();
     admin.record_holder(&lock, nonce(1), Token::MIN, &info()).await.unwrap();
     assert_eq!(admin.status(&lock).await.unwrap().grants[0].info, Some(info()));
-    for right in ["+scan", "+getrange"] {
+    for permission in ["+scan", "+getrange"] {
         assert_eq!(admin.list(b"", None).await.unwrap_err().kind(), ErrorKind::Permission);
-        run(&server, &format!("ACL SETUSER app {right}")).await;
+        run(&server, &format!("ACL SETUSER app {permission}")).await;
     }
     assert_eq!(listed(&store, "").await, ["lock:a"]);
     let outcome = admin.break_lock(&lock, Token::MIN).await.unwrap();

@@ -1,4 +1,4 @@
-//! Short ways to ask a store.
+//! Helpers that build requests and send them to a store.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use crate::support::Server;
 
-pub(crate) const TERM: Duration = Duration::from_secs(30);
+pub(crate) const TTL: Duration = Duration::from_secs(30);
 pub(crate) const NOT_SENT: Failure = Failure::NotSent;
 pub(crate) const UNKNOWN: Failure = Failure::Unknown;
 pub(crate) const REFUSED: Failure = Failure::Refused { permanent: true, retry_after: None };
@@ -25,11 +25,11 @@ pub(crate) const fn nonce(byte: u8) -> Nonce {
 }
 
 pub(crate) const fn acquire(byte: u8) -> RequestKind {
-    RequestKind::Acquire { nonce: nonce(byte), term: TERM, block: false }
+    RequestKind::Acquire { nonce: nonce(byte), term: TTL, block: false }
 }
 
 pub(crate) const fn renew(byte: u8) -> RequestKind {
-    RequestKind::Renew { nonce: nonce(byte), term: TERM }
+    RequestKind::Renew { nonce: nonce(byte), term: TTL }
 }
 
 pub(crate) const fn release(byte: u8) -> RequestKind {
@@ -37,7 +37,7 @@ pub(crate) const fn release(byte: u8) -> RequestKind {
 }
 
 pub(crate) const fn enqueue(byte: u8) -> RequestKind {
-    RequestKind::Enqueue { nonce: nonce(byte), term: TERM }
+    RequestKind::Enqueue { nonce: nonce(byte), term: TTL }
 }
 
 pub(crate) const fn watch(byte: u8) -> RequestKind {
@@ -50,14 +50,14 @@ pub(crate) const fn unwatch(byte: u8) -> RequestKind {
 
 pub(crate) fn granted(byte: u8, token: u64) -> Reply {
     let token = Token::new(token).unwrap();
-    Reply::Granted { nonce: nonce(byte), token, promise: Promise::Term(TERM) }
+    Reply::Granted { nonce: nonce(byte), token, promise: Promise::Term(TTL) }
 }
 
-pub(crate) fn deaf() -> Notices {
+pub(crate) fn ignore_notices() -> Notices {
     Notices::new(|_| {})
 }
 
-/// Notices, and where the hints among them arrive.
+/// Returns a `Notices` and the channel on which its hints arrive.
 pub(crate) fn hints() -> (Notices, UnboundedReceiver<()>) {
     let (sender, receiver) = unbounded_channel();
     let notices = Notices::new(move |input| {
@@ -68,14 +68,14 @@ pub(crate) fn hints() -> (Notices, UnboundedReceiver<()>) {
     (notices, receiver)
 }
 
-/// The next hint, which must come.
-pub(crate) async fn hinted(hints: &mut UnboundedReceiver<()>) {
+/// Waits for the next hint, and panics if none arrives.
+pub(crate) async fn next_hint(hints: &mut UnboundedReceiver<()>) {
     let hint = tokio::time::timeout(Duration::from_secs(20), hints.recv()).await;
     hint.expect("a hint must come").unwrap();
 }
 
-/// Where a user finds the server who may do there what the store page says, for locks under `lock:`.
-pub(crate) async fn url_with_the_rights_of_the_readme(server: &Server) -> String {
+/// Creates a user with the ACL of `docs/stores/redis.md`, for locks under `lock:`. Returns its URL.
+pub(crate) async fn url_with_documented_acl(server: &Server) -> String {
     let page = include_str!("../../../../docs/stores/redis.md");
     for line in page.lines().filter(|line| line.starts_with("ACL SETUSER app ")) {
         server.raw::<()>(&line.split_whitespace().collect::<Vec<_>>()).await;
@@ -84,20 +84,20 @@ pub(crate) async fn url_with_the_rights_of_the_readme(server: &Server) -> String
 }
 
 /// Sends a request whose wake-ups go to `notices`.
-pub(crate) async fn ask_with(
+pub(crate) async fn send_with_notices(
     store: &RedisStore,
     lock: &LockName,
     request: RequestKind,
     notices: &Notices,
 ) -> Reply {
-    store.execute(Call { lock, request, time_left: Some(TERM), notices }).await.unwrap().reply
+    store.execute(Call { lock, request, time_left: Some(TTL), notices }).await.unwrap().reply
 }
 
 /// Acquires and releases a free lock, and returns the token.
 pub(crate) async fn next_token(store: &RedisStore, lock: &LockName) -> u64 {
-    let reply = ask(store, lock, acquire(200)).await.unwrap();
+    let reply = send(store, lock, acquire(200)).await.unwrap();
     let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
-    assert_eq!(ask(store, lock, release(200)).await.unwrap(), Reply::Released);
+    assert_eq!(send(store, lock, release(200)).await.unwrap(), Reply::Released);
     token.get()
 }
 
@@ -110,31 +110,32 @@ pub(crate) async fn run(server: &Server, command: &str) {
     server.raw::<()>(&command.split_whitespace().collect::<Vec<_>>()).await;
 }
 
-/// One request, with a generous limit.
-pub(crate) async fn ask(
+/// Sends one request with a long timeout.
+pub(crate) async fn send(
     store: &RedisStore,
     lock: &LockName,
     request: RequestKind,
 ) -> Result<Reply, StoreError> {
-    ask_within(store, lock, request, Duration::from_secs(20)).await
+    send_with_timeout(store, lock, request, Duration::from_secs(20)).await
 }
 
-/// One request, dropped when its time is up, as a driver does.
-pub(crate) async fn ask_within(
+/// Sends one request, and drops it after `time_left` as a driver does.
+pub(crate) async fn send_with_timeout(
     store: &RedisStore,
     lock: &LockName,
     request: RequestKind,
     time_left: Duration,
 ) -> Result<Reply, StoreError> {
-    let notices = deaf();
+    let notices = ignore_notices();
     let call = Call { lock, request, time_left: Some(time_left), notices: &notices };
     let answer = tokio::time::timeout(time_left, store.execute(call)).await;
     let answer = answer.unwrap_or_else(|_| Err(StoreError::unknown("dropped")));
-    // It may come without waiting, and a loop around it must let others run.
+    // The answer may be ready at once, and a loop around this function must let other tasks run.
     tokio::time::sleep(Duration::from_millis(1)).await;
     answer.map(|answer| answer.reply)
 }
 
+/// Sends a request that must fail, and returns how it failed.
 pub(crate) async fn failure(store: &RedisStore, lock: &LockName, request: RequestKind) -> Failure {
-    ask(store, lock, request).await.unwrap_err().failure()
+    send(store, lock, request).await.unwrap_err().failure()
 }

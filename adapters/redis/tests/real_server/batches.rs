@@ -8,7 +8,7 @@ use tenure_dialects::redis::Script;
 use tenure_redis::RedisStore;
 use tenure_store::{LockName, StoreError};
 
-use crate::{asking::*, renewals::scripts, support::Server};
+use crate::{asking::*, renewals::script_count, support::Server};
 
 const COUNT: usize = 20;
 
@@ -16,13 +16,13 @@ fn lock(number: usize) -> LockName {
     name(format!("lock:{{{number}}},\0"))
 }
 
-/// Sends `request` for each lock, in one turn.
-async fn ask_each(store: &RedisStore, request: RequestKind) -> Vec<Result<Reply, StoreError>> {
-    join_all((0..COUNT).map(async |number| ask(store, &lock(number), request).await)).await
+/// Sends `request` for each lock, all in one pass of the scheduler.
+async fn send_each(store: &RedisStore, request: RequestKind) -> Vec<Result<Reply, StoreError>> {
+    join_all((0..COUNT).map(async |number| send(store, &lock(number), request).await)).await
 }
 
-async fn ask_all(store: &RedisStore, request: RequestKind) -> Vec<Reply> {
-    ask_each(store, request).await.into_iter().map(Result::unwrap).collect()
+async fn send_all(store: &RedisStore, request: RequestKind) -> Vec<Reply> {
+    send_each(store, request).await.into_iter().map(Result::unwrap).collect()
 }
 
 fn tokens(replies: &[Reply]) -> BTreeSet<u64> {
@@ -37,27 +37,33 @@ fn tokens(replies: &[Reply]) -> BTreeSet<u64> {
 async fn a_batch_does_what_single_requests_do() {
     for options in ["", "?prefix=shop:", "?tokens=clock", "?prefix=%7Bshop%7D&tokens=clock"] {
         let server = Server::start(&[]);
-        let (store, other) =
-            (connect(server.url() + options).await, connect(server.url() + options).await);
-        let before = scripts(&server).await;
-        let grants = ask_all(&store, acquire(1)).await;
-        assert_eq!(scripts(&server).await - before, 2, "the first alone, and the others together");
+        let store = connect(server.url() + options).await;
+        let other = connect(server.url() + options).await;
+
+        let before = script_count(&server).await;
+        let grants = send_all(&store, acquire(1)).await;
+        assert_eq!(
+            script_count(&server).await - before,
+            2,
+            "the first alone, and the others together"
+        );
         let tokens = tokens(&grants);
         assert_eq!(tokens.len(), COUNT);
         let last = *tokens.last().unwrap();
         assert_eq!(last - tokens.first().unwrap() >= COUNT as u64, options.contains("clock"));
         assert!(next_token(&other, &name("another")).await > last);
-        assert_eq!(ask_all(&store, acquire(1)).await, grants, "a repeat");
-        assert_eq!(ask(&other, &lock(7), acquire(1)).await.unwrap(), grants[7]);
+
+        assert_eq!(send_all(&store, acquire(1)).await, grants, "a repeat");
+        assert_eq!(send(&other, &lock(7), acquire(1)).await.unwrap(), grants[7]);
         assert!(
-            ask_all(&store, acquire(2)).await.iter().all(|it| matches!(it, Reply::Busy { .. }))
+            send_all(&store, acquire(2)).await.iter().all(|it| matches!(it, Reply::Busy { .. }))
         );
 
         let (notices, mut hints) = hints();
-        ask_with(&other, &lock(7), watch(2), &notices).await;
-        assert_eq!(ask_all(&store, release(2)).await, [Reply::Gone; COUNT]);
-        assert_eq!(ask_all(&store, release(1)).await, [Reply::Released; COUNT]);
-        hinted(&mut hints).await;
+        send_with_notices(&other, &lock(7), watch(2), &notices).await;
+        assert_eq!(send_all(&store, release(2)).await, [Reply::Gone; COUNT]);
+        assert_eq!(send_all(&store, release(1)).await, [Reply::Released; COUNT]);
+        next_hint(&mut hints).await;
         assert_eq!(server.raw::<u32>(&["DBSIZE"]).await, 1, "only the counter");
     }
 }
@@ -66,17 +72,17 @@ async fn a_batch_does_what_single_requests_do() {
 async fn the_error_of_one_name_fails_no_other() {
     let server = Server::start(&[]);
     run(&server, "RPUSH lock:list x").await;
-    let store = connect(url_with_the_rights_of_the_readme(&server).await).await;
+    let store = connect(url_with_documented_acl(&server).await).await;
     for (bad, cause) in
         [("lock:list", "WRONGTYPE"), ("forbidden", "NOPERM"), ("__tenure:1:token", "__tenure:")]
     {
         let bad = name(bad);
         let (good, bad) =
-            tokio::join!(biased; ask_all(&store, acquire(1)), ask(&store, &bad, acquire(1)));
+            tokio::join!(biased; send_all(&store, acquire(1)), send(&store, &bad, acquire(1)));
         assert_eq!(tokens(&good).len(), COUNT);
         let error = bad.unwrap_err();
         assert!(error.failure() == REFUSED && error.to_string().contains(cause), "{error}");
-        assert_eq!(ask_all(&store, release(1)).await, [Reply::Released; COUNT]);
+        assert_eq!(send_all(&store, release(1)).await, [Reply::Released; COUNT]);
     }
 }
 
@@ -85,22 +91,23 @@ async fn batches_resume_after_the_scripts_were_flushed() {
     let server = Server::start(&[]);
     let store = server.store().await;
     run(&server, "SCRIPT FLUSH").await;
-    let grants = ask_all(&store, acquire(1)).await;
-    let before = scripts(&server).await;
-    assert_eq!(ask_all(&store, acquire(1)).await, grants);
-    assert_eq!(scripts(&server).await - before, 2);
+    let grants = send_all(&store, acquire(1)).await;
+    let before = script_count(&server).await;
+    assert_eq!(send_all(&store, acquire(1)).await, grants);
+    assert_eq!(script_count(&server).await - before, 2);
 }
 
 #[tokio::test]
 async fn the_release_of_a_cancelled_acquire_does_not_overtake_it() {
     let server = Server::start(&[]);
-    let (store, locks) = (server.store().await, [lock(0), lock(1)]);
-    let mut acquires = locks.each_ref().map(|lock| Box::pin(ask(&store, lock, acquire(1))));
+    let store = server.store().await;
+    let locks = [lock(0), lock(1)];
+    let mut acquires = locks.each_ref().map(|lock| Box::pin(send(&store, lock, acquire(1))));
     for acquire in &mut acquires {
         assert!(poll!(acquire).is_pending());
     }
     drop(acquires);
-    assert_eq!(ask(&store, &locks[1], release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(send(&store, &locks[1], release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]
@@ -109,15 +116,16 @@ async fn a_batch_that_aborts_is_unknown_for_every_entry() {
     let proxy = server.proxy().await;
     let store = connect(proxy.url()).await;
     // A request that was answered, but is still in progress for its caller.
-    let (first, answered) = (name("first"), proxy.answered());
-    let mut first = Box::pin(ask(&store, &first, acquire(1)));
+    let first = name("first");
+    let answered = proxy.answered();
+    let mut first = Box::pin(send(&store, &first, acquire(1)));
     assert!(poll!(&mut first).is_pending());
     answered.await;
     proxy.intercept(|request| {
         let is_batch = String::from_utf8_lossy(request).contains(Script::BATCH.sha1);
         is_batch.then(|| b"-OOM command not allowed script: on @user_script:9.\r\n".to_vec())
     });
-    for result in ask_each(&store, acquire(1)).await {
+    for result in send_each(&store, acquire(1)).await {
         let error = result.unwrap_err();
         assert_eq!((error.failure(), error.code()), (UNKNOWN, Some("OOM")), "{error}");
     }
@@ -127,11 +135,14 @@ async fn a_batch_that_aborts_is_unknown_for_every_entry() {
 async fn an_unanswered_batch_replaces_the_connection() {
     let server = Server::start(&[]);
     let proxy = server.proxy().await;
-    let (store, first) = (connect(proxy.url()).await, lock(0));
+    let store = connect(proxy.url()).await;
+    let first = lock(0);
     proxy.swallow(true);
-    let mut first = Box::pin(ask(&store, &first, acquire(1)));
+    let mut first = Box::pin(send(&store, &first, acquire(1)));
     assert!(poll!(&mut first).is_pending());
-    assert!(ask_within(&store, &lock(1), acquire(1), Duration::from_millis(200)).await.is_err());
+    assert!(
+        send_with_timeout(&store, &lock(1), acquire(1), Duration::from_millis(200)).await.is_err()
+    );
     proxy.swallow(false);
     next_token(&store, &lock(2)).await;
     assert_eq!(proxy.connections(), 2);
@@ -153,9 +164,9 @@ async fn after_crossslot_requests_are_sent_alone() {
     let store = connect(proxy.url()).await;
     run(&server, "SCRIPT FLUSH").await;
     server.raw::<()>(&["SCRIPT", "LOAD", Script::ACQUIRE.source]).await;
-    let grants = ask_all(&store, acquire(1)).await;
+    let grants = send_all(&store, acquire(1)).await;
     assert_eq!(tokens(&grants).len(), COUNT);
-    let before = scripts(&server).await;
-    assert_eq!(ask_all(&store, acquire(1)).await, grants);
-    assert_eq!(scripts(&server).await - before, COUNT as u64);
+    let before = script_count(&server).await;
+    assert_eq!(send_all(&store, acquire(1)).await, grants);
+    assert_eq!(script_count(&server).await - before, COUNT as u64);
 }

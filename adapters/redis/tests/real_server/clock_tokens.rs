@@ -1,4 +1,4 @@
-//! `?tokens=clock`.
+//! `?tokens=clock`, which takes tokens from the server's clock.
 
 use tenure_core::{Reply, RequestKind};
 use tenure_redis::{RedisStore, Redlock};
@@ -16,7 +16,8 @@ async fn micros(server: &Server) -> u64 {
 #[tokio::test]
 async fn tokens_keep_increasing_after_a_flush_and_a_restart() {
     let mut server = Server::start(&[]);
-    let (url, lock) = (format!("{}?tokens=clock", server.url()), name("nightly"));
+    let url = format!("{}?tokens=clock", server.url());
+    let lock = name("nightly");
     let before = micros(&server).await;
     let store = connect(&url).await;
     let first = next_token(&store, &lock).await;
@@ -65,19 +66,19 @@ async fn the_time_is_formatted_exactly() {
 #[tokio::test]
 async fn a_queue_takes_every_token_from_the_clock() {
     let server = Server::start(&[]);
-    let (store, lock) =
-        (connect(format!("{}?queue=fair&tokens=clock", server.url())).await, name("a"));
+    let store = connect(format!("{}?queue=fair&tokens=clock", server.url())).await;
+    let lock = name("a");
     let token = async |request| {
-        let reply = ask(&store, &lock, request).await.unwrap();
+        let reply = send(&store, &lock, request).await.unwrap();
         let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
         token.get()
     };
     let before = micros(&server).await;
     let first = token(enqueue(1)).await;
-    ask(&store, &lock, enqueue(2)).await.unwrap();
+    send(&store, &lock, enqueue(2)).await.unwrap();
     run(&server, &format!("DEL {COUNTER}")).await;
-    ask(&store, &lock, release(1)).await.unwrap();
-    let handed = token(RequestKind::Claim { nonce: nonce(2), term: TERM }).await;
+    send(&store, &lock, release(1)).await.unwrap();
+    let handed = token(RequestKind::Claim { nonce: nonce(2), term: TTL }).await;
     assert!(before <= first && first < handed, "{before} {first} {handed}");
 }
 
@@ -90,7 +91,8 @@ async fn clock_tokens_are_refused_where_they_cannot_work() {
         error.kind() == ErrorKind::InvalidAddress && error.to_string().contains("tokens=clock")
     );
 
-    let (store, lock) = (connect(&url).await, name("nightly"));
+    let store = connect(&url).await;
+    let lock = name("nightly");
     run(&server, "ACL SETUSER default -time").await;
     let error = RedisStore::connect(&url).await.unwrap_err();
     assert!(

@@ -1,4 +1,4 @@
-//! Many clients at one lock with a fair queue.
+//! Many clients that contend for one lock with a fair queue.
 
 use std::{
     sync::{
@@ -17,9 +17,9 @@ use tokio::{
 };
 
 use crate::{
-    asking::{ask, connect, name, run, watch},
+    asking::{connect, name, run, send, watch},
     cluster::until,
-    renewals::scripts,
+    renewals::script_count,
     support::Server,
 };
 
@@ -27,16 +27,16 @@ const CLIENTS: usize = 20;
 const WAITERS_PER_CLIENT: usize = 25;
 const LIMIT: Duration = Duration::from_secs(120);
 
-/// What must be under a lock, and what was seen there.
+/// A critical section that checks mutual exclusion and token order, and counts its visits.
 #[derive(Default)]
-struct Room {
+struct CriticalSection {
     occupied: AtomicBool,
     highest: AtomicU64,
     visits: AtomicU64,
 }
 
-impl Room {
-    /// Goes in and out again, once.
+impl CriticalSection {
+    /// Acquires the lock, enters and leaves the section, and releases the lock.
     async fn visit(self: Arc<Self>, lock: Lock) {
         let guard = lock.acquire().await.unwrap();
         assert!(!self.occupied.swap(true, Ordering::SeqCst), "two at once");
@@ -58,13 +58,14 @@ async fn lock(server: &Server) -> Lock {
     Lock::builder(store, "room").ttl(Duration::from_secs(12)).build().unwrap()
 }
 
+/// Returns the length of the queue.
 async fn waiting(server: &Server) -> usize {
     let queues: Vec<String> = server.raw(&["KEYS", "__tenure:1:queue:*"]).await;
     let Some(queue) = queues.first() else { return 0 };
     server.raw::<usize>(&["LLEN", queue]).await
 }
 
-async fn nothing_is_left(server: &Server) {
+async fn until_no_keys_are_left(server: &Server) {
     let left = async || server.raw::<Vec<String>>(&["KEYS", "*"]).await;
     until("only the counter", async || left().await == ["__tenure:1:token"]).await;
     let channels = async || server.raw::<Vec<String>>(&["PUBSUB", "CHANNELS"]).await;
@@ -72,9 +73,9 @@ async fn nothing_is_left(server: &Server) {
 }
 
 #[tokio::test]
-async fn each_release_costs_the_same_however_many_wait() {
+async fn hand_off_cost_is_independent_of_queue_length() {
     let server = Server::start(&[]);
-    let room = Arc::<Room>::default();
+    let room = Arc::<CriticalSection>::default();
     let first = lock(&server).await.acquire().await.unwrap();
     let mut visits = Vec::new();
     for _ in 0..CLIENTS {
@@ -86,24 +87,28 @@ async fn each_release_costs_the_same_however_many_wait() {
     let crowd = visits.len();
     until("all wait", async || waiting(&server).await == crowd).await;
 
-    let (before, started) = (scripts(&server).await, Instant::now());
+    let before = script_count(&server).await;
+    let started = Instant::now();
     first.release().await;
     timeout(LIMIT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
     assert_eq!(room.visits(), crowd as u64);
-    // One claim and one release each. What comes with time alone is a renewal every 4 s, and a look every
-    // 2.5 s, or every quarter of a second for those who are close.
+
+    // Each waiter sends one claim and one release. It also renews every 4 s, and polls every 2.5 s,
+    // or every 250 ms near the front of the queue.
     let seconds = started.elapsed().as_secs() + 1;
-    let asked = scripts(&server).await - before;
-    assert!(asked <= crowd as u64 * (2 + seconds) + seconds * 20, "{asked} in {seconds} s");
-    nothing_is_left(&server).await;
+    let requests = script_count(&server).await - before;
+    let limit = crowd as u64 * (2 + seconds) + seconds * 20;
+    assert!(requests <= limit, "{requests} in {seconds} s");
+    until_no_keys_are_left(&server).await;
 }
 
 #[tokio::test]
-async fn who_is_killed_holds_nobody_up_for_long_and_leaves_nothing() {
+async fn killed_clients_do_not_stall_queue_or_leave_keys() {
     const ROUNDS: usize = 4;
     let server = Server::start(&[]);
-    let room = Arc::<Room>::default();
-    // A tenth of all clients, each with a runtime that ends without a word to the server.
+    let room = Arc::<CriticalSection>::default();
+
+    // A tenth of the clients run on runtimes that will shut down without releasing anything.
     let victims: Vec<Runtime> = (0..CLIENTS / 10)
         .map(|_| Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap())
         .collect();
@@ -118,13 +123,14 @@ async fn who_is_killed_holds_nobody_up_for_long_and_leaves_nothing() {
                 Lock::builder(store.clone(), "room").ttl(Duration::from_secs(6)).build().unwrap();
             victim.spawn(async move {
                 loop {
-                    // Killed in the middle of whatever it does.
+                    // The shutdown can interrupt this at any point.
                     let guard = lock.acquire().await.unwrap();
                     guard.release().await;
                 }
             });
         }
     }
+
     let mut visits = Vec::new();
     for _ in victims.len()..CLIENTS {
         let lock = lock(&server).await;
@@ -135,13 +141,15 @@ async fn who_is_killed_holds_nobody_up_for_long_and_leaves_nothing() {
             }
         }));
     }
+
+    // Kill the next victim after each quarter of the visits.
     let enough = |part: usize| (visits.len() * ROUNDS * WAITERS_PER_CLIENT * part / 4) as u64;
     for (number, victim) in victims.into_iter().enumerate() {
         until("some visits", async || room.visits() >= enough(number + 1)).await;
         victim.shutdown_background();
     }
     timeout(LIMIT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
-    nothing_is_left(&server).await;
+    until_no_keys_are_left(&server).await;
 }
 
 #[tokio::test]
@@ -151,11 +159,11 @@ async fn waiters_that_were_skipped_while_disconnected_enqueue_again() {
     let first = lock(&server).await.acquire().await.unwrap();
     let store = connect(format!("redis://app:pw@127.0.0.1:{}?queue=fair", server.port())).await;
     // A release skips only the entries that were made or polled while their client was subscribed.
-    ask(&store, &name("room"), watch(1)).await.unwrap();
+    send(&store, &name("room"), watch(1)).await.unwrap();
 
     // Most entries are dormant, and none is renewed within the limit.
     let lock = Lock::builder(store, "room").ttl(LIMIT * 30).build().unwrap();
-    let room = Arc::<Room>::default();
+    let room = Arc::<CriticalSection>::default();
     let visit = |_| tokio::spawn(Arc::clone(&room).visit(lock.clone()));
     let visits: Vec<_> = (0..WAITERS_PER_CLIENT).map(visit).collect();
     until("all wait", async || waiting(&server).await == visits.len()).await;
@@ -171,5 +179,5 @@ async fn waiters_that_were_skipped_while_disconnected_enqueue_again() {
 
     timeout(LIMIT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
     drop(lock);
-    nothing_is_left(&server).await;
+    until_no_keys_are_left(&server).await;
 }

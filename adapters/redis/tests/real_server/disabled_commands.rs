@@ -9,7 +9,8 @@ use tenure_store::{ConnectError, ErrorKind, Inspection, Store as _};
 
 use crate::{asking::*, prefix::use_every_feature, support::Server};
 
-fn without(commands: &str, more: &[&str]) -> Server {
+/// Starts a server on which these commands, separated by spaces, are disabled.
+fn server_without(commands: &str, more: &[&str]) -> Server {
     let renames = commands.split(' ').flat_map(|command| ["--rename-command", command, ""]);
     Server::start(&renames.chain(more.iter().copied()).collect::<Vec<_>>())
 }
@@ -31,8 +32,8 @@ async fn another_command_serves_for_a_disabled_one() {
         "DEL UNLINK SET EVAL",
         "GET EXISTS",
     ] {
-        println!("without {commands}");
-        everything_works(&without(commands, &[])).await;
+        println!("disabled: {commands}");
+        everything_works(&server_without(commands, &[])).await;
     }
 }
 
@@ -45,21 +46,22 @@ async fn another_command_serves_for_a_forbidden_one() {
 
 #[tokio::test]
 async fn substitutes_keep_the_ttl_and_the_queue() {
-    let server = without("PEXPIRE PTTL LPOS", &[]);
-    let (store, lock) = (server.store().await, name("nightly"));
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    let server = server_without("PEXPIRE PTTL LPOS", &[]);
+    let store = server.store().await;
+    let lock = name("nightly");
+    send(&store, &lock, acquire(1)).await.unwrap();
     let term = Duration::from_secs(300);
-    ask(&store, &lock, RequestKind::Renew { nonce: nonce(1), term }).await.unwrap();
+    send(&store, &lock, RequestKind::Renew { nonce: nonce(1), term }).await.unwrap();
     let Inspection::Held { remaining: Some(left), .. } = store.inspect(&lock).await.unwrap() else {
         panic!("it has no TTL")
     };
-    assert!(TERM < left && left < term, "{left:?}");
+    assert!(TTL < left && left < term, "{left:?}");
 
     let fair = connect(format!("{}?queue=fair", server.url())).await;
-    for (byte, look) in [(2, 500), (3, 1000), (3, 1000), (2, 500)] {
-        let retry_after = Some(Duration::from_millis(look));
-        let expected = Reply::Enqueued { nonce: nonce(byte), term: TERM, retry_after };
-        assert_eq!(ask(&fair, &lock, enqueue(byte)).await.unwrap(), expected);
+    for (byte, pause_ms) in [(2, 500), (3, 1000), (3, 1000), (2, 500)] {
+        let retry_after = Some(Duration::from_millis(pause_ms));
+        let expected = Reply::Enqueued { nonce: nonce(byte), term: TTL, retry_after };
+        assert_eq!(send(&fair, &lock, enqueue(byte)).await.unwrap(), expected);
     }
     for key in server.raw::<Vec<String>>(&["KEYS", "*}:*"]).await {
         assert!(server.raw::<i64>(&["TTL", &key]).await > 0, "{key}");
@@ -68,9 +70,10 @@ async fn substitutes_keep_the_ttl_and_the_queue() {
 
 #[tokio::test]
 async fn a_fallback_is_remembered() {
-    let server = without("EVALSHA DEL", &[]);
+    let server = server_without("EVALSHA DEL", &[]);
     let proxy = server.proxy().await;
-    let (store, lock) = (connect(proxy.url()).await, name("nightly"));
+    let store = connect(proxy.url()).await;
+    let lock = name("nightly");
     next_token(&store, &lock).await;
     let before = proxy.round_trips();
     next_token(&store, &lock).await;
@@ -80,10 +83,11 @@ async fn a_fallback_is_remembered() {
 #[tokio::test]
 async fn without_wake_ups_waiters_poll() {
     for command in ["HELLO", "SUBSCRIBE", "PUBLISH"] {
-        let server = without(command, &["--requirepass", "right-secret"]);
+        let server = server_without(command, &["--requirepass", "right-secret"]);
         for query in ["", "?queue=fair"] {
             let url = format!("redis://:right-secret@127.0.0.1:{}/2{query}", server.port());
-            let (holder, waiter) = (connect(&url).await, connect(&url).await);
+            let holder = connect(&url).await;
+            let waiter = connect(&url).await;
             let guard = Lock::new(holder, "a").unwrap().acquire().await.unwrap();
             let lock = Lock::new(waiter, "a").unwrap();
             let release = async {
@@ -104,20 +108,22 @@ async fn without_wake_ups_waiters_poll() {
 
 #[tokio::test]
 async fn without_hello_waiters_are_woken() {
-    let server = without("HELLO", &["--requirepass", "secret"]);
-    let (store, lock) = (connect(server.url().replace("//", "//:secret@")).await, name("nightly"));
+    let server = server_without("HELLO", &["--requirepass", "secret"]);
+    let store = connect(server.url().replace("//", "//:secret@")).await;
+    let lock = name("nightly");
     let (notices, mut hints) = hints();
-    ask_with(&store, &lock, watch(2), &notices).await;
+    send_with_notices(&store, &lock, watch(2), &notices).await;
 
     next_token(&store, &lock).await;
-    hinted(&mut hints).await;
+    next_hint(&mut hints).await;
 }
 
 #[tokio::test]
 async fn without_hello_a_closed_connection_is_noticed() {
-    let server = without("HELLO", &[]);
+    let server = server_without("HELLO", &[]);
     let proxy = server.proxy().await;
-    let (store, lock) = (connect(proxy.url()).await, name("nightly"));
+    let store = connect(proxy.url()).await;
+    let lock = name("nightly");
     // The connection that tried HELLO.
     proxy.hung_up().await;
     run(&server, "CLIENT KILL TYPE NORMAL").await;
@@ -128,14 +134,15 @@ async fn without_hello_a_closed_connection_is_noticed() {
 #[tokio::test]
 async fn without_info_a_replica_is_still_refused() {
     let primary = Server::start(&[]);
-    let replica = without("INFO", &["--replicaof", "127.0.0.1", &primary.port().to_string()]);
+    let replica =
+        server_without("INFO", &["--replicaof", "127.0.0.1", &primary.port().to_string()]);
     let refused = RedisStore::connect(&replica.url()).await;
     assert!(matches!(&refused, Err(ConnectError::Unsafe(text)) if text.contains("replica")));
 }
 
 #[tokio::test]
 async fn a_command_without_a_substitute_is_named() {
-    let server = without("EVAL EVALSHA", &[]);
-    let error = ask(&server.store().await, &name("nightly"), acquire(1)).await.unwrap_err();
+    let server = server_without("EVAL EVALSHA", &[]);
+    let error = send(&server.store().await, &name("nightly"), acquire(1)).await.unwrap_err();
     assert!(error.failure() == REFUSED && error.to_string().contains("'EVAL"), "{error}");
 }

@@ -39,13 +39,16 @@ async fn a_refused_connection_is_explained() {
 
 #[tokio::test]
 async fn a_refused_request_is_explained() {
-    let (server, primary) = (Server::start(&["--lua-time-limit", "1"]), Server::start(&[]));
-    let (store, lock) = (server.store().await, name("nightly"));
+    let server = Server::start(&["--lua-time-limit", "1"]);
+    let primary = Server::start(&[]);
+    let store = server.store().await;
+    let lock = name("nightly");
     let check = async |kind, code, words: [&str; 2]| {
-        let error = ask(&store, &lock, acquire(1)).await.unwrap_err();
+        let error = send(&store, &lock, acquire(1)).await.unwrap_err();
         assert_eq!((error.kind(), error.code()), (kind, Some(code)), "{error}");
         assert!(words.iter().all(|word| error.to_string().contains(word)), "{error}");
     };
+
     run(&server, "CONFIG SET maxmemory 1").await;
     check(Overloaded, "OOM", ["command not allowed", "raise maxmemory"]).await;
     run(&server, "CONFIG SET maxmemory 0").await;
@@ -73,7 +76,8 @@ async fn a_refused_request_is_explained() {
 async fn a_loading_server_says_so() {
     let slow = ["--key-load-delay", "2000", "--loading-process-events-interval-bytes", "1024"];
     let server = Server::start(&[&slow[..], &["--enable-debug-command", "yes"]].concat());
-    let (store, lock) = (server.store().await, name("nightly"));
+    let store = server.store().await;
+    let lock = name("nightly");
     tenure_servers::redis::cli(&server, &["DEBUG", "POPULATE", "5000"]).unwrap();
     let mut reloading = std::net::TcpStream::connect(("127.0.0.1", server.port())).unwrap();
     std::io::Write::write_all(&mut reloading, b"DEBUG RELOAD\r\n").unwrap();
@@ -95,6 +99,7 @@ async fn the_password_may_come_from_the_environment() {
         let url = format!("redis://127.0.0.1:{other}");
         return assert_refused(url, Authentication, "WRONGPASS", &["REDISCLI_AUTH"]).await;
     }
+
     let servers =
         ["env-secret", "", "other-secret"].map(|pw| Server::start(&["--requirepass", pw]));
     let child = Command::new(env::current_exe().unwrap())
@@ -126,8 +131,8 @@ async fn a_refusal_of_undeclared_keys_names_the_flag_of_dragonfly() {
     let store = RedisStore::connect(&url).await.unwrap();
     let reply = "-ERR script tried accessing undeclared key, key: __tenure:1:place:0\r\n";
     proxy.intercept(move |_| Some(reply.into()));
-    let enqueue = tenure_core::RequestKind::Enqueue { nonce: nonce(1), term: TERM };
-    let error = ask(&store, &name("nightly"), enqueue).await.unwrap_err();
+    let enqueue = tenure_core::RequestKind::Enqueue { nonce: nonce(1), term: TTL };
+    let error = send(&store, &name("nightly"), enqueue).await.unwrap_err();
     assert!(error.to_string().contains("--default_lua_flags=allow-undeclared-keys"), "{error}");
     assert_eq!(error.failure(), REFUSED);
 }

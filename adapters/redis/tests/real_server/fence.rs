@@ -1,4 +1,4 @@
-//! The fence for data in Redis, and the dialect spoken over a bare socket, without a client library.
+//! The fence for data in Redis, and the dialect over a plain socket, without a client library.
 
 use std::{
     io::{Read as _, Write as _},
@@ -17,10 +17,11 @@ use tenure_store::{FenceError, Store as _};
 
 use crate::{asking::*, support::Server};
 
+/// A blocking connection that runs the dialect's conversations.
 struct Wire(TcpStream);
 
 impl Wire {
-    fn to(server: &Server) -> Self {
+    fn connect(server: &Server) -> Self {
         Self(TcpStream::connect(("127.0.0.1", server.port())).unwrap())
     }
 
@@ -33,14 +34,14 @@ impl Wire {
                 Step::Send(command) => command,
                 Step::Done(result) => return result,
             };
-            step = conversation.next(Answer::from(self.ask(&command, &mut [0; 4096])));
+            step = conversation.next(Answer::from(self.send(&command, &mut [0; 4096])));
         }
     }
 
-    fn ask<'b>(&mut self, command: &Command<'_>, buffer: &'b mut [u8]) -> resp::Value<'b> {
+    fn send<'b>(&mut self, command: &Command<'_>, buffer: &'b mut [u8]) -> resp::Value<'b> {
         self.0.write_all(resp::encode(command.args(), buffer).unwrap()).unwrap();
         let mut length = 0;
-        // One byte at a time, so that every cut of the answer is met.
+        // Read one byte at a time, so that the decoder sees every prefix of the reply.
         while resp::decode(&buffer[..length]).unwrap().is_none() {
             length += self.0.read(&mut buffer[length..=length]).unwrap();
         }
@@ -60,9 +61,9 @@ impl Wire {
 }
 
 #[tokio::test]
-async fn no_older_write_comes_after_a_newer_holder() {
+async fn stale_write_is_rejected() {
     let server = Server::start(&[]);
-    let mut wire = Wire::to(&server);
+    let mut wire = Wire::connect(&server);
     let stale = |verdict: Result<Verdict, DialectError>| {
         let stale = verdict.unwrap().unwrap_err();
         (stale.offered.get(), stale.highest.get())
@@ -83,8 +84,8 @@ async fn no_older_write_comes_after_a_newer_holder() {
 #[tokio::test]
 async fn tokens_are_compared_exactly() {
     let server = Server::start(&[]);
-    let mut wire = Wire::to(&server);
-    // By length first, and where a Lua number would take neighbours for equal.
+    let mut wire = Wire::connect(&server);
+    // Numbers of different lengths, and neighbours that are equal as Lua numbers.
     for (older, newer) in [
         (9, 10),
         (99, 100),
@@ -99,9 +100,9 @@ async fn tokens_are_compared_exactly() {
 }
 
 #[tokio::test]
-async fn a_damaged_fence_lets_nothing_through() {
+async fn corrupt_fence_rejects_all_tokens() {
     let server = Server::start(&[]);
-    let mut wire = Wire::to(&server);
+    let mut wire = Wire::connect(&server);
     for damaged in ["", "0", "-1", "034", "nonsense", "9223372036854775808"] {
         server.raw::<()>(&["SET", "{data}:fence", damaged]).await;
         assert!(wire.write(33, "written").is_err(), "{damaged}");
@@ -114,17 +115,17 @@ async fn a_damaged_fence_lets_nothing_through() {
 }
 
 #[tokio::test]
-async fn a_lease_can_be_had_over_a_bare_socket() {
+async fn lease_works_over_plain_socket() {
     let server = Server::start(&[]);
-    let mut wire = Wire::to(&server);
-    let mut ask = |request| wire.converse(start(Layout::Standalone, b"nightly", request)).unwrap();
-    assert_eq!(ask(acquire(1)), granted(1, 1));
-    assert_eq!(ask(release(1)), tenure_core::Reply::Released);
-    assert_eq!(ask(watch(1)), tenure_core::Reply::Watching);
+    let mut wire = Wire::connect(&server);
+    let mut send = |request| wire.converse(start(Layout::Standalone, b"nightly", request)).unwrap();
+    assert_eq!(send(acquire(1)), granted(1, 1));
+    assert_eq!(send(release(1)), tenure_core::Reply::Released);
+    assert_eq!(send(watch(1)), tenure_core::Reply::Watching);
 }
 
 #[tokio::test]
-async fn a_store_has_fences_of_its_own() {
+async fn store_provides_fences() {
     let server = Server::start(&[]);
     let store = server.store().await;
     let fences = store.fences().unwrap();
@@ -145,9 +146,9 @@ async fn a_store_has_fences_of_its_own() {
     fences.admit(b"other", token(1)).await.unwrap();
 }
 
-/// Also in the midst of names that a cluster reads as tags.
+/// This includes names that the cluster reads as hash tags.
 #[tokio::test]
-async fn in_a_cluster_a_fence_is_beside_its_resource() {
+async fn fence_is_in_same_cluster_slot_as_its_resource() {
     let nodes = redis_cluster::start(3, &[]).unwrap();
     let store =
         RedisStore::connect(&format!("redis://127.0.0.1:{}", nodes[0].port())).await.unwrap();

@@ -1,4 +1,4 @@
-//! The value that a leader shows beside its lock.
+//! The value that a leader publishes next to its lock.
 
 use tenure_core::{Leader, Reply, Token};
 use tenure_store::{LeaderRecord, Leaders as _, Store as _};
@@ -10,43 +10,45 @@ fn leader(byte: u8, token: u64, edition: u32) -> Leader {
 }
 
 #[tokio::test]
-async fn only_who_has_the_lock_shows_a_value_and_never_an_older_one() {
+async fn only_holder_publishes_and_editions_never_decrease() {
     let server = Server::start(&[]);
-    let (store, lock) = (server.store().await, name("scheduler"));
-    let shown = async || {
-        let shown = store.look(&lock).await.unwrap();
-        shown.map(|LeaderRecord { leader, remaining, value }| {
-            assert!(remaining.is_some_and(|left| left <= TERM && left > TERM / 2));
+    let store = server.store().await;
+    let lock = name("scheduler");
+    let published = async || {
+        let published = store.look(&lock).await.unwrap();
+        published.map(|LeaderRecord { leader, remaining, value }| {
+            assert!(remaining.is_some_and(|left| left <= TTL && left > TTL / 2));
             (leader, value)
         })
     };
 
-    ask(&store, &lock, acquire(1)).await.unwrap();
-    assert_eq!(shown().await, None, "nothing was shown yet");
+    send(&store, &lock, acquire(1)).await.unwrap();
+    assert_eq!(published().await, None, "nothing is published yet");
     let value = b"one 1\r\n\0".to_vec();
     store.proclaim(&lock, leader(1, 1, 2), &value).await.unwrap();
-    assert_eq!(shown().await, Some((leader(1, 1, 2), value.clone())));
+    assert_eq!(published().await, Some((leader(1, 1, 2), value.clone())));
     store.proclaim(&lock, leader(1, 1, 2), &value).await.unwrap();
     let older = store.proclaim(&lock, leader(1, 1, 1), b"older").await.unwrap_err();
     assert!(matches!(older.failure(), tenure_core::Failure::Refused { .. }));
     store.proclaim(&lock, leader(1, 1, 10), b"").await.unwrap();
-    assert_eq!(shown().await, Some((leader(1, 1, 10), Vec::new())));
+    assert_eq!(published().await, Some((leader(1, 1, 10), Vec::new())));
 
     assert!(store.proclaim(&lock, leader(2, 2, 1), b"usurper").await.is_err());
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(shown().await, None, "whoever resigned is not shown");
+    assert_eq!(send(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(published().await, None, "a resigned leader has no value");
     assert!(store.proclaim(&lock, leader(1, 1, 11), b"late").await.is_err());
 
-    ask(&store, &lock, acquire(2)).await.unwrap();
-    assert_eq!(shown().await, None, "nor in the name of its successor");
+    send(&store, &lock, acquire(2)).await.unwrap();
+    assert_eq!(published().await, None, "the old value must not pass for the successor's");
     store.proclaim(&lock, leader(2, 2, 1), b"two").await.unwrap();
-    assert_eq!(shown().await, Some((leader(2, 2, 1), b"two".to_vec())));
+    assert_eq!(published().await, Some((leader(2, 2, 1), b"two".to_vec())));
 }
 
 #[tokio::test]
-async fn a_plain_client_leads_nobody() {
+async fn foreign_lock_has_no_leader() {
     let server = Server::start(&[]);
-    let (store, lock) = (server.store().await, name("scheduler"));
+    let store = server.store().await;
+    let lock = name("scheduler");
     server.raw::<()>(&["SET", "scheduler", "mine", "NX", "PX", "30000"]).await;
     assert_eq!(store.look(&lock).await.unwrap(), None);
     assert!(store.leaders().is_some());

@@ -1,4 +1,4 @@
-//! The store against real servers, which each test starts for itself.
+//! Tests against real servers. Each test starts its own.
 #![allow(clippy::unwrap_used, reason = "helpers of tests are tests")]
 
 mod admin;

@@ -16,11 +16,13 @@ use tenure_redis::RedisStore;
 use tenure_store::{Call, Store as _};
 use tokio::{task::yield_now, time::timeout};
 
-use crate::{asking::*, cluster::until, renewals::scripts, sharing::ask_shared, support::Server};
+use crate::{
+    asking::*, cluster::until, renewals::script_count, sharing::send_shared, support::Server,
+};
 
 const LIMIT: Duration = Duration::from_secs(120);
 
-/// No renewal falls into a test, so that requests can be counted.
+/// Uses a TTL so long that no renewal happens during a test, so that requests can be counted.
 fn builder(store: &RedisStore) -> LockBuilder {
     Lock::builder(store.clone(), "a").ttl(Duration::from_secs(3_600))
 }
@@ -39,7 +41,7 @@ async fn a_crowd_needs_two_requests_for_each_grant() {
     let store = server.store().await;
     take(&semaphore(&store, 1)).await.release().await;
     for (tasks, limit) in [(100, 4), (1_000, 128)] {
-        let before = scripts(&server).await;
+        let before = script_count(&server).await;
         let task = async |_| {
             let permit = take(&semaphore(&store, limit)).await;
             let token = permit.token();
@@ -48,7 +50,7 @@ async fn a_crowd_needs_two_requests_for_each_grant() {
         };
         let tokens: BTreeSet<_> = join_all((0..tasks).map(task)).await.into_iter().collect();
         assert_eq!(tokens.len() as u64, tasks);
-        assert_eq!(scripts(&server).await - before, 2 * tasks);
+        assert_eq!(script_count(&server).await - before, 2 * tasks);
     }
 }
 
@@ -58,29 +60,32 @@ async fn a_permit_has_the_keys_of_a_slot_and_a_reader() {
     for options in ["", "?prefix=shop:", "?prefix=%7Bshop%7D:&tokens=clock"] {
         let store = connect(server.url() + options).await;
         // A fair queue acquires the slot and the shared hold one after the other.
-        let and = if options.is_empty() { '?' } else { '&' };
-        let apart = connect(format!("{}{options}{and}queue=fair", server.url())).await;
-        let (ours, theirs) = (semaphore(&store, 2), semaphore(&apart, 2));
-        let (first, second) = (take(&theirs).await, take(&ours).await);
+        let separator = if options.is_empty() { '?' } else { '&' };
+        let fair = connect(format!("{}{options}{separator}queue=fair", server.url())).await;
+        let ours = semaphore(&store, 2);
+        let theirs = semaphore(&fair, 2);
+        let first = take(&theirs).await;
+        let second = take(&ours).await;
         assert_eq!(first.slot() + second.slot(), 1);
         assert!(second.read_token().unwrap().to_grant() > first.read_token().unwrap().to_grant());
         let slot = second.holdings()[0].exclusive().unwrap();
         assert_eq!(slot.name(), &name(format!("a~slot~{}", second.slot())));
         assert_eq!(slot.held().unwrap().token, second.token());
+
         first.release().await;
         let third = take(&ours).await;
         assert!(matches!(theirs.try_acquire().await, Err(AcquireError::Busy(_))));
-        assert!(matches!(ask(&store, &name("a"), acquire(1)).await, Ok(Reply::Busy { .. })));
+        assert!(matches!(send(&store, &name("a"), acquire(1)).await, Ok(Reply::Busy { .. })));
         third.release().await;
 
-        ask(&store, &name("a~turnstile"), acquire(1)).await.unwrap();
+        send(&store, &name("a~turnstile"), acquire(1)).await.unwrap();
         assert!(matches!(ours.try_acquire().await, Err(AcquireError::Busy(_))));
-        ask(&store, &name("a~turnstile"), release(1)).await.unwrap();
+        send(&store, &name("a~turnstile"), release(1)).await.unwrap();
         // The holder of the queue may be dead, so it holds off only those who can wait.
-        ask(&store, &name("a~queue~2"), acquire(1)).await.unwrap();
+        send(&store, &name("a~queue~2"), acquire(1)).await.unwrap();
         assert!(ours.acquire_timeout(Duration::from_millis(200)).await.is_err());
         ours.try_acquire().await.unwrap().release().await;
-        ask(&store, &name("a~queue~2"), release(1)).await.unwrap();
+        send(&store, &name("a~queue~2"), release(1)).await.unwrap();
         second.release().await;
     }
 }
@@ -88,23 +93,27 @@ async fn a_permit_has_the_keys_of_a_slot_and_a_reader() {
 #[tokio::test]
 async fn the_release_of_a_slot_the_queue_or_the_name_wakes_a_waiter() {
     let server = Server::start(&[]);
-    let (store, lock) = (connect(server.url() + "?prefix=shop:").await, name("a"));
-    let ((notices, mut hints), request) = (hints(), watch(1));
-    let call = Call { lock: &lock, request, time_left: Some(TERM), notices: &notices };
+    let store = connect(server.url() + "?prefix=shop:").await;
+    let lock = name("a");
+    let (notices, mut hints) = hints();
+    let request = watch(1);
+    let call = Call { lock: &lock, request, time_left: Some(TTL), notices: &notices };
     let permit = PermitLease::new(2, 0, false).request(request);
     store.permits().unwrap().execute_permit(call, permit).await.unwrap();
     for held in ["a~slot~1", "a~queue~2", "a"].map(name) {
-        ask(&store, &held, acquire(2)).await.unwrap();
-        ask(&store, &held, release(2)).await.unwrap();
-        hinted(&mut hints).await;
+        send(&store, &held, acquire(2)).await.unwrap();
+        send(&store, &held, release(2)).await.unwrap();
+        next_hint(&mut hints).await;
     }
 }
 
 #[tokio::test]
 async fn a_waiter_of_another_client_is_not_overtaken_by_a_local_one() {
     let server = Server::start(&[]);
-    let (store, other) = (server.store().await, server.store().await);
-    let (ours, theirs) = (semaphore(&store, 1), semaphore(&other, 1));
+    let store = server.store().await;
+    let other = server.store().await;
+    let ours = semaphore(&store, 1);
+    let theirs = semaphore(&other, 1);
     let first = take(&ours).await;
     let token_of = async |semaphore| {
         let permit = take(semaphore).await;
@@ -164,7 +173,8 @@ async fn a_user_who_may_not_name_every_key_still_gets_permits() {
     let seen = Arc::clone(&failed);
     let lock = builder(&store).on_failure(move |_| seen.store(true, Ordering::SeqCst));
     let permits = Semaphore::from_lock(lock.build().unwrap(), 2).unwrap();
-    let (first, second) = (take(&permits).await, permits.try_acquire().await.unwrap());
+    let first = take(&permits).await;
+    let second = permits.try_acquire().await.unwrap();
     assert_eq!(first.slot() + second.slot(), 1);
     assert!(!failed.load(Ordering::SeqCst));
 }
@@ -172,10 +182,12 @@ async fn a_user_who_may_not_name_every_key_still_gets_permits() {
 #[tokio::test]
 async fn readers_beyond_the_limit_send_nothing_and_a_full_list_wakes_other_clients() {
     let server = Server::start(&[]);
-    let (store, other) = (server.store().await, server.store().await);
+    let store = server.store().await;
+    let other = server.store().await;
     let lock = RwLock::from_lock(builder(&store).build().unwrap()).unwrap();
     let mut held = join_all((0..128).map(async |_| lock.read().await.unwrap())).await;
-    let (before, waits) = (scripts(&server).await, Arc::new(AtomicBool::new(false)));
+    let before = script_count(&server).await;
+    let waits = Arc::new(AtomicBool::new(false));
     let seen = Arc::clone(&waits);
     let last = builder(&store).on_contended(move |_| seen.store(true, Ordering::SeqCst));
     let last = RwLock::from_lock(last.build().unwrap()).unwrap();
@@ -183,13 +195,14 @@ async fn readers_beyond_the_limit_send_nothing_and_a_full_list_wakes_other_clien
     while !waits.load(Ordering::SeqCst) {
         yield_now().await;
     }
-    assert_eq!(scripts(&server).await, before);
+    assert_eq!(script_count(&server).await, before);
 
-    let ((notices, mut hints), lock) = (hints(), name("a"));
-    assert!(matches!(ask_shared(&other, &lock, acquire(1)).await, Reply::Busy { .. }));
-    let call = Call { lock: &lock, request: watch(1), time_left: Some(TERM), notices: &notices };
+    let (notices, mut hints) = hints();
+    let lock = name("a");
+    assert!(matches!(send_shared(&other, &lock, acquire(1)).await, Reply::Busy { .. }));
+    let call = Call { lock: &lock, request: watch(1), time_left: Some(TTL), notices: &notices };
     other.shared().unwrap().execute(call).await.unwrap();
     held.pop().unwrap().release().await;
-    hinted(&mut hints).await;
+    next_hint(&mut hints).await;
     assert!(timeout(LIMIT, last).await.unwrap().unwrap().is_ok());
 }

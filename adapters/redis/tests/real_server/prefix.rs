@@ -1,4 +1,4 @@
-//! `?prefix=`.
+//! `?prefix=`, which puts all keys and channels of a client under one prefix.
 
 use tenure::Lock;
 use tenure_core::{Leader, Reply, Token};
@@ -15,41 +15,45 @@ fn tenant_url(server: &Server, query: &str) -> String {
 
 /// Uses every kind of key and channel.
 pub(crate) async fn use_every_feature(plain: &RedisStore, fair: &RedisStore, lock: &str) {
-    let (lock, (notices, mut hints)) = (name(lock), hints());
-    let Reply::Granted { token, .. } = ask(plain, &lock, acquire(1)).await.unwrap() else {
+    let lock = name(lock);
+    let (notices, mut hints) = hints();
+    let Reply::Granted { token, .. } = send(plain, &lock, acquire(1)).await.unwrap() else {
         panic!()
     };
-    assert!(matches!(ask(plain, &lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
+    assert!(matches!(send(plain, &lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
     assert!(matches!(plain.inspect(&lock).await.unwrap(), Inspection::Held { .. }));
-    assert_eq!(ask(plain, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(send(plain, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     if let Some(renewals) = plain.renewals() {
-        let batch = [1, 2].map(|byte| Renewal { lock: &lock, nonce: nonce(byte), term: TERM });
-        let replies: Vec<_> = renewals.renew(&batch, TERM).await.into_iter().flatten().collect();
-        assert_eq!(replies, [Reply::Renewed { term: TERM }, Reply::Gone]);
+        let batch = [1, 2].map(|byte| Renewal { lock: &lock, nonce: nonce(byte), term: TTL });
+        let replies: Vec<_> = renewals.renew(&batch, TTL).await.into_iter().flatten().collect();
+        assert_eq!(replies, [Reply::Renewed { term: TTL }, Reply::Gone]);
     }
+
     plain.proclaim(&lock, Leader { nonce: nonce(1), token, edition: 1 }, b"here").await.unwrap();
     assert_eq!(&plain.look(&lock).await.unwrap().unwrap().value[..], b"here");
+
     plain.install(b"orders", Token::MAX).await.unwrap();
     plain.install(b"orders", token).await.unwrap_err();
     plain.install(&period_fence(&lock), Token::MAX).await.unwrap();
     assert!(plain.reset_period(&lock, Token::MAX, token).await.unwrap());
-    ask_with(plain, &lock, watch(2), &notices).await;
-    assert_eq!(ask(plain, &lock, release(1)).await.unwrap(), Reply::Released);
-    hinted(&mut hints).await;
 
-    let reply = ask(fair, &lock, enqueue(3)).await.unwrap();
+    send_with_notices(plain, &lock, watch(2), &notices).await;
+    assert_eq!(send(plain, &lock, release(1)).await.unwrap(), Reply::Released);
+    next_hint(&mut hints).await;
+
+    let reply = send(fair, &lock, enqueue(3)).await.unwrap();
     assert!(matches!(reply, Reply::Granted { token: next, .. } if next > token), "{reply:?}");
     for byte in [4, 4, 5] {
-        let reply = ask_with(fair, &lock, enqueue(byte), &notices).await;
+        let reply = send_with_notices(fair, &lock, enqueue(byte), &notices).await;
         assert!(matches!(reply, Reply::Enqueued { .. }), "{reply:?}");
     }
-    assert_eq!(ask(fair, &lock, release(5)).await.unwrap(), Reply::Released);
-    assert_eq!(ask(fair, &lock, release(3)).await.unwrap(), Reply::Released);
-    hinted(&mut hints).await;
-    assert_eq!(ask(fair, &lock, release(4)).await.unwrap(), Reply::Released);
+    assert_eq!(send(fair, &lock, release(5)).await.unwrap(), Reply::Released);
+    assert_eq!(send(fair, &lock, release(3)).await.unwrap(), Reply::Released);
+    next_hint(&mut hints).await;
+    assert_eq!(send(fair, &lock, release(4)).await.unwrap(), Reply::Released);
     // This one is for the waiter without a queue.
-    hinted(&mut hints).await;
-    ask(plain, &lock, unwatch(2)).await.unwrap();
+    next_hint(&mut hints).await;
+    send(plain, &lock, unwatch(2)).await.unwrap();
     assert_eq!(plain.inspect(&lock).await.unwrap(), Inspection::Free);
 }
 
@@ -77,7 +81,8 @@ async fn a_prefix_works_in_a_cluster() {
     let seeds = format!("127.0.0.1:{},127.0.0.1:{}", nodes[0].port(), nodes[1].port());
     for prefix in ["shop:", "shop:%7Bone%7D"] {
         let url = format!("redis://shop:pw@{seeds}?prefix={prefix}");
-        let (plain, fair) = (connect(&url).await, connect(format!("{url}&queue=fair")).await);
+        let plain = connect(&url).await;
+        let fair = connect(format!("{url}&queue=fair")).await;
         for lock in ["a", "b", "{a}b"] {
             use_every_feature(&plain, &fair, lock).await;
         }
@@ -91,7 +96,7 @@ async fn a_prefix_works_in_a_cluster() {
 async fn no_other_address_reaches_a_prefixed_lock() {
     let server = Server::start(&[]);
     let store = async |prefix| connect(format!("{}?prefix={prefix}", server.url())).await;
-    assert_eq!(ask(&store("ab").await, &name("c"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(send(&store("ab").await, &name("c"), acquire(1)).await.unwrap(), granted(1, 1));
     let keys = server.raw::<Vec<String>>(&["KEYS", "*"]).await;
     assert_eq!(keys.len(), 2, "{keys:?}");
     for (prefix, lock) in [("", "abc"), ("a", "bc")] {

@@ -15,10 +15,13 @@ async fn imitation(server: &Server, field: &Arc<Mutex<&'static str>>) -> Proxy {
     const REPLACED: &str = "redis_git_sha1:00000000";
 
     let proxy = server.proxy().await;
-    let (mut taps, field) = (proxy.tap(), Arc::clone(field));
+    let mut taps = proxy.tap();
+    let field = Arc::clone(field);
     tokio::spawn(async move {
         while let Some(mut tap) = taps.recv().await {
-            let line = format!("{:1<1$}", format!("{}:", field.lock().unwrap()), REPLACED.len());
+            // Pad with `1` to the same length, so that the reply's length prefix stays correct.
+            let name = format!("{}:", field.lock().unwrap());
+            let line = format!("{name:1<width$}", width = REPLACED.len());
             tokio::spawn(async move {
                 while let Some(bytes) = tap.from_server.recv().await {
                     let text = String::from_utf8(bytes).unwrap();
@@ -46,8 +49,8 @@ async fn garnet_is_refused_by_every_connection() {
 
     proxy.cut();
     // This one may still be sent on the old connection.
-    drop(ask(&store, &name("other"), release(1)).await);
-    let error = ask(&store, &name("nightly"), acquire(1)).await.unwrap_err();
+    drop(send(&store, &name("other"), release(1)).await);
+    let error = send(&store, &name("nightly"), acquire(1)).await.unwrap_err();
     assert_eq!((error.kind(), error.failure()), (ErrorKind::UnsafeSettings, NOT_SENT), "{error}");
 }
 

@@ -1,5 +1,5 @@
-//! Random histories of the fair queue's script, with clients that disconnect, reconnect, die, or run a
-//! released version. Keys expire only when the test deletes them, so a seed repeats exactly.
+//! Random histories of the fair queue's script, with clients that disconnect, reconnect, die, or
+//! run a released version. Keys expire only when the test deletes them, so a seed repeats exactly.
 
 use fastrand::Rng;
 use redis::{Commands as _, Connection, PubSub, cmd, pipe};
@@ -7,6 +7,7 @@ use tenure_dialects::redis::Script;
 
 use crate::support::Server;
 
+/// The queue script of an earlier release.
 const RELEASED: &str = include_str!("scripts/released_queue.lua");
 const QUEUE: &str = "__tenure:1:queue:{tag1}:L";
 const CLIENTS: usize = 5;
@@ -25,11 +26,13 @@ impl Attempt {
 
 struct Client<'a> {
     subscriber: PubSub<'a>,
-    is_released: bool,
+    /// Whether this client runs the script of the earlier release.
+    is_old_version: bool,
     is_subscribed: bool,
     is_dead: bool,
 }
 
+/// The model of the queue, and the connections to the real one.
 struct World<'a> {
     seed: u64,
     redis: &'a mut Connection,
@@ -49,21 +52,24 @@ impl World<'_> {
         let channel = format!("__tenure:1:turn:{client:016x}");
         let Client { subscriber, is_subscribed, .. } = &mut self.clients[client];
         *is_subscribed = subscribed;
-        if subscribed { subscriber.subscribe(channel) } else { subscriber.unsubscribe(channel) }
-            .unwrap();
+        if subscribed {
+            subscriber.subscribe(channel).unwrap();
+        } else {
+            subscriber.unsubscribe(channel).unwrap();
+        }
     }
 
     /// Returns the first waiter that `client` must not skip.
     fn next_holder(&mut self, client: usize) -> Option<Attempt> {
-        let is_released = self.clients[client].is_released;
+        let is_old_version = self.clients[client].is_old_version;
         while !self.queue.is_empty() {
             let (next, is_marked) = self.queue.remove(0);
-            if is_released {
+            if is_old_version {
                 // That script leaves the mark to expire.
                 self.redis.del::<_, ()>(next.key("subscribed")).unwrap();
             }
             let is_alive = next.client == client || self.clients[next.client].is_subscribed;
-            if is_released || is_alive || !is_marked {
+            if is_old_version || is_alive || !is_marked {
                 return Some(next);
             }
             self.skipped += 1;
@@ -74,10 +80,13 @@ impl World<'_> {
     /// Applies a request to the model, and returns the first word of its reply.
     fn predict(&mut self, verb: &str, attempt: Attempt) -> &'static str {
         let releases = verb == "release";
-        if self.holder == releases.then_some(attempt) {
+        let is_vacant = if releases { self.holder == Some(attempt) } else { self.holder.is_none() };
+        if is_vacant {
             let newcomer = (verb == "enqueue").then_some(attempt);
             self.holder = self.next_holder(attempt.client).or(newcomer);
-            self.token += u64::from(self.holder.is_some());
+            if self.holder.is_some() {
+                self.token += 1;
+            }
             if releases {
                 return "released";
             }
@@ -85,8 +94,9 @@ impl World<'_> {
         if self.holder == Some(attempt) {
             return if verb == "renew" { "renewed" } else { "granted" };
         }
+
         let client = &self.clients[attempt.client];
-        let entry = (attempt, client.is_subscribed && !client.is_released && !self.in_cluster);
+        let entry = (attempt, client.is_subscribed && !client.is_old_version && !self.in_cluster);
         match self.queue.iter().position(|(queued, _)| *queued == attempt) {
             Some(index) if releases => drop(self.queue.remove(index)),
             Some(index) => self.queue[index] = entry,
@@ -106,7 +116,8 @@ impl World<'_> {
         let context = format!("seed {}: {verb} of {attempt:?}", self.seed);
         let previous = self.holder;
         let expected = self.predict(verb, attempt);
-        let script = &self.scripts[usize::from(self.clients[attempt.client].is_released)];
+
+        let script = &self.scripts[usize::from(self.clients[attempt.client].is_old_version)];
         let counter = if self.in_cluster { "__tenure:1:token:{tag1}" } else { "__tenure:1:token" };
         let ids = (format!("{:032x}", attempt.nonce), format!("{:016x}", attempt.client));
         let mut step = pipe();
@@ -158,6 +169,7 @@ impl World<'_> {
                 _ => self.request(rng.choice(["claim", "renew", "release"]).unwrap(), attempt),
             }
         }
+
         while let Some(attempt) = self.holder.or_else(|| Some(self.queue.first()?.0)) {
             self.request("release", attempt);
         }
@@ -170,8 +182,9 @@ impl World<'_> {
 fn exactly_the_waiters_that_lost_their_subscription_are_skipped() {
     let server = Server::start(&[]);
     let open = || redis::Client::open(server.url()).unwrap().get_connection().unwrap();
-    let (mut redis, mut monitor, mut subscribers) =
-        (open(), open(), [(); CLIENTS].map(|()| open()));
+    let mut redis = open();
+    let mut monitor = open();
+    let mut subscribers = [(); CLIENTS].map(|()| open());
     let load = |source| cmd("SCRIPT").arg("LOAD").arg(source).query(&mut redis).unwrap();
     let scripts = [Script::QUEUE.source, RELEASED].map(load);
     // With a pattern subscriber, every `PUBLISH` has a receiver.
@@ -183,7 +196,7 @@ fn exactly_the_waiters_that_lost_their_subscription_are_skipped() {
         let mut rng = Rng::with_seed(seed);
         let clients = subscribers.iter_mut().map(|connection| Client {
             subscriber: connection.as_pubsub(),
-            is_released: rng.u8(..4) == 0,
+            is_old_version: rng.u8(..4) == 0,
             is_subscribed: false,
             is_dead: false,
         });

@@ -14,28 +14,28 @@ use tokio::{runtime::Builder, time::timeout};
 
 use crate::{asking::*, support::Server};
 
-pub(crate) const RENEWED: Reply = Reply::Renewed { term: TERM };
+pub(crate) const RENEWED: Reply = Reply::Renewed { term: TTL };
 
 pub(crate) fn locks(count: usize) -> Vec<LockName> {
     (0..count).map(|number| name(format!("lock-{number}"))).collect()
 }
 
 async fn acquire_all(store: &RedisStore, locks: &[LockName]) {
-    for answer in join_all(locks.iter().map(|lock| ask(store, lock, acquire(1)))).await {
+    for answer in join_all(locks.iter().map(|lock| send(store, lock, acquire(1)))).await {
         assert!(matches!(answer, Ok(Reply::Granted { .. })), "{answer:?}");
     }
 }
 
-/// Together, and dropped when their time is up, as a driver does.
+/// Renews the locks in one batch, which is dropped after `time_left` as a driver does.
 async fn renew_within(
     store: &RedisStore,
     locks: &[LockName],
     time_left: Duration,
 ) -> Option<Vec<Result<Reply, StoreError>>> {
-    let renewal = |lock| Renewal { lock, nonce: nonce(1), term: TERM };
-    let (renewals, asked) = (store.renewals().unwrap(), locks.iter().map(renewal));
-    let asked: Vec<_> = asked.collect();
-    timeout(time_left, renewals.renew(&asked, time_left)).await.ok()
+    let renewal = |lock| Renewal { lock, nonce: nonce(1), term: TTL };
+    let renewals = store.renewals().unwrap();
+    let batch: Vec<_> = locks.iter().map(renewal).collect();
+    timeout(time_left, renewals.renew(&batch, time_left)).await.ok()
 }
 
 async fn renew_each(store: &RedisStore, locks: &[LockName]) -> Vec<Result<Reply, StoreError>> {
@@ -46,8 +46,8 @@ pub(crate) async fn renew_all(store: &RedisStore, locks: &[LockName]) -> Vec<Rep
     renew_each(store, locks).await.into_iter().map(Result::unwrap).collect()
 }
 
-/// How many scripts the server has run.
-pub(crate) async fn scripts(server: &Server) -> u64 {
+/// Returns the number of scripts that the server has run.
+pub(crate) async fn script_count(server: &Server) -> u64 {
     let info: String = server.raw(&["INFO", "commandstats"]).await;
     let calls = |command: &str| {
         let line = info.lines().find_map(|line| line.strip_prefix(command));
@@ -57,7 +57,7 @@ pub(crate) async fn scripts(server: &Server) -> u64 {
 }
 
 #[tokio::test]
-async fn many_renewals_are_few_scripts_on_one_connection() {
+async fn renewals_are_batched_on_one_connection() {
     let server = Server::start(&[]);
     let proxy = server.proxy().await;
     let store = RedisStore::connect(&proxy.url()).await.unwrap();
@@ -66,17 +66,18 @@ async fn many_renewals_are_few_scripts_on_one_connection() {
     let key = std::str::from_utf8(locks[999].as_bytes()).unwrap();
     server.raw::<()>(&["PEXPIRE", key, "20000"]).await;
 
-    let before = scripts(&server).await;
+    let before = script_count(&server).await;
     assert_eq!(renew_all(&store, &locks).await, vec![RENEWED; 1_000]);
-    assert_eq!(scripts(&server).await - before, 1_000_u64.div_ceil(MOST as u64));
+    assert_eq!(script_count(&server).await - before, 1_000_u64.div_ceil(MOST as u64));
     assert!(server.raw::<u64>(&["PTTL", key]).await > 20_000);
     assert_eq!(proxy.connections(), 1);
 }
 
 #[tokio::test]
-async fn each_has_its_own_answer() {
+async fn each_renewal_in_batch_gets_its_own_reply() {
     let server = Server::start(&[]);
-    let (store, locks) = (server.store().await, locks(5));
+    let store = server.store().await;
+    let locks = locks(5);
     acquire_all(&store, &locks).await;
     server.raw::<()>(&["DEL", "lock-1"]).await;
     server.raw::<()>(&["SET", "lock-2", "somebody else"]).await;
@@ -90,17 +91,19 @@ async fn each_has_its_own_answer() {
     let wrong = wrong.unwrap_err();
     assert_eq!(wrong.failure(), REFUSED);
     assert!(wrong.to_string().contains("WRONGTYPE"), "{wrong}");
-    let never = renew_each(&store, &[name("__tenure:1:token"), name("lock-0")]).await;
-    let [never, kept] = never.try_into().unwrap();
-    assert_eq!((never.unwrap_err().failure(), kept.unwrap()), (REFUSED, RENEWED));
+
+    let answers = renew_each(&store, &[name("__tenure:1:token"), name("lock-0")]).await;
+    let [reserved, kept] = answers.try_into().unwrap();
+    assert_eq!((reserved.unwrap_err().failure(), kept.unwrap()), (REFUSED, RENEWED));
     assert_eq!(server.raw::<String>(&["GET", "lock-2"]).await, "somebody else");
     assert!(!server.raw::<bool>(&["EXISTS", "lock-1"]).await, "a renewal never creates");
 }
 
 #[tokio::test]
-async fn one_that_may_not_be_touched_takes_no_others_with_it() {
+async fn forbidden_key_does_not_fail_other_renewals() {
     let server = Server::start(&[]);
-    let (owner, locks) = (server.store().await, locks(4));
+    let owner = server.store().await;
+    let locks = locks(4);
     acquire_all(&owner, &locks).await;
     let user = "ACL SETUSER app on nopass ~lock-0 ~lock-1 ~lock-3 +evalsha +eval +get +pexpire";
     server.raw::<()>(&user.split_whitespace().collect::<Vec<_>>()).await;
@@ -119,40 +122,43 @@ async fn one_that_may_not_be_touched_takes_no_others_with_it() {
 }
 
 #[tokio::test]
-async fn scripts_that_were_flushed_are_handed_over_again() {
+async fn flushed_scripts_are_loaded_again() {
     let server = Server::start(&[]);
-    let (store, locks) = (server.store().await, locks(3));
+    let store = server.store().await;
+    let locks = locks(3);
     acquire_all(&store, &locks).await;
     server.raw::<()>(&["SCRIPT", "FLUSH"]).await;
     assert_eq!(renew_all(&store, &locks).await, vec![RENEWED; 3]);
 }
 
 #[tokio::test]
-async fn an_answer_that_is_lost_is_unknown_to_each() {
+async fn lost_reply_is_unknown_for_whole_batch() {
     let mut server = Server::start(&[]);
     let proxy = server.proxy().await;
-    let (store, locks) = (RedisStore::connect(&proxy.url()).await.unwrap(), locks(3));
+    let store = RedisStore::connect(&proxy.url()).await.unwrap();
+    let locks = locks(3);
     acquire_all(&store, &locks).await;
     server.freeze();
-    let asked = renew_each(&store, &locks);
+    let renewing = renew_each(&store, &locks);
     let killed = async {
         proxy.heard().await;
         server.kill();
     };
-    for answer in tokio::join!(asked, killed).0 {
+    for answer in tokio::join!(renewing, killed).0 {
         assert_eq!(answer.unwrap_err().failure(), UNKNOWN);
     }
-    // Now there is no server: nothing is sent, and each is told so.
+    // The server is down now, so every renewal fails as not sent.
     for answer in renew_each(&store, &locks).await {
         assert_eq!(answer.unwrap_err().failure(), NOT_SENT);
     }
 }
 
 #[tokio::test]
-async fn a_connection_that_leaves_many_answers_out_is_replaced() {
+async fn unanswered_renewal_batch_replaces_connection() {
     let server = Server::start(&[]);
     let proxy = server.proxy().await;
-    let (store, locks) = (RedisStore::connect(&proxy.url()).await.unwrap(), locks(3));
+    let store = RedisStore::connect(&proxy.url()).await.unwrap();
+    let locks = locks(3);
     acquire_all(&store, &locks).await;
     proxy.swallow(true);
     assert!(renew_within(&store, &locks, Duration::from_millis(100)).await.is_none());
@@ -171,7 +177,9 @@ fn threads_that_renew_at_once_each_get_their_answer() {
     runtime.block_on(acquire_all(&store, &locks));
     let barrier = Arc::new(Barrier::new(THREADS));
     let threads = (0..THREADS).map(|thread| {
-        let (store, locks, barrier) = (store.clone(), Arc::clone(&locks), Arc::clone(&barrier));
+        let store = store.clone();
+        let locks = Arc::clone(&locks);
+        let barrier = Arc::clone(&barrier);
         let handle = runtime.handle().clone();
         std::thread::spawn(move || {
             let own = &locks[thread * 50..][..50];
@@ -181,5 +189,7 @@ fn threads_that_renew_at_once_each_get_their_answer() {
             }
         })
     });
-    threads.collect::<Vec<_>>().into_iter().for_each(|thread| thread.join().unwrap());
+    for thread in threads.collect::<Vec<_>>() {
+        thread.join().unwrap();
+    }
 }

@@ -9,7 +9,7 @@ use crate::{asking::*, support::Server};
 #[tokio::test]
 async fn reservations_work_with_the_documented_acl() {
     let server = Server::start(&[]);
-    let url = url_with_the_rights_of_the_readme(&server).await;
+    let url = url_with_documented_acl(&server).await;
     run(&server, "ACL SETUSER app +scan +getrange").await;
     follows_the_rules(async || connect(&url).await).await;
 }
@@ -25,9 +25,10 @@ async fn reservations_work_in_a_cluster_with_a_prefix() {
 async fn a_waiter_gets_clock_tokens() {
     let server = Server::start(&[]);
     let store = connect(server.url() + "?tokens=clock").await;
-    let notices = deaf().with_seniority(Some(Seniority { id: 1, age_ms: 0, reserves: false }));
+    let notices =
+        ignore_notices().with_seniority(Some(Seniority { id: 1, age_ms: 0, reserves: false }));
 
-    let reply = ask_with(&store, &name("job"), acquire(1), &notices).await;
+    let reply = send_with_notices(&store, &name("job"), acquire(1), &notices).await;
     assert!(matches!(reply, Reply::Granted { token, .. } if token.get() > 1 << 50), "{reply:?}");
 }
 
@@ -35,19 +36,24 @@ async fn a_waiter_gets_clock_tokens() {
 async fn a_user_who_may_not_subscribe_or_use_the_key_waits_without_a_reservation() {
     for rule in ["-subscribe", "resetkeys ~lock:* ~__tenure:1:token"] {
         let server = Server::start(&[]);
-        let url = url_with_the_rights_of_the_readme(&server).await;
+        let url = url_with_documented_acl(&server).await;
         run(&server, &format!("ACL SETUSER app {rule}")).await;
         let store = connect(url).await;
         let lock = name("lock:job");
-        let notices = deaf().with_seniority(Some(Seniority { id: 1, age_ms: 900, reserves: true }));
+        let notices =
+            ignore_notices().with_seniority(Some(Seniority { id: 1, age_ms: 900, reserves: true }));
 
-        ask(&store, &lock, acquire(1)).await.unwrap();
-        ask_with(&store, &lock, watch(2), &notices).await;
-        let reply = ask_with(&store, &lock, acquire(2), &notices).await;
+        send(&store, &lock, acquire(1)).await.unwrap();
+        send_with_notices(&store, &lock, watch(2), &notices).await;
+        let reply = send_with_notices(&store, &lock, acquire(2), &notices).await;
         assert!(matches!(reply, Reply::Busy { .. }), "{rule}: {reply:?}");
         assert_eq!(server.raw::<Vec<String>>(&["KEYS", "*next*"]).await, [""; 0], "{rule}");
 
-        ask(&store, &lock, release(1)).await.unwrap();
-        assert_eq!(ask_with(&store, &lock, acquire(3), &notices).await, granted(3, 2), "{rule}");
+        send(&store, &lock, release(1)).await.unwrap();
+        assert_eq!(
+            send_with_notices(&store, &lock, acquire(3), &notices).await,
+            granted(3, 2),
+            "{rule}"
+        );
     }
 }

@@ -11,13 +11,15 @@ use tenure_core::{Event, Instant, LeaseConfig, Wait};
 use tenure_dialects::redis::client::{Action, Lock, Options};
 use tenure_servers::redis::{cli, start, start_sentinel};
 
-/// The clock stands still, so nothing times out and a waiter never polls.
+/// The clock never advances, so nothing times out and a waiter never polls.
 const NOW: Instant = Instant::ZERO;
 
+/// A minimal blocking driver for the lock.
 struct Host {
     lock: Lock<&'static str>,
     port: u16,
     socket: Option<TcpStream>,
+    /// The number that the lock gave the current connection.
     number: u32,
     /// The bytes that each round trip has received.
     round_trips: Vec<usize>,
@@ -51,8 +53,12 @@ impl Host {
                 Action::Wait(_) => break,
             }
         }
-        let (socket, mut bytes) = (self.socket.as_mut().expect(&self.errors), [0; 8192]);
-        self.round_trips.extend((!unsent.is_empty()).then_some(0));
+
+        let socket = self.socket.as_mut().expect(&self.errors);
+        let mut bytes = [0; 8192];
+        if !unsent.is_empty() {
+            self.round_trips.push(0);
+        }
         socket.write_all(&unsent).unwrap();
         socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
         let length = socket.read(&mut bytes).unwrap();
@@ -111,7 +117,8 @@ fn unsafe_servers_are_refused_under_restricted_acls() {
             assert!(host.lock_once(1).is_none() && host.errors.contains(cause), "{}", host.errors);
         }
     };
-    let (primary, login) = (start(&[]).unwrap(), Options::new().login("app", "secret"));
+    let primary = start(&[]).unwrap();
+    let login = Options::new().login("app", "secret");
     assert_refused(primary.port(), login, "WRONGPASS");
     assert_refused(start_sentinel(&primary).unwrap().port(), Options::new(), "a Sentinel");
     for (args, cause) in [
@@ -143,7 +150,7 @@ fn a_release_wakes_a_waiter_which_then_unsubscribes_if_it_may() {
         cli(&server, &["ACL", "SETUSER", "default", rule]).unwrap();
         let options = Options::new().prefix("shop:").unwrap();
         let [mut holder, mut waiter] =
-            [false, true].map(|it| Host::new(server.port(), options, it));
+            [false, true].map(|has_wake_ups| Host::new(server.port(), options, has_wake_ups));
         holder.lock.acquire(NOW, [1; 16], Wait::Once).unwrap();
         while holder.step().is_none() {}
         waiter.lock.acquire(NOW, [2; 16], Wait::Forever).unwrap();
@@ -151,6 +158,7 @@ fn a_release_wakes_a_waiter_which_then_unsubscribes_if_it_may() {
         while waiter.round_trips.len() < 4 {
             assert_eq!(waiter.step(), None);
         }
+
         holder.lock.release(NOW);
         holder.finish();
         assert!(waiter.finish() && waiter.errors.is_empty(), "{}", waiter.errors);

@@ -1,4 +1,4 @@
-//! Each Lua script alone, against the cases in `scripts/`. They are what kills the scripts' mutants.
+//! Each Lua script alone, against the cases in `scripts/`. These tests kill the scripts' mutants.
 //!
 //! A case is a paragraph, and starts with an empty database. Each line is one of:
 //!
@@ -8,13 +8,13 @@
 //! - `subscribe` and a channel, which has a subscriber until the end of the case;
 //! - `messages`, which returns what was published since the last time.
 //!
-//! After `=>` follows the expected reply, in which `A..B` is a range of numbers and `-CODE` an error.
-//! `$a` is a nonce of 32 `a`, and `%1` a client ID of 16 `1`. `·` is a space in an argument.
+//! After `=>` follows the expected reply, in which `A..B` is a range of numbers and `-CODE` an
+//! error. `$a` is a nonce of 32 `a`, and `%1` a client ID of 16 `1`. `·` is a space in an argument.
 //! `$port` is the server's own port.
 
 use std::fs;
 
-use redis::{Cmd, Connection, Value};
+use redis::{Cmd, Connection, PubSub, Value};
 use tenure_dialects::redis::{ErrorReply, Script, fallback::SUBSTITUTES};
 
 use crate::support::Server;
@@ -38,6 +38,7 @@ fn substitutes() {
     run_cases("substitutes");
 }
 
+/// Runs the cases in `scripts/{name}.txt`.
 fn run_cases(name: &str) {
     let path = format!("{}/tests/real_server/scripts/{name}.txt", env!("CARGO_MANIFEST_DIR"));
     let mut cases = fs::read_to_string(path).unwrap();
@@ -47,61 +48,81 @@ fn run_cases(name: &str) {
     }
     let server = Server::start(&[]);
     cases = cases.replace("$port", &server.port().to_string());
+
     let open = || redis::Client::open(server.url()).unwrap().get_connection().unwrap();
-    let (mut admin, mut user, mut subscriber, mut waiter) = (open(), open(), open(), open());
+    let mut admin = open();
+    let mut user = open();
+    let mut subscriber = open();
+    let mut waiter = open();
     send(&mut admin, "ACL SETUSER app on nopass ~* &* +@all".split(' '));
     send(&mut user, ["AUTH", "app", "any"]);
     let mut subscriber = subscriber.as_pubsub();
     subscriber.psubscribe("*").unwrap();
-    let mut messages = |admin: &mut Connection| {
-        send(admin, ["PUBLISH", "end", ""]);
-        let next =
-            || Some(subscriber.get_message().unwrap()).filter(|m| m.get_channel_name() != "end");
-        let text = |m: redis::Msg| {
-            format!("{}={}", m.get_channel_name(), m.get_payload_bytes().escape_ascii())
-        };
-        std::iter::from_fn(next).map(text).collect::<Vec<_>>().join(" ")
-    };
 
     for case in cases.split("\n\n") {
         send(&mut admin, ["FLUSHALL"]);
         send(&mut admin, ["ACL", "SETUSER", "app", "+@all"]);
-        messages(&mut admin);
+        take_messages(&mut admin, &mut subscriber);
         let mut waiter = waiter.as_pubsub();
+
         for line in case.lines().filter(|line| !line.starts_with('#')) {
-            let (command, expected) =
-                line.split_once(" =>").map_or((line, None), |(c, e)| (c, Some(e)));
+            let (command, expected) = match line.split_once(" =>") {
+                Some((command, expected)) => (command, Some(expected)),
+                None => (line, None),
+            };
             let words: Vec<_> = command.split(' ').map(|word| word.replace('·', " ")).collect();
             let words: Vec<_> = words.iter().map(String::as_str).collect();
             let reply = match words[0] {
-                "messages" => messages(&mut admin),
+                "messages" => take_messages(&mut admin, &mut subscriber),
                 "subscribe" => waiter.subscribe(words[1]).map(|()| String::new()).unwrap(),
-                "deny" => {
-                    let rules: Vec<_> = words[1..].iter().map(|name| format!("-{name}")).collect();
-                    let rules = rules.iter().map(String::as_str);
-                    send(&mut admin, ["ACL", "SETUSER", "app"].into_iter().chain(rules))
-                }
-                how @ ("pcall" | "call") => {
-                    let source = format!("{SUBSTITUTES}return {{redis.{how}(unpack(ARGV))}}");
-                    send(
-                        &mut user,
-                        ["EVAL", &source, "0"].into_iter().chain(words[1..].iter().copied()),
-                    )
-                }
-                first => match SCRIPTS.iter().find(|(name, _)| *name == first) {
-                    Some((_, script)) => {
-                        let keys =
-                            words[1..].iter().take_while(|word| **word != ",").count().to_string();
-                        let args = words[1..].iter().copied().filter(|word| *word != ",");
-                        send(&mut user, ["EVAL", script.source, &keys].into_iter().chain(args))
-                    }
-                    None => send(&mut admin, words),
-                },
+                _ => run_command(&mut admin, &mut user, &words),
             };
-            let ok = expected
-                .map_or_else(|| !reply.starts_with('-'), |expected| matches(expected, &reply));
-            assert!(ok, "got `{reply}` for `{line}` in:\n{case}");
+
+            let is_expected = match expected {
+                Some(expected) => matches(expected, &reply),
+                None => !reply.starts_with('-'),
+            };
+            assert!(is_expected, "got `{reply}` for `{line}` in:\n{case}");
         }
+    }
+}
+
+/// Runs a script as `user`, or any other command as `admin`, and returns the reply.
+fn run_command(admin: &mut Connection, user: &mut Connection, words: &[&str]) -> String {
+    let args = words[1..].iter().copied();
+    match words[0] {
+        "deny" => {
+            let rules: Vec<_> = args.map(|name| format!("-{name}")).collect();
+            let rules = rules.iter().map(String::as_str);
+            send(admin, ["ACL", "SETUSER", "app"].into_iter().chain(rules))
+        }
+        function @ ("pcall" | "call") => {
+            let source = format!("{SUBSTITUTES}return {{redis.{function}(unpack(ARGV))}}");
+            send(user, ["EVAL", &source, "0"].into_iter().chain(args))
+        }
+        first => match SCRIPTS.iter().find(|(name, _)| *name == first) {
+            Some((_, script)) => {
+                let key_count = args.clone().take_while(|word| *word != ",").count().to_string();
+                let args = args.filter(|word| *word != ",");
+                send(user, ["EVAL", script.source, &key_count].into_iter().chain(args))
+            }
+            None => send(admin, words.iter().copied()),
+        },
+    }
+}
+
+/// Returns the messages published since the last call, each as `channel=payload`.
+fn take_messages(admin: &mut Connection, subscriber: &mut PubSub<'_>) -> String {
+    // This marker arrives after all earlier messages.
+    send(admin, ["PUBLISH", "end", ""]);
+    let mut messages = Vec::new();
+    loop {
+        let message = subscriber.get_message().unwrap();
+        let channel = message.get_channel_name();
+        if channel == "end" {
+            return messages.join(" ");
+        }
+        messages.push(format!("{channel}={}", message.get_payload_bytes().escape_ascii()));
     }
 }
 
@@ -113,6 +134,7 @@ fn send<'a>(connection: &mut Connection, words: impl IntoIterator<Item = &'a str
     show(&redis::ConnectionLike::req_command(connection, &command).unwrap())
 }
 
+/// Formats a reply in the notation of the cases.
 fn show(value: &Value) -> String {
     if let Value::ServerError(error) = value {
         let line = format!("{} {}", error.code(), error.details().unwrap_or_default());
@@ -128,6 +150,7 @@ fn show(value: &Value) -> String {
     }
 }
 
+/// Compares a reply with the expected one word by word. `A..B` matches a number in that range.
 fn matches(expected: &str, reply: &str) -> bool {
     let word_matches = |(expected, word): (&str, &str)| match expected.split_once("..") {
         Some((low, high)) => {
@@ -136,11 +159,13 @@ fn matches(expected: &str, reply: &str) -> bool {
         }
         None => expected == word,
     };
-    let (expected, reply) = (expected.split_whitespace(), reply.split_whitespace());
+    let expected = expected.split_whitespace();
+    let reply = reply.split_whitespace();
     expected.clone().count() == reply.clone().count() && expected.zip(reply).all(word_matches)
 }
 
-/// The script runs with a fixed `PTTL`, because a real one this short would depend on the machine's speed.
+/// The script runs with a fixed `PTTL`, because a real one this short would depend on the machine's
+/// speed.
 #[test]
 fn the_first_waiter_polls_when_the_lock_expires() {
     let server = Server::start(&[]);
@@ -155,7 +180,8 @@ fn the_first_waiter_polls_when_the_lock_expires() {
     );
     send(&mut connection, ["SET", "L", "foreign"]);
     for (digit, expected) in [("a", "queued 101"), ("b", "queued 1000")] {
-        let (nonce, client) = (digit.repeat(32), digit.repeat(16));
+        let nonce = digit.repeat(32);
+        let client = digit.repeat(16);
         let script = ["EVAL", &source, "3", "L", "__tenure:1:token", "Q"];
         let args = ["enqueue", &nonce, &client, "30000"];
         assert_eq!(send(&mut connection, script.into_iter().chain(args)), expected);

@@ -1,4 +1,4 @@
-//! `redis+sentinel://`.
+//! `redis+sentinel://`: finding the primary, and following a failover.
 
 use std::time::Duration;
 
@@ -24,7 +24,8 @@ async fn fail_over(group: Group) -> Group {
     tokio::task::spawn_blocking(|| group.fail_over().map(|()| group)).await.unwrap().unwrap()
 }
 
-async fn replicated(group: &Group, key: &str) {
+/// Waits until `key` exists on the replica.
+async fn until_replicated(group: &Group, key: &str) {
     let arrived = async {
         while cli(&group.servers[1], &["EXISTS", key]).unwrap() != "1" {
             sleep(Duration::from_millis(20)).await;
@@ -36,47 +37,51 @@ async fn replicated(group: &Group, key: &str) {
 #[tokio::test]
 async fn a_replaced_primary_is_left_and_wake_ups_come_from_the_new_one() {
     let group = group();
-    let (store, lock) = (connect(group.url()).await, name("nightly"));
+    let store = connect(group.url()).await;
+    let lock = name("nightly");
     assert_eq!(store.guarantees().failover, Failover::MayLose);
     let (notices, mut hints) = hints();
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    ask_with(&store, &lock, watch(2), &notices).await;
-    replicated(&group, "nightly").await;
+    assert_eq!(send(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    send_with_notices(&store, &lock, watch(2), &notices).await;
+    until_replicated(&group, "nightly").await;
 
     // The old primary stays up and accepts writes.
     let group = fail_over(group).await;
-    hinted(&mut hints).await;
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    next_hint(&mut hints).await;
+    assert_eq!(send(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     while hints.try_recv().is_ok() {}
     let other = connect(format!("redis://127.0.0.1:{}", group.servers[1].port())).await;
-    assert_eq!(ask(&other, &lock, release(1)).await.unwrap(), Reply::Released);
-    hinted(&mut hints).await;
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(send(&other, &lock, release(1)).await.unwrap(), Reply::Released);
+    next_hint(&mut hints).await;
+    assert_eq!(send(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
     assert_eq!(cli(&group.servers[1], &["GET", "__tenure:1:token"]).unwrap(), "2");
 }
 
 #[tokio::test]
 async fn a_request_to_a_hung_primary_ends_when_it_is_replaced() {
     let group = group();
-    let (store, lock) = (connect(group.url()).await, name("nightly"));
-    ask(&store, &lock, acquire(1)).await.unwrap();
-    replicated(&group, "nightly").await;
+    let store = connect(group.url()).await;
+    let lock = name("nightly");
+    send(&store, &lock, acquire(1)).await.unwrap();
+    until_replicated(&group, "nightly").await;
     group.servers[0].freeze();
-    let hung = ask_within(&store, &lock, renew(1), Duration::from_secs(120));
+
+    let hung = send_with_timeout(&store, &lock, renew(1), Duration::from_secs(120));
     let (hung, _group) = tokio::join!(hung, fail_over(group));
     let error = hung.unwrap_err();
     assert!(
         error.failure() == UNKNOWN && error.to_string().contains("connection ended"),
         "{error}"
     );
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(send(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
 }
 
 #[tokio::test]
 async fn dead_hung_and_outdated_sentinels_are_passed_over() {
     let group = group();
     let old = &group.servers[0];
-    let (mut dead, hung) = (start_sentinel(old).unwrap(), start_sentinel(old).unwrap());
+    let mut dead = start_sentinel(old).unwrap();
+    let hung = start_sentinel(old).unwrap();
     dead.kill();
     hung.freeze();
     // It never hears of the failover, because it monitors a server outside the group.
@@ -90,7 +95,7 @@ async fn dead_hung_and_outdated_sentinels_are_passed_over() {
     // On a busy machine the newest answer may be late, and is then followed within a poll.
     let follows = async {
         while cli(&group.servers[1], &["-n", "3", "DBSIZE"]).unwrap() == "0" {
-            let _ = ask(&store, &name("nightly"), acquire(1)).await;
+            let _ = send(&store, &name("nightly"), acquire(1)).await;
         }
     };
     timeout(Duration::from_secs(60), follows).await.unwrap();
@@ -115,6 +120,7 @@ async fn a_sentinel_has_its_own_login_or_that_of_the_primary() {
         assert_eq!(store.guarantees().failover, Failover::MayLose);
         assert!(!format!("{store:?}").contains("secret"));
     }
+
     let error = RedisStore::connect(&url(own.port(), "")).await.unwrap_err();
     let text = error.to_string();
     assert_eq!(error.kind(), ErrorKind::Authentication, "{text}");

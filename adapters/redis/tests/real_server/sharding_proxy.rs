@@ -12,7 +12,7 @@ use tokio::{
 
 use crate::{
     asking::*,
-    renewals::{RENEWED, locks, renew_all, scripts},
+    renewals::{RENEWED, locks, renew_all, script_count},
     support::Server,
 };
 
@@ -78,21 +78,21 @@ async fn read_value(stream: &mut TcpStream, received: &mut Vec<u8>) -> Option<Ve
     }
 }
 
-async fn ask_together(store: &RedisStore, locks: &[LockName], request: RequestKind) -> Vec<Reply> {
-    join_all(locks.iter().map(async |lock| ask(store, lock, request).await.unwrap())).await
+async fn send_together(store: &RedisStore, locks: &[LockName], request: RequestKind) -> Vec<Reply> {
+    join_all(locks.iter().map(async |lock| send(store, lock, request).await.unwrap())).await
 }
 
 async fn check_each_lock_stays_on_its_shard(store: &RedisStore) {
     let locks = locks(COUNT);
     for lock in &locks {
-        assert!(matches!(ask(store, lock, acquire(1)).await, Ok(Reply::Granted { .. })));
+        assert!(matches!(send(store, lock, acquire(1)).await, Ok(Reply::Granted { .. })));
     }
-    let rival = ask_together(store, &locks, acquire(2)).await;
+    let rival = send_together(store, &locks, acquire(2)).await;
     assert!(rival.iter().all(|reply| matches!(reply, Reply::Busy { .. })), "{rival:?}");
     if store.renewals().is_some() {
         assert_eq!(renew_all(store, &locks).await, [RENEWED; COUNT]);
     }
-    assert_eq!(ask_together(store, &locks, release(1)).await, [Reply::Released; COUNT]);
+    assert_eq!(send_together(store, &locks, release(1)).await, [Reply::Released; COUNT]);
 }
 
 #[tokio::test]
@@ -114,7 +114,7 @@ async fn batches_end_when_a_new_connection_leads_to_a_proxy() {
     assert!(store.renewals().is_some());
     run(&shards[0], "CLIENT KILL TYPE normal").await;
     // This one may still be sent on the old connection.
-    drop(ask(&store, &name("other"), release(1)).await);
+    drop(send(&store, &name("other"), release(1)).await);
     check_each_lock_stays_on_its_shard(&store).await;
 }
 
@@ -124,9 +124,9 @@ async fn either_info_or_hello_shows_a_single_server() {
         let server = Server::start(args);
         run(&server, &format!("ACL SETUSER app on >secret ~* +@all {rights}")).await;
         let store = connect(server.url().replace("//", "//app:secret@")).await;
-        ask_together(&store, &locks(COUNT), acquire(1)).await;
+        send_together(&store, &locks(COUNT), acquire(1)).await;
         assert_eq!(renew_all(&store, &locks(COUNT)).await, [RENEWED; COUNT]);
-        assert_eq!(scripts(&server).await, 3, "one acquire, the others, and the renewals");
+        assert_eq!(script_count(&server).await, 3, "one acquire, the others, and the renewals");
     }
 }
 

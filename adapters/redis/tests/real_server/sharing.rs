@@ -1,4 +1,4 @@
-//! Readers, beside the other kinds of client.
+//! Shared locks, together with writers and fair queues.
 
 use redis::Connection;
 use tenure_core::{ReadToken, Reply, RequestKind, Token};
@@ -8,17 +8,21 @@ use tenure_store::{Call, FenceError, Fences as _, Inspection, LockName, Notices,
 
 use crate::{asking::*, support::Server};
 
-pub(crate) async fn ask_shared(store: &RedisStore, lock: &LockName, request: RequestKind) -> Reply {
-    ask_shared_with(store, lock, request, &deaf()).await
+pub(crate) async fn send_shared(
+    store: &RedisStore,
+    lock: &LockName,
+    request: RequestKind,
+) -> Reply {
+    send_shared_with(store, lock, request, &ignore_notices()).await
 }
 
-async fn ask_shared_with(
+async fn send_shared_with(
     store: &RedisStore,
     lock: &LockName,
     request: RequestKind,
     notices: &Notices,
 ) -> Reply {
-    let call = Call { lock, request, time_left: Some(TERM), notices };
+    let call = Call { lock, request, time_left: Some(TTL), notices };
     store.shared().unwrap().execute(call).await.unwrap().reply
 }
 
@@ -31,6 +35,7 @@ fn query<T: redis::FromRedisValue>(connection: &mut Connection, words: &[&str]) 
 fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
     let server = Server::start(&[]);
     let connection = &mut redis::Client::open(server.url()).unwrap().get_connection().unwrap();
+
     let vectors = include_str!("../../../dialects/tests/readers.tsv");
     let rows: Vec<_> = vectors.lines().filter(|line| !line.starts_with('#')).collect();
     assert!(rows.len() > 30);
@@ -40,10 +45,12 @@ fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
             panic!("{row}")
         };
         let millis = |micros: &str| micros.parse::<u64>().unwrap().div_ceil(1000).to_string();
+
         query::<()>(connection, &["FLUSHALL"]);
         if stored != "-" {
             query::<()>(connection, &["SET", "L", stored]);
         }
+
         let request: Vec<_> = request.split(' ').collect();
         let term = request.get(2).map_or_else(String::new, |term| millis(term));
         if let Some(next) = request.get(3) {
@@ -54,6 +61,7 @@ fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
             "break" => (Script::ADMIN, ["break", "H", request[1]]),
             verb => (Script::SHARED, [verb, request[1], &term]),
         };
+
         let (seconds, micros) = now.split_at(now.len() - 6);
         let source = format!(
             "local try = redis.pcall
@@ -66,6 +74,7 @@ fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
         );
         let reply: String =
             query(connection, &[&["EVAL", &source, "3", "L", "C", "Q"], &args[..]].concat());
+
         let (outcome, value) = outcome.split_once(' ').unwrap_or((outcome, ""));
         let expected = match (outcome, request[0]) {
             ("joined" | "listed", _) => format!("granted {value}"),
@@ -76,6 +85,7 @@ fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
             ("removed", _) => "freed".to_owned(),
             _ => outcome.to_owned(),
         };
+
         assert_eq!(if reply.starts_with("freed ") { "freed" } else { &reply }, expected, "{name}");
         let mut get =
             |key| query::<Option<String>>(connection, &["GET", key]).unwrap_or_else(|| "-".into());
@@ -88,24 +98,25 @@ fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
 async fn a_release_wakes_a_writer_and_every_reader() {
     let server = Server::start(&[]);
     for options in ["", "?prefix=shop:", "?queue=fair"] {
-        let (store, lock) = (connect(server.url() + options).await, name(format!("a{options}")));
+        let store = connect(server.url() + options).await;
+        let lock = name(format!("a{options}"));
         let holder = connect(server.url() + &options.replace("?queue=fair", "")).await;
-        ask(&holder, &lock, acquire(1)).await.unwrap();
+        send(&holder, &lock, acquire(1)).await.unwrap();
         let mut woken = Vec::new();
         for byte in 2..5 {
             let (notices, hints) = hints();
             assert_eq!(
-                ask_shared_with(&store, &lock, watch(byte), &notices).await,
+                send_shared_with(&store, &lock, watch(byte), &notices).await,
                 Reply::Watching
             );
             woken.push(hints);
         }
         let (notices, hints) = hints();
-        ask_with(&holder, &lock, watch(5), &notices).await;
+        send_with_notices(&holder, &lock, watch(5), &notices).await;
         woken.push(hints);
-        ask(&holder, &lock, release(1)).await.unwrap();
+        send(&holder, &lock, release(1)).await.unwrap();
         for hints in &mut woken {
-            hinted(hints).await;
+            next_hint(hints).await;
         }
     }
 }
@@ -113,28 +124,32 @@ async fn a_release_wakes_a_writer_and_every_reader() {
 #[tokio::test]
 async fn a_queued_writer_holds_off_new_readers_and_follows_the_last_one() {
     let server = Server::start(&[]);
-    let (store, lock) = (connect(server.url() + "?queue=fair").await, name("orders"));
-    assert_eq!(ask_shared(&store, &lock, acquire(1)).await, granted(1, 1));
+    let store = connect(server.url() + "?queue=fair").await;
+    let lock = name("orders");
+    assert_eq!(send_shared(&store, &lock, acquire(1)).await, granted(1, 1));
     let (notices, mut hints) = hints();
-    assert!(matches!(ask_with(&store, &lock, enqueue(2), &notices).await, Reply::Enqueued { .. }));
-    assert!(matches!(ask_shared(&store, &lock, acquire(3)).await, Reply::Busy { .. }));
-    assert_eq!(ask_shared(&store, &lock, release(1)).await, Reply::Released);
-    hinted(&mut hints).await;
+    assert!(matches!(
+        send_with_notices(&store, &lock, enqueue(2), &notices).await,
+        Reply::Enqueued { .. }
+    ));
+    assert!(matches!(send_shared(&store, &lock, acquire(3)).await, Reply::Busy { .. }));
+    assert_eq!(send_shared(&store, &lock, release(1)).await, Reply::Released);
+    next_hint(&mut hints).await;
     assert_eq!(server.raw::<String>(&["GET", "orders"]).await, format!("{}:2", nonce(2)));
 }
 
 #[tokio::test]
-async fn readers_need_the_rights_that_the_readme_adds() {
+async fn readers_need_documented_extra_permissions() {
     let server = Server::start(&[]);
-    let store = connect(url_with_the_rights_of_the_readme(&server).await).await;
+    let store = connect(url_with_documented_acl(&server).await).await;
     run(&server, "ACL SETUSER app -time -pexpireat").await;
     let lock = name("lock:orders");
-    ask_shared(&server.store().await, &lock, acquire(1)).await;
+    send_shared(&server.store().await, &lock, acquire(1)).await;
     assert!(matches!(store.inspect(&lock).await.unwrap(), Inspection::Held { token: None, .. }));
     run(&server, "ACL SETUSER app +time +pexpireat").await;
-    assert_eq!(ask_shared(&store, &lock, acquire(2)).await, granted(2, 2));
-    assert!(matches!(ask_shared(&store, &lock, renew(2)).await, Reply::Renewed { .. }));
-    assert_eq!(ask_shared(&store, &lock, release(1)).await, Reply::Released);
+    assert_eq!(send_shared(&store, &lock, acquire(2)).await, granted(2, 2));
+    assert!(matches!(send_shared(&store, &lock, renew(2)).await, Reply::Renewed { .. }));
+    assert_eq!(send_shared(&store, &lock, release(1)).await, Reply::Released);
     let Inspection::Shared { readers } = store.inspect(&lock).await.unwrap() else { panic!() };
     assert_eq!(readers.iter().map(|reader| reader.token).collect::<Vec<_>>(), [Token::new(2)]);
 }
@@ -143,7 +158,8 @@ async fn readers_need_the_rights_that_the_readme_adds() {
 async fn a_fenced_read_is_refused_after_a_later_writer() {
     let server = Server::start(&[]);
     let store = connect(server.url() + "?prefix=shop:").await;
-    let (writer, reader) = (|n| Token::new(n).unwrap(), ReadToken::new(2).unwrap());
+    let writer = |n| Token::new(n).unwrap();
+    let reader = ReadToken::new(2).unwrap();
     store.write(b"orders", writer(1), b"total", b"4\xff 2").await.unwrap();
     store.install_read(b"orders", reader).await.unwrap();
     assert_eq!(store.read(b"orders", reader, b"total").await.unwrap().unwrap(), b"4\xff 2");

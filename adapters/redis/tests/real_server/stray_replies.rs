@@ -74,13 +74,15 @@ impl Client {
     }
 }
 
-/// Sends two requests, and answers them with `stray` and a grant. Only if `reads_first` does anybody
-/// read the first reply.
+/// Sends two requests, and answers them with `stray` and a grant. The first request is polled for
+/// its reply only if `reads_first` is set.
 async fn check_second_request_is_unknown(server: &Server, stray: &str, reads_first: bool) {
     let client = Client::new(server, "?queue=fair").await;
     let input = client.take_input();
-    let (own, held, notices) = (name("own"), name("held"), deaf());
-    let call = |lock, request| Call { lock, request, time_left: Some(TERM), notices: &notices };
+    let own = name("own");
+    let held = name("held");
+    let notices = ignore_notices();
+    let call = |lock, request| Call { lock, request, time_left: Some(TTL), notices: &notices };
     let mut first = client.store.execute(call(&own, enqueue(1)));
     let mut second = client.store.execute(call(&held, enqueue(2)));
     for request in [&mut first, &mut second] {
@@ -98,7 +100,7 @@ async fn check_second_request_is_unknown(server: &Server, stray: &str, reads_fir
     assert!(error.to_string().contains("no proxy changes replies"), "{error}");
 
     client.hangs_up().await;
-    assert_eq!(ask(&client.store, &name("free"), release(3)).await.unwrap(), Reply::Gone);
+    assert_eq!(send(&client.store, &name("free"), release(3)).await.unwrap(), Reply::Gone);
 }
 
 #[tokio::test]
@@ -140,6 +142,6 @@ async fn a_push_is_no_reply() {
     let input = client.input.lock().unwrap().clone().unwrap();
     input.send(">2\r\n$6\r\nMOVING\r\n:1\r\n".into()).unwrap();
 
-    assert_eq!(ask(&client.store, &name("free"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(send(&client.store, &name("free"), acquire(1)).await.unwrap(), granted(1, 1));
     assert_eq!(client.proxy.connections(), 1);
 }

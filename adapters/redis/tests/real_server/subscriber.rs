@@ -18,19 +18,20 @@ async fn subscribers(server: &Server) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn it_is_opened_at_the_first_wait_and_carries_no_request() {
+async fn subscriber_connects_at_first_wait_and_carries_no_request() {
     for (options, wait) in WAITS {
         let server = Server::start(&[]);
         let proxy = server.proxy().await;
-        let (store, lock) = (connect(proxy.url() + options).await, name("nightly"));
+        let store = connect(proxy.url() + options).await;
+        let lock = name("nightly");
         let guard = Lock::new(store.clone(), "nightly").unwrap().acquire().await.unwrap();
         assert_eq!(proxy.connections(), 1, "{options}");
 
         let (notices, mut hints) = hints();
-        ask_with(&store, &lock, wait, &notices).await;
+        send_with_notices(&store, &lock, wait, &notices).await;
         until("it subscribes", async || subscribers(&server).await.len() == 1).await;
         guard.release().await;
-        hinted(&mut hints).await;
+        next_hint(&mut hints).await;
 
         let subscribers = subscribers(&server).await;
         assert!(subscribers[0].contains(" cmd=subscribe "), "{subscribers:?}");
@@ -41,17 +42,18 @@ async fn it_is_opened_at_the_first_wait_and_carries_no_request() {
 #[tokio::test]
 async fn a_lost_subscription_is_restored_without_a_request_and_wakes_the_waiters() {
     let server = Server::start(&[]);
-    let (store, lock) = (server.store().await, name("nightly"));
+    let store = server.store().await;
+    let lock = name("nightly");
     let (notices, mut hints) = hints();
-    ask_with(&store, &lock, watch(2), &notices).await;
+    send_with_notices(&store, &lock, watch(2), &notices).await;
 
     run(&server, "CLIENT KILL TYPE PUBSUB").await;
-    hinted(&mut hints).await;
+    next_hint(&mut hints).await;
     assert_eq!(subscribers(&server).await.len(), 1);
 }
 
 #[tokio::test]
-async fn without_it_waiters_poll_and_report_a_busy_lock() {
+async fn without_subscriber_waiters_poll_and_report_a_busy_lock() {
     for (options, _) in WAITS {
         for hangs in [false, true] {
             let server = Server::start(&[]);
@@ -72,7 +74,7 @@ async fn without_it_waiters_poll_and_report_a_busy_lock() {
                 proxy.answered().await;
                 guard.release().await
             };
-            let (_, next) = tokio::join!(biased; release, waiter.acquire_timeout(TERM));
+            let (_, next) = tokio::join!(biased; release, waiter.acquire_timeout(TTL));
             next.unwrap().release().await;
 
             assert_eq!(subscribers(&server).await, [""; 0], "{options}");
@@ -99,12 +101,13 @@ async fn a_message_in_an_array_wakes_a_waiter() {
             });
         }
     });
-    let (store, lock) = (connect(proxy.url()).await, name("nightly"));
+    let store = connect(proxy.url()).await;
+    let lock = name("nightly");
     let (notices, mut hints) = hints();
-    ask_with(&store, &lock, watch(2), &notices).await;
+    send_with_notices(&store, &lock, watch(2), &notices).await;
 
     assert_eq!(next_token(&store, &lock).await, 1);
-    hinted(&mut hints).await;
+    next_hint(&mut hints).await;
     assert_eq!(next_token(&store, &lock).await, 2);
 }
 
@@ -112,22 +115,23 @@ async fn a_message_in_an_array_wakes_a_waiter() {
 #[tokio::test]
 async fn a_hand_off_counts_from_the_first_copy_of_an_enqueue() {
     let server = Server::start(&[]);
-    let (store, lock) = (connect(server.url() + "?queue=fair").await, name("nightly"));
+    let store = connect(server.url() + "?queue=fair").await;
+    let lock = name("nightly");
     let (notices, mut hints) = hints();
-    ask(&store, &lock, enqueue(1)).await.unwrap();
-    ask(&store, &lock, watch(2)).await.unwrap();
-    ask_with(&store, &lock, enqueue(2), &notices).await;
+    send(&store, &lock, enqueue(1)).await.unwrap();
+    send(&store, &lock, watch(2)).await.unwrap();
+    send_with_notices(&store, &lock, enqueue(2), &notices).await;
     let after_first_copy = tenure_store::Clock::now(&tenure_store::SystemClock::default());
 
     run(&server, "ACL SETUSER default -evalsha -eval").await;
     assert_ne!(failure(&store, &lock, enqueue(2)).await, UNKNOWN);
     run(&server, "ACL SETUSER default +@all").await;
-    ask_with(&store, &lock, enqueue(2), &notices).await;
-    ask(&store, &lock, release(1)).await.unwrap();
-    hinted(&mut hints).await;
+    send_with_notices(&store, &lock, enqueue(2), &notices).await;
+    send(&store, &lock, release(1)).await.unwrap();
+    next_hint(&mut hints).await;
 
-    let request = RequestKind::Claim { nonce: nonce(2), term: TERM };
-    let call = Call { lock: &lock, request, time_left: Some(TERM), notices: &notices };
+    let request = RequestKind::Claim { nonce: nonce(2), term: TTL };
+    let call = Call { lock: &lock, request, time_left: Some(TTL), notices: &notices };
     let answer = store.execute(call).await.unwrap();
     assert!(matches!(answer.reply, Reply::Granted { promise: Promise::Term(_), .. }));
     assert!(answer.as_of.unwrap() <= after_first_copy);

@@ -1,4 +1,4 @@
-//! `rediss://`: whom the client trusts, and what it shows of itself.
+//! `rediss://`: server verification and client certificates.
 
 use std::{env, fs, net::TcpListener, process::Command, time::Duration};
 
@@ -11,10 +11,10 @@ use tenure_store::{ConnectError, ErrorKind, Store as _};
 
 use crate::asking::*;
 
-/// Set in the process that trusts the certificate: where the server is.
+/// The variable that gives the server's URL to the child process that trusts the certificate.
 const URL: &str = "TENURE_TEST_REDISS_URL";
 
-/// An authority, and what it has signed: `authority.pem`, `NAME.pem` and `NAME.key`.
+/// A folder with a CA and the certificates it signed: `authority.pem`, `NAME.pem` and `NAME.key`.
 struct Certificates(TempDir);
 
 impl Certificates {
@@ -24,10 +24,11 @@ impl Certificates {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
         fs::write(certificates.path("authority.pem"), issuer.pem()).unwrap();
+
         for name in names {
             let key = KeyPair::generate().unwrap();
             let mut params = CertificateParams::new([(*name).to_owned()]).unwrap();
-            // By default it would be the authority's, and the certificate look signed by itself.
+            // The default name equals the CA's, so the certificate would look self-signed.
             params.distinguished_name.push(DnType::CommonName, *name);
             let signed = params.signed_by(&key, &issuer).unwrap();
             fs::write(certificates.path(&format!("{name}.pem")), signed.pem()).unwrap();
@@ -40,7 +41,7 @@ impl Certificates {
         self.0.path().join(file).to_str().unwrap().to_owned()
     }
 
-    /// A server at `localhost`, which asks clients for theirs or does not.
+    /// Starts a server for `localhost`. `auth_clients` is whether it requires client certificates.
     fn server(&self, auth_clients: &str) -> Server {
         let [cert, key, authority] =
             ["localhost.pem", "localhost.key", "authority.pem"].map(|file| self.path(file));
@@ -50,10 +51,11 @@ impl Certificates {
     }
 }
 
+/// Returns the kind and text of an `Unreachable` error, and panics on any other result.
 fn unreachable(outcome: Result<RedisStore, ConnectError>) -> String {
     match outcome {
         Err(ConnectError::Unreachable(error)) => format!("{}: {error}", error.kind()),
-        other => panic!("something else than the certificate is wrong: {other:?}"),
+        other => panic!("expected a certificate error: {other:?}"),
     }
 }
 
@@ -61,7 +63,7 @@ fn unreachable(outcome: Result<RedisStore, ConnectError>) -> String {
 async fn only_a_trusted_certificate_is_accepted() {
     if let Ok(url) = env::var(URL) {
         let store = RedisStore::connect(&url).await.unwrap();
-        let reply = ask(&store, &name("nightly"), acquire(1)).await;
+        let reply = send(&store, &name("nightly"), acquire(1)).await;
         assert!(matches!(reply, Ok(Reply::Granted { .. })), "{reply:?}");
         return;
     }
@@ -72,8 +74,8 @@ async fn only_a_trusted_certificate_is_accepted() {
     let error = unreachable(RedisStore::connect(&url).await);
     assert!(error.starts_with("tls: ") && error.contains("cacert=FILE"), "{error}");
 
-    // Which certificates a host trusts is read from the environment, which a process with threads
-    // cannot change.
+    // The trusted certificates come from the environment, which a multi-threaded process cannot
+    // change. So this test runs itself again in a child process.
     let trusting = Command::new(env::current_exe().unwrap())
         .args(["--exact", "tls::only_a_trusted_certificate_is_accepted", "--nocapture"])
         .env("SSL_CERT_FILE", certificates.path("authority.pem"))
@@ -84,31 +86,34 @@ async fn only_a_trusted_certificate_is_accepted() {
     assert!(trusting.status.success() && output.contains("1 passed"), "{output}");
 }
 
-/// As a server with TLS wants it that was not told otherwise.
+/// Redis requires client certificates by default.
 #[tokio::test]
-async fn both_sides_show_a_certificate() {
-    let (ours, others) = (Certificates::new(&["localhost", "app"]), Certificates::new(&["app"]));
+async fn mutual_tls_requires_trusted_client_certificate() {
+    let ours = Certificates::new(&["localhost", "app"]);
+    let others = Certificates::new(&["app"]);
     let server = ours.server("yes");
     let url = format!("rediss://localhost:{}", server.peer_port());
     let authority = ours.path("authority.pem");
-    let shown = |whose: &Certificates| {
-        let (cert, key) = (whose.path("app.pem"), whose.path("app.key"));
+    let url_with_cert = |certificates: &Certificates| {
+        let cert = certificates.path("app.pem");
+        let key = certificates.path("app.key");
         format!("{url}?cacert={authority}&cert={cert}&key={key}")
     };
-    let store = RedisStore::connect(&shown(&ours)).await.unwrap();
-    let reply = ask(&store, &name("nightly"), acquire(1)).await;
+    let store = RedisStore::connect(&url_with_cert(&ours)).await.unwrap();
+    let reply = send(&store, &name("nightly"), acquire(1)).await;
     assert!(matches!(reply, Ok(Reply::Granted { .. })), "{reply:?}");
 
     let error = unreachable(RedisStore::connect(&format!("{url}?cacert={authority}")).await);
     assert!(error.contains("client certificate"), "{error}");
-    unreachable(RedisStore::connect(&shown(&others)).await);
+    unreachable(RedisStore::connect(&url_with_cert(&others)).await);
 }
 
 #[tokio::test]
 async fn the_tls_options_of_other_clients_are_honoured() {
     let certificates = Certificates::new(&["localhost"]);
     let server = certificates.server("no");
-    let (port, authority) = (server.peer_port(), certificates.path("authority.pem"));
+    let port = server.peer_port();
+    let authority = certificates.path("authority.pem");
     let by_address = format!("rediss://127.0.0.1:{port}?ssl_ca_certs={authority}");
     for (url, warns) in [
         (format!("redis://localhost:{port}?ssl=True&ssl_ca_certs={authority}"), false),
@@ -165,6 +170,7 @@ async fn a_discovered_node_may_have_a_certificate_for_its_address_or_the_urls_ho
         let [cert, key] = ["pem", "key"].map(|it| certificates.path(&format!("{host}.{it}")));
         set(node, ["tls-cert-file", &cert, "tls-key-file", &key]).unwrap();
     };
+
     let [first, second] = [&nodes[0], &nodes[1]].map(|node| {
         install(node, &ours, "localhost");
         let free =
@@ -174,6 +180,7 @@ async fn a_discovered_node_may_have_a_certificate_for_its_address_or_the_urls_ho
             .find(|port| set(node, ["tls-port", port, "cluster-announce-port", port]).is_ok())
             .unwrap()
     });
+
     tokio::time::timeout(Duration::from_secs(120), async {
         while !redis::cli(&nodes[0], &["CLUSTER", "NODES"])
             .unwrap()
@@ -184,6 +191,7 @@ async fn a_discovered_node_may_have_a_certificate_for_its_address_or_the_urls_ho
     })
     .await
     .unwrap();
+
     let url = format!("rediss://localhost:{first}?cacert={}", ours.path("authority.pem"));
     for (certificates, host, error) in [
         (&ours, "localhost", None),
@@ -193,7 +201,7 @@ async fn a_discovered_node_may_have_a_certificate_for_its_address_or_the_urls_ho
     ] {
         install(&nodes[1], certificates, host);
         // This name's slot is on the second node.
-        let reply = ask(&RedisStore::connect(&url).await.unwrap(), &name("a"), acquire(1)).await;
+        let reply = send(&RedisStore::connect(&url).await.unwrap(), &name("a"), acquire(1)).await;
         assert_eq!(reply.err().map(|error| error.kind()), error, "{host}");
     }
 }

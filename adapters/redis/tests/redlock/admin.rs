@@ -1,4 +1,4 @@
-//! What operators see of a quorum.
+//! The admin requests on a quorum.
 
 use std::time::UNIX_EPOCH;
 
@@ -27,18 +27,21 @@ async fn a_listing_has_each_lock_of_a_majority_once() {
 #[tokio::test]
 async fn a_record_names_the_holder_and_its_token_until_the_release() {
     let servers = Servers::start(3);
-    let (store, name) = (servers.store().await, LockName::new("nightly").unwrap());
+    let store = servers.store().await;
+    let name = LockName::new("nightly").unwrap();
     let lock: Lock = lock(store.clone()).build().unwrap();
     let guard = lock.acquire().await.unwrap();
     eventually("locked", async || servers.locked().await == 3).await;
     let value: String = servers[0].raw(&["GET", "nightly"]).await;
     let nonce = Nonce::from_hex(&value.as_bytes()[..32]).unwrap();
+
     let info = HolderInfo::new("web-1".into(), 7, None, UNIX_EPOCH);
     store.record_holder(&name, nonce, guard.token(), &info).await.unwrap();
     let grant = store.status(&name).await.unwrap().grants.remove(0);
     assert_eq!((grant.token, grant.info), (Some(guard.token()), Some(info)));
+
     let refused = store.break_lock(&name, guard.token()).await.unwrap_err();
     assert_eq!(refused.kind(), ErrorKind::Unsupported);
     drop(guard);
-    servers.nothing_is_left().await;
+    servers.until_no_keys_are_left().await;
 }

@@ -9,68 +9,72 @@ use tokio::time::timeout;
 
 use crate::servers::{Servers, lock, slot};
 
-const SHORT: Duration = Duration::from_millis(50);
+const SHORT_TTL: Duration = Duration::from_millis(50);
 
 #[tokio::test]
 async fn a_server_that_lost_its_data_does_not_vote_until_it_is_readmitted() {
     let servers = Servers::start(5);
-    let (store, emptied) = (servers.store().await, &servers[1]);
-    let (ours, other) = (lock(store.clone()).build().unwrap(), servers.lock().await);
+    let store = servers.store().await;
+    let flushed = &servers[1];
+    let ours = lock(store.clone()).build().unwrap();
+    let other = servers.lock().await;
     let mut last = ours.acquire().await.unwrap().token();
-    servers.nothing_is_left().await;
+    servers.until_no_keys_are_left().await;
 
-    emptied.raw::<()>(&["FLUSHALL"]).await;
+    flushed.raw::<()>(&["FLUSHALL"]).await;
     for client in [&ours, &other, &servers.lock().await] {
         let guard = client.acquire().await.unwrap();
         assert!(guard.token() > last);
         last = guard.token();
-        assert!(!emptied.raw::<bool>(&["EXISTS", "nightly"]).await, "it voted");
+        assert!(!flushed.raw::<bool>(&["EXISTS", "nightly"]).await, "it voted");
         guard.release().await;
-        servers.nothing_is_left().await;
+        servers.until_no_keys_are_left().await;
     }
 
-    store.readmit(&emptied.url(), SHORT).await.unwrap();
-    let floor: u64 = emptied.raw(&["HGET", "__tenure:1:quorum", "floor"]).await;
+    store.readmit(&flushed.url(), SHORT_TTL).await.unwrap();
+    let floor: u64 = flushed.raw(&["HGET", "__tenure:1:quorum", "floor"]).await;
     assert!(floor > last.get());
     for client in [&ours, &other, &servers.lock().await] {
         let guard = client.acquire().await.unwrap();
         assert!(guard.token() > last);
         last = guard.token();
         crate::servers::eventually("it votes", async || {
-            emptied.raw::<bool>(&["EXISTS", "nightly"]).await
+            flushed.raw::<bool>(&["EXISTS", "nightly"]).await
         })
         .await;
         guard.release().await;
-        servers.nothing_is_left().await;
+        servers.until_no_keys_are_left().await;
     }
 }
 
-/// Of three servers, the first two know the token. Without the mark, the emptied one and the one that
-/// was away would be a majority that has never heard of it.
+/// Only the first two of three servers know the token. Without the membership key, the flushed
+/// server and the one that missed the grant would form a majority that has never seen it.
 #[tokio::test]
-async fn a_majority_that_forgot_grants_nothing() {
+async fn majority_without_latest_token_grants_nothing() {
     let servers = Servers::start(3);
-    let (ours, stranger) = (servers.lock().await, servers.lock().await);
+    let ours = servers.lock().await;
+    let other = servers.lock().await;
     let last = ours.acquire().await.unwrap().token();
-    servers.nothing_is_left().await;
+    servers.until_no_keys_are_left().await;
     servers[2].raw::<()>(&["HDEL", "__tenure:1:quorum", &slot()]).await;
 
     servers[1].raw::<()>(&["FLUSHALL"]).await;
     servers[0].freeze();
-    let refused = stranger.try_acquire().await;
+    let refused = other.try_acquire().await;
     assert!(matches!(refused, Err(AcquireError::Failed(_))), "{refused:?}");
     servers[0].thaw();
-    assert!(stranger.acquire().await.unwrap().token() > last);
+    assert!(other.acquire().await.unwrap().token() > last);
 }
 
-/// Nobody is left who remembers, so the servers are as new.
+/// No server remembers the old quorum, so they look like new servers.
 #[tokio::test]
-async fn after_all_forgot_whoever_connects_begins_anew_and_the_others_are_told_to() {
+async fn after_total_data_loss_new_quorum_forms_and_old_clients_must_reconnect() {
     let servers = Servers::start(3);
     let ours = servers.lock().await;
     for server in &*servers {
         server.raw::<()>(&["FLUSHALL"]).await;
     }
+
     let refused = async || match timeout(Duration::from_secs(60), ours.acquire()).await.unwrap() {
         Err(AcquireError::Failed(error)) => error.to_string(),
         other => panic!("{other:?}"),
@@ -83,35 +87,36 @@ async fn after_all_forgot_whoever_connects_begins_anew_and_the_others_are_told_t
 }
 
 #[tokio::test]
-async fn who_restores_a_backup_readmits_the_server() {
+async fn readmit_raises_counters_of_restored_server() {
     let servers = Servers::start(3);
     let store = servers.store().await;
     let ours = lock(store.clone()).build().unwrap();
     for _ in 0..5 {
         ours.acquire().await.unwrap().release().await;
-        servers.nothing_is_left().await;
+        servers.until_no_keys_are_left().await;
     }
+
     servers[0].raw::<()>(&["HSET", "__tenure:1:quorum", &slot(), "2"]).await;
-    store.readmit(&servers[0].url(), SHORT).await.unwrap();
+    store.readmit(&servers[0].url(), SHORT_TTL).await.unwrap();
     assert_eq!(servers[0].raw::<u64>(&["HGET", "__tenure:1:quorum", "floor"]).await, 6);
-    let stranger = servers.lock().await;
-    assert!(stranger.acquire().await.unwrap().token().get() >= 6);
+    let other = servers.lock().await;
+    assert!(other.acquire().await.unwrap().token().get() >= 6);
 }
 
 #[tokio::test]
-async fn nobody_is_readmitted_on_the_word_of_a_minority() {
+async fn readmit_requires_majority_of_other_servers() {
     let servers = Servers::start(3);
     let store = servers.store().await;
     servers[0].raw::<()>(&["FLUSHALL"]).await;
     servers[1].raw::<()>(&["FLUSHALL"]).await;
     for refused in [
-        store.readmit(&servers[0].url(), SHORT).await,
-        store.readmit(&servers[1].url(), SHORT).await,
+        store.readmit(&servers[0].url(), SHORT_TTL).await,
+        store.readmit(&servers[1].url(), SHORT_TTL).await,
         Redlock::connect(servers.urls()).await.map(drop),
     ] {
         let Err(ConnectError::Unsafe(text)) = refused else { panic!("{refused:?}") };
         assert!(text.contains("to start again"), "{text}");
     }
-    let refused = store.readmit("redis://127.0.0.1:1", SHORT).await;
+    let refused = store.readmit("redis://127.0.0.1:1", SHORT_TTL).await;
     assert!(matches!(refused, Err(ConnectError::Invalid(_))), "{refused:?}");
 }

@@ -1,4 +1,4 @@
-//! What is found, and made, at the connect.
+//! Forming a quorum and checking its servers at connect.
 
 use tenure::{Failover, Fencing, Requirements, Store as _, Tenancy};
 use tenure_redis::Redlock;
@@ -10,7 +10,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn clients_that_all_come_first_form_one_quorum() {
+async fn concurrent_first_connects_form_one_quorum() {
     let servers = Servers::start(5);
     let mut reversed = servers.urls();
     reversed.reverse();
@@ -23,17 +23,17 @@ async fn clients_that_all_come_first_form_one_quorum() {
     let guard = a.acquire().await.unwrap();
     assert!(b.try_acquire().await.is_err() && c.try_acquire().await.is_err());
     guard.release().await;
-    servers.nothing_is_left().await;
+    servers.until_no_keys_are_left().await;
     assert_eq!(c.acquire().await.unwrap().token().get(), 2);
 }
 
 #[tokio::test]
-async fn a_minority_may_be_down_and_is_used_when_it_is_back() {
+async fn connect_succeeds_with_minority_down() {
     let servers = Servers::start(3);
     servers.store().await;
     let mut urls = servers.urls();
     let down = Server::start(&[]);
-    // A server of nobody's quorum stands in for the third.
+    // Replace the third server with one that is in no quorum, and is then stopped.
     urls[2] = down.url();
     drop(down);
     let store = Redlock::connect(&urls).await.unwrap();
@@ -59,7 +59,7 @@ async fn a_server_that_was_down_at_the_connect_votes_when_it_is_back() {
     let guard = ours.acquire().await.unwrap();
     crate::servers::eventually("all three vote", async || servers.locked().await == 3).await;
     guard.release().await;
-    servers.nothing_is_left().await;
+    servers.until_no_keys_are_left().await;
 }
 
 #[tokio::test]
@@ -74,7 +74,7 @@ async fn a_quorum_is_not_formed_without_one_of_its_servers() {
 }
 
 #[tokio::test]
-async fn addresses_that_make_no_quorum_are_refused() {
+async fn invalid_server_lists_are_refused() {
     let servers = Servers::start(3);
     let invalid = async |urls: &[String]| match Redlock::connect(urls).await {
         Err(ConnectError::Invalid(text)) => text,
@@ -93,7 +93,7 @@ async fn addresses_that_make_no_quorum_are_refused() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_no_store_for_locks_is_named() {
+async fn error_names_unsafe_server() {
     let evicting = Server::start(&["--maxmemory-policy", "allkeys-lru"]);
     let replica = Server::start(&[]);
     let good = Servers::start(2);
@@ -113,19 +113,19 @@ async fn a_server_that_is_no_store_for_locks_is_named() {
 async fn tokens_are_durable_if_every_server_syncs_always() {
     let durable = ["--appendonly", "yes", "--appendfsync", "always"];
     let servers = [Server::start(&durable), Server::start(&durable), Server::start(&[])];
-    let of = async |servers: &[&Server]| -> Redlock {
+    let connect = async |servers: &[&Server]| -> Redlock {
         Redlock::connect(servers.iter().map(|server| server.url())).await.unwrap()
     };
-    let two = of(&[&servers[0], &servers[1]]).await;
+    let two = connect(&[&servers[0], &servers[1]]).await;
     assert_eq!(two.guarantees().fencing, Fencing::Durable);
     assert_eq!(two.guarantees().tenancy, Tenancy::Term);
     assert_eq!(two.guarantees().failover, Failover::Impossible);
     assert_eq!(two.guarantees().findings, []);
 
-    let least = of(&[&servers[2]]).await;
-    assert_eq!(least.guarantees().fencing, Fencing::LostWithData);
-    let [finding] = least.guarantees().findings.as_slice() else { panic!("{least:?}") };
+    let volatile = connect(&[&servers[2]]).await;
+    assert_eq!(volatile.guarantees().fencing, Fencing::LostWithData);
+    let [finding] = volatile.guarantees().findings.as_slice() else { panic!("{volatile:?}") };
     assert!(finding.text.contains(&servers[2].port().to_string()), "{finding}");
     let required = Requirements::from(Fencing::Durable);
-    assert!(lock(least).require(required).build().is_err());
+    assert!(lock(volatile).require(required).build().is_err());
 }

@@ -1,4 +1,4 @@
-//! What a lease of a quorum does while all is well.
+//! Leases on a quorum whose servers are all healthy.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,13 +9,13 @@ use tokio::sync::Mutex;
 use crate::servers::{Servers, lock, slot};
 
 #[tokio::test]
-async fn a_lease_is_taken_kept_and_freed_and_leaves_nothing_behind() {
+async fn acquire_renew_release_leaves_only_membership() {
     let servers = Servers::start(5);
-    let term = Duration::from_secs(12);
-    let lock = lock(servers.store().await).ttl(term).build().unwrap();
+    let ttl = Duration::from_secs(12);
+    let lock = lock(servers.store().await).ttl(ttl).build().unwrap();
     let guard = lock.acquire().await.unwrap();
     assert_eq!(guard.token().get(), 1);
-    assert!(guard.remaining().unwrap() <= term);
+    assert!(guard.remaining().unwrap() <= ttl);
     let mut status = guard.status();
     let Status::Held { basis: first } = status.borrow() else { panic!("not held") };
     let Status::Held { basis: second } = status.changed().await.unwrap() else {
@@ -27,7 +27,7 @@ async fn a_lease_is_taken_kept_and_freed_and_leaves_nothing_behind() {
     let inspected = lock.store().inspect(lock.name()).await.unwrap();
     assert!(matches!(inspected, tenure::Inspection::Held { .. }), "{inspected:?}");
     assert!(guard.release().await.confirmed);
-    servers.nothing_is_left().await;
+    servers.until_no_keys_are_left().await;
     assert_eq!(lock.store().inspect(lock.name()).await.unwrap(), tenure::Inspection::Free);
     for server in servers.iter() {
         assert_eq!(server.raw::<i64>(&["TTL", "__tenure:1:quorum"]).await, -1);
@@ -37,7 +37,8 @@ async fn a_lease_is_taken_kept_and_freed_and_leaves_nothing_behind() {
 #[tokio::test]
 async fn two_clients_exclude_each_other_and_tokens_rise_across_them() {
     let servers = Servers::start(5);
-    let (ours, theirs) = (servers.lock().await, servers.lock().await);
+    let ours = servers.lock().await;
+    let theirs = servers.lock().await;
     let mut last = 0;
     for (first, second) in [(&ours, &theirs), (&theirs, &ours), (&ours, &theirs)] {
         let guard = first.try_acquire().await.unwrap();
@@ -49,12 +50,12 @@ async fn two_clients_exclude_each_other_and_tokens_rise_across_them() {
         assert!(contended.remaining.is_some());
         assert!(guard.held().is_some());
         guard.release().await;
-        servers.nothing_is_left().await;
+        servers.until_no_keys_are_left().await;
     }
 }
 
 #[tokio::test]
-async fn an_acquire_that_knows_the_counter_is_one_round_and_else_two() {
+async fn acquire_takes_one_round_with_known_counter_and_otherwise_two() {
     for (counter, known, rounds) in [(0, 0, 1), (41, 41, 1), (41, 0, 2)] {
         let servers = Servers::start(5);
         let proxies = servers.proxies().await;
@@ -70,21 +71,23 @@ async fn an_acquire_that_knows_the_counter_is_one_round_and_else_two() {
         if let Some(token) = tenure::Token::new(known) {
             ours.remember(token);
         }
+
         let before: Vec<_> = proxies.iter().map(|proxy| proxy.round_trips()).collect();
         let guard = ours.acquire().await.unwrap();
         assert_eq!(guard.token().get(), counter + 1);
-        let spoke = proxies.iter().zip(before).map(|(proxy, before)| proxy.round_trips() - before);
-        assert_eq!(spoke.max(), Some(rounds));
+        let trips = proxies.iter().zip(before).map(|(proxy, before)| proxy.round_trips() - before);
+        assert_eq!(trips.max(), Some(rounds));
     }
 }
 
 #[tokio::test]
-async fn clients_that_split_the_votes_go_on_one_after_the_other() {
+async fn contending_clients_make_progress_despite_split_votes() {
     let servers = Servers::start(5);
     let tokens = Arc::new(Mutex::new(Vec::new()));
     let mut clients = tokio::task::JoinSet::new();
     for _ in 0..3 {
-        let (lock, tokens) = (servers.lock().await, Arc::clone(&tokens));
+        let lock = servers.lock().await;
+        let tokens = Arc::clone(&tokens);
         clients.spawn(async move {
             for _ in 0..3 {
                 let guard = lock.acquire().await.unwrap();
@@ -94,20 +97,21 @@ async fn clients_that_split_the_votes_go_on_one_after_the_other() {
         });
     }
     let all = tokio::time::timeout(Duration::from_secs(100), clients.join_all()).await;
-    all.expect("nobody gets on");
+    all.expect("the clients make no progress");
     let tokens = tokens.lock().await;
     assert_eq!(tokens.len(), 9);
     assert!(tokens.is_sorted_by(|earlier, later| earlier < later), "{tokens:?}");
-    servers.nothing_is_left().await;
+    servers.until_no_keys_are_left().await;
 }
 
 #[tokio::test]
-async fn locks_of_different_names_do_not_meet() {
+async fn locks_with_different_names_are_independent() {
     let servers = Servers::start(3);
     let store = servers.store().await;
-    let (first, second) =
-        (tenure::Lock::new(store.clone(), "a").unwrap(), tenure::Lock::new(store, "b").unwrap());
-    let (a, b) = (first.acquire().await.unwrap(), second.acquire().await.unwrap());
+    let first = tenure::Lock::new(store.clone(), "a").unwrap();
+    let second = tenure::Lock::new(store, "b").unwrap();
+    let a = first.acquire().await.unwrap();
+    let b = second.acquire().await.unwrap();
     assert!(a.held().is_some() && b.held().is_some());
 }
 
@@ -122,7 +126,7 @@ async fn a_plain_redlock_client_excludes_and_is_excluded() {
         assert!(plain(server).await.is_some());
     }
     assert!(matches!(ours.try_acquire().await, Err(AcquireError::Busy(_))));
-    assert_eq!(servers.locked().await, 3, "what was locked beside it is given back");
+    assert_eq!(servers.locked().await, 3, "the minority that was locked must be released");
     for server in &servers[..3] {
         server.raw::<()>(&["DEL", "nightly"]).await;
     }

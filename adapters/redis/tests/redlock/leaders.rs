@@ -1,4 +1,4 @@
-//! What a leader by majority shows.
+//! The leader's value on a quorum.
 
 use tenure::Election;
 use tenure_dialects::redis::leader::key_prefix;
@@ -6,7 +6,7 @@ use tenure_dialects::redis::leader::key_prefix;
 use crate::servers::Servers;
 
 #[tokio::test]
-async fn a_value_that_servers_lost_is_left_on_a_majority_by_whoever_sees_it() {
+async fn reader_restores_lost_value_on_majority() {
     let servers = Servers::start(5);
     let election = Election::new(servers.lock().await).unwrap();
     let leadership = election.campaign("here").await.unwrap();
@@ -20,11 +20,11 @@ async fn a_value_that_servers_lost_is_left_on_a_majority_by_whoever_sees_it() {
     servers[4].freeze();
     let seen = election.leader().await.unwrap().unwrap();
     assert_eq!((seen.token, &*seen.value), (leadership.token(), &b"here"[..]));
-    let mut shown = 0;
+    let mut copies = 0;
     for server in &servers[..4] {
-        shown += server.raw::<usize>(&["EXISTS", &key]).await;
+        copies += server.raw::<usize>(&["EXISTS", &key]).await;
     }
-    assert!(shown >= 3, "{shown}");
+    assert!(copies >= 3, "{copies}");
     servers[4].thaw();
 
     assert!(leadership.resign().await.confirmed);

@@ -1,4 +1,4 @@
-//! A quorum of real servers, which each test starts for itself, driven as an application drives it.
+//! Tests of RedLock through the application API. Each test starts its own real servers.
 #![allow(clippy::unwrap_used, reason = "helpers of tests are tests")]
 
 mod admin;
@@ -9,6 +9,6 @@ mod leaders;
 mod outages;
 mod servers;
 
-#[allow(dead_code, reason = "of what another suite needs too")]
+#[allow(dead_code, reason = "shared with another test binary")]
 #[path = "../support/mod.rs"]
 mod support;

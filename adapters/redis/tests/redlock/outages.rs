@@ -1,4 +1,4 @@
-//! Servers that stand still, are slow, or are down.
+//! Servers that are frozen, slow or down.
 
 use std::time::Duration;
 
@@ -9,18 +9,18 @@ use tokio::time::timeout;
 use crate::servers::{Servers, eventually, lock};
 
 #[tokio::test]
-async fn one_server_that_stands_still_costs_nothing_and_is_unlocked_later() {
+async fn frozen_server_does_not_delay_lock_and_is_unlocked_later() {
     let servers = Servers::start(5);
     let ours = servers.lock().await;
     servers[4].freeze();
     let guard = ours.try_acquire().await.unwrap();
     assert!(guard.held().is_some());
-    // As long as `tenure run` looks who has it.
+    // `tenure run` uses the same timeout to find the holder.
     let seen = timeout(ours.config().attempt_timeout(), ours.store().inspect(ours.name())).await;
     assert!(matches!(seen, Ok(Ok(Inspection::Held { .. }))), "{seen:?}");
     assert!(guard.release().await.confirmed);
     servers[4].thaw();
-    servers.nothing_is_left().await;
+    servers.until_no_keys_are_left().await;
 }
 
 #[tokio::test]
@@ -35,7 +35,7 @@ async fn a_slow_server_is_not_waited_for() {
         assert!(guard.held().is_some());
         assert!(guard.release().await.confirmed);
         proxies[0].hold(false);
-        servers.nothing_is_left().await;
+        servers.until_no_keys_are_left().await;
     }
 }
 
@@ -47,12 +47,12 @@ async fn without_a_majority_nothing_is_granted_and_nothing_stays_locked() {
     let refused = ours.try_acquire().await;
     assert!(matches!(refused, Err(AcquireError::Failed(_))), "{refused:?}");
     servers[..3].iter().for_each(|server| server.thaw());
-    servers.nothing_is_left().await;
+    servers.until_no_keys_are_left().await;
     assert!(ours.acquire().await.is_ok());
 }
 
-/// Every four seconds.
-async fn soon_renewed(servers: &Servers) -> Guard {
+/// Acquires a lease that is renewed every four seconds.
+async fn acquire_with_short_ttl(servers: &Servers) -> Guard {
     let ours = lock(servers.store().await).ttl(Duration::from_secs(12));
     ours.build().unwrap().acquire().await.unwrap()
 }
@@ -60,7 +60,7 @@ async fn soon_renewed(servers: &Servers) -> Guard {
 #[tokio::test]
 async fn two_servers_may_die_while_a_lease_is_held() {
     let mut servers = Servers::start(5);
-    let guard = soon_renewed(&servers).await;
+    let guard = acquire_with_short_ttl(&servers).await;
     servers[..2].iter_mut().for_each(|server| server.kill());
     let mut status = guard.status();
     let renewed = status.changed().await.unwrap();
@@ -69,14 +69,14 @@ async fn two_servers_may_die_while_a_lease_is_held() {
 }
 
 #[tokio::test]
-async fn a_server_that_lost_a_lease_is_given_it_again() {
+async fn renewal_restores_lease_on_server_that_lost_it() {
     let servers = Servers::start(3);
-    let guard = soon_renewed(&servers).await;
-    // As if it had been away for longer than the term.
+    let guard = acquire_with_short_ttl(&servers).await;
+    // As if the server had been unreachable for longer than the TTL.
     servers[2].raw::<u8>(&["DEL", "nightly"]).await;
     eventually("given again", async || servers[2].raw(&["EXISTS", "nightly"]).await).await;
     assert!(guard.release().await.confirmed);
-    servers.nothing_is_left().await;
+    servers.until_no_keys_are_left().await;
 }
 
 #[tokio::test]
@@ -94,7 +94,7 @@ async fn an_acquire_that_is_dropped_leaves_nothing_behind() {
         }
     }
     servers[..3].iter().for_each(|server| server.thaw());
-    servers.nothing_is_left().await;
+    servers.until_no_keys_are_left().await;
     assert!(ours.try_acquire().await.is_ok());
 }
 

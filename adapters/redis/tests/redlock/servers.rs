@@ -1,4 +1,4 @@
-//! Some servers, and what is on them.
+//! A group of servers, and checks of the keys on them.
 
 use std::time::Duration;
 
@@ -7,8 +7,8 @@ use tenure_redis::Redlock;
 
 use crate::support::{Proxy, Server};
 
-/// Longer than any test may take: what is gone by its end was released.
-pub(crate) const TERM: Duration = Duration::from_secs(120);
+/// A TTL that outlasts any test, so a key that disappears was released and did not expire.
+pub(crate) const TTL: Duration = Duration::from_secs(120);
 
 pub(crate) struct Servers(Vec<Server>);
 
@@ -25,12 +25,12 @@ impl Servers {
         Redlock::connect(self.urls()).await.unwrap()
     }
 
-    /// A client of its own.
+    /// Returns the lock "nightly" on a new client.
     pub(crate) async fn lock(&self) -> Lock {
         lock(self.store().await).build().unwrap()
     }
 
-    /// A proxy before each.
+    /// Starts a proxy in front of each server.
     pub(crate) async fn proxies(&self) -> Vec<Proxy> {
         let mut proxies = Vec::new();
         for server in &self.0 {
@@ -39,7 +39,7 @@ impl Servers {
         proxies
     }
 
-    /// On how many of them the lock is.
+    /// Returns the number of servers on which the lock's key exists.
     pub(crate) async fn locked(&self) -> usize {
         let mut locked = 0;
         for server in &self.0 {
@@ -48,8 +48,8 @@ impl Servers {
         locked
     }
 
-    /// Waits until there is no key on any of them but what makes it a node.
-    pub(crate) async fn nothing_is_left(&self) {
+    /// Waits until each server has no key but its quorum membership.
+    pub(crate) async fn until_no_keys_are_left(&self) {
         for server in &self.0 {
             eventually("released", async || {
                 let keys: Vec<String> = server.raw(&["KEYS", "*"]).await;
@@ -75,9 +75,10 @@ impl std::ops::DerefMut for Servers {
 }
 
 pub(crate) fn lock(store: Redlock) -> LockBuilder {
-    Lock::builder(store, "nightly").ttl(TERM).attempt_timeout(Duration::from_secs(2))
+    Lock::builder(store, "nightly").ttl(TTL).attempt_timeout(Duration::from_secs(2))
 }
 
+/// Polls `check` until it is true, and panics after about 30 s.
 pub(crate) async fn eventually(what: &str, mut check: impl AsyncFnMut() -> bool) {
     for _ in 0..600 {
         if check().await {
@@ -85,10 +86,10 @@ pub(crate) async fn eventually(what: &str, mut check: impl AsyncFnMut() -> bool)
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    panic!("never: {what}");
+    panic!("timed out waiting for: {what}");
 }
 
-/// Where a node keeps the lock's counter.
+/// Returns the field of `__tenure:1:quorum` in which a node keeps the lock's counter.
 pub(crate) fn slot() -> String {
     tenure_dialects::redis::slot(b"nightly").to_string()
 }

@@ -1,4 +1,4 @@
-//! A Redis server and what a client without Tenure gets from it.
+//! A Redis server for tests, with a proxy and a way to run plain commands.
 
 use std::{
     ops::{Deref, DerefMut},
@@ -14,7 +14,7 @@ const RAW_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) struct Server(pub(crate) tenure_servers::Server);
 
 impl Server {
-    /// A server without persistence, with these arguments besides.
+    /// Starts a server without persistence, with these extra arguments.
     pub(crate) fn start(args: &[&str]) -> Self {
         Self(tenure_servers::redis::start(args).unwrap())
     }
@@ -35,7 +35,7 @@ impl Server {
         Proxy(tenure_servers::Proxy::start(self.port()).await.unwrap())
     }
 
-    /// What a client without Tenure gets for this command.
+    /// Runs a command through a plain Redis client, and returns the reply.
     pub(crate) async fn raw<T: FromRedisValue>(&self, words: &[impl ToRedisArgs]) -> T {
         let client = redis::Client::open(self.url()).unwrap();
         let config = AsyncConnectionConfig::new()
@@ -45,9 +45,9 @@ impl Server {
             client.get_multiplexed_async_connection_with_config(&config).await.unwrap();
 
         let mut command = redis::Cmd::new();
-        words.iter().for_each(|word| {
+        for word in words {
             command.arg(word);
-        });
+        }
         command.query_async(&mut connection).await.unwrap()
     }
 }
@@ -86,9 +86,10 @@ fn url(port: u16) -> String {
     format!("redis://127.0.0.1:{port}")
 }
 
-/// The sorted names on all pages of a listing.
+/// Returns the sorted names from all pages of a listing.
 pub(crate) async fn listed(store: &dyn tenure_store::Store, prefix: &str) -> Vec<String> {
-    let (mut names, mut cursor) = (Vec::new(), None);
+    let mut names = Vec::new();
+    let mut cursor = None;
     loop {
         let page = store.admin().unwrap().list(prefix.as_bytes(), cursor.as_deref()).await.unwrap();
         names.extend(page.locks.iter().map(|lock| lock.name.to_string()));
