@@ -26,35 +26,54 @@ use tokio::{
 
 pub use self::tap::Tap;
 
-/// Carries bytes between clients and a server, and counts how often the client spoke and then was
-/// answered. It lives as long as the runtime that it was made in.
+/// The most bytes that one read from a socket returns.
+const BUFFER_SIZE: usize = 16 * 1024;
+
+/// The length of the listener's queue of connections after the port is reopened.
+const BACKLOG: u32 = 1024;
+
+/// A TCP proxy that forwards connections to one server, counts the traffic and injects faults.
+///
+/// Clones control the same proxy. It keeps running after the last clone is dropped, until the tokio
+/// runtime that started it shuts down.
 #[derive(Clone, Debug)]
 pub struct Proxy {
     port: u16,
     wire: Arc<Wire>,
 }
 
+/// The counters and fault settings that all connections of a proxy share.
 #[derive(Debug, Default)]
 struct Wire {
     connections: AtomicUsize,
     open: AtomicUsize,
     round_trips: AtomicUsize,
-    client_spoke_last: AtomicBool,
+    /// Whether a request was read since the last reply was forwarded.
+    awaits_reply: AtomicBool,
     swallow: AtomicBool,
     refuse: AtomicBool,
     is_port_closed: watch::Sender<bool>,
     stall: watch::Sender<Duration>,
     answer_pause: watch::Sender<Duration>,
     hold: watch::Sender<bool>,
-    /// How often clients have spoken, and which of these times waits on the way.
-    spoken: AtomicUsize,
+    /// The number of requests read so far, which is the index of the next one.
+    request_count: AtomicUsize,
+    /// The index of the request to delay.
     detained: watch::Sender<Option<usize>>,
+    /// The number of calls of [`Proxy::cut`]. A connection closes when it changes.
     cut: watch::Sender<u64>,
     heard: Notify,
     answered: Notify,
     hung_up: Notify,
     interceptor: watch::Sender<Option<Interceptor>>,
     taps: watch::Sender<Option<mpsc::UnboundedSender<Tap>>>,
+}
+
+impl Wire {
+    /// Returns the interceptor's reply to `request`, if it has one.
+    fn intercept(&self, request: &[u8]) -> Option<Vec<u8>> {
+        self.interceptor.borrow().as_ref().and_then(|Interceptor(reply_to)| reply_to(request))
+    }
 }
 
 type Intercept = dyn Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync;
@@ -68,11 +87,11 @@ impl fmt::Debug for Interceptor {
 }
 
 impl Proxy {
-    /// A proxy before the server on this port.
+    /// Starts a proxy on a free port, in front of the server at `127.0.0.1:server_port`.
     ///
     /// # Errors
     ///
-    /// There is no free port.
+    /// Fails if no port can be bound.
     pub async fn start(server_port: u16) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let port = listener.local_addr()?.port();
@@ -86,73 +105,85 @@ impl Proxy {
         Self::start(server_port).await
     }
 
-    /// Where it listens.
+    /// Returns the port on 127.0.0.1 that clients connect to.
     #[must_use]
     pub const fn port(&self) -> u16 {
         self.port
     }
 
-    /// How many connections were made through it.
+    /// Returns the number of connections forwarded so far, including those that have closed.
     #[must_use]
     pub fn connections(&self) -> usize {
         self.wire.connections.load(Ordering::SeqCst)
     }
 
-    /// How many connections there are.
+    /// Returns the number of connections that are open now.
     #[must_use]
     pub fn open_connections(&self) -> usize {
         self.wire.open.load(Ordering::SeqCst)
     }
 
-    /// How often a client spoke since it was last answered.
+    /// Returns the number of round trips so far.
+    ///
+    /// A round trip begins with the first request after a reply, so pipelined requests count once.
+    /// All connections are counted as one stream.
     #[must_use]
     pub fn round_trips(&self) -> usize {
         self.wire.round_trips.load(Ordering::SeqCst)
     }
 
-    /// From now on what clients say gets lost on the way, and no connection ends.
+    /// Discards all requests while `on` is true. The connections stay open.
     pub fn swallow(&self, on: bool) {
         self.wire.swallow.store(on, Ordering::SeqCst);
     }
 
-    /// From now on answers wait on the way, until they may go on.
+    /// Delays all replies while `on` is true. They are delivered when it is set to false, except on
+    /// connections that were [`cut`](Self::cut) in the meantime.
     pub fn hold(&self, on: bool) {
         self.wire.hold.send_replace(on);
     }
 
-    /// From now on each answer waits this long, so that a pipeline which the client sends in several
+    /// Delays each later reply by `time`, so that a pipeline which the client sends in several
     /// writes counts as one round trip.
     #[doc(hidden)]
     pub fn pause_before_answers(&self, time: Duration) {
         self.wire.answer_pause.send_replace(time);
     }
 
-    /// After clients have spoken so many more times, the next words wait on the way, and with them their connection
-    /// alone. With `None` they go on, even if their client has hung up.
+    /// Lets `after` more requests pass, then delays the next one.
+    ///
+    /// Only that request's connection stalls, so requests on other connections can overtake it.
+    /// `detain(None)` forwards the delayed request, even if its client has disconnected.
     pub fn detain(&self, after: Option<usize>) {
-        let spoken = self.wire.spoken.load(Ordering::SeqCst);
-        self.wire.detained.send_replace(after.map(|times| spoken + times));
+        let next_index = self.wire.request_count.load(Ordering::SeqCst);
+        self.wire.detained.send_replace(after.map(|skipped| next_index + skipped));
     }
 
-    /// From now on new connections are closed at once.
+    /// Closes each new connection right after accepting it, while `on` is true.
     pub fn refuse(&self, on: bool) {
         self.wire.refuse.store(on, Ordering::SeqCst);
     }
 
-    /// Stops or resumes listening. Meanwhile a connect fails, as it does when a server has stopped.
+    /// Stops listening while `on` is true. Connecting then fails, as it does when a server is down.
     #[doc(hidden)]
     pub fn close_port(&self, on: bool) {
         self.wire.is_port_closed.send_replace(on);
     }
 
-    /// From now on, `reply` sees what each read from a client returns. If it returns bytes, the client
-    /// gets those, the server gets nothing, and the rest of that connection is discarded.
+    /// Calls `reply` with each later request, so that it can answer instead of the server.
+    ///
+    /// If it returns `None`, the request is forwarded. If it returns bytes, the client receives
+    /// them and then the end of the stream, and the server receives nothing more on that
+    /// connection. This replaces any earlier interceptor.
     pub fn intercept(&self, reply: impl Fn(&[u8]) -> Option<Vec<u8>> + Send + Sync + 'static) {
         self.wire.interceptor.send_replace(Some(Interceptor(Box::new(reply))));
     }
 
-    /// Answers the next `times` HTTP requests that start with `start`, such as `PUT`, in the server's
-    /// place. `head` is the status, followed by any header lines. It replaces any other interception.
+    /// Answers the next `times` HTTP requests that begin with `start`, such as `PUT`, instead of
+    /// the server.
+    ///
+    /// `head` is the status, such as `503 Service Unavailable`, followed by any header lines. This
+    /// replaces any earlier [interceptor](Self::intercept).
     pub fn respond(&self, start: &'static str, times: usize, head: &str, body: &str) {
         let length = body.len();
         let response = format!(
@@ -160,14 +191,18 @@ impl Proxy {
         );
         let count = AtomicUsize::new(0);
         self.intercept(move |request| {
-            let matches = request.starts_with(start.as_bytes());
-            (matches && count.fetch_add(1, Ordering::SeqCst) < times)
-                .then(|| response.clone().into())
+            if !request.starts_with(start.as_bytes()) {
+                return None;
+            }
+            let earlier_matches = count.fetch_add(1, Ordering::SeqCst);
+            (earlier_matches < times).then(|| response.clone().into())
         });
     }
 
-    /// Returns a [`Tap`] for each connection that is made from now on. The caller delivers their replies,
-    /// so [`hold`](Self::hold), [`intercept`](Self::intercept), [`answered`](Self::answered) and
+    /// Returns a channel that receives a [`Tap`] for each later connection.
+    ///
+    /// The caller delivers the replies of these connections, so [`hold`](Self::hold),
+    /// [`intercept`](Self::intercept), [`answered`](Self::answered) and
     /// [`round_trips`](Self::round_trips) do not work for them.
     #[must_use]
     pub fn tap(&self) -> mpsc::UnboundedReceiver<Tap> {
@@ -176,51 +211,64 @@ impl Proxy {
         taps
     }
 
-    /// Closes every connection.
+    /// Closes every open connection. New connections are still accepted.
     pub fn cut(&self) {
         self.wire.cut.send_modify(|cuts| *cuts += 1);
     }
 
-    /// The next time from now on that a client says something.
+    /// Waits for the next request, even one that is discarded or delayed.
+    ///
+    /// The wait begins with this call, not with the first poll.
     pub fn heard(&self) -> impl Future<Output = ()> + '_ {
         self.wire.heard.notified()
     }
 
-    /// The next time from now on that the server answers, whether or not the answer goes on.
+    /// Waits for the server's next reply, even one that is [held](Self::hold).
+    ///
+    /// The wait begins with this call, not with the first poll.
     pub fn answered(&self) -> impl Future<Output = ()> + '_ {
         self.wire.answered.notified()
     }
 
-    /// Each new connection carries nothing for this long, as during a slow look-up or handshake.
+    /// Forwards nothing during the first `time` of each new connection, like a slow DNS lookup or
+    /// handshake. [`Duration::ZERO`] turns this off.
     pub fn stall_new_connections(&self, time: Duration) {
         self.wire.stall.send_replace(time);
     }
 
-    /// The next time that a client closes its connection.
+    /// Waits until a client closes its connection.
+    ///
+    /// Returns at once if one has done so while no call was waiting.
     pub async fn hung_up(&self) {
         self.wire.hung_up.notified().await;
     }
 }
 
+/// Accepts connections, and closes and reopens the port as [`Proxy::close_port`] requests.
 async fn listen(mut listener: TcpListener, server_port: u16, wire: Arc<Wire>) -> io::Result<()> {
-    let (address, mut is_closed) = (listener.local_addr()?, wire.is_port_closed.subscribe());
+    let address = listener.local_addr()?;
+    let mut is_closed = wire.is_port_closed.subscribe();
     loop {
         tokio::select! {
             biased;
             _ = is_closed.wait_for(|is_closed| *is_closed) => {}
             () = accept(listener, server_port, Arc::clone(&wire)) => return Ok(()),
         }
-        // A bound socket reserves the port. A child process keeps the old listener until its `exec`.
+
+        // A bound socket reserves the port. Binding is retried because a child process keeps the
+        // old listener open until its `exec`.
         let socket = TcpSocket::new_v4()?;
         socket.set_reuseaddr(true)?;
         while socket.bind(address).is_err() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
+
         let _ = is_closed.wait_for(|is_closed| !is_closed).await;
-        listener = socket.listen(1024)?;
+        listener = socket.listen(BACKLOG)?;
     }
 }
 
+/// Connects each new client to the server, and spawns a task that forwards their traffic.
 async fn accept(listener: TcpListener, server_port: u16, wire: Arc<Wire>) {
     while let Ok((client, _)) = listener.accept().await {
         if wire.refuse.load(Ordering::SeqCst) {
@@ -229,96 +277,118 @@ async fn accept(listener: TcpListener, server_port: u16, wire: Arc<Wire>) {
         let Ok(server) = TcpStream::connect((Ipv4Addr::LOCALHOST, server_port)).await else {
             continue;
         };
+
         let stall = *wire.stall.borrow();
-        let _ = (client.set_nodelay(true), server.set_nodelay(true));
+        let _ = client.set_nodelay(true);
+        let _ = server.set_nodelay(true);
         wire.connections.fetch_add(1, Ordering::SeqCst);
         wire.open.fetch_add(1, Ordering::SeqCst);
+
         let wire = Arc::clone(&wire);
         tokio::spawn(async move {
             if !stall.is_zero() {
                 tokio::time::sleep(stall).await;
             }
-            carry(client, server, &wire).await;
+            forward(client, server, &wire).await;
             wire.open.fetch_sub(1, Ordering::SeqCst);
         });
     }
 }
 
-async fn carry(client: TcpStream, server: TcpStream, wire: &Wire) {
+/// Forwards one connection in both directions, until it ends or is cut.
+async fn forward(client: TcpStream, server: TcpStream, wire: &Wire) {
     let (from_client, to_client) = client.into_split();
     let (from_server, to_server) = server.into_split();
     let mut cut = wire.cut.subscribe();
-    let (reply, replies) = mpsc::unbounded_channel();
+    let (inject, injected) = mpsc::unbounded_channel();
     let (copies, diversion) = wire.taps.borrow().as_ref().map(tap::open).unzip();
-    let mut requests = pin!(requests(from_client, to_server, wire, reply, copies));
+
+    let mut requests = pin!(forward_requests(from_client, to_server, wire, inject, copies));
     let cuts = cut.clone();
-    let answers = async move {
+    let replies = async move {
         match diversion {
-            Some(diversion) => diversion.carry(from_server, to_client).await,
-            None => answers(from_server, to_client, wire, cuts, replies).await,
+            Some(diversion) => diversion.forward(from_server, to_client).await,
+            None => forward_replies(from_server, to_client, wire, cuts, injected).await,
         }
     };
+
     tokio::select! {
         _ = cut.changed() => return,
         () = &mut requests => {}
-        // The client is told that the server closed, and closes in turn.
-        () = answers => requests.await,
+        // The client sees the end of the stream, and then closes its side.
+        () = replies => requests.await,
     }
     wire.hung_up.notify_one();
 }
 
-async fn requests(
+/// Forwards requests to the server. Sends the interceptor's replies to `inject`, and a copy of each
+/// request to `copies`.
+async fn forward_requests(
     mut client: OwnedReadHalf,
     mut server: OwnedWriteHalf,
     wire: &Wire,
-    replies: mpsc::UnboundedSender<Vec<u8>>,
+    inject: mpsc::UnboundedSender<Vec<u8>>,
     copies: Option<mpsc::UnboundedSender<Vec<u8>>>,
 ) {
-    let (mut buffer, mut intercepted) = ([0; 16 * 1024], false);
+    let mut buffer = [0; BUFFER_SIZE];
+    let mut is_intercepted = false;
     while let Ok(length @ 1..) = client.read(&mut buffer).await {
-        if !wire.client_spoke_last.swap(true, Ordering::SeqCst) {
+        let request = &buffer[..length];
+        let is_pipelined = wire.awaits_reply.swap(true, Ordering::SeqCst);
+        if !is_pipelined {
             wire.round_trips.fetch_add(1, Ordering::SeqCst);
         }
         wire.heard.notify_waiters();
         if let Some(copies) = &copies {
-            let _ = copies.send(buffer[..length].to_vec());
+            let _ = copies.send(request.to_vec());
         }
-        let reply = wire.interceptor.borrow().as_ref().and_then(|it| it.0(&buffer[..length]));
-        intercepted |= reply.is_some_and(|reply| replies.send(reply).is_ok());
-        let lost = intercepted || wire.swallow.load(Ordering::SeqCst);
-        let these = Some(wire.spoken.fetch_add(1, Ordering::SeqCst));
-        let _ = wire.detained.subscribe().wait_for(|detained| *detained != these).await;
-        if !lost && server.write_all(&buffer[..length]).await.is_err() {
+
+        if let Some(reply) = wire.intercept(request)
+            && inject.send(reply).is_ok()
+        {
+            is_intercepted = true;
+        }
+        let is_discarded = is_intercepted || wire.swallow.load(Ordering::SeqCst);
+
+        let index = wire.request_count.fetch_add(1, Ordering::SeqCst);
+        let _ = wire.detained.subscribe().wait_for(|detained| *detained != Some(index)).await;
+        if !is_discarded && server.write_all(request).await.is_err() {
             break;
         }
     }
 }
 
-async fn answers(
+/// Forwards the server's replies to the client. A reply from `injected` is the last one.
+async fn forward_replies(
     mut server: OwnedReadHalf,
     mut client: OwnedWriteHalf,
     wire: &Wire,
     cut: watch::Receiver<u64>,
-    mut replies: mpsc::UnboundedReceiver<Vec<u8>>,
+    mut injected: mpsc::UnboundedReceiver<Vec<u8>>,
 ) {
-    let mut buffer = [0; 16 * 1024];
+    let mut buffer = [0; BUFFER_SIZE];
     loop {
         let read = tokio::select! {
-            Some(reply) = replies.recv() => return drop(client.write_all(&reply).await),
+            Some(reply) = injected.recv() => {
+                let _ = client.write_all(&reply).await;
+                return;
+            }
             read = server.read(&mut buffer) => read,
         };
         let Ok(length @ 1..) = read else { break };
         wire.answered.notify_waiters();
+
         let pause = *wire.answer_pause.borrow();
         if !pause.is_zero() {
             tokio::time::sleep(pause).await;
         }
         let _ = wire.hold.subscribe().wait_for(|held| !held).await;
-        // What was held when the connection was cut must not come through, though it may go on since.
+        // A reply that was held when the connection was cut is lost, even if the hold has ended.
         if cut.has_changed().unwrap_or(true) {
             return pending().await;
         }
-        wire.client_spoke_last.store(false, Ordering::SeqCst);
+
+        wire.awaits_reply.store(false, Ordering::SeqCst);
         if client.write_all(&buffer[..length]).await.is_err() {
             break;
         }

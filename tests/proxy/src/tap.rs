@@ -1,4 +1,4 @@
-//! Connections whose replies the proxy's user delivers.
+//! Tapped connections, whose replies the caller delivers instead of the proxy.
 
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -6,15 +6,17 @@ use tokio::{
     sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
 };
 
-/// The traffic of one connection, from [`Proxy::tap`](crate::Proxy::tap).
+use crate::BUFFER_SIZE;
+
+/// The traffic of one connection. [`Proxy::tap`](crate::Proxy::tap) creates it.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Tap {
-    /// A copy of what the client sends. It is available before the server gets it.
+    /// Receives a copy of each request, before the proxy forwards it to the server.
     pub from_client: UnboundedReceiver<Vec<u8>>,
-    /// What the server sends. The proxy does not forward it.
+    /// Receives the server's replies. The proxy does not forward them.
     pub from_server: UnboundedReceiver<Vec<u8>>,
-    /// Sends bytes to the client. Dropping it ends the client's input.
+    /// Sends bytes to the client. When it is dropped, the client sees the end of the stream.
     pub to_client: UnboundedSender<Vec<u8>>,
 }
 
@@ -34,18 +36,23 @@ pub(crate) fn open(taps: &UnboundedSender<Tap>) -> (UnboundedSender<Vec<u8>>, Di
 }
 
 impl Diversion {
-    pub(crate) async fn carry(self, mut server: OwnedReadHalf, mut client: OwnedWriteHalf) {
+    /// Passes the server's replies to the tap, and the tap's bytes to the client.
+    pub(crate) async fn forward(self, mut server: OwnedReadHalf, mut client: OwnedWriteHalf) {
         let Self { received, mut to_deliver } = self;
         let receive = async move {
-            let mut buffer = vec![0; 16 * 1024];
-            while let Ok(length @ 1..) = server.read(&mut buffer).await
-                && received.send(buffer[..length].to_vec()).is_ok()
-            {}
+            let mut buffer = vec![0; BUFFER_SIZE];
+            while let Ok(length @ 1..) = server.read(&mut buffer).await {
+                if received.send(buffer[..length].to_vec()).is_err() {
+                    break;
+                }
+            }
         };
         let deliver = async move {
-            while let Some(bytes) = to_deliver.recv().await
-                && client.write_all(&bytes).await.is_ok()
-            {}
+            while let Some(bytes) = to_deliver.recv().await {
+                if client.write_all(&bytes).await.is_err() {
+                    break;
+                }
+            }
         };
         tokio::join!(receive, deliver);
     }
