@@ -1,38 +1,40 @@
+//! A test case, and the features that it needs from a store.
+
 use std::pin::Pin;
 
 use anyhow::Result;
 use tenure::Tenancy;
 
-use crate::{ground::Ground, subject::Subject};
+use crate::{fixture::Fixture, subject::Subject};
 
-/// Something that a store must do.
+/// One test of a store's behaviour.
 #[derive(Clone, Copy)]
 pub(crate) struct Case {
     pub(crate) name: &'static str,
     pub(crate) needs: &'static [Need],
-    pub(crate) run: for<'a> fn(&'a mut Ground) -> Running<'a>,
+    pub(crate) run: for<'a> fn(&'a mut Fixture) -> Running<'a>,
 }
 
 pub(crate) type Running<'a> = Pin<Box<dyn Future<Output = Result<()>> + 'a>>;
 
-/// What a case asks of a store.
+/// What a case needs from a store. The case runs only on stores that meet all its needs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Need {
-    /// A holding by term.
+    /// Leases with a TTL.
     Term,
-    /// A holding by session.
+    /// Session locks.
     Session,
-    /// A store that answers a machine's request as one.
+    /// A store that executes requests itself, and is not a quorum of nodes.
     Whole,
     /// A second process.
     Process,
-    /// A proxy before the servers.
+    /// A proxy in front of the servers.
     Proxy,
-    /// A number of round trips that is known.
+    /// A declared number of round trips.
     RoundTrips,
-    /// Servers that the case may harm.
+    /// Servers that the case may kill or suspend.
     OwnServers,
-    /// The store's own check at the resource.
+    /// Fences kept in the store.
     Fence,
     /// A store without fences.
     NoFence,
@@ -50,9 +52,9 @@ pub(crate) enum Need {
     Break,
     /// Tickets.
     Tickets,
-    /// A place for the value of whoever has a lock.
+    /// Storage for a leader's value.
     Elections,
-    /// Servers that bear a crowd.
+    /// Servers that can take many locks and waiters.
     Crowd,
     /// A pruner.
     Prune,
@@ -90,14 +92,14 @@ impl Need {
     }
 }
 
-/// Lists the functions of a module as cases: `cases![acquire; lose: Need::Proxy]`.
+/// Lists the functions of a module as cases: `cases![acquire, #[needs(Proxy)] lose]`.
 macro_rules! cases {
     ($($(#[needs($($need:ident),*)])? $name:ident),* $(,)?) => {
         pub(super) const CASES: &[$crate::case::Case] = &[$(
             $crate::case::Case {
                 name: stringify!($name),
                 needs: &[$($($crate::case::Need::$need),*)?],
-                run: |ground| Box::pin($name(ground)),
+                run: |fixture| Box::pin($name(fixture)),
             }
         ),*];
     };

@@ -2,7 +2,7 @@
 
 mod case;
 mod cases;
-mod ground;
+mod fixture;
 mod open_files;
 mod other_process;
 mod rig;

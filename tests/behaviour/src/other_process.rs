@@ -1,4 +1,4 @@
-//! A holder in a process of its own: this program again.
+//! A lock holder in a child process, which runs the test program again.
 
 use std::{env, future::pending, process::ExitCode, process::Stdio, time::Duration};
 
@@ -12,7 +12,8 @@ use tokio::{
 
 use crate::{subject::Subject, suspend};
 
-/// Tells this program to be one: the store, its place, the lock and the role, a line each.
+/// Makes the program act as a holder. Its lines are the subject's name, the store's address, the
+/// lock's name and the role.
 const VARIABLE: &str = "TENURE_BEHAVIOUR_HOLD";
 
 /// How another process holds the lock.
@@ -21,10 +22,10 @@ pub(crate) enum Role<'a> {
     Holder,
     /// A holder with this TTL instead of the store's.
     WithTtl(Duration),
-    /// It leads, and publishes this value.
+    /// A leader that publishes this value.
     Leader(&'a str),
     Reader,
-    /// It has the only permit of a semaphore.
+    /// The holder of a semaphore's only permit.
     Permit,
 }
 
@@ -35,9 +36,10 @@ pub(crate) struct OtherProcess {
 }
 
 impl OtherProcess {
+    /// Starts the process, and waits until it holds the lock and has printed its token.
     pub(crate) async fn start(
         subject: &Subject,
-        place: &str,
+        address: &str,
         lock: &str,
         role: Role<'_>,
     ) -> Result<Self> {
@@ -49,8 +51,9 @@ impl OtherProcess {
             Role::Reader => "reader".to_owned(),
             Role::Permit => "permit".to_owned(),
         };
-        command.env(VARIABLE, [subject.name, place, lock, &role].join("\n"));
+        command.env(VARIABLE, [subject.name, address, lock, &role].join("\n"));
         command.stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true);
+
         let mut process = command.spawn()?;
         let mut lines = BufReader::new(process.stdout.take().context("no output")?).lines();
         let line = lines.next_line().await?.context("the other process ended")?;
@@ -62,23 +65,23 @@ impl OtherProcess {
         self.token
     }
 
-    /// Stops it where it is.
+    /// Suspends the process.
     pub(crate) fn freeze(&self) -> Result<()> {
         suspend::set(&self.process, true)
     }
 
-    /// Lets it go on after `freeze`.
+    /// Resumes the process after `freeze`.
     pub(crate) fn thaw(&self) -> Result<()> {
         suspend::set(&self.process, false)
     }
 
-    /// Kills it (SIGKILL).
+    /// Kills the process (SIGKILL).
     pub(crate) async fn kill(mut self) -> Result<()> {
         Ok(self.process.kill().await?)
     }
 }
 
-/// What this program does if it is such a process.
+/// Holds a lock if this program was started as an [`OtherProcess`]. Otherwise returns `None`.
 pub(crate) fn hold(subjects: &[Subject]) -> Option<ExitCode> {
     let job = env::var(VARIABLE).ok()?;
     Some(match hold_as(subjects, &job) {
@@ -91,33 +94,34 @@ pub(crate) fn hold(subjects: &[Subject]) -> Option<ExitCode> {
 }
 
 fn hold_as(subjects: &[Subject], job: &str) -> Result<()> {
-    let (name, place, lock, role) = match *job.lines().collect::<Vec<_>>() {
-        [name, place, lock, "holder"] => (name, place, lock, Role::Holder),
-        [name, place, lock, "holder", millis] => {
-            (name, place, lock, Role::WithTtl(Duration::from_millis(millis.parse()?)))
+    let (name, address, lock, role) = match *job.lines().collect::<Vec<_>>() {
+        [name, address, lock, "holder"] => (name, address, lock, Role::Holder),
+        [name, address, lock, "holder", millis] => {
+            (name, address, lock, Role::WithTtl(Duration::from_millis(millis.parse()?)))
         }
-        [name, place, lock, "leader", value] => (name, place, lock, Role::Leader(value)),
-        [name, place, lock, "reader"] => (name, place, lock, Role::Reader),
-        [name, place, lock, "permit"] => (name, place, lock, Role::Permit),
+        [name, address, lock, "leader", value] => (name, address, lock, Role::Leader(value)),
+        [name, address, lock, "reader"] => (name, address, lock, Role::Reader),
+        [name, address, lock, "permit"] => (name, address, lock, Role::Permit),
         _ => anyhow::bail!("the job has no known role"),
     };
     let subject = subjects.iter().find(|subject| subject.name == name).context("no such store")?;
+
     runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
-        let client = subject.connect(place).await?;
+        let client = subject.connect(address).await?;
         let ttl = if let Role::WithTtl(ttl) = role { ttl } else { subject.traits.term };
         let lock = Lock::builder(client, lock).ttl(ttl).build()?;
         match role {
             Role::Holder | Role::WithTtl(_) => {
                 let guard = lock.acquire().await?;
-                stay(guard.watch(), guard.token()).await
+                hold_forever(guard.watch(), guard.token()).await
             }
             Role::Leader(value) => {
                 let leadership = Election::new(lock)?.campaign(value).await?;
-                stay(leadership.watch(), leadership.token()).await
+                hold_forever(leadership.watch(), leadership.token()).await
             }
             Role::Reader => {
                 let reader = RwLock::from_lock(lock)?.read().await?;
-                stay(reader.watch(), reader.token().to_grant()).await
+                hold_forever(reader.watch(), reader.token().to_grant()).await
             }
             Role::Permit => {
                 let create = if subject.traits.readers {
@@ -126,13 +130,14 @@ fn hold_as(subjects: &[Subject], job: &str) -> Result<()> {
                     Semaphore::slots_only
                 };
                 let permit = create(lock, 1)?.acquire().await?;
-                stay(permit.watch(), permit.token()).await
+                hold_forever(permit.watch(), permit.token()).await
             }
         }
     })
 }
 
-async fn stay(lease: Watch, token: Token) -> Result<()> {
+/// Prints the token for the parent process, and waits to be killed.
+async fn hold_forever(lease: Watch, token: Token) -> Result<()> {
     ensure!(lease.is_held(), "lost at once");
     println!("{token}");
     pending().await

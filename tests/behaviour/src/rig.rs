@@ -10,10 +10,11 @@ pub trait Rig: Send + Sync {
         Vec::new()
     }
 
-    /// Returns the store's address, given the ports of its servers or of proxies before them.
+    /// Returns the store's address, given the ports of its servers or of their proxies.
     fn address(&self, ports: &[u16]) -> String;
 
-    /// Kills every server. Needed for [`Traits::served`](crate::Traits::served), like the next three.
+    /// Kills every server. Needed for [`Traits::served`](crate::Traits::served), like the next
+    /// three.
     fn kill(&mut self) {}
 
     /// Kills every server that is running, and starts it again with its data and its port.

@@ -11,13 +11,13 @@ use tokio::{runtime, sync::Semaphore};
 use crate::{
     case::{Case, Need},
     cases::MODULES,
-    ground::Ground,
+    fixture::Fixture,
     open_files, other_process,
     rig::Rig,
     subject::Subject,
 };
 
-/// The timeout of one case, including its wait for a turn to load the machine.
+/// The timeout of one case, including its wait for a permit to load the machine.
 const LIMIT: Duration = Duration::from_secs(600);
 
 /// The default number of concurrent cases. They mostly wait for a TTL to pass.
@@ -29,8 +29,8 @@ const OPEN_FILES: usize = 10_240;
 /// The open files that a case needs on average, for its runtime and its connections, with a margin.
 const FILES_PER_CASE: usize = 48;
 
-/// The number of concurrent cases on shared servers that are not made for crowds. On a busy machine,
-/// more would queue for so long that renewals time out.
+/// The number of concurrent cases on shared servers that are not made for crowds. On a busy
+/// machine, more would queue for so long that renewals time out.
 const UNCROWDED_CONCURRENCY: usize = 5;
 
 /// Limits the deployments that start at once. A start takes most of a server's processor time.
@@ -80,17 +80,20 @@ fn cases_of(subject: &Subject) -> impl Iterator<Item = (String, Case)> {
 }
 
 fn run_case(case: Case, shared: &SharedRig) -> Result<()> {
-    let own = case.needs.iter().any(|need| matches!(need, Need::OwnServers | Need::OwnRig));
+    let has_own_rig = case.needs.iter().any(|need| matches!(need, Need::OwnServers | Need::OwnRig));
     let runtime = runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    let _turn = runtime.block_on(if own { &OWN_SERVERS } else { &shared.turns }.acquire())?;
+    let permits = if has_own_rig { &OWN_SERVERS } else { &shared.permits };
+    let _case_permit = runtime.block_on(permits.acquire())?;
+
     let start = || {
-        let _turn = runtime.block_on(STARTS.acquire())?;
+        let _start_permit = runtime.block_on(STARTS.acquire())?;
         shared.subject.start()
     };
-    let rig = if own { start()? } else { shared.get_or_start(start)? };
-    let mut ground = Ground::new(rig, shared.subject.clone(), case.name);
+    let rig = if has_own_rig { start()? } else { shared.get_or_start(start)? };
+    let mut fixture = Fixture::new(rig, shared.subject.clone(), case.name);
+
     let run =
-        runtime.block_on(async { tokio::time::timeout(LIMIT, (case.run)(&mut ground)).await });
+        runtime.block_on(async { tokio::time::timeout(LIMIT, (case.run)(&mut fixture)).await });
     // A blocked task must not keep the suite from finishing.
     runtime.shutdown_background();
     run.with_context(|| format!("not done after {LIMIT:?}"))?
@@ -101,14 +104,14 @@ fn run_case(case: Case, shared: &SharedRig) -> Result<()> {
 struct SharedRig {
     subject: Subject,
     rig: Mutex<Option<Arc<dyn Rig>>>,
-    turns: Semaphore,
+    permits: Semaphore,
 }
 
 impl SharedRig {
     fn new(subject: &Subject) -> Self {
-        let turns =
+        let permits =
             if subject.traits.crowded { Semaphore::MAX_PERMITS } else { UNCROWDED_CONCURRENCY };
-        Self { subject: subject.clone(), rig: Mutex::default(), turns: Semaphore::new(turns) }
+        Self { subject: subject.clone(), rig: Mutex::default(), permits: Semaphore::new(permits) }
     }
 
     fn get_or_start(&self, start: impl FnOnce() -> Result<Arc<dyn Rig>>) -> Result<Arc<dyn Rig>> {

@@ -1,8 +1,10 @@
+//! Cancellation: a future or a guard that is dropped must not leave the lock held.
+
 use anyhow::Result;
 
 use crate::{
     case::cases,
-    ground::{Ground, dropped_after, excludes, give_back, take, take_freed},
+    fixture::{Fixture, acquire, acquire_freed, dropped_after, ensure_excludes, release},
 };
 
 cases![
@@ -12,46 +14,46 @@ cases![
     a_guard_dropped_is_released,
 ];
 
-/// As often as an acquire may be polled until it is done, and then some.
+/// More polls than an acquire needs to finish.
 const POLLS: usize = 12;
 
-async fn an_acquire_dropped_at_any_await_leaves_nothing_behind(ground: &Ground) -> Result<()> {
-    let (one, other) = (ground.lock().await?, ground.lock().await?);
+async fn an_acquire_dropped_at_any_await_leaves_nothing_behind(fixture: &Fixture) -> Result<()> {
+    let (one, other) = (fixture.lock().await?, fixture.lock().await?);
     for polls in 1..POLLS {
         if let Some(done) = dropped_after(polls, one.try_acquire()).await {
-            give_back(done?).await?;
+            release(done?).await?;
         }
-        give_back(take_freed(&other).await?).await?;
+        release(acquire_freed(&other).await?).await?;
     }
     Ok(())
 }
 
-async fn a_waiter_dropped_at_any_await_leaves_nothing_behind(ground: &Ground) -> Result<()> {
-    let (one, other) = (ground.lock().await?, ground.lock().await?);
+async fn a_waiter_dropped_at_any_await_leaves_nothing_behind(fixture: &Fixture) -> Result<()> {
+    let (one, other) = (fixture.lock().await?, fixture.lock().await?);
     for polls in 1..POLLS {
-        let guard = take(&other).await?;
+        let guard = acquire(&other).await?;
         let waited = dropped_after(polls, one.acquire()).await;
         anyhow::ensure!(waited.is_none(), "two holders");
-        give_back(guard).await?;
-        give_back(take_freed(&other).await?).await?;
+        release(guard).await?;
+        release(acquire_freed(&other).await?).await?;
     }
     Ok(())
 }
 
-async fn a_release_dropped_at_any_await_goes_on(ground: &Ground) -> Result<()> {
-    let (one, other) = (ground.lock().await?, ground.lock().await?);
+async fn a_release_dropped_at_any_await_goes_on(fixture: &Fixture) -> Result<()> {
+    let (one, other) = (fixture.lock().await?, fixture.lock().await?);
     for polls in 1..POLLS {
-        let guard = take(&one).await?;
+        let guard = acquire(&one).await?;
         dropped_after(polls, guard.release()).await;
-        give_back(take_freed(&other).await?).await?;
+        release(acquire_freed(&other).await?).await?;
     }
     Ok(())
 }
 
-async fn a_guard_dropped_is_released(ground: &Ground) -> Result<()> {
-    let (one, other) = (ground.lock().await?, ground.lock().await?);
-    let guard = take(&one).await?;
-    excludes(&guard, &other).await?;
+async fn a_guard_dropped_is_released(fixture: &Fixture) -> Result<()> {
+    let (one, other) = (fixture.lock().await?, fixture.lock().await?);
+    let guard = acquire(&one).await?;
+    ensure_excludes(&guard, &other).await?;
     drop(guard);
-    give_back(take_freed(&other).await?).await
+    release(acquire_freed(&other).await?).await
 }

@@ -1,3 +1,5 @@
+//! Slow connections, and the option `connect_timeout`.
+
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -6,7 +8,7 @@ use tokio::time::timeout;
 
 use crate::{
     case::cases,
-    ground::{Ground, give_back, take},
+    fixture::{Fixture, acquire, release},
 };
 
 cases![
@@ -17,27 +19,29 @@ cases![
 ];
 
 fn with_timeout(address: &str, seconds: u32) -> String {
-    format!("{address}{}connect_timeout={seconds}", if address.contains('?') { '&' } else { '?' })
+    let separator = if address.contains('?') { '&' } else { '?' };
+    format!("{address}{separator}connect_timeout={seconds}")
 }
 
-async fn connections_that_take_longer_than_a_request_are_used(ground: &Ground) -> Result<()> {
-    let (address, proxies) = ground.proxied_address().await?;
+async fn connections_that_take_longer_than_a_request_are_used(fixture: &Fixture) -> Result<()> {
+    let (address, proxies) = fixture.proxied_address().await?;
     proxies.stall_new_connections(Duration::from_millis(5_200));
-    let client = ground.client_at(&with_timeout(&address, 90)).await?;
+    let client = fixture.client_at(&with_timeout(&address, 90)).await?;
     // A program that asks only once has no second attempt.
-    client.inspect(&LockName::new(ground.name())?).await?;
+    client.inspect(&LockName::new(fixture.name())?).await?;
+
     // Plain HTTP has no handshake, so this proxy would slow down the request and not the connect.
     if address.contains("http://") {
         proxies.stall_new_connections(Duration::ZERO);
     }
     proxies.cut();
-    let lock = ground.builder(client, ground.name()).attempt_timeout(Duration::from_secs(5));
-    give_back(take(&lock.build()?).await?).await
+    let lock = fixture.builder(client, fixture.name()).attempt_timeout(Duration::from_secs(5));
+    release(acquire(&lock.build()?).await?).await
 }
 
-async fn connect_timeout_ends_a_silent_connect(ground: &Ground) -> Result<()> {
+async fn connect_timeout_ends_a_silent_connect(fixture: &Fixture) -> Result<()> {
     const BELOW_THE_DEFAULT: Duration = Duration::from_secs(14);
-    let (address, proxies) = ground.proxied_address().await?;
+    let (address, proxies) = fixture.proxied_address().await?;
     proxies.hold(true);
     let connected = timeout(BELOW_THE_DEFAULT, tenure::connect(&with_timeout(&address, 1))).await;
     let error = connected.context("the option was ignored")?.err().context("it connected")?;

@@ -1,3 +1,5 @@
+//! Acquiring a lock without waiting, and the guarantees that a store declares.
+
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -5,7 +7,7 @@ use tenure::{Basis, ConfigError, LeaseConfig, LockError, Store as _, Tenancy};
 
 use crate::{
     case::cases,
-    ground::{Ground, TERM, excludes, give_back, take},
+    fixture::{Fixture, TTL, acquire, ensure_excludes, release},
 };
 
 cases![
@@ -21,10 +23,10 @@ cases![
     a_term_without_room_to_renew_is_refused,
 ];
 
-async fn the_guarantees_are_as_declared(ground: &Ground) -> Result<()> {
-    let client = ground.client().await?;
+async fn the_guarantees_are_as_declared(fixture: &Fixture) -> Result<()> {
+    let client = fixture.client().await?;
     let found = client.guarantees();
-    let expected = ground.traits();
+    let expected = fixture.traits();
     ensure!(found.fencing == expected.fencing, "fencing: {found}");
     ensure!(found.tenancy == expected.tenancy, "tenancy: {found}");
     ensure!(found.failover == expected.failover, "failover: {found}");
@@ -32,92 +34,95 @@ async fn the_guarantees_are_as_declared(ground: &Ground) -> Result<()> {
     Ok(())
 }
 
-async fn a_free_lock_is_granted_and_given_back(ground: &Ground) -> Result<()> {
-    let guard = take(&ground.lock().await?).await?;
+async fn a_free_lock_is_granted_and_given_back(fixture: &Fixture) -> Result<()> {
+    let guard = acquire(&fixture.lock().await?).await?;
     let held = guard.held().context("it is not held")?;
-    match ground.traits().tenancy {
+    match fixture.traits().tenancy {
         Tenancy::Term => {
-            let remaining = guard.remaining().context("a term has an end")?;
-            ensure!(remaining <= TERM, "{remaining:?} of {TERM:?}");
+            let remaining = guard.remaining().context("a lease with a TTL has no deadline")?;
+            ensure!(remaining <= TTL, "{remaining:?} of {TTL:?}");
             ensure!(matches!(held.basis, Basis::Term { .. }));
         }
         Tenancy::Session | _ => {
-            ensure!(guard.remaining().is_none(), "a session has no deadline");
+            ensure!(guard.remaining().is_none(), "a session lock has a deadline");
             ensure!(matches!(held.basis, Basis::Session { .. }));
         }
     }
-    give_back(guard).await
+    release(guard).await
 }
 
-async fn a_held_lock_is_busy_for_everybody_else(ground: &Ground) -> Result<()> {
-    let (one, other) = (ground.lock().await?, ground.lock().await?);
-    let guard = take(&one).await?;
-    excludes(&guard, &other).await?;
-    excludes(&guard, &one).await?;
-    give_back(guard).await?;
-    give_back(take(&other).await?).await
+async fn a_held_lock_is_busy_for_everybody_else(fixture: &Fixture) -> Result<()> {
+    let (one, other) = (fixture.lock().await?, fixture.lock().await?);
+    let guard = acquire(&one).await?;
+    ensure_excludes(&guard, &other).await?;
+    ensure_excludes(&guard, &one).await?;
+    release(guard).await?;
+    release(acquire(&other).await?).await
 }
 
-async fn two_holders_in_one_process_exclude_each_other(ground: &Ground) -> Result<()> {
-    let client = ground.client().await?;
-    let (one, other) = (ground.lock_of(client.clone())?, ground.lock_of(client)?);
-    let first = take(&one).await?;
-    excludes(&first, &other).await?;
-    excludes(&first, &one).await?;
-    give_back(first).await?;
-    let second = take(&other).await?;
-    excludes(&second, &one).await?;
-    give_back(second).await
+async fn two_holders_in_one_process_exclude_each_other(fixture: &Fixture) -> Result<()> {
+    let client = fixture.client().await?;
+    let (one, other) = (fixture.lock_of(client.clone())?, fixture.lock_of(client)?);
+    let first = acquire(&one).await?;
+    ensure_excludes(&first, &other).await?;
+    ensure_excludes(&first, &one).await?;
+    release(first).await?;
+    let second = acquire(&other).await?;
+    ensure_excludes(&second, &one).await?;
+    release(second).await
 }
 
-async fn an_acquire_can_be_repeated_after_the_release(ground: &Ground) -> Result<()> {
-    let lock = ground.lock().await?;
+async fn an_acquire_can_be_repeated_after_the_release(fixture: &Fixture) -> Result<()> {
+    let lock = fixture.lock().await?;
     for _ in 0..20 {
-        give_back(take(&lock).await?).await?;
+        release(acquire(&lock).await?).await?;
     }
     Ok(())
 }
 
-async fn a_free_lock_costs_the_fewest_round_trips(ground: &Ground) -> Result<()> {
-    let (client, proxies) = ground.proxied().await?;
-    let lock = ground.lock_of(client)?;
-    let mut fewest = [usize::MAX; 2];
-    // The first time a store may have more to do, and a sign of life may come in between.
+async fn a_free_lock_costs_the_fewest_round_trips(fixture: &Fixture) -> Result<()> {
+    let (client, proxies) = fixture.proxied().await?;
+    let lock = fixture.lock_of(client)?;
+    let mut fewest_to_acquire = usize::MAX;
+    let mut fewest_to_release = usize::MAX;
+    // Take the minimum: a store may do more the first time, and a keep-alive may add a round trip.
     for _ in 0..10 {
         let before = proxies.round_trips();
-        let guard = take(&lock).await?;
+        let guard = acquire(&lock).await?;
         let held = proxies.round_trips();
-        give_back(guard).await?;
-        let trips = [held - before, proxies.round_trips() - held];
-        fewest = [fewest[0].min(trips[0]), fewest[1].min(trips[1])];
+        release(guard).await?;
+        fewest_to_acquire = fewest_to_acquire.min(held - before);
+        fewest_to_release = fewest_to_release.min(proxies.round_trips() - held);
     }
-    ensure!(Some(fewest) == ground.traits().round_trips, "{fewest:?}");
+
+    let fewest = [fewest_to_acquire, fewest_to_release];
+    ensure!(Some(fewest) == fixture.traits().round_trips, "{fewest:?}");
     Ok(())
 }
 
-async fn the_longest_term_is_granted_and_given_back(ground: &Ground) -> Result<()> {
-    let client = ground.client().await?;
-    let lock = ground.builder(client, ground.name()).ttl(LeaseConfig::MAX_TTL).build()?;
-    let guard = take(&lock).await?;
-    // A store may grant less than it was asked for, and then that counts.
-    ensure!(guard.remaining().is_some_and(|left| left > ground.traits().term), "{guard:?}");
-    excludes(&guard, &lock).await?;
-    give_back(guard).await
+async fn the_longest_term_is_granted_and_given_back(fixture: &Fixture) -> Result<()> {
+    let client = fixture.client().await?;
+    let lock = fixture.builder(client, fixture.name()).ttl(LeaseConfig::MAX_TTL).build()?;
+    let guard = acquire(&lock).await?;
+    // A store may grant a shorter TTL than was requested.
+    ensure!(guard.remaining().is_some_and(|left| left > fixture.traits().term), "{guard:?}");
+    ensure_excludes(&guard, &lock).await?;
+    release(guard).await
 }
 
-async fn a_term_without_room_to_renew_is_refused(ground: &Ground) -> Result<()> {
-    let client = ground.client().await?;
-    let build = |term| ground.builder(client.clone(), ground.name()).ttl(term).build();
-    for term in [Duration::ZERO, Duration::from_nanos(1), Duration::MAX] {
-        match build(term) {
-            Err(LockError::Config(error)) => ensure_says_what_to_do(&error)?,
-            other => anyhow::bail!("{term:?}: {other:?}"),
+async fn a_term_without_room_to_renew_is_refused(fixture: &Fixture) -> Result<()> {
+    let client = fixture.client().await?;
+    let build = |ttl| fixture.builder(client.clone(), fixture.name()).ttl(ttl).build();
+    for ttl in [Duration::ZERO, Duration::from_nanos(1), Duration::MAX] {
+        match build(ttl) {
+            Err(LockError::Config(error)) => ensure_is_descriptive(&error)?,
+            other => anyhow::bail!("{ttl:?}: {other:?}"),
         }
     }
     Ok(())
 }
 
-fn ensure_says_what_to_do(error: &ConfigError) -> Result<()> {
+fn ensure_is_descriptive(error: &ConfigError) -> Result<()> {
     ensure!(error.to_string().len() > 20, "{error}");
     Ok(())
 }

@@ -1,3 +1,5 @@
+//! Holding a lock: renewal, and holders that are killed or suspended.
+
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -5,7 +7,7 @@ use tokio::time::sleep;
 
 use crate::{
     case::cases,
-    ground::{Ground, Proxies, give_back, heavy_load, is_kept, is_taken, take, within},
+    fixture::{Fixture, Proxies, acquire, ensure_busy, ensure_kept, heavy_load, release, within},
     other_process::Role,
 };
 
@@ -21,87 +23,92 @@ cases![
     a_thousand_leases_are_kept_by_one_client,
 ];
 
-/// For as long as several terms.
-async fn a_lease_is_kept_beyond_its_term(ground: &Ground) -> Result<()> {
-    let (one, other) = (ground.brief_lock().await?, ground.lock().await?);
-    let guard = take(&one).await?;
+/// Holds the lock for two and a half TTLs.
+async fn a_lease_is_kept_beyond_its_term(fixture: &Fixture) -> Result<()> {
+    let one = fixture.short_lock().await?;
+    let other = fixture.lock().await?;
+    let guard = acquire(&one).await?;
     for _ in 0..10 {
         // There is no event for "nothing happened": the server's own time has to pass.
-        sleep(ground.traits().term / 4).await;
-        is_kept(&guard, &other).await?;
+        sleep(fixture.traits().term / 4).await;
+        ensure_kept(&guard, &other).await?;
     }
-    give_back(guard).await
+    release(guard).await
 }
 
-async fn a_holder_that_is_killed_is_followed(ground: &Ground) -> Result<()> {
-    let lock = ground.lock().await?;
-    let holder = within("the other process", ground.other_process()).await??;
-    is_taken(&lock).await?;
+async fn a_holder_that_is_killed_is_followed(fixture: &Fixture) -> Result<()> {
+    let lock = fixture.lock().await?;
+    let holder = within("the other process", fixture.other_process()).await??;
+    ensure_busy(&lock).await?;
     let first = holder.token();
     holder.kill().await?;
-    let guard = take(&lock).await?;
+    let guard = acquire(&lock).await?;
     ensure!(guard.token() > first, "{} after {first}", guard.token());
-    give_back(guard).await
+    release(guard).await
 }
 
-async fn a_holder_that_stands_still_is_followed(ground: &Ground) -> Result<()> {
-    let lock = ground.lock().await?;
-    let holder = within("the other process", ground.other_process()).await??;
+async fn a_holder_that_stands_still_is_followed(fixture: &Fixture) -> Result<()> {
+    let lock = fixture.lock().await?;
+    let holder = within("the other process", fixture.other_process()).await??;
     holder.freeze()?;
-    let guard = take(&lock).await?;
+    let guard = acquire(&lock).await?;
     ensure!(guard.token() > holder.token(), "{} after {}", guard.token(), holder.token());
-    // What it does when it goes on is nothing to its successor.
+
+    // The old holder must not disturb its successor when it resumes.
     holder.thaw()?;
-    sleep(ground.traits().term).await;
-    is_kept(&guard, &lock).await?;
+    sleep(fixture.traits().term).await;
+    ensure_kept(&guard, &lock).await?;
     holder.kill().await?;
-    give_back(guard).await
+    release(guard).await
 }
 
-async fn a_holder_that_stands_still_keeps_its_session(ground: &Ground) -> Result<()> {
-    let lock = ground.lock().await?;
+async fn a_holder_that_stands_still_keeps_its_session(fixture: &Fixture) -> Result<()> {
+    let lock = fixture.lock().await?;
     // MySQL ends a session that is silent for 30 s. This holder is stopped before its first probe.
-    let ttl = ground.traits().term.min(Duration::from_secs(6));
-    let holder = within("the other process", ground.other(Role::WithTtl(ttl))).await??;
+    let ttl = fixture.traits().term.min(Duration::from_secs(6));
+    let holder = within("the other process", fixture.other(Role::WithTtl(ttl))).await??;
     holder.freeze()?;
     for _ in 0..3 {
         sleep(ttl).await;
-        is_taken(&lock).await?;
+        ensure_busy(&lock).await?;
     }
     holder.kill().await?;
-    give_back(take(&lock).await?).await
+    release(acquire(&lock).await?).await
 }
 
-/// Over as few connections as the store can do with.
-async fn a_thousand_leases_are_kept_by_one_client(ground: &Ground) -> Result<()> {
+/// The leases must share a few connections.
+async fn a_thousand_leases_are_kept_by_one_client(fixture: &Fixture) -> Result<()> {
     const LEASES: usize = 1_000;
     const CONNECTIONS: usize = 5;
-    let _turn = heavy_load().await?;
-    let proxied = if ground.traits().proxied { Some(ground.proxied().await?) } else { None };
+    let _permit = heavy_load().await?;
+    let proxied = if fixture.traits().proxied { Some(fixture.proxied().await?) } else { None };
     let (client, proxies) = match proxied {
         Some((client, proxies)) => (client, Some(proxies)),
-        None => (ground.client().await?, None),
+        None => (fixture.client().await?, None),
     };
-    let name = ground.name();
-    let term = Duration::from_secs(30);
-    let mut taking = tokio::task::JoinSet::new();
+
+    let name = fixture.name();
+    let ttl = Duration::from_secs(30);
+    let mut acquiring = tokio::task::JoinSet::new();
     for number in 0..LEASES {
-        let lock = ground.builder(client.clone(), format!("{name}-{number}")).ttl(term).build()?;
-        taking.spawn(async move { take(&lock).await });
+        let lock = fixture.builder(client.clone(), format!("{name}-{number}")).ttl(ttl).build()?;
+        acquiring.spawn(async move { acquire(&lock).await });
     }
     let mut guards = Vec::new();
-    while let Some(guard) = within("a grant", taking.join_next()).await? {
+    while let Some(guard) = within("a grant", acquiring.join_next()).await? {
         guards.push(guard??);
     }
-    sleep(Ground::long().max(term + term / 3)).await;
+
+    sleep(Fixture::soak_time().max(ttl + ttl / 3)).await;
     let lost = guards.iter().filter(|guard| guard.held().is_none()).count();
     ensure!(lost == 0, "{lost} of {LEASES} were lost");
     let connections = proxies.as_ref().map_or(0, Proxies::connections);
     ensure!(connections <= CONNECTIONS, "{connections} connections");
+
     let mut releasing = tokio::task::JoinSet::new();
-    guards.into_iter().for_each(|guard| {
-        releasing.spawn(give_back(guard));
-    });
+    for guard in guards {
+        releasing.spawn(release(guard));
+    }
     while let Some(released) = within("a release", releasing.join_next()).await? {
         released??;
     }

@@ -1,4 +1,4 @@
-//! The cases, by what they are about.
+//! The cases, grouped by topic.
 
 mod admin;
 mod blocking;
@@ -24,7 +24,7 @@ mod waiting;
 
 use crate::case::Case;
 
-/// All of them: the module, and its cases.
+/// The name and the cases of each module.
 pub(crate) const MODULES: &[(&str, &[Case])] = &[
     ("connecting", connecting::CASES),
     ("granting", granting::CASES),

@@ -1,10 +1,12 @@
+//! Lock names: any bytes are valid, and different names are different locks.
+
 use anyhow::{Context as _, Result};
 use tenure::Inspection;
 use tenure::{LockName, Store as _};
 
 use crate::{
     case::cases,
-    ground::{Ground, excludes, give_back, take},
+    fixture::{Fixture, acquire, ensure_excludes, release},
 };
 
 cases![
@@ -13,7 +15,7 @@ cases![
     a_lock_can_be_looked_at,
 ];
 
-/// Names that a store might trip over. Each gets this case's own name behind it.
+/// Returns names that a store might mishandle. Each contains `own`, the case's unique name.
 fn names(own: &str) -> Vec<Vec<u8>> {
     let mut names: Vec<Vec<u8>> = [
         "nightly",
@@ -67,52 +69,55 @@ fn names(own: &str) -> Vec<Vec<u8>> {
     .collect();
     names.push([b"\0", own.as_bytes()].concat());
     names.push([b"\xff\xfe", own.as_bytes()].concat());
+
+    // Two long names that differ only in their last byte.
     let mut long = own.as_bytes().to_vec();
     long.resize(4096, b'x');
     names.push(long.clone());
-    *long.last_mut().unwrap_or(&mut 0) = b'y';
+    long.pop();
+    long.push(b'y');
     names.push(long);
     names
 }
 
-async fn names_of_any_bytes_are_locks(ground: &Ground) -> Result<()> {
-    let (client, other) = (ground.client().await?, ground.client().await?);
-    // One byte is a name that other cases of other runs may use, but nobody at the same time.
-    for name in names(ground.name()).into_iter().chain([b"~".to_vec()]) {
-        let shown = || name.escape_ascii().to_string();
-        let one = ground.builder(client.clone(), &name).build()?;
-        let guard = take(&one).await.with_context(shown)?;
-        excludes(&guard, &ground.builder(other.clone(), &name).build()?)
+async fn names_of_any_bytes_are_locks(fixture: &Fixture) -> Result<()> {
+    let (client, other) = (fixture.client().await?, fixture.client().await?);
+    // A name of one byte cannot be unique. Other runs may use it, but not at the same time.
+    for name in names(fixture.name()).into_iter().chain([b"~".to_vec()]) {
+        let escaped_name = || name.escape_ascii().to_string();
+        let one = fixture.builder(client.clone(), &name).build()?;
+        let guard = acquire(&one).await.with_context(escaped_name)?;
+        ensure_excludes(&guard, &fixture.builder(other.clone(), &name).build()?)
             .await
-            .with_context(shown)?;
-        give_back(guard).await.with_context(shown)?;
+            .with_context(escaped_name)?;
+        release(guard).await.with_context(escaped_name)?;
     }
     Ok(())
 }
 
-async fn names_that_differ_are_different_locks(ground: &Ground) -> Result<()> {
-    let client = ground.client().await?;
+async fn names_that_differ_are_different_locks(fixture: &Fixture) -> Result<()> {
+    let client = fixture.client().await?;
     let mut guards = Vec::new();
-    for name in names(ground.name()) {
-        let lock = ground.builder(client.clone(), &name).build()?;
-        let guard = take(&lock).await;
+    for name in names(fixture.name()) {
+        let lock = fixture.builder(client.clone(), &name).build()?;
+        let guard = acquire(&lock).await;
         guards.push(guard.with_context(|| name.escape_ascii().to_string())?);
     }
     for guard in guards {
-        give_back(guard).await?;
+        release(guard).await?;
     }
     Ok(())
 }
 
-async fn a_lock_can_be_looked_at(ground: &Ground) -> Result<()> {
-    let client = ground.client().await?;
-    let name = LockName::new(ground.name())?;
+async fn a_lock_can_be_looked_at(fixture: &Fixture) -> Result<()> {
+    let client = fixture.client().await?;
+    let name = LockName::new(fixture.name())?;
     let before = client.inspect(&name).await?;
     anyhow::ensure!(before == Inspection::Free, "{before:?}");
-    let guard = take(&ground.lock().await?).await?;
+    let guard = acquire(&fixture.lock().await?).await?;
     let during = client.inspect(&name).await?;
     anyhow::ensure!(matches!(during, Inspection::Held { .. }), "{during:?}");
-    give_back(guard).await?;
+    release(guard).await?;
     let after = client.inspect(&name).await?;
     anyhow::ensure!(after == Inspection::Free, "{after:?}");
     Ok(())

@@ -1,3 +1,5 @@
+//! Jobs that run once in each period, and resetting the record of their last run.
+
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
@@ -5,7 +7,7 @@ use tenure::{ErrorKind, FenceError, LockName, Period, Store as _, Token, admin};
 
 use crate::{
     case::cases,
-    ground::{Ground, give_back, take, within},
+    fixture::{Fixture, acquire, release, within},
 };
 
 cases![
@@ -19,12 +21,13 @@ cases![
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
+/// Returns an hourly period for a job that is due `minutes` after a fixed full hour.
 fn hourly(minutes: u64) -> Period {
     Period::of(HOUR).due(UNIX_EPOCH + HOUR * 400_000 + Duration::from_secs(minutes * 60))
 }
 
-async fn a_job_is_retried_until_it_succeeds_and_then_skipped(ground: &Ground) -> Result<()> {
-    let (one, other) = (ground.lock().await?, ground.lock().await?);
+async fn a_job_is_retried_until_it_succeeds_and_then_skipped(fixture: &Fixture) -> Result<()> {
+    let (one, other) = (fixture.lock().await?, fixture.lock().await?);
     let failed = within("a turn", one.once_per(hourly(1))).await??.context("skipped at first")?;
     failed.release().await;
     let retry = within("a turn", other.once_per(hourly(59))).await??.context("not retried")?;
@@ -36,26 +39,29 @@ async fn a_job_is_retried_until_it_succeeds_and_then_skipped(ground: &Ground) ->
     Ok(())
 }
 
-async fn a_reset_overwrites_the_expected_record_and_nothing_else(ground: &Ground) -> Result<()> {
+async fn a_reset_overwrites_the_expected_record_and_nothing_else(fixture: &Fixture) -> Result<()> {
     const MAX: u64 = Token::MAX.get();
-    let (client, name) = (ground.client().await?, LockName::new(ground.name())?);
+    let client = fixture.client().await?;
+    let name = LockName::new(fixture.name())?;
     let fences = client.fences().context("there is no fence")?;
     match fences.reset_period(&name, Token::MIN, Token::MAX).await {
         // The method is optional, but every built-in store has it.
-        Err(error) if error.kind() == ErrorKind::Unsupported && !ground.traits().registered => {
+        Err(error) if error.kind() == ErrorKind::Unsupported && !fixture.traits().registered => {
             return Ok(());
         }
         result => ensure!(!result?, "a missing record was created"),
     }
-    let neighbours = ["", "~done~done"].map(|suffix| format!("{}{suffix}", ground.name()));
+
+    // The reset must not change the fences with similar names, or the lock's token counter.
+    let neighbours = ["", "~done~done"].map(|suffix| format!("{}{suffix}", fixture.name()));
     for fence in &neighbours {
         fences.install(fence.as_bytes(), Token::try_from(900)?).await?;
     }
-    let lock = ground.lock().await?;
-    let guard = take(&lock).await?;
+    let lock = fixture.lock().await?;
+    let guard = acquire(&lock).await?;
     let token = guard.token();
 
-    let reader = ground.client().await?;
+    let reader = fixture.client().await?;
     ensure!(admin::period_record(&reader, &name).await?.is_none(), "there is a record at first");
     for (what, expected, until, record) in [
         ("no record", None, 900, Some(900)),
@@ -79,14 +85,14 @@ async fn a_reset_overwrites_the_expected_record_and_nothing_else(ground: &Ground
         let is_kept = matches!(&verdict, Err(FenceError::Stale(it)) if it.highest.get() == 900);
         ensure!(is_kept, "the fence {fence} has changed: {verdict:?}");
     }
-    give_back(guard).await?;
-    let next = take(&lock).await?;
+    release(guard).await?;
+    let next = acquire(&lock).await?;
     ensure!(token < next.token() && next.token().get() < MAX, "{token}, then {}", next.token());
-    give_back(next).await
+    release(next).await
 }
 
-async fn a_store_without_fences_refuses_periods(ground: &Ground) -> Result<()> {
-    let refused = ground.lock().await?.once_per(hourly(0)).await.err().context("accepted")?;
+async fn a_store_without_fences_refuses_periods(fixture: &Fixture) -> Result<()> {
+    let refused = fixture.lock().await?.once_per(hourly(0)).await.err().context("accepted")?;
     ensure!(refused.kind() == ErrorKind::Unsupported, "{refused}");
     Ok(())
 }

@@ -1,9 +1,11 @@
+//! Servers that are killed, restarted or suspended.
+
 use anyhow::{Result, ensure};
 use tenure::Tenancy;
 
 use crate::{
     case::cases,
-    ground::{Ground, excludes, give_back, take, within},
+    fixture::{Fixture, acquire, ensure_excludes, release, within},
 };
 
 cases![
@@ -16,43 +18,47 @@ cases![
 ];
 
 async fn servers_that_are_killed_come_back_without_a_second_holder(
-    ground: &mut Ground,
+    fixture: &mut Fixture,
 ) -> Result<()> {
-    let guard = take(&ground.brief_lock().await?).await?;
+    let guard = acquire(&fixture.short_lock().await?).await?;
     let first = guard.token();
-    ground.restart_servers()?;
-    let other = ground.lock().await?;
-    if ground.traits().outlives_restart && guard.held().is_some() {
-        excludes(&guard, &other).await?;
+
+    fixture.restart_servers()?;
+    let other = fixture.lock().await?;
+    if fixture.traits().outlives_restart && guard.held().is_some() {
+        ensure_excludes(&guard, &other).await?;
     }
-    if ground.traits().tenancy == Tenancy::Session {
+    if fixture.traits().tenancy == Tenancy::Session {
         within("the loss", guard.lost()).await?;
     }
+
     drop(guard);
-    let successor = take(&other).await?;
+    let successor = acquire(&other).await?;
     ensure!(successor.token() > first, "{} after {first}", successor.token());
-    give_back(successor).await
+    release(successor).await
 }
 
-async fn a_holder_hears_of_servers_that_stand_still(ground: &mut Ground) -> Result<()> {
-    let lock = ground.brief_lock().await?;
-    let guard = take(&lock).await?;
+async fn a_holder_hears_of_servers_that_stand_still(fixture: &mut Fixture) -> Result<()> {
+    let lock = fixture.short_lock().await?;
+    let guard = acquire(&lock).await?;
     let first = guard.token();
-    ground.servers()?.freeze();
+
+    fixture.servers()?.freeze();
     let lost = within("the loss", guard.lost()).await;
-    ground.servers()?.thaw();
+    fixture.servers()?.thaw();
     lost?;
+
     drop(guard);
-    let successor = take(&lock).await?;
+    let successor = acquire(&lock).await?;
     ensure!(successor.token() > first, "{} after {first}", successor.token());
-    give_back(successor).await
+    release(successor).await
 }
 
-async fn an_acquire_waits_out_servers_that_are_down(ground: &mut Ground) -> Result<()> {
-    let lock = ground.lock().await?;
-    give_back(take(&lock).await?).await?;
-    ground.servers()?.kill();
-    let taking = tokio::spawn(async move { take(&lock).await });
-    ground.restart_servers()?;
-    give_back(within("the grant", taking).await???).await
+async fn an_acquire_waits_out_servers_that_are_down(fixture: &mut Fixture) -> Result<()> {
+    let lock = fixture.lock().await?;
+    release(acquire(&lock).await?).await?;
+    fixture.servers()?.kill();
+    let acquiring = tokio::spawn(async move { acquire(&lock).await });
+    fixture.restart_servers()?;
+    release(within("the grant", acquiring).await???).await
 }

@@ -1,8 +1,10 @@
+//! Fencing tokens rise with every grant.
+
 use anyhow::{Result, ensure};
 
 use crate::{
     case::cases,
-    ground::{Ground, give_back, heavy_load, take},
+    fixture::{Fixture, acquire, heavy_load, release},
 };
 
 cases![
@@ -12,27 +14,27 @@ cases![
     tokens_rise_over_a_restart,
 ];
 
-async fn a_thousand_tokens_rise(ground: &Ground) -> Result<()> {
-    let _turn = heavy_load().await?;
-    let locks = [ground.lock().await?, ground.lock().await?];
+async fn a_thousand_tokens_rise(fixture: &Fixture) -> Result<()> {
+    let _permit = heavy_load().await?;
+    let locks = [fixture.lock().await?, fixture.lock().await?];
     let mut last = None;
     for lock in locks.iter().cycle().take(1_000) {
-        let guard = take(lock).await?;
-        ensure!(last < Some(guard.token()), "{} after {last:?}", guard.token());
+        let guard = acquire(lock).await?;
+        ensure!(last.is_none_or(|last| last < guard.token()), "{} after {last:?}", guard.token());
         last = Some(guard.token());
-        give_back(guard).await?;
+        release(guard).await?;
     }
     Ok(())
 }
 
-async fn tokens_rise_over_a_restart(ground: &mut Ground) -> Result<()> {
+async fn tokens_rise_over_a_restart(fixture: &mut Fixture) -> Result<()> {
     let mut last = None;
     for _ in 0..3 {
-        let guard = take(&ground.lock().await?).await?;
-        ensure!(last < Some(guard.token()), "{} after {last:?}", guard.token());
+        let guard = acquire(&fixture.lock().await?).await?;
+        ensure!(last.is_none_or(|last| last < guard.token()), "{} after {last:?}", guard.token());
         last = Some(guard.token());
-        give_back(guard).await?;
-        ground.restart_servers()?;
+        release(guard).await?;
+        fixture.restart_servers()?;
     }
     Ok(())
 }

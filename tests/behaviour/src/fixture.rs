@@ -1,3 +1,5 @@
+//! The fixture that each case receives, and the helpers that the cases share.
+
 use std::{
     env,
     fmt::Debug,
@@ -25,23 +27,23 @@ use crate::{
     traits::Traits,
 };
 
-/// Longer than anything takes that is not stuck.
+/// The limit for each wait. Only an operation that is stuck takes longer.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The longest that every store grants.
-pub(crate) const TERM: Duration = Duration::from_secs(60);
+/// The longest TTL that every store grants.
+pub(crate) const TTL: Duration = Duration::from_secs(60);
 
-/// Long enough to acquire a free lock, and too short for a lease of [`TERM`] to expire.
+/// Long enough to acquire a free lock, and too short for a lease of [`TTL`] to expire.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
 
-/// Where a case takes place: a store, and a lock name that no other case uses.
-pub(crate) struct Ground {
+/// The environment of one case: a store, and a lock name that no other case uses.
+pub(crate) struct Fixture {
     rig: Arc<dyn Rig>,
     subject: Subject,
     name: String,
 }
 
-impl Ground {
+impl Fixture {
     pub(crate) fn new(rig: Arc<dyn Rig>, subject: Subject, case: &str) -> Self {
         static CASES: AtomicU64 = AtomicU64::new(0);
         let name = format!("{case}-{}", CASES.fetch_add(1, Ordering::Relaxed));
@@ -52,7 +54,7 @@ impl Ground {
         &self.subject.traits
     }
 
-    /// A name that is this case's alone.
+    /// Returns the lock name that only this case uses.
     pub(crate) fn name(&self) -> &str {
         &self.name
     }
@@ -62,7 +64,7 @@ impl Ground {
         self.rig.address(&self.rig.ports())
     }
 
-    /// A client of its own.
+    /// Connects a new client.
     pub(crate) async fn client(&self) -> Result<Client> {
         self.client_at(&self.address()).await
     }
@@ -72,13 +74,13 @@ impl Ground {
         self.subject.connect(address).await
     }
 
-    /// A client of its own, with proxies between it and the servers.
+    /// Connects a new client through a proxy for each server.
     pub(crate) async fn proxied(&self) -> Result<(Client, Proxies)> {
         let (address, proxies) = self.proxied_address().await?;
         Ok((self.subject.connect(&address).await?, proxies))
     }
 
-    /// Starts proxies before the servers, and returns the store's address through them.
+    /// Starts a proxy for each server, and returns the store's address through them.
     pub(crate) async fn proxied_address(&self) -> Result<(String, Proxies)> {
         let mut proxies = Vec::new();
         for port in self.rig.ports() {
@@ -88,54 +90,55 @@ impl Ground {
         Ok((self.rig.address(&ports), Proxies(proxies)))
     }
 
-    /// The lock of this case, for a client of its own. Its term outlasts the case on a machine that is busy.
+    /// Returns the case's lock on a new client. Its TTL outlasts the case, even on a busy machine.
     pub(crate) async fn lock(&self) -> Result<Lock> {
         self.lock_of(self.client().await?)
     }
 
-    /// The same, for this client.
+    /// Like [`lock`](Self::lock), on the given client.
     pub(crate) fn lock_of(&self, client: Client) -> Result<Lock> {
         Ok(self.builder(client, self.name()).build()?)
     }
 
-    /// The lock of this case, for a client of its own, with a term whose end can be waited for.
-    pub(crate) async fn brief_lock(&self) -> Result<Lock> {
-        self.brief_lock_of(self.client().await?)
+    /// Returns the case's lock on a new client, with a TTL short enough to wait for its expiry.
+    pub(crate) async fn short_lock(&self) -> Result<Lock> {
+        self.short_lock_of(self.client().await?)
     }
 
-    /// The same, for this client.
-    pub(crate) fn brief_lock_of(&self, client: Client) -> Result<Lock> {
+    /// Like [`short_lock`](Self::short_lock), on the given client.
+    pub(crate) fn short_lock_of(&self, client: Client) -> Result<Lock> {
         Ok(self.builder(client, self.name()).ttl(self.traits().term).build()?)
     }
 
-    /// Any lock, with the term of [`lock`](Self::lock).
+    /// Returns a builder for a lock of any name, with the TTL of [`lock`](Self::lock).
     pub(crate) fn builder(&self, client: Client, name: impl AsRef<[u8]>) -> LockBuilder {
-        let pause = (Duration::from_millis(10), Duration::from_millis(100));
-        Lock::builder(client, name).ttl(TERM).poll_pause(pause.0, pause.1)
+        let shortest_pause = Duration::from_millis(10);
+        let longest_pause = Duration::from_millis(100);
+        Lock::builder(client, name).ttl(TTL).poll_pause(shortest_pause, longest_pause)
     }
 
-    /// For how long to hold what is to be held for long, if `cargo xtask soak` says it.
-    pub(crate) fn long() -> Duration {
+    /// Returns how long `cargo xtask soak` wants leases to be held. It is zero in other runs.
+    pub(crate) fn soak_time() -> Duration {
         let seconds = env::var("TENURE_BEHAVIOUR_SECONDS").ok();
         Duration::from_secs(seconds.and_then(|seconds| seconds.parse().ok()).unwrap_or_default())
     }
 
-    /// A process that takes the lock of this case, and holds it until it is killed.
+    /// Starts a process that acquires the case's lock, and holds it until it is killed.
     pub(crate) async fn other_process(&self) -> Result<OtherProcess> {
         self.other(Role::Holder).await
     }
 
-    /// A process that leads the election of this case, with this value, until it is killed.
+    /// Starts a process that leads the case's election with `value`, until it is killed.
     pub(crate) async fn other_leader(&self, value: &str) -> Result<OtherProcess> {
         self.other(Role::Leader(value)).await
     }
 
-    /// A process that holds the lock of this case in this role, until it is killed.
+    /// Starts a process that holds the case's lock in `role`, until it is killed.
     pub(crate) async fn other(&self, role: Role<'_>) -> Result<OtherProcess> {
         OtherProcess::start(&self.subject, &self.address(), self.name(), role).await
     }
 
-    /// The servers, to be harmed: only of a case that asked for its own.
+    /// Returns the servers, to kill or suspend them. Fails unless the case has its own servers.
     pub(crate) fn servers(&mut self) -> Result<&mut (dyn Rig + 'static)> {
         Arc::get_mut(&mut self.rig).context("the case shares its servers")
     }
@@ -145,62 +148,63 @@ impl Ground {
     }
 }
 
-/// Waits for a turn to load the machine. With more at a time, other cases would miss their TTLs.
+/// Waits for a permit to load the machine. With more such cases at once, others would miss their
+/// TTLs.
 pub(crate) async fn heavy_load() -> Result<SemaphorePermit<'static>> {
-    static TURNS: Semaphore = Semaphore::const_new(2);
-    Ok(TURNS.acquire().await?)
+    static PERMITS: Semaphore = Semaphore::const_new(2);
+    Ok(PERMITS.acquire().await?)
 }
 
 /// The proxies between a client and the servers of its store.
 pub(crate) struct Proxies(Vec<Proxy>);
 
 impl Proxies {
-    /// What the client says gets lost.
+    /// Discards the client's requests while `on` is true.
     pub(crate) fn swallow(&self, on: bool) {
         self.0.iter().for_each(|proxy| proxy.swallow(on));
     }
 
-    /// Each new connection carries nothing for this long.
+    /// Forwards nothing during the first `time` of each new connection.
     pub(crate) fn stall_new_connections(&self, time: Duration) {
         self.0.iter().for_each(|proxy| proxy.stall_new_connections(time));
     }
 
-    /// Answers wait.
+    /// Delays the servers' replies while `on` is true.
     pub(crate) fn hold(&self, on: bool) {
         self.0.iter().for_each(|proxy| proxy.hold(on));
     }
 
-    /// One request waits, after so many others, and can be overtaken.
+    /// Lets `after` requests pass, then delays one, so that others can overtake it.
     pub(crate) fn detain(&self, after: Option<usize>) {
         self.0.iter().for_each(|proxy| proxy.detain(after));
     }
 
-    /// The next answer of a server from now on, even if it waits.
+    /// Waits for the next reply of any server, even one that is delayed.
     pub(crate) fn answered(&self) -> impl Future<Output = Result<()>> {
         within("an answer", self.any(|proxy| Box::pin(proxy.answered())))
     }
 
-    /// How many connections the client has to the server that has most of them.
+    /// Returns the highest number of connections that the client has open to one server.
     pub(crate) fn connections(&self) -> usize {
         self.0.iter().map(Proxy::open_connections).max().unwrap_or_default()
     }
 
-    /// How often the client spoke and was answered.
+    /// Returns the number of round trips to all servers.
     pub(crate) fn round_trips(&self) -> usize {
         self.0.iter().map(Proxy::round_trips).sum()
     }
 
-    /// Every connection ends.
+    /// Closes every connection.
     pub(crate) fn cut(&self) {
         self.0.iter().for_each(Proxy::cut);
     }
 
-    /// The next time from now on that a client says something.
+    /// Waits for the client's next request.
     pub(crate) fn heard(&self) -> impl Future<Output = Result<()>> {
-        within("somebody to say something", self.any(|proxy| Box::pin(proxy.heard())))
+        within("a request", self.any(|proxy| Box::pin(proxy.heard())))
     }
 
-    /// What happens at one of them.
+    /// Waits until `event` happens at any of the proxies.
     fn any<'a>(
         &'a self,
         event: fn(&'a Proxy) -> Pin<Box<dyn Future<Output = ()> + 'a>>,
@@ -213,16 +217,17 @@ impl Proxies {
     }
 }
 
-/// What must come to an end.
+/// Awaits `work`, and fails after [`TIMEOUT`]. `what` names the awaited event in the error.
 pub(crate) async fn within<T>(what: &str, work: impl Future<Output = T>) -> Result<T> {
     let done = tokio::time::timeout(TIMEOUT, work).await;
     done.with_context(|| format!("waited {TIMEOUT:?} for {what}"))
 }
 
-/// Polls `work` this often, or until it waits for something that may never come, then drops it, unless
-/// it was done.
+/// Polls `work` at most `polls` times and drops it. Returns its result if it finished.
+///
+/// It is dropped sooner if the polls take too long, as it may wait for something that never comes.
 pub(crate) async fn dropped_after<T>(polls: usize, work: impl Future<Output = T>) -> Option<T> {
-    const QUIET: Duration = Duration::from_millis(200);
+    const LIMIT: Duration = Duration::from_millis(200);
     let mut work = pin!(work);
     let mut left = polls;
     let polled = poll_fn(|cx| {
@@ -232,31 +237,31 @@ pub(crate) async fn dropped_after<T>(polls: usize, work: impl Future<Output = T>
         left -= 1;
         match work.as_mut().poll(cx) {
             Poll::Ready(done) => Poll::Ready(Some(done)),
-            // The last poll is not waited for.
+            // After the last poll, drop it without waiting for a wake-up.
             Poll::Pending if left == 0 => Poll::Ready(None),
             Poll::Pending => Poll::Pending,
         }
     });
-    tokio::time::timeout(QUIET, polled).await.ok().flatten()
+    tokio::time::timeout(LIMIT, polled).await.ok().flatten()
 }
 
-/// Acquires, or says why not within [`TIMEOUT`].
-pub(crate) async fn take(lock: &Lock) -> Result<Guard> {
-    lock.acquire_timeout(TIMEOUT).await.with_context(|| format!("{lock:?} is not to be had"))
+/// Acquires `lock` within [`TIMEOUT`].
+pub(crate) async fn acquire(lock: &Lock) -> Result<Guard> {
+    lock.acquire_timeout(TIMEOUT).await.with_context(|| format!("cannot acquire {lock:?}"))
 }
 
-/// Acquires a lock that nobody has any more. A lease of [`TERM`] that was left behind is still there when this gives
-/// up.
-pub(crate) async fn take_freed(lock: &Lock) -> Result<Guard> {
+/// Acquires a lock that should have been released. Gives up before a leftover lease of [`TTL`]
+/// would expire.
+pub(crate) async fn acquire_freed(lock: &Lock) -> Result<Guard> {
     let freed = lock.acquire_timeout(SOON).await;
     let guard = freed.with_context(|| format!("{lock:?} is not free after {SOON:?}"))?;
-    let lasts = guard.remaining().is_none_or(|left| left > SOON);
-    ensure!(lasts, "a term that is cut to {:?} shows nothing", guard.remaining());
+    let is_long_enough = guard.remaining().is_none_or(|left| left > SOON);
+    ensure!(is_long_enough, "a TTL of {:?} is too short for this check", guard.remaining());
     Ok(guard)
 }
 
-/// Gives back, and the store must say so.
-pub(crate) async fn give_back(guard: impl Into<MultiGuard>) -> Result<()> {
+/// Releases `guard`, and checks that the store confirms it.
+pub(crate) async fn release(guard: impl Into<MultiGuard>) -> Result<()> {
     let guard = guard.into();
     let session = matches!(guard.held(), Some(Basis::Session { .. }));
     let released = within("the release", guard.release()).await?;
@@ -265,42 +270,43 @@ pub(crate) async fn give_back(guard: impl Into<MultiGuard>) -> Result<()> {
     Ok(())
 }
 
-/// Nobody gets it who asks while `guard` holds it.
-pub(crate) async fn excludes(guard: &Guard, lock: &Lock) -> Result<()> {
-    match is_taken(lock).await {
-        // It ended before the other was granted.
+/// Checks that `lock` is busy while `guard` is held.
+pub(crate) async fn ensure_excludes(guard: &Guard, lock: &Lock) -> Result<()> {
+    match ensure_busy(lock).await {
+        // The guard's lease ended before the second grant.
         Err(_) if guard.held().is_none() => Ok(()),
         answer => answer,
     }
 }
 
-/// Checks that `guard` is still held and excludes `lock`. A second holder is never reported as a mere loss.
-pub(crate) async fn is_kept(guard: &Guard, lock: &Lock) -> Result<()> {
+/// Checks that `guard` is still held and excludes `lock`. A second holder is never reported as a
+/// mere loss.
+pub(crate) async fn ensure_kept(guard: &Guard, lock: &Lock) -> Result<()> {
     if guard.held().is_some() {
-        is_taken(lock).await?;
+        ensure_busy(lock).await?;
     }
     ensure!(guard.held().is_some(), "lost: {:?}", guard.status().borrow());
     Ok(())
 }
 
-/// Somebody else has it, and nobody gets it who asks.
-pub(crate) async fn is_taken(lock: &Lock) -> Result<()> {
-    is_refused(|| lock.try_acquire()).await
+/// Checks that the store reports `lock` as busy.
+pub(crate) async fn ensure_busy(lock: &Lock) -> Result<()> {
+    ensure_refused(|| lock.try_acquire()).await
 }
 
-/// The store answers `attempt` with "busy".
-pub(crate) async fn is_refused<G: Debug, F>(attempt: impl Fn() -> F) -> Result<()>
+/// Checks that the store answers `attempt` with "busy".
+pub(crate) async fn ensure_refused<G: Debug, F>(attempt: impl Fn() -> F) -> Result<()>
 where
     F: Future<Output = Result<G, AcquireError>>,
 {
-    match answer_to(attempt).await? {
+    match retry_until_answered(attempt).await? {
         None => Ok(()),
         Some(guard) => bail!("one holder too many: {guard:?}"),
     }
 }
 
 /// Repeats `attempt` until the store answers it. Returns `None` for "busy".
-pub(crate) async fn answer_to<G, F>(attempt: impl Fn() -> F) -> Result<Option<G>>
+pub(crate) async fn retry_until_answered<G, F>(attempt: impl Fn() -> F) -> Result<Option<G>>
 where
     F: Future<Output = Result<G, AcquireError>>,
 {
@@ -308,7 +314,7 @@ where
         loop {
             match attempt().await {
                 // The machine is busy, or a cluster has just been started.
-                Err(AcquireError::Failed(error)) if !is_for_good(&error) => {}
+                Err(AcquireError::Failed(error)) if !is_permanent(&error) => {}
                 Err(AcquireError::Busy(_)) => break Ok(None),
                 answer => break answer.map(Some),
             }
@@ -318,12 +324,12 @@ where
     within("an answer", answered).await?.context("a grant or \"busy\" was expected")
 }
 
-fn is_for_good(error: &StoreError) -> bool {
+fn is_permanent(error: &StoreError) -> bool {
     matches!(error.failure(), Failure::Refused { permanent: true, .. })
 }
 
-/// A request of a machine that is played by the case.
-pub(crate) async fn ask(
+/// Sends one request to the store, as the core's state machine would.
+pub(crate) async fn send_raw(
     client: &Client,
     name: &str,
     request: RequestKind,
@@ -335,37 +341,36 @@ pub(crate) async fn ask(
     Ok(client.execute(call).await?.reply)
 }
 
-/// Asks for the lease as a machine would, and expects it.
-pub(crate) async fn granted(ground: &Ground, client: &Client, nonce: Nonce) -> Result<Token> {
+/// Acquires the case's lock for `nonce` with raw requests, and returns the grant's token.
+pub(crate) async fn acquire_raw(fixture: &Fixture, client: &Client, nonce: Nonce) -> Result<Token> {
     let queueing = client.profile().waiting == Waiting::Queue;
     let request = if queueing {
-        RequestKind::Enqueue { nonce, term: TERM }
+        RequestKind::Enqueue { nonce, term: TTL }
     } else {
-        RequestKind::Acquire { nonce, term: TERM, block: false }
+        RequestKind::Acquire { nonce, term: TTL, block: false }
     };
-    let mut answer = ask(client, ground.name(), request).await?;
+    let mut answer = send_raw(client, fixture.name(), request).await?;
     if matches!(answer, Reply::Enqueued { .. }) {
-        answer = ask(client, ground.name(), RequestKind::Claim { nonce, term: TERM }).await?;
+        answer = send_raw(client, fixture.name(), RequestKind::Claim { nonce, term: TTL }).await?;
     }
-    let Reply::Granted { nonce: of, token, .. } = answer else { bail!("{answer:?}") };
-    ensure!(of == nonce, "another's grant");
+    let Reply::Granted { nonce: granted_to, token, .. } = answer else { bail!("{answer:?}") };
+    ensure!(granted_to == nonce, "the grant is for another nonce");
     Ok(token)
 }
 
-/// Gives back what was [`granted`].
-pub(crate) async fn release(ground: &Ground, client: &Client, nonce: Nonce) -> Result<()> {
-    let answer = ask(client, ground.name(), RequestKind::Release { nonce }).await?;
+/// Releases a grant of [`acquire_raw`].
+pub(crate) async fn release_raw(fixture: &Fixture, client: &Client, nonce: Nonce) -> Result<()> {
+    let answer = send_raw(client, fixture.name(), RequestKind::Release { nonce }).await?;
     ensure!(answer == Reply::Released, "{answer:?}");
     Ok(())
 }
 
-/// A nonce that no other attempt has.
+/// Returns a nonce that no other attempt has: a counter, the process ID, and padding.
 pub(crate) fn fresh_nonce() -> Nonce {
     static NONCES: AtomicU64 = AtomicU64::new(1);
+    let number = NONCES.fetch_add(1, Ordering::Relaxed);
     let mut bytes = [0x5a; 16];
-    let number = NONCES.fetch_add(1, Ordering::Relaxed).to_be_bytes();
-    bytes.iter_mut().zip(number).for_each(|(byte, part)| *byte = part);
-    let process = std::process::id().to_be_bytes();
-    bytes.iter_mut().skip(8).zip(process).for_each(|(byte, part)| *byte = part);
+    bytes[..8].copy_from_slice(&number.to_be_bytes());
+    bytes[8..12].copy_from_slice(&std::process::id().to_be_bytes());
     Nonce::from_bytes(bytes)
 }
