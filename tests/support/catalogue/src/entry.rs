@@ -17,7 +17,7 @@ pub struct Entry {
     pub enabled: bool,
     /// Whether it refuses clients before `tenure store init`.
     pub needs_init: bool,
-    /// What is expected of it.
+    /// The guarantees and features that the behaviour suite expects of it.
     pub traits: Traits,
     pub(crate) start: fn() -> Result<Vec<Server>>,
     pub(crate) url: fn(&[u16], &Path) -> String,
@@ -26,10 +26,10 @@ pub struct Entry {
 impl Entry {
     /// Starts its servers, without initialising the store.
     pub fn start(&'static self) -> Result<Deployment> {
-        // Beside the program, since the system's temporary folder may not be on a disk.
+        // Use the program's folder, since the system's temporary folder may not be on a disk.
         let exe = env::current_exe()?;
         let on_disk = exe.parent().context("no folder")?;
-        // All cases write to one SQLite file in turn, and would wait for whatever else uses the disk.
+        // All cases queue for one SQLite file, and on a disk they would also wait for other I/O.
         let parent = if self.name == "sqlite" { Path::new("/dev/shm") } else { on_disk };
         // On Windows, other users can often write to the folder of a build.
         let folder =
@@ -37,7 +37,7 @@ impl Entry {
         Ok(Deployment { entry: self, servers: (self.start)()?, folder })
     }
 
-    /// Returns its URL, given the ports of its servers or of proxies before them, and its folder.
+    /// Returns its URL, given its folder and the ports of its servers or of their proxies.
     #[must_use]
     pub fn url(&self, ports: &[u16], folder: &Path) -> String {
         (self.url)(ports, folder)
@@ -48,7 +48,7 @@ impl Entry {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Deployment {
-    /// What it is.
+    /// The configuration that was started.
     pub entry: &'static Entry,
     /// Its servers, in the order in which they start.
     pub servers: Vec<Server>,

@@ -1,4 +1,4 @@
-//! Azurite, Microsoft's emulator of Azure Storage. It keeps everything in memory: killed, it has forgotten.
+//! Azurite, Microsoft's emulator of Azure Storage. It keeps its data in memory, so a kill loses it.
 
 use std::process::Command;
 
@@ -6,14 +6,14 @@ use anyhow::Result;
 
 use crate::{Place, Server, node, server::Recipe};
 
-/// The account that each has.
+/// The name of the emulator's built-in account.
 pub const ACCOUNT: &str = "devstoreaccount1";
 
 /// The account's key, as Microsoft publishes it.
 pub const KEY: &str =
     "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw==";
 
-/// One that serves blobs. There is no container yet.
+/// Starts the blob service, without any container.
 ///
 /// # Errors
 ///
@@ -22,7 +22,7 @@ pub fn start_blobs() -> Result<Server> {
     Server::start(Azurite { service: "blob" })
 }
 
-/// One that serves tables. There is no table yet.
+/// Starts the table service, without any table.
 ///
 /// # Errors
 ///
@@ -47,7 +47,7 @@ impl Recipe for Azurite {
         server
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("successfully")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("successfully")
     }
 }

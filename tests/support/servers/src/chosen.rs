@@ -19,8 +19,8 @@ pub const MOTO: &str = "TENURE_MOTO";
 /// Names the folder that contains `kube-apiserver` and `kube-scheduler`.
 pub const KUBERNETES: &str = "TENURE_KUBERNETES";
 
-/// Returns `program` in the folder that `variable` names, or else where `cargo xtask setup` installs
-/// the tool `name`.
+/// Returns `program` in the folder that `variable` names, or else where `cargo xtask setup`
+/// installs the tool `name`.
 pub(crate) fn tool(variable: &str, name: &str, program: &str) -> PathBuf {
     let exe = env::current_exe().unwrap_or_default();
     let mut installed = exe.ancestors().map(|folder| folder.join("tools").join(name).join("bin"));

@@ -1,4 +1,4 @@
-//! Vercel's server that speaks as Cosmos DB does. It keeps everything in memory, and lets everybody in.
+//! Vercel's emulator of Cosmos DB. It keeps its data in memory, and accepts any key.
 
 use std::{fs, process::Command};
 
@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::{Place, Server, node, server::Recipe};
 
-/// One without TLS. There is no database yet.
+/// Starts the emulator without TLS, and without any database.
 ///
 /// # Errors
 ///
@@ -21,20 +21,21 @@ impl Recipe for Cosmos {
     const NAME: &'static str = "cosmosdb-server";
 
     fn prepare(&self, place: &Place) -> Result<()> {
-        Ok(fs::write(place.folder.join(MENDED), include_str!("cosmos.cjs"))?)
+        Ok(fs::write(place.folder.join(PATCH_FILE), include_str!("cosmos.cjs"))?)
     }
 
     fn command(&self, place: &Place) -> Command {
         let mut server = node::script("@vercel/cosmosdb-server/lib/cli.js");
-        server.env("NODE_OPTIONS", format!("--require={}", place.folder.join(MENDED).display()));
+        server
+            .env("NODE_OPTIONS", format!("--require={}", place.folder.join(PATCH_FILE).display()));
         server.args(["--no-ssl", "--host", "127.0.0.1", "--port", &place.port.to_string()]);
         server
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("Ready to accept")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("Ready to accept")
     }
 }
 
-/// In the server's folder.
-const MENDED: &str = "mended.cjs";
+/// The file in the server's folder that holds `cosmos.cjs`, a workaround for a bug of the emulator.
+const PATCH_FILE: &str = "mended.cjs";

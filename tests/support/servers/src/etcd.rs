@@ -14,50 +14,51 @@ use crate::{
     server::{Recipe, free_ports},
 };
 
-/// A cluster of one `etcd`, with these flags besides. With `--cert-file` among them it speaks TLS.
+/// Starts a single `etcd` with these additional flags. It serves TLS if they include `--cert-file`.
 ///
 /// # Errors
 ///
 /// It does not start.
 pub fn start(flags: &[&str]) -> Result<Server> {
-    Server::start(Etcd { flags: owned(flags), part: Part::Alone })
+    Server::start(Etcd { flags: owned(flags), role: Role::Alone })
 }
 
-/// A cluster of three, with these flags besides.
+/// Starts a cluster of three with these additional flags.
 ///
 /// # Errors
 ///
 /// It does not start.
 pub fn start_three(flags: &[&str]) -> Result<[Server; 3]> {
     let peer_ports = free_ports()?;
-    // None serves before most of them do.
+    // Start them in parallel, because none is ready until a majority is running.
     let starting = [0, 1, 2].map(|number| {
-        let etcd = Etcd { flags: owned(flags), part: Part::OfThree { number, peer_ports } };
+        let etcd = Etcd { flags: owned(flags), role: Role::OfThree { number, peer_ports } };
         thread::spawn(|| Server::start(etcd))
     });
     let [one, two, three] = starting.map(|start| start.join().map_err(|_| anyhow!("panicked"))?);
     Ok([one?, two?, three?])
 }
 
-/// A cluster of one, restored from this snapshot.
+/// Starts a single `etcd` that is restored from `snapshot`.
 ///
 /// # Errors
 ///
 /// It does not start.
 pub fn start_from(snapshot: &Path) -> Result<Server> {
-    Server::start(Etcd { flags: Vec::new(), part: Part::Restored { from: snapshot.into() } })
+    Server::start(Etcd { flags: Vec::new(), role: Role::Restored { from: snapshot.into() } })
 }
 
-/// A learner, added to the cluster of this server alone.
+/// Starts a learner, and adds it to the cluster whose only member is `of`.
 ///
 /// # Errors
 ///
 /// It does not start.
 pub fn start_learner(of: &Server) -> Result<Server> {
     let members = output(etcdctl(of.port()).args(["member", "list"]))?;
+    // The columns are ID, status, name and peer URL.
     let voter = members.split(", ").nth(3).context("no member")?.to_owned();
-    let part = Part::Learner { of_port: of.port(), voter };
-    Server::start(Etcd { flags: owned(&["--initial-cluster-state=existing"]), part })
+    let role = Role::Learner { of_port: of.port(), voter };
+    Server::start(Etcd { flags: owned(&["--initial-cluster-state=existing"]), role })
 }
 
 /// Starts `etcd grpc-proxy` in front of the server on this port.
@@ -69,7 +70,7 @@ pub fn start_proxy(etcd_port: u16) -> Result<Server> {
     Server::start(GrpcProxy { etcd_port })
 }
 
-/// `etcdctl`, set up for the server on this port.
+/// Returns an `etcdctl` command for the server on this port.
 #[must_use]
 pub fn etcdctl(port: u16) -> Command {
     let mut etcdctl = Command::new("etcdctl");
@@ -79,11 +80,11 @@ pub fn etcdctl(port: u16) -> Command {
 
 struct Etcd {
     flags: Vec<String>,
-    part: Part,
+    role: Role,
 }
 
-/// The part that it plays in its cluster.
-enum Part {
+/// How a server joins its cluster.
+enum Role {
     Alone,
     OfThree {
         number: usize,
@@ -94,7 +95,7 @@ enum Part {
     },
     Learner {
         of_port: u16,
-        /// Where the voting member talks to others.
+        /// The peer URL of the voting member.
         voter: String,
     },
 }
@@ -103,10 +104,11 @@ impl Recipe for Etcd {
     const NAME: &'static str = "etcd";
 
     fn prepare(&self, place: &Place) -> Result<()> {
-        let (name, peer) = (self.name(), self.peer(place));
-        match &self.part {
-            Part::Alone | Part::OfThree { .. } => {}
-            Part::Restored { from } => {
+        let name = self.name();
+        let peer = self.peer(place);
+        match &self.role {
+            Role::Alone | Role::OfThree { .. } => {}
+            Role::Restored { from } => {
                 let mut restore = etcdctl(place.port);
                 restore.args(["snapshot", "restore", "--name", &name]).arg(from);
                 restore.arg("--data-dir").arg(place.folder.join("data"));
@@ -114,7 +116,7 @@ impl Recipe for Etcd {
                 restore.args(["--initial-cluster", &self.cluster(place)]);
                 output(&mut restore)?;
             }
-            Part::Learner { of_port, .. } => {
+            Role::Learner { of_port, .. } => {
                 let urls = format!("--peer-urls={peer}");
                 output(etcdctl(*of_port).args(["member", "add", &name, "--learner", &urls]))?;
             }
@@ -135,38 +137,42 @@ impl Recipe for Etcd {
         server
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("serving client traffic") || said.contains("serving insecure client")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("serving client traffic") || log.contains("serving insecure client")
     }
 }
 
 impl Etcd {
     fn name(&self) -> String {
-        match &self.part {
-            Part::Alone | Part::Restored { .. } => member(0),
-            Part::OfThree { number, .. } => member(*number),
-            Part::Learner { .. } => "learner".to_owned(),
+        match &self.role {
+            Role::Alone | Role::Restored { .. } => member_name(0),
+            Role::OfThree { number, .. } => member_name(*number),
+            Role::Learner { .. } => "learner".to_owned(),
         }
     }
 
-    /// Where it talks to other members.
+    /// Returns the URL at which other members reach this one.
     fn peer(&self, place: &Place) -> String {
-        match &self.part {
-            Part::OfThree { number, peer_ports } => local(peer_ports[*number]),
-            Part::Alone | Part::Restored { .. } | Part::Learner { .. } => local(place.peer_port),
+        match &self.role {
+            Role::OfThree { number, peer_ports } => local_url(peer_ports[*number]),
+            Role::Alone | Role::Restored { .. } | Role::Learner { .. } => {
+                local_url(place.peer_port)
+            }
         }
     }
 
+    /// Returns the value of `--initial-cluster`.
     fn cluster(&self, place: &Place) -> String {
         let own = format!("{}={}", self.name(), self.peer(place));
-        match &self.part {
-            Part::Alone | Part::Restored { .. } => own,
-            Part::OfThree { peer_ports, .. } => {
+        match &self.role {
+            Role::Alone | Role::Restored { .. } => own,
+            Role::OfThree { peer_ports, .. } => {
                 let peers = peer_ports.iter().enumerate();
-                let peers = peers.map(|(n, &port)| format!("{}={}", member(n), local(port)));
+                let peers =
+                    peers.map(|(n, &port)| format!("{}={}", member_name(n), local_url(port)));
                 peers.collect::<Vec<_>>().join(",")
             }
-            Part::Learner { voter, .. } => format!("{}={voter},{own}", member(0)),
+            Role::Learner { voter, .. } => format!("{}={voter},{own}", member_name(0)),
         }
     }
 }
@@ -179,15 +185,16 @@ impl Recipe for GrpcProxy {
     const NAME: &'static str = "etcd grpc-proxy";
 
     fn command(&self, place: &Place) -> Command {
-        let (mut proxy, address) = (program(), format!("127.0.0.1:{}", place.port));
+        let mut proxy = program();
+        let address = format!("127.0.0.1:{}", place.port);
         proxy.args(["grpc-proxy", "start", &format!("--endpoints=127.0.0.1:{}", self.etcd_port)]);
         proxy.args(["--listen-addr", &address, "--advertise-client-url", &address]);
         proxy.current_dir(&place.folder);
         proxy
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("started gRPC proxy")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("started gRPC proxy")
     }
 }
 
@@ -195,11 +202,11 @@ fn program() -> Command {
     Command::new(chosen::folder(chosen::ETCD).unwrap_or_default().join("etcd"))
 }
 
-fn member(number: usize) -> String {
+fn member_name(number: usize) -> String {
     format!("m{number}")
 }
 
-fn local(port: u16) -> String {
+fn local_url(port: u16) -> String {
     format!("http://127.0.0.1:{port}")
 }
 

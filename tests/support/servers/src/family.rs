@@ -1,11 +1,12 @@
-//! A process and all that it started.
+//! Signals a process together with its descendants.
 
 use std::{fs, iter, thread::sleep, time::Duration};
 
 use crate::system::{self, Signal};
 
-/// A process and its descendants, the process first. They are found before one of them is told
-/// anything: those of a parent that ended are nobody's.
+/// The IDs of a process and its descendants, the process first.
+///
+/// They are collected before any is signalled, because orphans can no longer be found.
 pub(crate) struct Family(Vec<u32>);
 
 impl Family {
@@ -16,13 +17,13 @@ impl Family {
 
     pub(crate) fn signal(&self, signal: Signal) {
         for &pid in &self.0 {
-            // One that has ended meanwhile needs no signal.
+            // This fails only if the process has already exited.
             let _ = system::signal(pid, signal);
         }
     }
 
-    /// Suspends them, and waits up to about 5 s for that. Until one thread has been scheduled to
-    /// handle the signal, the others keep running.
+    /// Suspends the processes, and waits up to about 5 s for that. Until one thread has been
+    /// scheduled to handle the signal, the others keep running.
     pub(crate) fn suspend(&self) {
         self.signal(Signal::STOP);
         for _ in 0..2_500 {
@@ -33,15 +34,15 @@ impl Family {
         }
     }
 
-    /// Waits until none of them runs any more.
+    /// Waits until all the processes have exited.
     pub(crate) fn wait(&self) {
-        while self.0.iter().any(|&pid| runs(pid)) {
+        while self.0.iter().any(|&pid| is_running(pid)) {
             sleep(Duration::from_millis(2));
         }
     }
 }
 
-/// What a process started; nothing, if it is gone.
+/// Returns the children of a process, or none if it has exited.
 fn children(pid: u32) -> Vec<u32> {
     let Ok(threads) = fs::read_dir(format!("/proc/{pid}/task")) else { return Vec::new() };
     let lists = threads.flatten().map(|thread| fs::read_to_string(thread.path().join("children")));
@@ -58,8 +59,8 @@ fn is_suspended(pid: u32) -> bool {
     })
 }
 
-/// Whether it is there, and more than the exit code that nobody has asked for.
-fn runs(pid: u32) -> bool {
+/// Returns whether a process exists and is not a zombie.
+fn is_running(pid: u32) -> bool {
     let state = fs::read_to_string(format!("/proc/{pid}/stat"));
     state.is_ok_and(|state| !state.rsplit(')').next().is_some_and(|rest| rest.starts_with(" Z")))
 }

@@ -29,7 +29,8 @@ impl Recipe for HaProxy {
         // PostgreSQL 14 and later report their role in the reply to a startup message.
         let startup = hex(b"\0\0\0\x17\0\x03\0\0user\0postgres\0\0");
         let backend = |name: &str, role: &[u8]| {
-            let ([one, two], role) = (self.ports, hex(role));
+            let [one, two] = self.ports;
+            let role = hex(role);
             format!(
                 "backend {name}
                    option tcp-check
@@ -68,7 +69,7 @@ impl Recipe for HaProxy {
     }
 
     /// Until the first check, it takes the standby for a primary too.
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("is DOWN")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("is DOWN")
     }
 }

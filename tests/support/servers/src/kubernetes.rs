@@ -78,8 +78,8 @@ pub fn grant(port: u16, user: &str, role: &str) -> Result<()> {
 ///
 /// The response has an error status.
 pub fn request(port: u16, method: &str, path: &str, body: &str) -> Result<String> {
-    let (url, login) =
-        (format!("https://127.0.0.1:{port}{path}"), format!("authorization: Bearer {ADMIN}"));
+    let url = format!("https://127.0.0.1:{port}{path}");
+    let login = format!("authorization: Bearer {ADMIN}");
     let mut args = vec!["-X", method, "-H", &login, &url];
     if !body.is_empty() {
         args.extend(["-H", "content-type: application/yaml", "--data-binary", body]);
@@ -87,7 +87,8 @@ pub fn request(port: u16, method: &str, path: &str, body: &str) -> Result<String
     curl(&args)
 }
 
-/// Writes a kubeconfig at `path`, in one step. `cluster` and `user` are fields of YAML's flow style.
+/// Writes a kubeconfig at `path`, in one step. `cluster` and `user` are fields of YAML's flow
+/// style.
 ///
 /// # Errors
 ///
@@ -127,7 +128,8 @@ pub fn url(port: u16, folder: &Path) -> String {
 /// The key of the server's CA cannot be read.
 pub fn client_certificate(api: &Server, expiry: SystemTime) -> Result<[String; 2]> {
     let ca_key = KeyPair::from_pem(&fs::read_to_string(api.folder().join("clients.key"))?)?;
-    let (mut client, key) = (CertificateParams::default(), KeyPair::generate()?);
+    let mut client = CertificateParams::default();
+    let key = KeyPair::generate()?;
     client.distinguished_name.push(DnType::CommonName, "locker");
     client.not_after = expiry.into();
     Ok([client.signed_by(&key, &Issuer::new(client_ca(), ca_key))?.pem(), key.serialize_pem()])
@@ -189,8 +191,8 @@ impl Recipe for Candidate {
         scheduler
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.to_lowercase().contains("attempting to acquire leader lease")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.to_lowercase().contains("attempting to acquire leader lease")
     }
 }
 
@@ -234,8 +236,8 @@ impl Recipe for ApiServer {
         server
     }
 
-    fn serves(&self, place: &Place, said: &str) -> bool {
-        if !said.contains("Serving securely") {
+    fn is_ready(&self, place: &Place, log: &str) -> bool {
+        if !log.contains("Serving securely") {
             return false;
         }
         sleep(Duration::from_millis(300));

@@ -27,7 +27,7 @@ impl Recipe for Kvrocks {
         server
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("Ready to accept connections")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("Ready to accept connections")
     }
 }

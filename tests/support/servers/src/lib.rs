@@ -1,7 +1,8 @@
 //! Real servers for tests.
 //!
-//! Each runs on a free port of 127.0.0.1, in a temporary folder of its own, and ends with its
-//! [`Server`]. One that cannot be started is an error: a test that was skipped has shown nothing.
+//! Each runs on a free port of 127.0.0.1, in its own temporary folder, and stops when its
+//! [`Server`] is dropped. A server that cannot be started is an error, because a skipped test
+//! proves nothing.
 
 pub mod azurite;
 pub mod chosen;
@@ -10,7 +11,6 @@ mod curl;
 pub mod etcd;
 mod family;
 pub mod haproxy;
-mod heir;
 pub mod kubernetes;
 pub mod kvrocks;
 pub mod mariadb;
@@ -29,6 +29,7 @@ mod template;
 pub mod this_program;
 mod until;
 mod url;
+mod watchdog;
 pub mod zookeeper;
 
 pub use output::output;

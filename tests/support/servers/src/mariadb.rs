@@ -6,8 +6,8 @@ use anyhow::Result;
 
 use crate::{Place, Server, chosen, mysql, server::Recipe, system, template};
 
-/// A `mariadbd` whose user `root` has no password, with these options besides. Starts
-/// MySQL instead if [`chosen::MYSQL`] is set.
+/// Starts `mariadbd` with these additional options, or MySQL if [`chosen::MYSQL`] is set. The user
+/// `root` has no password.
 ///
 /// # Errors
 ///
@@ -28,10 +28,10 @@ impl Recipe for MariaDb {
 
     fn prepare(&self, place: &Place) -> Result<()> {
         if system::is_root() {
-            let mut own = Command::new("chown");
-            let owned = own.arg("mysql:").arg(&place.folder).status()?;
-            anyhow::ensure!(owned.success(), "there is no user mysql");
+            let status = Command::new("chown").arg("mysql:").arg(&place.folder).status()?;
+            anyhow::ensure!(status.success(), "there is no user mysql");
         }
+
         let mut install = Command::new("mariadb-install-db");
         install.arg("--no-defaults").args(as_user()).arg(own_tmpdir(place));
         install.args(["--auth-root-authentication-method=normal", "--skip-test-db"]);
@@ -42,7 +42,7 @@ impl Recipe for MariaDb {
 
     fn command(&self, place: &Place) -> Command {
         let mut server = Command::new("mariadbd");
-        // The first argument: nothing of this host's own configuration.
+        // `--no-defaults` ignores this host's configuration, and must come first.
         server.arg("--no-defaults").args(as_user()).arg(own_tmpdir(place));
         server.arg(format!("--datadir={}", place.folder.join("data").display()));
         server.arg(format!("--socket={}", place.folder.join("socket").display()));
@@ -52,17 +52,18 @@ impl Recipe for MariaDb {
         server
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("ready for connections")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("ready for connections")
     }
 }
 
-/// A server that starts removes the temporary tables that it finds, also those of others.
+/// Returns the option for a private temporary folder. A starting server removes all the temporary
+/// tables that it finds, including those of other servers.
 fn own_tmpdir(place: &Place) -> String {
     format!("--tmpdir={}", place.folder.display())
 }
 
-/// MariaDB changes to another user by itself.
+/// Returns the option with which MariaDB drops root's privileges, if it has them.
 fn as_user() -> Option<&'static str> {
     system::is_root().then_some("--user=mysql")
 }

@@ -10,8 +10,8 @@ use anyhow::Result;
 
 use crate::{Place, Server, server::Recipe, system, template};
 
-/// Starts the `mysqld` in the folder `programs` with these additional options. Its user `root` has no
-/// password.
+/// Starts the `mysqld` in the folder `programs` with these additional options. Its user `root` has
+/// no password.
 ///
 /// # Errors
 ///
@@ -62,7 +62,7 @@ impl Recipe for MySql {
         server
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("ready for connections")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("ready for connections")
     }
 }

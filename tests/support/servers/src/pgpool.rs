@@ -6,13 +6,13 @@ use anyhow::Result;
 
 use crate::{
     Place, Server,
-    postgres::{give, unprivileged},
+    postgres::{set_owner, unprivileged},
     server::Recipe,
     system::Signal,
 };
 
-/// Starts a `pgpool` in front of `backends`, each with its share of the reads. `settings` are further
-/// lines of its configuration.
+/// Starts a `pgpool` in front of `backends`, each with its share of the reads. `settings` are
+/// further lines of its configuration.
 ///
 /// # Errors
 ///
@@ -35,7 +35,8 @@ impl Recipe for Pgpool {
     const END: Signal = Signal::QUIT;
 
     fn prepare(&self, Place { folder, port, peer_port }: &Place) -> Result<()> {
-        let (here, settings) = (folder.display(), &self.settings);
+        let here = folder.display();
+        let settings = &self.settings;
         let settings = format!(
             "backend_clustering_mode = 'streaming_replication'
             listen_addresses = '127.0.0.1'
@@ -55,9 +56,9 @@ impl Recipe for Pgpool {
         );
         for (name, text) in [("pgpool.conf", &*settings), ("pcp.conf", "")] {
             fs::write(folder.join(name), text)?;
-            give(&folder.join(name))?;
+            set_owner(&folder.join(name))?;
         }
-        give(folder)
+        set_owner(folder)
     }
 
     fn command(&self, Place { folder, .. }: &Place) -> Command {
@@ -67,7 +68,7 @@ impl Recipe for Pgpool {
         server
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("successfully started")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("successfully started")
     }
 }

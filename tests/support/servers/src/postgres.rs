@@ -1,4 +1,4 @@
-//! PostgreSQL, and PgBouncer before it.
+//! PostgreSQL, and PgBouncer in front of it.
 
 use std::{
     fs,
@@ -16,7 +16,7 @@ use crate::{
     template,
 };
 
-/// A `postgres` whose superuser is `postgres`, without a password, with these settings besides.
+/// Starts `postgres` with these additional settings. Its superuser `postgres` has no password.
 ///
 /// # Errors
 ///
@@ -25,8 +25,8 @@ pub fn start(settings: &[(&str, &str)]) -> Result<Server> {
     start_with(&[], settings)
 }
 
-/// The same, with these files in its data folder, by name and content: certificates and keys,
-/// `pg_hba.conf`, or `standby.signal` for a server that takes no writes.
+/// Like [`start`], with extra files in the data folder, given by name and content: certificates and
+/// keys, `pg_hba.conf`, or `standby.signal` for a read-only server.
 ///
 /// # Errors
 ///
@@ -42,8 +42,12 @@ pub fn start_with(files: &[(&str, &str)], settings: &[(&str, &str)]) -> Result<S
 ///
 /// It does not start.
 pub fn standby_of(primary: &Server) -> Result<Server> {
-    let (files, settings, primary) = (Vec::new(), Vec::new(), Some(primary.port()));
-    Server::start(Postgres { programs: programs()?, files, settings, primary })
+    Server::start(Postgres {
+        programs: programs()?,
+        files: Vec::new(),
+        settings: Vec::new(),
+        primary: Some(primary.port()),
+    })
 }
 
 /// Replaces the data of `server` with a copy of `primary`, and restarts it as a standby.
@@ -62,7 +66,7 @@ pub fn rejoin(server: &mut Server, primary: &Server) -> Result<()> {
 ///
 /// # Errors
 ///
-/// The server is not there, or a statement fails.
+/// The server is unreachable, or a statement fails.
 pub fn psql(server: &Server, statements: &[&str]) -> Result<String> {
     let mut psql = Command::new(programs()?.join("psql"));
     psql.args(["-XAtq", "--set=ON_ERROR_STOP=1", "--host=127.0.0.1", "--username=postgres"]);
@@ -70,7 +74,7 @@ pub fn psql(server: &Server, statements: &[&str]) -> Result<String> {
     output(psql.args(statements.iter().map(|statement| format!("--command={statement}"))))
 }
 
-/// A `pgbouncer` with these settings, before the `postgres` on this port.
+/// Starts `pgbouncer` with these settings, in front of the `postgres` on this port.
 ///
 /// # Errors
 ///
@@ -98,7 +102,7 @@ impl Recipe for Postgres {
     const SHUTDOWN: Signal = Signal::INT;
 
     fn prepare(&self, place: &Place) -> Result<()> {
-        give(&place.folder)?;
+        set_owner(&place.folder)?;
         let data = place.folder.join("data");
         if let Some(port) = self.primary {
             copy_from(port, &self.programs, &place.folder)?;
@@ -107,28 +111,30 @@ impl Recipe for Postgres {
             let initdb = || create_data(&self.programs.join("initdb"), &args, &place.folder);
             template::fill(&data, &self.programs.join("postgres"), initdb)?;
         }
-        self.files.iter().try_for_each(|(name, content)| {
-            let file = place.folder.join("data").join(name);
+
+        for (name, content) in &self.files {
+            let file = data.join(name);
             fs::write(&file, content)?;
             system::make_private(&file)?;
-            give(&file)
-        })
+            set_owner(&file)?;
+        }
+        Ok(())
     }
 
     fn command(&self, place: &Place) -> Command {
         let mut server = unprivileged(&self.programs.join("postgres"));
         server.arg("-D").arg(place.folder.join("data")).args(["-p", &place.port.to_string()]);
         server.args(["-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories="]);
-        self.settings.iter().for_each(|setting| {
+        for setting in &self.settings {
             server.args(["-c", setting]);
-        });
+        }
         server.current_dir(&place.folder);
         server
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("database system is ready to accept connections")
-            || said.contains("database system is ready to accept read-only connections")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("database system is ready to accept connections")
+            || log.contains("database system is ready to accept read-only connections")
     }
 }
 
@@ -144,7 +150,8 @@ impl Recipe for PgBouncer {
         let settings: String =
             self.settings.iter().map(|(name, value)| format!("{name} = {value}\n")).collect();
         let file = place.folder.join("pgbouncer.ini");
-        let (port, postgres_port) = (place.port, self.postgres_port);
+        let port = place.port;
+        let postgres_port = self.postgres_port;
         fs::write(
             &file,
             format!(
@@ -153,8 +160,8 @@ impl Recipe for PgBouncer {
                  auth_type = any\n{settings}"
             ),
         )?;
-        give(&place.folder)?;
-        give(&file)
+        set_owner(&place.folder)?;
+        set_owner(&file)
     }
 
     fn command(&self, place: &Place) -> Command {
@@ -163,8 +170,8 @@ impl Recipe for PgBouncer {
         server
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("process up")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("process up")
     }
 }
 
@@ -181,8 +188,8 @@ fn create_data(program: &Path, args: &[&str], folder: &Path) -> Result<()> {
     template::run(create.current_dir(folder))
 }
 
-/// Gives a file or folder to the user that the servers run as.
-pub(crate) fn give(path: &Path) -> Result<()> {
+/// Makes the user that the servers run as the owner of a file or folder.
+pub(crate) fn set_owner(path: &Path) -> Result<()> {
     if system::is_root() {
         let owned = Command::new("chown").arg("postgres:").arg(path).status()?;
         anyhow::ensure!(owned.success(), "there is no user postgres");
@@ -190,7 +197,7 @@ pub(crate) fn give(path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// PostgreSQL refuses to run as root.
+/// Returns a command that runs `program` as a user other than root, which PostgreSQL requires.
 pub(crate) fn unprivileged(program: &Path) -> Command {
     if !system::is_root() {
         return Command::new(program);
@@ -200,7 +207,8 @@ pub(crate) fn unprivileged(program: &Path) -> Command {
     command
 }
 
-/// The folder that [`chosen::POSTGRES`] names, or else Debian's for its highest version.
+/// Returns the folder of PostgreSQL's programs: the one that [`chosen::POSTGRES`] names, or else
+/// Debian's for its highest version.
 fn programs() -> Result<PathBuf> {
     if let Some(programs) = chosen::folder(chosen::POSTGRES) {
         return Ok(programs);

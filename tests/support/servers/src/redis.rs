@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::{Place, Server, chosen, server::Recipe};
 
-/// A `redis-server` without persistence, with these arguments besides.
+/// Starts `redis-server` without persistence, with these additional arguments.
 ///
 /// # Errors
 ///
@@ -15,7 +15,7 @@ pub fn start(args: &[&str]) -> Result<Server> {
     start_with(None, args)
 }
 
-/// One that also serves TLS, at its [`peer_port`](Server::peer_port).
+/// Like [`start`], and also serves TLS on the [`peer_port`](Server::peer_port).
 ///
 /// # Errors
 ///
@@ -24,7 +24,7 @@ pub fn start_tls(args: &[&str]) -> Result<Server> {
     start_with(Some("--tls-port"), args)
 }
 
-/// A Sentinel that watches this server.
+/// Starts a Sentinel that monitors `primary`.
 ///
 /// # Errors
 ///
@@ -33,7 +33,7 @@ pub fn start_sentinel(primary: &Server) -> Result<Server> {
     start_sentinel_with(primary.port(), "")
 }
 
-/// A Sentinel that monitors the server at `port` under the name `watched`, with a quorum of 1.
+/// Starts a Sentinel that monitors the server at `port` as `watched`, with a quorum of 1.
 /// `settings` are further lines of its configuration, in which `PEER_PORT` stands for its
 /// [`peer_port`](Server::peer_port).
 ///
@@ -44,37 +44,38 @@ pub fn start_sentinel_with(port: u16, settings: &str) -> Result<Server> {
     Server::start(Sentinel { primary: port, settings: settings.to_owned() })
 }
 
-/// One whose [`peer_port`](Server::peer_port) is for what this option says.
+/// Like [`start`], and passes the [`peer_port`](Server::peer_port) as the value of `peer_option`.
 pub(crate) fn start_with(peer_option: Option<&'static str>, args: &[&str]) -> Result<Server> {
     Server::start(Redis { peer_option, args: args.iter().map(|&arg| arg.to_owned()).collect() })
 }
 
-/// What `redis-cli` prints for a command.
+/// Runs a command with `redis-cli`, and returns its output.
 ///
 /// # Errors
 ///
-/// The server is not there, or answers with an error.
+/// The server is unreachable, or answers with an error.
 pub fn cli(server: &Server, words: &[&str]) -> Result<String> {
     let mut client = Command::new("redis-cli");
     client.args(["-e", "-p", &server.port().to_string()]).args(words);
     let output = client.output().context("cannot start redis-cli")?;
-    let said = String::from_utf8_lossy(&output.stdout).trim().to_owned();
+    let stdout = String::from_utf8_lossy(&output.stdout).trim().to_owned();
     if !output.status.success() {
-        bail!("{}: {said}{}", words.join(" "), String::from_utf8_lossy(&output.stderr));
+        bail!("{}: {stdout}{}", words.join(" "), String::from_utf8_lossy(&output.stderr));
     }
-    Ok(said)
+    Ok(stdout)
 }
 
-/// Returns whether it is a replica that is connected to its primary.
+/// Returns whether `server` is a replica that is connected to its primary.
 ///
 /// # Errors
 ///
-/// The server is not there.
+/// The server is unreachable.
 pub fn follows(server: &Server) -> Result<bool> {
     Ok(cli(server, &["INFO", "replication"])?.contains("master_link_status:up"))
 }
 
-/// The Valkey or Redis in the folder that [`chosen::REDIS`] names, or else the system's Redis.
+/// Returns the command for the Valkey or Redis in the folder that [`chosen::REDIS`] names, or else
+/// for the system's Redis.
 fn server_program() -> Command {
     let Some(folder) = chosen::folder(chosen::REDIS) else { return Command::new("redis-server") };
     let valkey = folder.join("valkey-server");
@@ -99,8 +100,8 @@ impl Recipe for Redis {
         server
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("Ready to accept connections")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("Ready to accept connections")
     }
 }
 
@@ -127,7 +128,7 @@ impl Recipe for Sentinel {
         sentinel
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("+monitor master watched")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("+monitor master watched")
     }
 }

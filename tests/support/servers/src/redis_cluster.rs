@@ -8,36 +8,37 @@ use crate::{
     until::until,
 };
 
-/// How many hash slots a cluster has.
+/// The number of hash slots in a cluster.
 const SLOTS: usize = 16_384;
 
-/// A cluster of so many primaries, each with an equal share of the slots, in their order, and with
-/// these arguments.
+/// Starts a cluster of `nodes` primaries with the arguments `args`. Each owns an equal range of the
+/// slots, in order.
 ///
 /// # Errors
 ///
-/// A node does not start, or they do not agree.
+/// A node does not start, or the cluster does not become healthy.
 pub fn start(nodes: usize, args: &[&str]) -> Result<Vec<Server>> {
     let nodes: Vec<Server> = (0..nodes).map(|_| start_node(args)).collect::<Result<_>>()?;
     for (index, node) in nodes.iter().enumerate() {
         let first = SLOTS * index / nodes.len();
         let last = SLOTS * (index + 1) / nodes.len() - 1;
         cli(node, &["CLUSTER", "ADDSLOTSRANGE", &first.to_string(), &last.to_string()])?;
-        // Nodes that all start at epoch 0 would take their time to agree.
+        // Nodes that all start at epoch 0 take a long time to agree.
         cli(node, &["CLUSTER", "SET-CONFIG-EPOCH", &(index + 1).to_string()])?;
     }
+
     for node in nodes.iter().skip(1) {
         meet(node, &nodes[0])?;
     }
-    nodes.iter().try_for_each(agrees)?;
+    nodes.iter().try_for_each(wait_until_healthy)?;
     Ok(nodes)
 }
 
-/// Lets another server join as the replica of this primary, and returns when it has its data.
+/// Adds a replica of `primary` to the cluster, and waits until it has the primary's data.
 ///
 /// # Errors
 ///
-/// It does not start, or does not follow.
+/// The replica does not start, or does not synchronise.
 pub fn start_replica(primary: &Server) -> Result<Server> {
     start_replica_with(primary, &[])
 }
@@ -46,25 +47,25 @@ pub fn start_replica(primary: &Server) -> Result<Server> {
 ///
 /// # Errors
 ///
-/// It does not start, or does not follow.
+/// The replica does not start, or does not synchronise.
 pub fn start_replica_with(primary: &Server, args: &[&str]) -> Result<Server> {
     let replica = start_node(args)?;
     meet(&replica, primary)?;
     let primary = cli(primary, &["CLUSTER", "MYID"])?;
-    // It has to have heard of the primary first.
+    // This fails until the replica has learned of the primary.
     until("the replica knows its primary", || {
         Ok(cli(&replica, &["CLUSTER", "REPLICATE", &primary]).is_ok())
     })?;
     until("the replica has the data", || follows(&replica))?;
-    agrees(&replica)?;
+    wait_until_healthy(&replica)?;
     Ok(replica)
 }
 
-/// Moves a slot, keys and all, in the way that `redis-cli` does.
+/// Moves a slot and its keys to another node, as `redis-cli` does.
 ///
 /// # Errors
 ///
-/// A node is not there.
+/// A node is unreachable.
 pub fn move_slot(nodes: &[Server], from: &Server, to: &Server, slot: u16) -> Result<()> {
     begin_move(from, to, slot)?;
     let keys = cli(from, &["CLUSTER", "GETKEYSINSLOT", &slot.to_string(), "1000"])?;
@@ -79,13 +80,14 @@ pub fn move_slot(nodes: &[Server], from: &Server, to: &Server, slot: u16) -> Res
     Ok(())
 }
 
-/// Begins to move a slot: its keys that are not there any more are asked for at the new owner (`ASK`).
+/// Begins to move a slot. The old owner then redirects requests for keys that it lacks (`ASK`).
 ///
 /// # Errors
 ///
-/// A node is not there.
+/// A node is unreachable.
 pub fn begin_move(from: &Server, to: &Server, slot: u16) -> Result<()> {
-    let (from_id, to_id) = (cli(from, &["CLUSTER", "MYID"])?, cli(to, &["CLUSTER", "MYID"])?);
+    let from_id = cli(from, &["CLUSTER", "MYID"])?;
+    let to_id = cli(to, &["CLUSTER", "MYID"])?;
     let slot = slot.to_string();
     cli(to, &["CLUSTER", "SETSLOT", &slot, "IMPORTING", &from_id])?;
     cli(from, &["CLUSTER", "SETSLOT", &slot, "MIGRATING", &to_id])?;
@@ -98,12 +100,13 @@ fn start_node(args: &[&str]) -> Result<Server> {
 }
 
 fn meet(node: &Server, other: &Server) -> Result<()> {
-    let (port, bus) = (other.port().to_string(), other.peer_port().to_string());
+    let port = other.port().to_string();
+    let bus = other.peer_port().to_string();
     cli(node, &["CLUSTER", "MEET", "127.0.0.1", &port, &bus])?;
     Ok(())
 }
 
-fn agrees(node: &Server) -> Result<()> {
+fn wait_until_healthy(node: &Server) -> Result<()> {
     until("the nodes of the cluster agree", || {
         Ok(cli(node, &["CLUSTER", "INFO"])?.contains("cluster_state:ok"))
     })

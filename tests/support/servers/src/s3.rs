@@ -66,11 +66,14 @@ pub fn documented_policy(bucket: &str) -> Result<String> {
 ///
 /// MinIO does not issue them.
 pub fn url_with_policy(port: u16, bucket: &str, policy: &str) -> Result<String> {
-    let (login, endpoint) = (format!("{KEY_ID}:{SECRET}"), format!("http://127.0.0.1:{port}"));
-    let (action, policy) = ("Action=AssumeRole&Version=2011-06-15", format!("Policy={policy}"));
+    let login = format!("{KEY_ID}:{SECRET}");
+    let endpoint = format!("http://127.0.0.1:{port}");
+    let action = "Action=AssumeRole&Version=2011-06-15";
+    let policy = format!("Policy={policy}");
     let signed = ["--aws-sigv4", "aws:amz:us-east-1:sts", "-u", &login];
     let form = ["-d", action, "--data-urlencode", &policy, &format!("{endpoint}/")];
     let reply = curl(&[&signed[..], &form].concat())?;
+
     let field = |name: &str| {
         let text = reply.split(&format!("<{name}>")).nth(1).and_then(|it| it.split('<').next());
         text.map(|text| text.replace('+', "%2B").replace('/', "%2F")).context("no credentials")
@@ -101,12 +104,12 @@ impl Recipe for Minio {
         minio
     }
 
-    fn serves(&self, place: &Place, said: &str) -> bool {
+    fn is_ready(&self, place: &Place, log: &str) -> bool {
         // It serves TLS once a test has given it a certificate.
         let is_secure = place.folder.join(".minio/certs/public.crt").exists();
         let scheme = if is_secure { "https" } else { "http" };
         let health = format!("{scheme}://127.0.0.1:{}/minio/health/cluster", place.port);
-        said.contains("API: ") && curl(&[&health]).is_ok()
+        log.contains("API: ") && curl(&[&health]).is_ok()
     }
 }
 
@@ -122,7 +125,7 @@ impl Recipe for Moto {
         moto
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("Running on")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("Running on")
     }
 }

@@ -1,3 +1,5 @@
+//! A server process that a test starts, kills, suspends and restarts.
+
 use std::{
     fmt, fs,
     fs::File,
@@ -15,20 +17,25 @@ use tempfile::TempDir;
 
 use crate::{
     family::Family,
-    heir::Heir,
     system::{self, Signal},
     until::until,
+    watchdog::Watchdog,
 };
 
-/// How often to look whether a server serves, and the pause between. Two minutes are far more than
-/// any needs, but the machine may be busy.
-const LOOKS: usize = 6_000;
+/// How often to check whether a starting server is ready, and the pause between checks. No server
+/// needs two minutes, but the machine may be busy.
+const POLLS: usize = 6_000;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Between the choice of a free port and its use another process may take it.
+/// How often to try to start a server. Another process may take a free port before the server does.
 const ATTEMPTS: usize = 5;
 
-/// A server of our own. Dropped, it ends and its folder goes.
+/// The ports to choose from. They are below Linux's ephemeral range, so that no client takes a
+/// server's port during a restart.
+const FIRST_PORT: u64 = 15_000;
+const PORT_COUNT: u64 = 17_000;
+
+/// A running server. Dropping it stops the process and removes its folder.
 pub struct Server {
     name: &'static str,
     end: Signal,
@@ -36,50 +43,51 @@ pub struct Server {
     run: Run,
     place: Place,
     process: Child,
-    heir: Heir,
+    watchdog: Watchdog,
     folder: TempDir,
 }
 
-/// Runs it until it serves; `None` if it ended before.
+/// Starts the process and waits until it is ready. Returns `None` if it exits first.
 type Run = Box<dyn Fn(&Place) -> Result<Option<Child>> + Send + Sync>;
 
-/// Where a server lives.
+/// A server's folder and ports.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Place {
-    /// Its folder.
+    /// The temporary folder for its data and its log.
     pub folder: PathBuf,
-    /// Where it serves its clients.
+    /// The port for clients.
     pub port: u16,
-    /// For its own kind, where it needs one.
+    /// A second port, usually for the other members of a cluster.
     pub peer_port: u16,
 }
 
-/// How a kind of server is run.
+/// How to run one kind of server.
 pub(crate) trait Recipe: Send + Sync + 'static {
-    /// Its name, for people.
+    /// The server's name in messages.
     const NAME: &'static str;
 
-    /// What ends it quickly and leaves nothing behind outside its folder.
+    /// The signal that stops it quickly and leaves nothing behind outside its folder.
     const END: Signal = Signal::KILL;
 
-    /// What asks it to shut down cleanly.
+    /// The signal that asks it to shut down cleanly.
     const SHUTDOWN: Signal = Signal::TERM;
 
-    /// Prepares the folder, once.
+    /// Prepares the folder before the first start.
     fn prepare(&self, _place: &Place) -> Result<()> {
         Ok(())
     }
 
-    /// What to run.
+    /// Returns the command that runs the server.
     fn command(&self, place: &Place) -> Command;
 
-    /// Whether it serves, by what it wrote to its standard output and error since it started.
-    fn serves(&self, place: &Place, said: &str) -> bool;
+    /// Returns whether the server is ready. `log` is its standard output and error since it
+    /// started.
+    fn is_ready(&self, place: &Place, log: &str) -> bool;
 }
 
 impl Server {
-    /// Starts one, and returns when it serves.
+    /// Starts a server, and waits until it is ready.
     pub(crate) fn start<R: Recipe>(recipe: R) -> Result<Self> {
         ensure!(cfg!(unix), "cannot start {}: the test servers need Unix", R::NAME);
         for _ in 0..ATTEMPTS {
@@ -87,85 +95,93 @@ impl Server {
             let [port, peer_port] = free_ports()?;
             let place = Place { folder: folder.path().to_path_buf(), port, peer_port };
             recipe.prepare(&place).with_context(|| format!("cannot prepare {}", R::NAME))?;
+
             if let Some(process) = run(&recipe, &place)? {
-                let heir = Heir::of(&process, R::END, folder.path())?;
-                let run = Box::new(move |place: &Place| run(&recipe, place));
-                let (name, end, shutdown) = (R::NAME, R::END, R::SHUTDOWN);
-                return Ok(Self { name, end, shutdown, run, place, process, heir, folder });
+                let watchdog = Watchdog::of(&process, R::END, folder.path())?;
+                return Ok(Self {
+                    name: R::NAME,
+                    end: R::END,
+                    shutdown: R::SHUTDOWN,
+                    run: Box::new(move |place: &Place| run(&recipe, place)),
+                    place,
+                    process,
+                    watchdog,
+                    folder,
+                });
             }
         }
         bail!("{} ended before it served, {ATTEMPTS} times", R::NAME)
     }
 
-    /// Where it serves.
+    /// Returns the port for clients.
     #[must_use]
     pub fn port(&self) -> u16 {
         self.place.port
     }
 
-    /// Where it serves its own kind, or what else its kind has a second port for.
+    /// Returns the second port, which is for cluster peers, TLS or administration.
     #[must_use]
     pub fn peer_port(&self) -> u16 {
         self.place.peer_port
     }
 
-    /// Its folder.
+    /// Returns the server's temporary folder.
     #[must_use]
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// Its process.
+    /// Returns the server's process ID.
     #[must_use]
     pub fn pid(&self) -> u32 {
         self.process.id()
     }
 
-    /// Kills it and all that it started (SIGKILL), and waits until it is gone.
+    /// Kills the server and its descendants (SIGKILL), and waits until they have exited.
     pub fn kill(&mut self) {
-        self.end_by(Signal::KILL);
+        self.stop_with(Signal::KILL);
     }
 
-    /// Shuts it down cleanly, as a service manager does, and waits until it is gone.
+    /// Shuts the server down cleanly, as a service manager does, and waits until it has exited.
     ///
     /// # Errors
     ///
-    /// It has already ended, or does not end.
+    /// The server has already exited, or does not exit.
     pub fn shut_down(&mut self) -> Result<()> {
         ensure!(self.process.try_wait()?.is_none(), "{} has already ended", self.name);
         system::signal(self.process.id(), self.shutdown)?;
         until("the server has shut down", || Ok(self.process.try_wait()?.is_some()))
     }
 
-    /// Kills it if it still runs, and starts it again in its folder, on its port.
+    /// Kills the server if it is running, and starts it again with the same folder and ports.
     ///
     /// # Errors
     ///
-    /// It does not serve.
+    /// The server does not become ready.
     pub fn restart(&mut self) -> Result<()> {
         self.kill();
-        let again = (self.run)(&self.place)?;
-        self.process = again.with_context(|| format!("{} does not restart", self.name))?;
-        self.heir = Heir::of(&self.process, self.end, self.folder.path())?;
+        let restarted = (self.run)(&self.place)?;
+        self.process = restarted.with_context(|| format!("{} does not restart", self.name))?;
+        self.watchdog = Watchdog::of(&self.process, self.end, self.folder.path())?;
         Ok(())
     }
 
-    /// Stops it and all that it started where they are (SIGSTOP).
+    /// Suspends the server and its descendants (SIGSTOP).
     pub fn freeze(&self) {
         Family::of(self.process.id()).suspend();
     }
 
-    /// Lets it go on after `freeze`.
+    /// Resumes the server after `freeze`.
     pub fn thaw(&self) {
         Family::of(self.process.id()).signal(Signal::CONT);
     }
 
-    fn end_by(&mut self, signal: Signal) {
-        // The number of a process that was waited for may be another's by now.
+    fn stop_with(&mut self, signal: Signal) {
+        // Once a process has been reaped, its ID may belong to another.
         if matches!(self.process.try_wait(), Ok(None)) {
             let family = Family::of(self.process.id());
             family.signal(signal);
-            // One that stands still takes no signal but SIGKILL.
+            // A suspended process handles no signal except SIGKILL.
             family.signal(Signal::CONT);
 
             // A child of Pgpool-II can deadlock while it exits, and its parent then waits for it.
@@ -181,7 +197,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        self.end_by(self.end);
+        self.stop_with(self.end);
     }
 }
 
@@ -194,54 +210,59 @@ impl fmt::Debug for Server {
     }
 }
 
-/// In memory, if there is room. Servers of locks sync each write, and would wait for whatever else the
-/// machine does to its disk.
+/// Creates a server's folder, in memory if there is room. Lock servers sync each write, so on a
+/// disk they would wait for the machine's other I/O.
 fn folder() -> Result<TempDir> {
     const MEMORY: &str = "/dev/shm";
-    const ROOM: u64 = 4 << 30;
+    const MIN_FREE_BYTES: u64 = 4 << 30;
     let mut folder = tempfile::Builder::new();
     folder.prefix("tenure-test-");
-    let roomy = system::free_bytes(MEMORY).is_ok_and(|free| free >= ROOM);
-    Ok(if roomy { folder.tempdir_in(MEMORY)? } else { folder.tempdir()? })
+    let has_room = system::free_bytes(MEMORY).is_ok_and(|free| free >= MIN_FREE_BYTES);
+    Ok(if has_room { folder.tempdir_in(MEMORY)? } else { folder.tempdir()? })
 }
 
-/// Ports that nobody uses. They are below those that Linux gives to clients, one of which could else take a
-/// server's while that restarts.
+/// Returns `N` different ports that are free now.
 pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N]> {
     let mut ports = [0; N];
-    let mut held = Vec::new();
+    // The ports stay bound until all are chosen, so that none is chosen twice.
+    let mut listeners = Vec::new();
     for port in &mut ports {
-        held.push(loop {
-            *port = u16::try_from(15_000 + RandomState::new().hash_one(()) % 17_000)?;
+        let listener = loop {
+            let random = RandomState::new().hash_one(());
+            *port = u16::try_from(FIRST_PORT + random % PORT_COUNT)?;
             match TcpListener::bind((Ipv4Addr::LOCALHOST, *port)) {
                 Err(error) if error.kind() == ErrorKind::AddrInUse => {}
                 bound => break bound?,
             }
-        });
+        };
+        listeners.push(listener);
     }
     Ok(ports)
 }
 
+/// Starts the process and waits until it is ready. Returns `None` if it exits first.
 fn run<R: Recipe>(recipe: &R, place: &Place) -> Result<Option<Child>> {
-    let log = place.folder.join("test.log");
-    let output = File::create(&log)?;
+    let log_file = place.folder.join("test.log");
+    let output = File::create(&log_file)?;
     let mut command = recipe.command(place);
     command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
     let mut process =
         command.spawn().with_context(|| format!("cannot start {}: {command:?}", R::NAME))?;
-    for _ in 0..LOOKS {
-        let said = String::from_utf8_lossy(&fs::read(&log)?).into_owned();
-        if recipe.serves(place, &said) {
+
+    for _ in 0..POLLS {
+        let log = String::from_utf8_lossy(&fs::read(&log_file)?).into_owned();
+        if recipe.is_ready(place, &log) {
             return Ok(Some(process));
         }
         if process.try_wait()?.is_some() {
-            eprintln!("{} ended:\n{said}", R::NAME);
+            eprintln!("{} ended:\n{log}", R::NAME);
             return Ok(None);
         }
         sleep(PAUSE);
     }
+
     Family::of(process.id()).signal(Signal::KILL);
     process.wait()?;
-    let said = fs::read(&log)?;
-    bail!("{} does not serve:\n{}", R::NAME, String::from_utf8_lossy(&said));
+    let log = fs::read(&log_file)?;
+    bail!("{} does not serve:\n{}", R::NAME, String::from_utf8_lossy(&log));
 }

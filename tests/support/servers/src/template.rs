@@ -11,8 +11,9 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::system;
 
-/// Fills the folder `data` from the template for the server `program`. If there is none yet, `create`
-/// fills it, and a copy becomes the template. Templates are kept beside the test's executable.
+/// Fills the folder `data` from the template for the server `program`. If there is none yet,
+/// `create` fills it, and a copy becomes the template. Templates are kept beside the test's
+/// executable.
 pub(crate) fn fill(data: &Path, program: &Path, create: impl FnOnce() -> Result<()>) -> Result<()> {
     let templates = env::current_exe()?.with_file_name("server-templates");
     let version = Command::new(program).arg("--version").output();

@@ -1,4 +1,4 @@
-//! A test's own program as a server: a stand-in that can be killed like the real ones.
+//! Runs the test program itself as a mock server, which can be killed like a real one.
 
 use std::{env, process::Command};
 
@@ -6,8 +6,8 @@ use anyhow::Result;
 
 use crate::{Place, Server, server::Recipe};
 
-/// This program once more, with `variable` set to `PORT FOLDER`. It is to listen on that port of
-/// 127.0.0.1, to keep in that folder what outlives it, and to say `serves`.
+/// Starts this program again, with `variable` set to `PORT FOLDER`. It must listen on that port of
+/// 127.0.0.1, keep its persistent data in that folder, and print `serves` when it is ready.
 ///
 /// # Errors
 ///
@@ -27,7 +27,7 @@ impl Recipe for ThisProgram {
         server
     }
 
-    fn serves(&self, _: &Place, said: &str) -> bool {
-        said.contains("serves")
+    fn is_ready(&self, _: &Place, log: &str) -> bool {
+        log.contains("serves")
     }
 }

@@ -1,7 +1,6 @@
 use crate::azurite::{ACCOUNT, KEY};
 
-/// Where `tenure --store` finds the store of this scheme, if its servers are at these ports of this
-/// host.
+/// Returns the URL of the store with this scheme, whose servers listen on `ports` of 127.0.0.1.
 #[must_use]
 pub fn url(scheme: &str, ports: &[u16]) -> String {
     let (login, path) = match scheme.split('+').next() {
@@ -10,7 +9,7 @@ pub fn url(scheme: &str, ports: &[u16]) -> String {
         Some("azure-blob" | "azure-table") => {
             (format!("{ACCOUNT}:{}@", KEY.replace('/', "%2F")), format!("/{ACCOUNT}/locks"))
         }
-        // It lets everybody in who shows a key.
+        // The emulator accepts any key.
         Some("cosmos") => (":a2V5@".to_owned(), "/tenure/locks".to_owned()),
         Some(_) | None => Default::default(),
     };

@@ -34,7 +34,7 @@ const JARS: [&str; 14] = [
     "log4j-1.2",
 ];
 
-/// A single ZooKeeper, with these lines of configuration besides (`key=value`).
+/// Starts a standalone ZooKeeper with these additional configuration lines (`key=value`).
 ///
 /// # Errors
 ///
@@ -43,7 +43,7 @@ pub fn start(lines: &[&str]) -> Result<Server> {
     ZooKeeper::with(lines).start()
 }
 
-/// Three that keep a majority, with these lines of configuration besides. All of them serve.
+/// Starts an ensemble of three with these additional configuration lines, and waits for all three.
 ///
 /// # Errors
 ///
@@ -52,7 +52,7 @@ pub fn ensemble(lines: &[&str]) -> Result<[Server; 3]> {
     ZooKeeper::with(lines).start_three()
 }
 
-/// Waits until it is the leader or a follower of its ensemble.
+/// Waits until `server` is the leader or a follower of its ensemble.
 ///
 /// # Errors
 ///
@@ -61,7 +61,7 @@ pub fn wait_for_quorum(server: &Server) -> Result<()> {
     until("the servers have found each other", || Ok(mode(server).is_some()))
 }
 
-/// Whether it leads, of several.
+/// Returns whether `server` is the leader of its ensemble.
 #[must_use]
 pub fn leads(server: &Server) -> bool {
     mode(server).as_deref() == Some("leader")
@@ -81,9 +81,9 @@ pub fn version(server: &Server) -> Result<String> {
     Ok(version.unwrap_or_default())
 }
 
-/// A ZooKeeper to be.
+/// A builder for a ZooKeeper server.
 #[derive(Clone, Debug)]
-#[must_use = "it runs from `start` on"]
+#[must_use = "call `start` to run the server"]
 pub struct ZooKeeper {
     lines: Vec<String>,
     options: Vec<String>,
@@ -92,31 +92,31 @@ pub struct ZooKeeper {
 }
 
 impl ZooKeeper {
-    /// One with these lines of configuration besides.
+    /// Creates a builder with these additional configuration lines.
     pub fn with(lines: &[&str]) -> Self {
         let lines = lines.iter().map(|&line| line.to_owned()).collect();
         Self { lines, options: Vec::new(), files: Vec::new(), is_secure: false }
     }
 
-    /// With an option for its Java.
+    /// Adds an option for the JVM.
     pub fn option(mut self, option: &str) -> Self {
         self.options.push(option.to_owned());
         self
     }
 
-    /// With a file in its folder, where it runs.
+    /// Adds a file to the server's folder, which is its working directory.
     pub fn file(mut self, name: &str, content: &str) -> Self {
         self.files.push((name.to_owned(), content.to_owned()));
         self
     }
 
-    /// It speaks TLS.
+    /// Serves TLS on the client port, and plain text on the peer port.
     pub fn secure(mut self) -> Self {
         self.is_secure = true;
         self
     }
 
-    /// Starts it.
+    /// Starts a standalone server.
     ///
     /// # Errors
     ///
@@ -125,18 +125,19 @@ impl ZooKeeper {
         Server::start(self)
     }
 
-    /// Starts an ensemble of three like it.
+    /// Starts an ensemble of three servers with this configuration.
     ///
     /// # Errors
     ///
     /// They do not start, or do not find each other.
     pub fn start_three(mut self) -> Result<[Server; 3]> {
         let [a, b, c, d, e, f] = free_ports()?;
-        // The last value of a setting counts.
+        // These go first, so that the caller's lines override them.
         self.lines.splice(..0, ["initLimit=20", "syncLimit=5"].map(String::from));
-        let others = [(1, a, b), (2, c, d), (3, e, f)]
+        let members = [(1, a, b), (2, c, d), (3, e, f)]
             .map(|(id, quorum, election)| format!("server.{id}=127.0.0.1:{quorum}:{election}"));
-        self.lines.extend(others);
+        self.lines.extend(members);
+
         let member = |id: &str| self.clone().file("data/myid", id).start();
         let servers = [member("1")?, member("2")?, member("3")?];
         servers.iter().try_for_each(wait_for_quorum)?;
@@ -155,12 +156,13 @@ impl ZooKeeper {
             text.push_str(&format!("clientPort={plain}\nsecureClientPortAddress=127.0.0.1\n"));
         }
         text.push_str("clientPortAddress=127.0.0.1\nadmin.enableServer=false\n");
-        // The last line of a key counts.
         text.push_str("4lw.commands.whitelist=*\nmaxClientCnxns=0\ntickTime=500\n");
-        self.lines.iter().for_each(|line| {
+
+        // The caller's lines go last, because the last line for a key wins.
+        for line in &self.lines {
             text.push_str(line);
             text.push('\n');
-        });
+        }
         text
     }
 }
@@ -187,36 +189,37 @@ impl Recipe for ZooKeeper {
         server
     }
 
-    fn serves(&self, place: &Place, _: &str) -> bool {
+    fn is_ready(&self, place: &Place, _: &str) -> bool {
         let port = if self.is_secure { place.peer_port } else { place.port };
         // `ruok` is answered as soon as the port is open, before clients are accepted. A member of
         // an ensemble gets no further until the others have started.
         if self.lines.iter().any(|line| line.starts_with("server.")) {
-            ask(port, b"ruok").is_ok_and(|answer| answer == "imok")
+            send_command(port, b"ruok").is_ok_and(|answer| answer == "imok")
         } else {
-            ask(port, b"srvr").is_ok_and(|answer| answer.contains("Mode: "))
+            send_command(port, b"srvr").is_ok_and(|answer| answer.contains("Mode: "))
         }
     }
 }
 
-/// In the server's folder.
+/// The name of the configuration file in the server's folder.
 const CONFIGURATION: &str = "zoo.cfg";
 
-/// What it is to the others; `None` while it is nothing.
+/// Returns the server's role, such as `leader` or `follower`, or `None` while it has none.
 fn mode(server: &Server) -> Option<String> {
     reported(server, "Mode: ")
 }
 
+/// Returns the text after `label` in the server's reply to `srvr`.
 fn reported(server: &Server, label: &str) -> Option<String> {
-    let answer = ask(server.port(), b"srvr").ok()?;
+    let answer = send_command(server.port(), b"srvr").ok()?;
     Some(answer.lines().find_map(|line| line.strip_prefix(label))?.to_owned())
 }
 
-/// A server that has only begun to listen may never answer.
-fn ask(port: u16, question: &[u8]) -> io::Result<String> {
+/// Sends a four-letter command. It times out, since a server that is starting may never answer.
+fn send_command(port: u16, command: &[u8]) -> io::Result<String> {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     stream.set_read_timeout(Some(Duration::from_secs(1)))?;
-    stream.write_all(question)?;
+    stream.write_all(command)?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
     Ok(answer)
