@@ -1,68 +1,82 @@
+//! The faults that a run injects, and their random schedule.
+
 use std::{fmt, time::Duration};
 
 use fastrand::Rng;
 
-/// Something that happens to a worker, by its place, or to a server.
+/// A fault of one worker or server, which is given by its index.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Fault {
-    /// The process stands still (SIGSTOP).
+    /// The worker is suspended (SIGSTOP).
     Stop { worker: usize, time: Duration },
-    /// The process ends (SIGKILL), and another takes its place.
+    /// The worker is killed (SIGKILL) and replaced.
     Kill { worker: usize },
-    /// Its connections to the store end.
+    /// The worker's connections to the store are closed.
     Cut { worker: usize },
-    /// The store's answers arrive late.
+    /// The store's replies arrive late.
     Delay { worker: usize, time: Duration },
-    /// Its connections stay, but nothing comes through.
+    /// The worker's connections stay open, but its requests are dropped.
     HalfOpen { worker: usize, time: Duration },
-    /// A server stands still (SIGSTOP).
+    /// A server is suspended (SIGSTOP).
     Freeze { server: usize, time: Duration },
     /// A server is killed, and started again.
     Restart { server: usize },
-    /// The server forgets everything, and somebody puts its token counter right a second later.
+    /// The server loses all its data, and its token counter is repaired a second later.
     Flush,
     /// The primary is killed, its replica is promoted, and the old primary is started again.
     Failover,
 }
 
-/// Who is there to suffer, and what the servers can take.
+/// The numbers of workers and servers, and which faults the servers support.
 #[derive(Clone, Copy)]
 pub(crate) struct Targets {
     pub(crate) workers: usize,
     pub(crate) servers: usize,
-    /// The store's. Some faults outlast it.
-    pub(crate) term: Duration,
+    /// The store's TTL. Some faults last longer.
+    pub(crate) ttl: Duration,
     pub(crate) restart: bool,
     pub(crate) flush: bool,
     pub(crate) failover: bool,
 }
 
-/// The faults of a run, with the pause before each: two a second. Each kind comes at least once, to each server just
-/// once, since that holds everybody up. The same seed gives the same ones.
+/// Returns the faults of a run, each with the pause before it. The same seed gives the same plan.
+///
+/// There are about two faults a second, and each kind occurs at least once. A server's faults occur
+/// only once for each server, because they stall all workers.
 pub(crate) fn plan(seed: u64, seconds: u64, targets: Targets) -> Vec<(Duration, Fault)> {
-    const OF_WORKERS: [fn(usize, Duration) -> Fault; 5] = [
+    const WORKER_FAULTS: [fn(usize, Duration) -> Fault; 5] = [
         |worker, time| Fault::Stop { worker, time },
         |worker, _| Fault::Kill { worker },
         |worker, _| Fault::Cut { worker },
         |worker, time| Fault::Delay { worker, time: time / 4 },
         |worker, time| Fault::HalfOpen { worker, time },
     ];
-    // Without a server there is no connection.
-    let kinds = if targets.servers == 0 { &OF_WORKERS[..2] } else { &OF_WORKERS };
+    // A store without servers has no connections, so only `Stop` and `Kill` apply.
+    let kinds = if targets.servers == 0 { &WORKER_FAULTS[..2] } else { &WORKER_FAULTS };
     let mut rng = Rng::with_seed(seed);
-    let time = |rng: &mut Rng| targets.term.mul_f64(rng.f64() * 1.5);
+    let time = |rng: &mut Rng| targets.ttl.mul_f64(rng.f64() * 1.5);
 
-    let mut faults = Vec::from_iter(targets.flush.then_some(Fault::Flush));
-    faults.extend(targets.failover.then_some(Fault::Failover));
+    let mut faults = Vec::new();
+    if targets.flush {
+        faults.push(Fault::Flush);
+    }
+    if targets.failover {
+        faults.push(Fault::Failover);
+    }
     for server in 0..targets.servers {
         faults.push(Fault::Freeze { server, time: time(&mut rng) });
-        faults.extend(targets.restart.then_some(Fault::Restart { server }));
+        if targets.restart {
+            faults.push(Fault::Restart { server });
+        }
     }
+
+    // The workers' faults fill the rest: first one of each kind, then random kinds.
     let count = usize::try_from(seconds * 2).unwrap_or(usize::MAX).saturating_sub(faults.len());
     for number in 0..count.max(kinds.len()) {
         let kind = kinds.get(number).unwrap_or_else(|| &kinds[rng.usize(..kinds.len())]);
         faults.push(kind(rng.usize(..targets.workers), time(&mut rng)));
     }
+
     rng.shuffle(&mut faults);
     faults.into_iter().map(|fault| (Duration::from_millis(rng.u64(100..900)), fault)).collect()
 }
@@ -88,21 +102,21 @@ mod tests {
     use std::{collections::BTreeSet, mem::discriminant};
 
     use super::*;
-    use crate::stores::TERM;
+    use crate::stores::TTL;
 
     #[test]
-    fn a_seed_gives_the_same_faults_again_and_each_kind_of_them() {
+    fn plan_is_repeatable_and_has_every_kind() {
         let all = Targets {
             workers: 8,
             servers: 3,
-            term: TERM,
+            ttl: TTL,
             restart: true,
             flush: true,
             failover: true,
         };
         for seed in 0..50 {
-            let told = || format!("{:?}", plan(seed, 4, all));
-            assert_eq!(told(), told());
+            let schedule = || format!("{:?}", plan(seed, 4, all));
+            assert_eq!(schedule(), schedule());
             let kinds = |targets| {
                 let faults = plan(seed, 4, targets).into_iter();
                 let kinds = faults.map(|(_, fault)| format!("{:?}", discriminant(&fault)));

@@ -1,3 +1,5 @@
+//! The events that workers print, and the log that collects them.
+
 use std::{
     fmt,
     str::FromStr,
@@ -9,28 +11,30 @@ use anyhow::{Context as _, Error, Result};
 use tenure::{Clock as _, SystemClock};
 use tokio::sync::Notify;
 
-/// What a worker says that it does. It goes through its standard output, a line each.
+/// One action of a worker, which it prints as a line of its standard output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Event {
-    /// On the clock that all processes of this host share.
+    /// The time, on the clock that all processes of this host share.
     pub(crate) micros: u64,
     pub(crate) act: Act,
     /// The register, or `-`.
     pub(crate) register: String,
-    /// The token, and for a write what makes it unique.
+    /// The token. For a write, a suffix makes it unique.
     pub(crate) entry: String,
 }
 
+/// What a worker reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
     /// It begins to wait for the lock.
     Waits,
-    /// It has the lock.
+    /// It has acquired the lock.
     Holds,
-    /// Its term lasts. A session has none.
+    /// Its lease has time left. A session lock has no TTL.
     Valid,
     /// It is about to write, and may have written from now on.
     Writes,
+    /// Its write was acknowledged.
     Wrote,
     /// A reader read the same value twice.
     Read,
@@ -40,9 +44,9 @@ pub(crate) enum Act {
     Refused,
     /// There was no answer, or an error.
     Failed,
-    /// It stops itself where it was told to.
+    /// It suspends itself, as it was asked to.
     Stops,
-    /// It gave the lock back, or was told that it has lost it.
+    /// It has released the lock, or has learned that it lost it.
     Ends,
 }
 
@@ -85,12 +89,12 @@ impl FromStr for Event {
     }
 }
 
-/// Micros of the host's clock.
+/// Returns the time on the host's clock, in microseconds.
 pub(crate) fn now() -> u64 {
     SystemClock::default().now().as_micros()
 }
 
-/// What all workers said, with the place of each.
+/// The events of all workers, each with the worker's index.
 #[derive(Default)]
 pub(crate) struct Log {
     events: Mutex<Vec<(usize, Event)>>,
@@ -107,27 +111,30 @@ impl Log {
         self.events.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits for an event like this, `from` the number of an event on; the number of the next.
+    /// Waits for an event that `matches`, at index `from` or later. Returns the index after it.
     pub(crate) async fn until(
         &self,
         from: usize,
         what: &str,
-        like: impl Fn(usize, &Event) -> bool,
+        matches: impl Fn(usize, &Event) -> bool,
     ) -> Result<usize> {
-        const PATIENCE: Duration = Duration::from_secs(60);
+        const TIMEOUT: Duration = Duration::from_secs(60);
         let wait = async {
             loop {
                 let mut grown = std::pin::pin!(self.grown.notified());
                 grown.as_mut().enable();
-                let found =
-                    self.events().iter().skip(from).position(|(at, event)| like(*at, event));
+                let found = self
+                    .events()
+                    .iter()
+                    .skip(from)
+                    .position(|(worker, event)| matches(*worker, event));
                 if let Some(found) = found {
                     return from + found + 1;
                 }
                 grown.await;
             }
         };
-        let found = tokio::time::timeout(PATIENCE, wait).await;
-        found.with_context(|| format!("waited {PATIENCE:?} until {what}"))
+        let found = tokio::time::timeout(TIMEOUT, wait).await;
+        found.with_context(|| format!("waited {TIMEOUT:?} until {what}"))
     }
 }

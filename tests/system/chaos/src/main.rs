@@ -1,16 +1,15 @@
-//! Eight processes write to registers under one lock, while they are stopped, killed and cut off, and
-//! while the lock's servers stand still and restart.
+//! Eight processes write to registers under one lock, while they are suspended, killed and cut off,
+//! and while the lock's servers are suspended and restarted.
 //!
-//! A register's value is its own history: who writes reads it, adds an entry, and writes all of it
-//! back. So whatever was overwritten is missing at the end. Two registers refuse stale tokens, one in
-//! the lock's own store and one in Postgres; they must have everything, in the order of the tokens. A
-//! third, without a fence, is written by the same holders at the same moments, and must have lost
-//! something: if it has not, the faults were too mild to show anything.
+//! A register's value is its own history: a writer reads it, appends an entry, and writes it all
+//! back. An entry that was overwritten is therefore missing at the end. Two registers refuse stale
+//! tokens, one in the lock's own store and one in PostgreSQL. They must have every entry, in token
+//! order. A third has no fence, and is written by the same holders at the same moments. It must
+//! have lost an entry, or else the faults were too mild to prove anything.
 //!
-//! That a fence refuses the stale does not show that the lock excludes anybody. So each holder says
-//! all the time that its term lasts, and no two may do so at once.
+//! A fence that refuses stale tokens does not prove mutual exclusion. So each holder also keeps
+//! reporting that its lease is valid, and no two holders may do so at the same time.
 
-mod crew;
 mod crowd;
 mod elections;
 mod failover;
@@ -23,6 +22,7 @@ mod run;
 mod runs;
 mod sharing;
 mod stores;
+mod testbed;
 mod trials;
 mod verdict;
 mod worker;
@@ -35,7 +35,7 @@ use tokio::runtime::Runtime;
 
 use crate::run::Plan;
 
-/// How many stores are tried at the same time.
+/// How many stores are tested at the same time.
 const AT_ONCE: usize = 3;
 
 fn main() -> ExitCode {
@@ -54,9 +54,9 @@ fn main() -> ExitCode {
         Some((first, args)) if first == crowd::ROLE => crowd::main(args),
         Some((first, job)) if first == sharing::WORKER => sharing::work(job),
         Some((first, args)) if first == sharing::ROLE => {
-            try_out(args, sharing::covers, sharing::run)
+            test_stores(args, sharing::covers, sharing::run)
         }
-        _ => try_out(&args, |_| true, run::run),
+        _ => test_stores(&args, |_| true, run::run),
     };
     outcome.unwrap_or_else(|error| {
         eprintln!("chaos: {error:#}");
@@ -64,13 +64,15 @@ fn main() -> ExitCode {
     })
 }
 
-/// Arguments: `[--store NAME] [--seed N] [--seconds N]`.
-fn try_out<F: Future<Output = Result<()>> + 'static>(
+/// Runs `run` on each store that it `covers`. `args` is `[--store NAME] [--seed N] [--seconds N]`.
+fn test_stores<F: Future<Output = Result<()>> + 'static>(
     args: &[String],
     covers: fn(&str) -> bool,
     run: fn(Plan) -> F,
 ) -> Result<ExitCode> {
-    let (mut only, mut seed, mut seconds) = (None, fastrand::u64(..1_000_000), 15);
+    let mut only = None;
+    let mut seed = fastrand::u64(..1_000_000);
+    let mut seconds = 15;
     for pair in args.chunks(2) {
         let [option, value] = pair else { bail!("{} needs a value", pair.concat()) };
         match option.as_str() {

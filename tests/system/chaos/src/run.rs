@@ -1,3 +1,5 @@
+//! The main run: writers share one lock while faults are injected, and their registers are checked.
+
 use std::{collections::BTreeSet, env, fs, ops::Range, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -14,130 +16,148 @@ use tokio::{
 };
 
 use crate::{
-    crew::Crew,
     faults::{self, Fault, Targets},
     log::{Act, Event, now},
     picture,
-    stores::{LOCK, Place, SLACK, TERM, connect, pace, prepare, register},
+    stores::{LOCK, Location, SLACK, TTL, connect, pace, prepare, register},
+    testbed::Testbed,
     verdict::{self, token},
-    worker::{ROLE, UNFENCED, desk},
+    worker::{ROLE, UNFENCED, all_registers},
 };
 
 const WORKERS: usize = 8;
 
-/// The store whose server is made to forget everything.
+/// The store whose server is flushed during the run.
 const FLUSHED: &str = "redis";
 
-/// Where its counter begins, as that of a server which has been in use. Counted anew from 1 it then repeats no token of
-/// this run before it is put right: no fence tells two holders of one token apart (`Fencing::LostWithData`).
-const IN_USE: u64 = 1_000_000;
+/// The initial token counter of the flushed store, as on a server that has been in use.
+///
+/// After the flush, the counter restarts at 1 and so repeats no token of this run before it is
+/// repaired. No fence can tell two holders of one token apart (`Fencing::LostWithData`).
+const INITIAL_COUNTER: u64 = 1_000_000;
 
-/// The judge's token: nobody writes after it. A higher one Azurite would round, as JavaScript does.
-const LAST: Token = Token::new(1 << 52).expect("a token");
+/// How far the repaired counter is above the highest reported token. Some tokens may have been
+/// granted and not yet reported.
+const REPAIR_MARGIN: u64 = 1_000;
 
-/// What is tried, and for how long.
+/// The token of the final read, after which nobody can write. Azurite would round a higher one, as
+/// JavaScript does.
+const FINAL_TOKEN: Token = Token::new(1 << 52).expect("a token");
+
+/// The parameters of a run.
 pub(crate) struct Plan {
     pub(crate) store: &'static Entry,
     pub(crate) seed: u64,
     pub(crate) seconds: u64,
-    /// The port of the Postgres that everybody writes to.
+    /// The port of the PostgreSQL server that all workers write to.
     pub(crate) resource: u16,
 }
 
-/// Has the workers suffer, and judges what they left. The picture is drawn of a failure, too.
+/// Injects the faults, checks the registers, and draws a picture of the run, even if it fails.
 pub(crate) async fn run(plan: Plan) -> Result<()> {
     let started = now();
-    let mut scene = Scene::start(&plan).await?;
-    let suffering = scene.play(&plan).await;
-    let events = scene.crew.log.events().clone();
+    let mut scenario = Scenario::start(&plan).await?;
+    let played = scenario.play(&plan).await;
+
+    let events = scenario.testbed.log.events().clone();
     let mut overwritten = BTreeSet::new();
-    let outcome = match suffering {
-        Ok(free_after) => scene.judge(&plan, free_after, &events, &mut overwritten).await,
+    let outcome = match played {
+        Ok(free_after) => scenario.judge(&plan, free_after, &events, &mut overwritten).await,
         Err(error) => Err(error),
     };
-    let picture = picture::draw(&plan, started, &events, &scene.crew.suffered, &overwritten)?;
+
+    let picture = picture::draw(&plan, started, &events, &scenario.testbed.faults, &overwritten)?;
     outcome.with_context(|| format!("seed {}, {}", plan.seed, picture.display()))
 }
 
-/// The servers, and who uses them.
-struct Scene {
+/// The state of a run: its servers and workers, and what the faults have destroyed.
+struct Scenario {
     store: &'static str,
     folder: TempDir,
-    crew: Crew,
-    /// The one that the store grants.
-    term: Duration,
+    testbed: Testbed,
+    /// The TTL that the store grants.
+    ttl: Duration,
     /// The names of the registers.
     registers: Vec<&'static str>,
-    /// What was in the store's register when the server forgot it.
+    /// The contents of the store's register at each flush.
     flushed: Vec<String>,
-    /// When terms may last that the server forgot.
-    forgotten: Range<u64>,
-    /// What its counter was put right to.
-    mended: u64,
+    /// The period, in microseconds, in which a lease that the server has lost may still be in use.
+    unsafe_period: Range<u64>,
+    /// The value that the token counter was set to after the flush.
+    repaired_counter: u64,
 }
 
-impl Scene {
+impl Scenario {
     async fn start(plan: &Plan) -> Result<Self> {
         let Deployment { servers, folder, .. } = block_in_place(|| plan.store.start())?;
-        let (store, resource) = (plan.store.name, plan.resource);
-        let place = Place::of(&servers, folder.path());
-        prepare(store, &place).await?;
-        let (client, register) = (connect(store, &place).await?, register(store, &place).await?);
-        let term = pace(store).0.max(client.profile().terms.0);
-        let registers = desk(store, register, resource).iter().map(|(name, _)| *name).collect();
+        let store = plan.store.name;
+        let resource = plan.resource;
+        let location = Location::of(&servers, folder.path());
+        prepare(store, &location).await?;
+
+        let client = connect(store, &location).await?;
+        let register = register(store, &location).await?;
+        let (min_ttl, _) = client.profile().terms;
+        let ttl = pace(store).ttl.max(min_ttl);
+        let registers =
+            all_registers(store, register, resource).iter().map(|(name, _)| *name).collect();
         if store == FLUSHED {
-            set_counter(&servers[0], IN_USE)?;
+            set_counter(&servers[0], INITIAL_COUNTER)?;
         }
+
         let path = folder.path().display().to_string();
-        let hire = move |ports: &[u16], number: usize| {
-            let place = Place { ports: ports.to_vec(), folder: path.clone() };
+        let worker_command = move |ports: &[u16], number: usize| {
+            let location = Location { ports: ports.to_vec(), folder: path.clone() };
             let mut command = Command::new(env::current_exe()?);
-            command.args([ROLE, store]).args(place.words());
+            command.args([ROLE, store]).args(location.to_args());
             command.args([resource.to_string(), number.to_string()]);
             Ok(command)
         };
-        let crew = Crew::of(WORKERS, servers, Box::new(hire)).await?;
+        let testbed = Testbed::start(WORKERS, servers, Box::new(worker_command)).await?;
         Ok(Self {
             store,
             folder,
-            crew,
-            term,
+            testbed,
+            ttl,
             registers,
             flushed: Vec::new(),
-            forgotten: 0..0,
-            mended: 0,
+            unsafe_period: 0..0,
+            repaired_counter: 0,
         })
     }
 
-    /// All faults, and the end. How long the lock was not to be had then.
+    /// Injects all faults, then kills the workers. Returns how long the lock then stayed held.
     async fn play(&mut self, plan: &Plan) -> Result<Duration> {
         self.depose_a_writer().await?;
+
         let failover = self.store == "redis-sentinel";
         let targets = Targets {
             workers: WORKERS,
-            // Not the Sentinel, which comes last: after a pause it promotes nothing for 30 s.
-            servers: self.crew.servers.len() - usize::from(failover),
-            term: self.term,
+            // The Sentinel, which is last, is spared: after a pause it promotes nothing for 30 s.
+            servers: self.testbed.servers.len() - usize::from(failover),
+            ttl: self.ttl,
             restart: plan.store.traits.served,
             flush: self.store == FLUSHED,
             failover,
         };
         for (pause, fault) in faults::plan(plan.seed, plan.seconds, targets) {
             sleep(pause).await;
-            let suffered = if matches!(fault, Fault::Flush) {
+            let outcome = if matches!(fault, Fault::Flush) {
                 self.flush().await
             } else if matches!(fault, Fault::Failover) {
                 self.fail_over().await
             } else {
-                self.crew.suffer(fault).await
+                self.testbed.inject(fault).await
             };
-            suffered.with_context(|| format!("{fault:?}"))?;
+            outcome.with_context(|| format!("{fault:?}"))?;
         }
+
         self.recover().await?;
         self.end().await
     }
 
-    /// Reads the registers, and says what is in them.
+    /// Reads and checks the registers, and prints a summary. Sets `overwritten` to the entries that
+    /// the unfenced register lost.
     async fn judge(
         &self,
         plan: &Plan,
@@ -145,112 +165,127 @@ impl Scene {
         events: &[(usize, Event)],
         overwritten: &mut BTreeSet<String>,
     ) -> Result<()> {
-        let register = register(self.store, &self.place()).await?;
+        let register = register(self.store, &self.location()).await?;
         let fenced: Vec<_> =
-            events.iter().filter(|(_, event)| !self.had_no_fence(event)).cloned().collect();
-        let mut story = String::new();
-        for (name, mut register) in desk(self.store, register, plan.resource) {
+            events.iter().filter(|(_, event)| !self.was_unfenced(event)).cloned().collect();
+        let mut summary = String::new();
+        for (name, mut register) in all_registers(self.store, register, plan.resource) {
             let mut texts = if name == "store" { self.flushed.clone() } else { Vec::new() };
-            texts.push(register.read(LAST).await?);
+            texts.push(register.read(FINAL_TOKEN).await?);
             if name == UNFENCED {
                 *overwritten = verdict::count(name, &texts, events).overwritten;
             } else {
                 let written = verdict::judge(name, &texts, &fenced)?.written.len();
-                story.push_str(&format!("{written} writes in {name}, "));
+                summary.push_str(&format!("{written} writes in {name}, "));
             }
         }
-        let terms = verdict::exclusive(events, &self.forgotten)?;
-        story.push_str(&format!("{terms} terms one by one, "));
-        let (lost, seconds) = (overwritten.len(), free_after.as_secs_f64());
-        println!("{}: {story}{lost} lost without a fence; free after {seconds:.1} s", self.store);
+
+        let leases = verdict::exclusive(events, &self.unsafe_period)?;
+        summary.push_str(&format!("{leases} terms one by one, "));
+        let lost = overwritten.len();
+        let seconds = free_after.as_secs_f64();
+        println!("{}: {summary}{lost} lost without a fence; free after {seconds:.1} s", self.store);
+
         ensure!(lost > 0, "nothing was overwritten without a fence, so this shows nothing");
-        ensure!(free_after < self.term + SLACK, "the lock was free only after {free_after:?}");
+        ensure!(free_after < self.ttl + SLACK, "the lock was free only after {free_after:?}");
         Ok(())
     }
 
-    /// The store without proxies.
-    fn place(&self) -> Place {
-        Place::of(&self.crew.servers, self.folder.path())
+    /// Returns the store's location, without proxies.
+    fn location(&self) -> Location {
+        Location::of(&self.testbed.servers, self.folder.path())
     }
 
-    /// Stops a holder between its last look at the lease and its write, until another one has written. Each
-    /// fence must then refuse it.
+    /// Suspends a holder between its last check of the lease and its write, until another holder
+    /// has written. Each fence must then refuse its write.
     async fn depose_a_writer(&mut self) -> Result<()> {
         const WRITER: usize = 0;
-        let log = Arc::clone(&self.crew.log);
-        let input = self.crew.workers[WRITER].process.stdin.as_mut().context("no input")?;
+        let log = Arc::clone(&self.testbed.log);
+        let input = self.testbed.workers[WRITER].process.stdin.as_mut().context("no input")?;
         input.write_all(b"stop\n").await?;
-        let stopped = |place, event: &Event| place == WRITER && event.act == Act::Stops;
+        let stopped = |worker, event: &Event| worker == WRITER && event.act == Act::Stops;
         let from = log.until(0, "a holder stopped", stopped).await?;
-        self.crew.suffered.push((now(), Fault::Stop { worker: WRITER, time: self.term }));
-        // A session goes on as long as its connection does, and a file's lock as long as the file.
-        self.crew.proxies[WRITER].iter().for_each(Proxy::cut);
+        self.testbed.faults.push((now(), Fault::Stop { worker: WRITER, time: self.ttl }));
+
+        // A session lock lasts as long as its connection, and a file lock as long as its file.
+        self.testbed.proxies[WRITER].iter().for_each(Proxy::cut);
         if self.store == "file" {
             fs::remove_file(self.folder.path().join("locks").join(LOCK).with_extension("lock"))?;
         }
-        self.all_are_written().await?;
-        self.crew.workers[WRITER].signal(Signal::CONT);
+        self.wait_for_writes().await?;
+
+        self.testbed.workers[WRITER].signal(Signal::CONT);
         for &name in &self.registers {
-            let answered = |place, event: &Event| {
-                place == WRITER
+            let answered = |worker, event: &Event| {
+                worker == WRITER
                     && event.register == name
                     && matches!(event.act, Act::Wrote | Act::Refused)
             };
             let next =
                 log.until(from, &format!("the stopped one wrote to {name}"), answered).await?;
-            let taken = log.events()[next - 1].1.act == Act::Wrote;
-            ensure!(!taken || name == UNFENCED, "{name}: the fence took a deposed holder's write");
+            let (_, answer) = log.events()[next - 1].clone();
+            let is_refused = answer.act != Act::Wrote;
+            ensure!(
+                is_refused || name == UNFENCED,
+                "{name}: the fence took a deposed holder's write"
+            );
         }
         Ok(())
     }
 
-    /// Waits for a write to each register. By the clock: an earlier one may be heard of only now.
-    async fn all_are_written(&self) -> Result<()> {
-        let (from, since) = (self.crew.log.events().len(), now());
+    /// Waits for a new write to each register. It compares timestamps, because an older write may
+    /// be reported late.
+    async fn wait_for_writes(&self) -> Result<()> {
+        let from = self.testbed.log.events().len();
+        let since = now();
         for &name in &self.registers {
             let wrote = |_, event: &Event| {
                 event.act == Act::Wrote && event.register == name && event.micros > since
             };
-            self.crew.log.until(from, &format!("somebody wrote to {name}"), wrote).await?;
+            self.testbed.log.until(from, &format!("somebody wrote to {name}"), wrote).await?;
         }
         Ok(())
     }
 
+    /// Deletes all of the server's data, and repairs its token counter a second later.
     async fn flush(&mut self) -> Result<()> {
         let from = now();
-        self.crew.suffered.push((from, Fault::Flush));
+        self.testbed.faults.push((from, Fault::Flush));
         let flush = "local text = redis.call('GET', KEYS[1]) redis.call('FLUSHALL') return text";
-        self.flushed.push(cli(&self.crew.servers[0], &["EVAL", flush, "1", "register"])?);
-        self.forgotten = from..now() + u64::try_from(TERM.as_micros())?;
+        self.flushed.push(cli(&self.testbed.servers[0], &["EVAL", flush, "1", "register"])?);
+        self.unsafe_period = from..now() + u64::try_from(TTL.as_micros())?;
+
         sleep(Duration::from_secs(1)).await;
         let tokens = self
-            .crew
+            .testbed
             .log
             .events()
             .iter()
             .map(|(_, event)| token(&event.entry))
             .collect::<Result<Vec<_>>>();
-        // Some may have been given that were not told yet.
-        self.mended = tokens?.into_iter().max().unwrap_or_default() + 1_000;
-        set_counter(&self.crew.servers[0], self.mended)
+        self.repaired_counter = tokens?.into_iter().max().unwrap_or_default() + REPAIR_MARGIN;
+        set_counter(&self.testbed.servers[0], self.repaired_counter)
     }
 
+    /// Kills the primary, and waits until its replica is promoted.
+    ///
     /// The replica may not know the last lease, so two may hold the lock for one TTL. Their tokens
     /// follow the clock, and the fenced register must still lose nothing.
     async fn fail_over(&mut self) -> Result<()> {
         let from = now();
-        self.crew.suffered.push((from, Fault::Failover));
-        let [primary, replica, sentinel] = &mut self.crew.servers[..] else {
+        self.testbed.faults.push((from, Fault::Failover));
+        let [primary, replica, sentinel] = &mut self.testbed.servers[..] else {
             bail!("a failover needs a primary, a replica and a Sentinel");
         };
-        let detect_in = |millis| {
+        let set_down_after = |millis| {
             cli(
                 sentinel,
                 &["SENTINEL", "SET", redis_sentinel::NAME, "down-after-milliseconds", millis],
             )
         };
+
         primary.kill();
-        detect_in("1000")?;
+        set_down_after("1000")?;
         let promoted = async {
             let named =
                 || cli(sentinel, &["SENTINEL", "GET-MASTER-ADDR-BY-NAME", redis_sentinel::NAME]);
@@ -260,40 +295,42 @@ impl Scene {
             anyhow::Ok(())
         };
         timeout(6 * SLACK, promoted).await.context("the replica was not promoted")??;
-        detect_in("60000")?;
-        self.forgotten = from..now() + u64::try_from(TERM.as_micros())?;
+
+        set_down_after("60000")?;
+        self.unsafe_period = from..now() + u64::try_from(TTL.as_micros())?;
         block_in_place(|| primary.restart())?;
-        self.all_are_written().await
+        self.wait_for_writes().await
     }
 
-    /// Whether this is a write that no fence kept: the one in the store was forgotten with all else, and stands again
-    /// from the first token of the counter that was put right.
-    fn had_no_fence(&self, event: &Event) -> bool {
-        (event.act, event.register.as_str()) == (Act::Wrote, "store")
-            && event.micros >= self.forgotten.start
-            && token(&event.entry).is_ok_and(|token| token <= self.mended)
+    /// Returns whether `event` is a write that no fence protected. A flush deletes the store's
+    /// fence, which works again from the first token after the counter's repair.
+    fn was_unfenced(&self, event: &Event) -> bool {
+        event.act == Act::Wrote
+            && event.register == "store"
+            && event.micros >= self.unsafe_period.start
+            && token(&event.entry).is_ok_and(|token| token <= self.repaired_counter)
     }
 
-    /// Ends the trouble, and waits until everybody has written again.
+    /// Ends all faults, and waits until every worker has written again.
     async fn recover(&self) -> Result<()> {
-        self.crew.recover();
-        let from = self.crew.log.events().len();
+        self.testbed.recover();
+        let from = self.testbed.log.events().len();
         for worker in 0..WORKERS {
-            let wrote = |place, event: &Event| {
-                place == worker && event.act == Act::Wrote && event.register == "postgres"
+            let wrote = |writer, event: &Event| {
+                writer == worker && event.act == Act::Wrote && event.register == "postgres"
             };
             let what = format!("worker {} wrote after all that", worker + 1);
-            self.crew.log.until(from, &what, wrote).await?;
+            self.testbed.log.until(from, &what, wrote).await?;
         }
-        // A cluster's node that has the register may be back later than the lock's.
-        self.all_are_written().await
+        // In a cluster, the register's node may recover later than the lock's.
+        self.wait_for_writes().await
     }
 
-    /// Kills all workers where they are. How long the lock was not to be had then.
+    /// Kills all workers, and returns how long it then takes to acquire the lock.
     async fn end(&mut self) -> Result<Duration> {
-        let killed = self.crew.dismiss().await?;
-        let client = connect(self.store, &self.place()).await?;
-        let lock = Lock::builder(client, LOCK).ttl(pace(self.store).0).build()?;
+        let killed = self.testbed.kill_workers().await?;
+        let client = connect(self.store, &self.location()).await?;
+        let lock = Lock::builder(client, LOCK).ttl(pace(self.store).ttl).build()?;
         let guard = lock.acquire_timeout(Duration::from_secs(60)).await?;
         let free_after = Duration::from_micros(now() - killed);
         guard.release().await;

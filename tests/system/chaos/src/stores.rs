@@ -18,40 +18,56 @@ use crate::registers::{self, Register};
 pub(crate) const LOCK: &str = "writers";
 
 /// The TTL that a lock asks for, unless [`pace`] has another. A store's minimum may be longer.
-pub(crate) const TERM: Duration = Duration::from_secs(3);
+pub(crate) const TTL: Duration = Duration::from_secs(3);
 
 /// The extra time that the end of a lease or session may take on a busy machine.
 pub(crate) const SLACK: Duration = Duration::from_secs(10);
 
-/// Returns the TTL of the writers' lock, and the shortest and longest pause of a waiter.
-pub(crate) fn pace(store: &str) -> (Duration, [Duration; 2]) {
+/// The timing of the writers' lock.
+pub(crate) struct Pace {
+    pub(crate) ttl: Duration,
+    /// The bounds of a waiter's pause between attempts.
+    pub(crate) shortest_pause: Duration,
+    pub(crate) longest_pause: Duration,
+}
+
+/// Returns the timing of the writers' lock on `store`.
+pub(crate) fn pace(store: &str) -> Pace {
     match store {
         // Its requests are expensive, and one that times out costs a new TLS handshake as well.
-        "kubernetes" => (Duration::from_secs(9), [200, 800].map(Duration::from_millis)),
-        _ => (TERM, [10, 100].map(Duration::from_millis)),
+        "kubernetes" => Pace {
+            ttl: Duration::from_secs(9),
+            shortest_pause: Duration::from_millis(200),
+            longest_pause: Duration::from_millis(800),
+        },
+        _ => Pace {
+            ttl: TTL,
+            shortest_pause: Duration::from_millis(10),
+            longest_pause: Duration::from_millis(100),
+        },
     }
 }
 
-/// Where a client finds the store: the ports of its servers or of proxies before them, and a folder.
+/// Where a client finds the store: the ports of its servers or of their proxies, and a folder.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct Location {
     pub(crate) ports: Vec<u16>,
     pub(crate) folder: String,
 }
 
-impl Place {
+impl Location {
     pub(crate) fn of(servers: &[Server], folder: &Path) -> Self {
         let ports = servers.iter().map(Server::port).collect();
         Self { ports, folder: folder.display().to_string() }
     }
 
-    /// Returns the arguments from which another process can [read](Self::read) it.
-    pub(crate) fn words(&self) -> [String; 2] {
+    /// Returns the arguments that pass it to another process, for [`Self::from_args`].
+    pub(crate) fn to_args(&self) -> [String; 2] {
         let ports: Vec<_> = self.ports.iter().map(u16::to_string).collect();
         [ports.join(","), self.folder.clone()]
     }
 
-    pub(crate) fn read(ports: &str, folder: &str) -> Result<Self> {
+    pub(crate) fn from_args(ports: &str, folder: &str) -> Result<Self> {
         let ports = ports.split_terminator(',').map(str::parse).collect::<Result<_, _>>()?;
         Ok(Self { ports, folder: folder.to_owned() })
     }
@@ -66,40 +82,40 @@ impl Place {
 }
 
 /// Initialises the store, and creates its register.
-pub(crate) async fn prepare(name: &str, place: &Place) -> Result<()> {
+pub(crate) async fn prepare(name: &str, location: &Location) -> Result<()> {
     let entry = find(name)?;
-    let address = place.url(entry, LOCK);
+    let address = location.url(entry, LOCK);
     tenure::init(&address).await?;
     match entry.feature {
-        "postgres" => registers::postgres::prepare(place.ports[0]).await,
-        "mysql" => registers::mysql::prepare(&url("mysql", &place.ports)).await,
+        "postgres" => registers::postgres::prepare(location.ports[0]).await,
+        "mysql" => registers::mysql::prepare(&url("mysql", &location.ports)).await,
         "azure-blob" => registers::azure_blob::prepare(&address).await,
-        "sqlite" => registers::sqlite::prepare(&place.folder),
+        "sqlite" => registers::sqlite::prepare(&location.folder),
         _ => Ok(()),
     }
 }
 
-pub(crate) async fn connect(name: &str, place: &Place) -> Result<Arc<dyn Store>> {
-    Ok(Arc::new(tenure::connect(&place.url(find(name)?, LOCK)).await?))
+pub(crate) async fn connect(name: &str, location: &Location) -> Result<Arc<dyn Store>> {
+    Ok(Arc::new(tenure::connect(&location.url(find(name)?, LOCK)).await?))
 }
 
 /// Connects to the register in the store, if it has one.
-pub(crate) async fn register(name: &str, place: &Place) -> Result<Option<Box<dyn Register>>> {
+pub(crate) async fn register(name: &str, location: &Location) -> Result<Option<Box<dyn Register>>> {
     let entry = find(name)?;
-    let address = place.url(entry, registers::NAME);
-    let port = || place.ports.first().copied().context("no server");
+    let address = location.url(entry, registers::NAME);
+    let port = || location.ports.first().copied().context("no server");
     Ok(Some(match (entry.feature, name) {
         // RedLock has no fence. Our fences do not write to Azure's tables, and the stand-in for SQL
         // Server executes no SQL. A failover loses acknowledged writes.
         (_, "redlock" | "azure-table" | "redis-sentinel") | ("sqlserver", _) => return Ok(None),
-        ("file", _) => Box::new(registers::file::register(&place.folder)?),
+        ("file", _) => Box::new(registers::file::register(&location.folder)?),
         ("redis", _) => {
             let server = address.split('?').next().unwrap_or_default();
             let store = Arc::new(RedisStore::connect(server).await?);
             Box::new(registers::redis::register(store, server)?)
         }
         ("postgres", _) => Box::new(registers::postgres::register(port()?, name, true)),
-        ("mysql", _) => Box::new(registers::mysql::register(url("mysql", &place.ports))),
+        ("mysql", _) => Box::new(registers::mysql::register(url("mysql", &location.ports))),
         ("azure-blob", _) => {
             let store = AzureBlobStore::connect(&address).await?;
             Box::new(registers::azure_blob::register(store, address))
@@ -108,7 +124,7 @@ pub(crate) async fn register(name: &str, place: &Place) -> Result<Option<Box<dyn
             Box::new(registers::cosmos::register(RecordStore::connect(&address).await?))
         }
         ("s3", _) => Box::new(registers::s3::register(S3Store::connect(&address).await?)),
-        ("sqlite", _) => Box::new(registers::sqlite::register(&place.folder)),
+        ("sqlite", _) => Box::new(registers::sqlite::register(&location.folder)),
         ("etcd", _) => {
             let store = Arc::new(EtcdStore::connect(&address).await?);
             Box::new(registers::etcd::register(store, port()?))

@@ -1,4 +1,4 @@
-//! One test for each store.
+//! Runs one test for each store.
 
 use std::process::ExitCode;
 
@@ -7,7 +7,7 @@ use libtest_mimic::{Arguments, Trial};
 use tenure_catalogue::{Entry, STORES};
 use tokio::runtime::Runtime;
 
-/// The stores that `fit`, or `only` one of them.
+/// Returns the stores that `fit`, or just the one named `only`.
 pub(crate) fn choose(only: Option<&str>, fit: fn(&str) -> bool) -> Result<Vec<&'static Entry>> {
     let mut stores: Vec<_> = STORES.iter().filter(|store| fit(store.name)).collect();
     let names: Vec<_> = stores.iter().map(|store| store.name).collect();
@@ -16,7 +16,7 @@ pub(crate) fn choose(only: Option<&str>, fit: fn(&str) -> bool) -> Result<Vec<&'
     Ok(stores)
 }
 
-/// Each in a runtime of its own, and so many at once.
+/// Runs `test` on each store in its own runtime, `at_once` stores at a time.
 pub(crate) fn run<F: Future<Output = Result<()>>>(
     stores: Vec<&'static Entry>,
     at_once: usize,

@@ -1,4 +1,4 @@
-//! A process that takes the lock, writes, and gives it back, for ever.
+//! A worker process: it acquires the lock, writes to the registers and releases, in a loop.
 
 use std::{
     io::{self, BufRead as _},
@@ -22,64 +22,83 @@ use tokio::{
 use crate::{
     log::{Act, Event},
     registers::{self, Register, is_stale},
-    stores::{self, LOCK, Place, retry},
+    stores::{self, LOCK, Location, Pace, retry},
 };
 
-/// The first argument of a process that is one.
+/// The first argument of a worker process.
 pub(crate) const ROLE: &str = "work";
 
-/// What a worker's register may take for an answer.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
+/// The timeout of each read and write of a register.
+pub(crate) const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The registers that a holder writes to, by name.
-pub(crate) type Desk = Vec<(&'static str, Box<dyn Register>)>;
+pub(crate) type Registers = Vec<(&'static str, Box<dyn Register>)>;
 
-/// The register without a fence.
+/// The name of the register without a fence.
 pub(crate) const UNFENCED: &str = "unfenced";
 
-/// The registers: in the store, if it has one, and in Postgres at this port.
-pub(crate) fn desk(store: &str, in_store: Option<Box<dyn Register>>, resource: u16) -> Desk {
-    let mut desk: Desk = in_store.map(|register| ("store", register)).into_iter().collect();
+/// Returns the store's register, if it has one, and a fenced and an unfenced register in the
+/// PostgreSQL server on the port `resource`.
+pub(crate) fn all_registers(
+    store: &str,
+    in_store: Option<Box<dyn Register>>,
+    resource: u16,
+) -> Registers {
+    let mut registers: Registers =
+        in_store.map(|register| ("store", register)).into_iter().collect();
     let unfenced = format!("{store}-{UNFENCED}");
-    desk.push(("postgres", Box::new(registers::postgres::register(resource, store, true))));
-    desk.push((UNFENCED, Box::new(registers::postgres::register(resource, &unfenced, false))));
-    desk
+    registers.push(("postgres", Box::new(registers::postgres::register(resource, store, true))));
+    registers.push((UNFENCED, Box::new(registers::postgres::register(resource, &unfenced, false))));
+    registers
 }
 
-/// Arguments: the store, its ports, its folder, the port of the Postgres, the worker's number.
+/// Runs a worker. `job` is the store, its ports, its folder, the PostgreSQL port and the worker's
+/// number.
 pub(crate) fn main(job: &[String]) -> Result<()> {
     let [store, ports, folder, resource, number] = job else { anyhow::bail!("not five arguments") };
     set_parent_process_death_signal(Some(Signal::KILL))?;
-    let place = Place::read(ports, folder)?;
+    let location = Location::from_args(ports, folder)?;
     let resource = resource.parse().context("no port")?;
-    let stops = listen();
+    let stop_requested = watch_stdin();
+
     Runtime::new()?.block_on(async {
-        let client = retry(async || stores::connect(store, &place).await).await;
-        let register = retry(async || stores::register(store, &place).await).await;
-        let (term, [shortest, longest]) = stores::pace(store);
-        let lock = Lock::builder(client, LOCK).ttl(term).poll_pause(shortest, longest).build()?;
-        let mut desk = desk(store, register, resource);
-        for turn in 0_u64.. {
-            // Whoever is told that the store is not there tries again.
+        let client = retry(async || stores::connect(store, &location).await).await;
+        let register = retry(async || stores::register(store, &location).await).await;
+        let Pace { ttl, shortest_pause, longest_pause } = stores::pace(store);
+        let lock = Lock::builder(client, LOCK)
+            .ttl(ttl)
+            .poll_pause(shortest_pause, longest_pause)
+            .build()?;
+        let mut registers = all_registers(store, register, resource);
+
+        for round in 0_u64.. {
+            // If the store is unreachable, try again in the next round.
             if let Ok(guard) = lock.acquire().await {
-                hold(guard, &mut desk, &format!("{number}.{turn}"), &stops).await;
+                hold(guard, &mut registers, &format!("{number}.{round}"), &stop_requested).await;
             }
-            // As long as the others sleep at most, so that each gets its turn.
-            sleep(longest).await;
+            // Pause as long as a waiter may, so that every worker gets the lock.
+            sleep(longest_pause).await;
         }
         Ok(())
     })
 }
 
-/// Does what a careful program does, and a little more slowly.
-pub(crate) async fn hold(guard: Guard, desk: &mut Desk, turn: &str, stops: &AtomicBool) {
+/// Writes to each register as a careful program would, then releases the lock. Meanwhile it keeps
+/// reporting that its lease is valid.
+pub(crate) async fn hold(
+    guard: Guard,
+    registers: &mut Registers,
+    round: &str,
+    stop_requested: &AtomicBool,
+) {
     let token = guard.token();
-    let event = |act, register: &str| Event::now(act, register, format_args!("{token}.{turn}"));
-    let say = |act, register: &str| println!("{}", event(act, register));
-    say(Act::Holds, "-");
-    let vouch = async {
+    let event = |act, register: &str| Event::now(act, register, format_args!("{token}.{round}"));
+    let report = |act, register: &str| println!("{}", event(act, register));
+    report(Act::Holds, "-");
+
+    let report_validity = async {
         loop {
-            // Of a moment before the look at the lease: what is valid afterwards was so then.
+            // Timed before the check: a lease that is valid afterwards was valid then.
             let valid = event(Act::Valid, "-");
             if guard.remaining().is_some() {
                 println!("{valid}");
@@ -88,67 +107,70 @@ pub(crate) async fn hold(guard: Guard, desk: &mut Desk, turn: &str, stops: &Atom
         }
     };
     tokio::select! {
-        () = write(&guard, desk, turn, say, stops) => {}
-        () = vouch => {}
+        () = write(&guard, registers, round, report, stop_requested) => {}
+        () = report_validity => {}
     }
+
     guard.release().await;
-    say(Act::Ends, "-");
+    report(Act::Ends, "-");
 }
 
-/// Adds an entry to each register.
+/// Appends an entry to each register: reads them all, checks the lease, and writes them back.
 async fn write(
     guard: &Guard,
-    desk: &mut Desk,
-    turn: &str,
-    say: impl Fn(Act, &str),
-    stops: &AtomicBool,
+    registers: &mut Registers,
+    round: &str,
+    report: impl Fn(Act, &str),
+    stop_requested: &AtomicBool,
 ) {
     let token = guard.token();
     let mut texts = Vec::new();
-    for (name, register) in desk.iter_mut() {
-        let read = timeout(PATIENCE, register.read(token)).await;
+    for (name, register) in registers.iter_mut() {
+        let read = timeout(REGISTER_TIMEOUT, register.read(token)).await;
         if matches!(&read, Ok(Err(error)) if is_stale(error)) {
-            say(Act::Refused, name);
+            report(Act::Refused, name);
         }
         texts.push(read.ok().and_then(Result::ok));
     }
-    if guard.held().is_some() {
-        // From here to the write nothing but a fence can help.
-        let stopped = texts.iter().all(Option::is_some) && stops.swap(false, Ordering::Relaxed);
-        if stopped {
-            say(Act::Stops, "-");
-            let _ = kill_process(getpid(), Signal::STOP);
-        }
-        for ((name, register), text) in desk.iter_mut().zip(texts) {
-            let Some(text) = text else { continue };
-            say(Act::Writes, name);
-            let text = format!("{text} {token}.{turn}");
-            let act = loop {
-                match timeout(PATIENCE, register.write(token, text.trim())).await {
-                    Ok(Ok(())) => break Act::Wrote,
-                    Ok(Err(error)) if is_stale(&error) => break Act::Refused,
-                    // This write is to meet the fence, and not only a connection that has ended meanwhile.
-                    Ok(Err(_)) | Err(_) if stopped => sleep(Duration::from_millis(100)).await,
-                    Ok(Err(_)) | Err(_) => break Act::Failed,
-                }
-            };
-            say(act, name);
-        }
+    if guard.held().is_none() {
+        return;
+    }
+
+    // From here to the write, only a fence can stop a deposed holder.
+    let has_read_all = texts.iter().all(Option::is_some);
+    let stopped = has_read_all && stop_requested.swap(false, Ordering::Relaxed);
+    if stopped {
+        report(Act::Stops, "-");
+        let _ = kill_process(getpid(), Signal::STOP);
+    }
+
+    for ((name, register), text) in registers.iter_mut().zip(texts) {
+        let Some(text) = text else { continue };
+        report(Act::Writes, name);
+        let text = format!("{text} {token}.{round}");
+        let act = loop {
+            match timeout(REGISTER_TIMEOUT, register.write(token, text.trim())).await {
+                Ok(Ok(())) => break Act::Wrote,
+                Ok(Err(error)) if is_stale(&error) => break Act::Refused,
+                // This write must reach the fence, even if its connection ended during the pause.
+                Ok(Err(_)) | Err(_) if stopped => sleep(Duration::from_millis(100)).await,
+                Ok(Err(_)) | Err(_) => break Act::Failed,
+            }
+        };
+        report(act, name);
     }
 }
 
-/// A line on the standard input tells it to stop itself before its next write. It ends with whoever
-/// started it.
-pub(crate) fn listen() -> Arc<AtomicBool> {
-    let stops = Arc::<AtomicBool>::default();
-    let told = Arc::clone(&stops);
+/// Returns a flag that each line of standard input sets, to make the worker suspend itself before
+/// its next write. The process exits when its input ends.
+pub(crate) fn watch_stdin() -> Arc<AtomicBool> {
+    let stop_requested = Arc::<AtomicBool>::default();
+    let flag = Arc::clone(&stop_requested);
     thread::spawn(move || {
-        io::stdin()
-            .lock()
-            .lines()
-            .map_while(Result::ok)
-            .for_each(|_| told.store(true, Ordering::Relaxed));
+        for _line in io::stdin().lock().lines().map_while(Result::ok) {
+            flag.store(true, Ordering::Relaxed);
+        }
         process::exit(0);
     });
-    stops
+    stop_requested
 }

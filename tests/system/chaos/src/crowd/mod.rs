@@ -1,5 +1,5 @@
-//! Five hundred wait for one lock, in twenty processes of which a tenth is killed. The others must have it one by one,
-//! and afterwards the store must keep nothing of anybody.
+//! Five hundred tasks in twenty processes wait for one lock, and two of the processes are killed.
+//! The others must get the lock one at a time, and afterwards nothing may be left in the store.
 
 mod client;
 mod remains;
@@ -21,9 +21,9 @@ use tokio::{
 
 use self::{client::Round, remains::Allowed};
 use crate::{
-    crew::Crew,
     log::{Act, Event},
-    stores::{Place, SLACK, connect, prepare, retry},
+    stores::{Location, SLACK, connect, prepare, retry},
+    testbed::Testbed,
     trials, verdict,
 };
 
@@ -34,19 +34,22 @@ const CLIENT: &str = "client";
 const CLIENTS: usize = 20;
 const LOCK: &str = "room";
 
-/// Its term is long enough that keeping all these places is not all that a server does.
-const STORM: Round = Round { waiters: 25, term: Duration::from_secs(8), keeps: false };
-/// Its term outlasts the test, so what is forgotten does not go away by itself.
-const CALM: Round = Round { waiters: 3, term: Duration::from_secs(300), keeps: false };
+/// The round with the most waiters. Its TTL is long enough that renewing their places does not take
+/// all of the server's time.
+const STORM: Round = Round { waiters: 25, ttl: Duration::from_secs(8), keeps: false };
+/// A round whose TTL outlasts the test, so that anything left behind does not expire.
+const CALM: Round = Round { waiters: 3, ttl: Duration::from_secs(300), keeps: false };
 
-/// Arguments: `[--store NAME] [--seed N]`.
+/// Runs the test. `args` is `[--store NAME] [--seed N]`.
 pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
     if let Some((role, job)) = args.split_first()
         && role == CLIENT
     {
         return client::main(job).map(|()| ExitCode::SUCCESS);
     }
-    let (mut only, mut seed) = (None, fastrand::u64(..1_000_000));
+
+    let mut only = None;
+    let mut seed = fastrand::u64(..1_000_000);
     for pair in args.chunks(2) {
         match pair {
             [option, value] if option == "--store" => only = Some(value.as_str()),
@@ -54,6 +57,7 @@ pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
             _ => bail!("crowd [--store NAME] [--seed N]"),
         }
     }
+
     let stores = trials::choose(only, |store| remains::signs_of_use(store).is_some())?;
     println!("seed {seed}");
     let run = move |store| async move { run(store, seed).await.context(format!("seed {seed}")) };
@@ -63,113 +67,132 @@ pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
 
 async fn run(store: &'static Entry, seed: u64) -> Result<()> {
     let Deployment { servers, folder, .. } = block_in_place(|| store.start())?;
-    let mut scene = Scene::start(store.name, servers, folder.path(), seed).await?;
-    scene.storm().await?;
-    scene.kill_the_last().await?;
-    // The others live: the end of a process would clear away what it had forgotten.
-    let clients = scene.living.len();
+    let mut scenario = Scenario::start(store.name, servers, folder.path(), seed).await?;
+    scenario.storm().await?;
+    scenario.kill_last_user().await?;
+    // The other clients keep running, because an exit would clean up what a process has leaked.
+    let clients = scenario.living.len();
     let allowed = Allowed { clients, spare_leases: 0, sessions: clients };
-    scene.nothing_remains(allowed).await.context("after the kills")?;
+    scenario.nothing_remains(allowed).await.context("after the kills")?;
 
-    let living = scene.living.clone();
-    let from = scene.begin(CALM, &living).await?;
-    scene.all_said(from, &living, Act::Ends).await?;
-    // One that is given up may not be back yet when the next attempt begins.
+    let living = scenario.living.clone();
+    let from = scenario.begin(CALM, &living).await?;
+    scenario.wait_for_all(from, &living, Act::Ends).await?;
+    // Each waiter makes three attempts. An abandoned attempt's lease may not be reusable yet when
+    // the next begins.
     let allowed = Allowed { spare_leases: clients * CALM.waiters * 3, ..allowed };
-    scene.nothing_remains(allowed).await.context("within a term")?;
+    scenario.nothing_remains(allowed).await.context("within a term")?;
 
-    scene.crew.workers.iter_mut().for_each(|client| client.process.stdin = None);
-    scene.nothing_remains(Allowed { clients: 0, ..allowed }).await.context("without stores")?;
-    for client in living {
-        ensure!(scene.crew.workers[client].process.try_wait()?.is_none(), "a client has ended");
+    // Closing its input makes a client drop its store.
+    for client in &mut scenario.testbed.workers {
+        client.process.stdin = None;
     }
-    let turns = one_by_one(&scene.crew.log.events())?;
-    ensure!(turns >= clients * (STORM.waiters + CALM.waiters), "only {turns} turns were seen");
-    println!("{}: {turns} turns one by one, and nothing remains", store.name);
+    scenario.nothing_remains(Allowed { clients: 0, ..allowed }).await.context("without stores")?;
+    for client in living {
+        ensure!(
+            scenario.testbed.workers[client].process.try_wait()?.is_none(),
+            "a client has ended"
+        );
+    }
+
+    let grants = count_exclusive_grants(&scenario.testbed.log.events())?;
+    ensure!(grants >= clients * (STORM.waiters + CALM.waiters), "only {grants} turns were seen");
+    println!("{}: {grants} turns one by one, and nothing remains", store.name);
     Ok(())
 }
 
-struct Scene {
+struct Scenario {
     store: &'static str,
-    place: Place,
-    crew: Crew,
-    /// In the order in which they would be killed.
+    location: Location,
+    testbed: Testbed,
+    /// The clients that have not been killed, in the order in which they are chosen as victims.
     living: Vec<usize>,
-    chance: Rng,
+    rng: Rng,
 }
 
-impl Scene {
+impl Scenario {
     async fn start(
         store: &'static str,
         servers: Vec<Server>,
         folder: &Path,
         seed: u64,
     ) -> Result<Self> {
-        let place = Place::of(&servers, folder);
-        prepare(store, &place).await?;
-        // Past the proxies: the connections that a server counts are to be the clients' own.
-        let direct = place.words();
-        let hire = move |_: &[u16], number: usize| {
+        let location = Location::of(&servers, folder);
+        prepare(store, &location).await?;
+
+        // Bypass the proxies, so that the connections that a server counts are the clients' own.
+        let direct = location.to_args();
+        let worker_command = move |_: &[u16], number: usize| {
             let mut command = Command::new(env::current_exe()?);
             command.args([ROLE, CLIENT, store]).args(&direct);
             command.arg(seed.wrapping_add(number as u64).to_string());
             Ok(command)
         };
-        let crew = Crew::of(CLIENTS, servers, Box::new(hire)).await?;
-        let (mut chance, mut living) = (Rng::with_seed(seed), Vec::from_iter(0..CLIENTS));
-        chance.shuffle(&mut living);
-        Ok(Self { store, place, crew, living, chance })
+        let testbed = Testbed::start(CLIENTS, servers, Box::new(worker_command)).await?;
+
+        let mut rng = Rng::with_seed(seed);
+        let mut living = Vec::from_iter(0..CLIENTS);
+        rng.shuffle(&mut living);
+        Ok(Self { store, location, testbed, living, rng })
     }
 
-    /// All wait at once, and one client is killed at any moment before it is done.
+    /// Makes all clients wait at once, and kills one at a random moment before it has finished.
     async fn storm(&mut self) -> Result<()> {
         let store =
-            timeout(SLACK * 6, retry(async || connect(self.store, &self.place).await)).await?;
-        let door = Lock::builder(store, LOCK).ttl(STORM.term).build()?.acquire().await?;
+            timeout(SLACK * 6, retry(async || connect(self.store, &self.location).await)).await?;
+        // Hold the lock until every client is waiting.
+        let guard = Lock::builder(store, LOCK).ttl(STORM.ttl).build()?.acquire().await?;
         let from = self.begin(STORM, &self.living.clone()).await?;
-        self.all_said(from, &self.living, Act::Waits).await?;
-        door.release().await;
+        self.wait_for_all(from, &self.living, Act::Waits).await?;
+        guard.release().await;
 
-        let (victim, mut next) = (self.living.remove(0), from);
-        for _ in 0..self.chance.usize(..STORM.waiters) {
-            next = self.all_said(next, &[victim], Act::Holds).await?;
+        let victim = self.living.remove(0);
+        let mut next = from;
+        for _ in 0..self.rng.usize(..STORM.waiters) {
+            next = self.wait_for_all(next, &[victim], Act::Holds).await?;
         }
-        self.crew.workers[victim].signal(Signal::KILL);
-        self.all_said(from, &self.living, Act::Ends).await.map(drop)
+        self.testbed.workers[victim].signal(Signal::KILL);
+        self.wait_for_all(from, &self.living, Act::Ends).await.map(drop)
     }
 
-    /// A client dies that holds the lock and waits for it, and nobody comes after it who could tidy up.
-    async fn kill_the_last(&mut self) -> Result<()> {
+    /// Kills a client that both holds the lock and waits for it, while no other could clean up.
+    async fn kill_last_user(&mut self) -> Result<()> {
         let victim = self.living.remove(0);
         let from = self.begin(Round { keeps: true, ..STORM }, &[victim]).await?;
-        self.all_said(from, &[victim], Act::Stops).await?;
+        self.wait_for_all(from, &[victim], Act::Stops).await?;
+
+        // Check that the count finds a lock in use. Otherwise an empty count would prove nothing.
         let signs =
             remains::signs_of_use(self.store).context("nothing counts what is in this store")?;
         let all_seen = |found: &str| signs.iter().all(|sign| found.contains(sign));
         let seen = self.count_until(Allowed::default(), all_seen).await;
         seen.with_context(|| format!("a count that misses one of {signs:?} now shows nothing"))?;
-        self.crew.workers[victim].signal(Signal::KILL);
+
+        self.testbed.workers[victim].signal(Signal::KILL);
         Ok(())
     }
 
-    /// The number of its first event.
+    /// Starts `round` in `clients`. Returns the index that its first event will have.
     async fn begin(&mut self, round: Round, clients: &[usize]) -> Result<usize> {
-        let from = self.crew.log.events().len();
+        let from = self.testbed.log.events().len();
         for &client in clients {
-            let input = self.crew.workers[client].process.stdin.as_mut().context("no input")?;
+            let input = self.testbed.workers[client].process.stdin.as_mut().context("no input")?;
             input.write_all(round.line().as_bytes()).await?;
         }
         Ok(from)
     }
 
-    /// Has patience for as long as anybody says anything. The number of the next event.
-    async fn all_said(&self, mut next: usize, clients: &[usize], act: Act) -> Result<usize> {
+    /// Waits until each of `clients` has reported `act`, and returns the index of the next event.
+    /// It times out only if no client reports anything.
+    async fn wait_for_all(&self, mut next: usize, clients: &[usize], act: Act) -> Result<usize> {
         let mut silent = clients.to_vec();
         while !silent.is_empty() {
             let what = format!("the clients {silent:?} said {act:?}");
-            next = self.crew.log.until(next, &what, |_, _| true).await?;
-            let (client, event) = &self.crew.log.events()[next - 1];
-            silent.retain(|other| (other, act) != (client, event.act));
+            next = self.testbed.log.until(next, &what, |_, _| true).await?;
+            let (client, event) = &self.testbed.log.events()[next - 1];
+            if event.act == act {
+                silent.retain(|other| other != client);
+            }
         }
         Ok(next)
     }
@@ -178,15 +201,22 @@ impl Scene {
         self.count_until(allowed, str::is_empty).await
     }
 
-    async fn count_until(&self, allowed: Allowed, good: impl Fn(&str) -> bool) -> Result<()> {
-        /// The longest that anything may last by right: the first session of a ZooKeeper's client, where a busy server
-        /// answered too late and was asked for another.
+    /// Polls the store until `is_expected` accepts the description of what remains in it.
+    async fn count_until(
+        &self,
+        allowed: Allowed,
+        is_expected: impl Fn(&str) -> bool,
+    ) -> Result<()> {
+        /// The longest that anything may legitimately remain. It is the first session of a
+        /// ZooKeeper client that asked for another, because a busy server answered too late.
         const LONGEST: Duration = Duration::from_secs(30);
         let limit = Instant::now() + LONGEST + SLACK;
         loop {
             let overdue = Instant::now() > limit;
-            let found = remains::of(self.store, &self.crew.servers, &self.place, allowed).await?;
-            if good(&found) {
+            let found =
+                remains::describe(self.store, &self.testbed.servers, &self.location, allowed)
+                    .await?;
+            if is_expected(&found) {
                 return Ok(());
             }
             ensure!(!overdue, "the store has {found}");
@@ -195,14 +225,19 @@ impl Scene {
     }
 }
 
-/// How many turns there were, if none overlapped and each had a higher token than the last.
-fn one_by_one(events: &[(usize, Event)]) -> Result<usize> {
+/// Checks that no grants overlapped and that their tokens rose. Returns the number of grants.
+fn count_exclusive_grants(events: &[(usize, Event)]) -> Result<usize> {
     let mut grants = Vec::new();
     for (_, event) in events.iter().filter(|(_, event)| event.act == Act::Holds) {
         grants.push((event.micros, verdict::token(&event.entry)?));
     }
     grants.sort_unstable();
-    let back = grants.windows(2).find(|pair| pair[0].1 >= pair[1].1);
-    ensure!(back.is_none(), "a token did not rise: {back:?}");
+
+    let unsorted = grants.windows(2).find(|pair| {
+        let (_, earlier_token) = pair[0];
+        let (_, later_token) = pair[1];
+        earlier_token >= later_token
+    });
+    ensure!(unsorted.is_none(), "a token did not rise: {unsorted:?}");
     verdict::exclusive(events, &(0..0))
 }

@@ -1,4 +1,4 @@
-//! What a store has that it should not while nobody wants a lock, by its server's own word.
+//! Asks a store's servers what is left in them while no lock is in use.
 
 use std::{
     fs::{self, File},
@@ -16,22 +16,23 @@ use zookeeper_client::Client;
 use super::LOCK;
 use crate::{
     registers,
-    stores::{Place, SLACK},
+    stores::{Location, SLACK},
 };
 
-/// What there may be besides what keeps the token.
+/// What may remain, besides the records that keep the token counter.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Allowed {
-    /// Each is connected, and hears of releases.
+    /// The number of clients that are connected, and subscribed to releases.
     pub(super) clients: usize,
-    /// Of etcd, without a key: kept for the next acquire, until their terms end.
+    /// etcd leases without a key. They are kept for the next acquire, until they expire.
     pub(super) spare_leases: usize,
-    /// Of ZooKeeper, without a node or a connection: a dropped store leaves its session to expire.
+    /// ZooKeeper sessions without a node or a connection. A dropped store lets its session expire.
     pub(super) sessions: usize,
 }
 
-/// What must be found while a client holds the lock and waits for it. `None` for emulators and stand-ins: their
-/// word says nothing of a server's.
+/// Returns words that [`describe`] must report while a client holds the lock and waits for it.
+///
+/// Returns `None` for emulators and mocks, whose counts say nothing about a real server.
 pub(super) fn signs_of_use(store: &str) -> Option<&'static [&'static str]> {
     Some(match store {
         "file" => &["locked"],
@@ -50,26 +51,26 @@ pub(super) fn signs_of_use(store: &str) -> Option<&'static [&'static str]> {
     })
 }
 
-/// All of which there is too much, in words.
-pub(super) async fn of(
+/// Describes everything in the store that exceeds `allowed`. The text is empty if nothing does.
+pub(super) async fn describe(
     store: &str,
     servers: &[Server],
-    place: &Place,
+    location: &Location,
     allowed: Allowed,
 ) -> Result<String> {
     let mut remains = Remains { allowed, found: Vec::new() };
     match store {
-        "file" => remains.files(place)?,
+        "file" => remains.files(location)?,
         "redis" | "redis-queue" | "redis-cluster" | "redis-cluster-queue" | "redlock" => {
             block_in_place(|| servers.iter().try_for_each(|server| remains.redis(server)))?;
         }
-        "postgres" => remains.postgres(place.ports[0], 1).await?,
-        // Two are kept, and one may have been opened while these fell idle.
-        "postgres-advisory" => remains.postgres(place.ports[0], 3).await?,
-        "mysql" => remains.mysql(place.ports[0], 4).await?,
-        "mysql-getlock" => remains.mysql(place.ports[0], 1).await?,
-        "etcd" => block_in_place(|| remains.etcd(place.ports[0]))?,
-        "zookeeper" => remains.zookeeper(place.ports[0]).await?,
+        "postgres" => remains.postgres(location.ports[0], 1).await?,
+        // Two idle sessions are kept, and a third may have been opened while they became idle.
+        "postgres-advisory" => remains.postgres(location.ports[0], 3).await?,
+        "mysql" => remains.mysql(location.ports[0], 4).await?,
+        "mysql-getlock" => remains.mysql(location.ports[0], 1).await?,
+        "etcd" => block_in_place(|| remains.etcd(location.ports[0]))?,
+        "zookeeper" => remains.zookeeper(location.ports[0]).await?,
         _ => bail!("nothing counts what remains in {store}"),
     }
     Ok(remains.found.join("; "))
@@ -81,24 +82,33 @@ struct Remains {
 }
 
 impl Remains {
+    /// Reports `count` if it exceeds `most`.
     fn at_most(&mut self, most: usize, what: &str, count: usize) {
         if count > most {
             self.found.push(format!("{count} {what}, of {most} at most"));
         }
     }
 
+    /// Reports each name in `all` that is not in `kept`.
     fn only<'a>(&mut self, kept: &[&str], what: &str, all: impl IntoIterator<Item = &'a str>) {
         let others = all.into_iter().filter(|name| !kept.contains(name));
         self.found.extend(others.map(|name| format!("{what} {name}")));
     }
 
-    fn files(&mut self, place: &Place) -> Result<()> {
-        let kept = ["lock", "token"].map(|ending| format!("{LOCK}.{ending}"));
-        for file in fs::read_dir(format!("{}/locks", place.folder))? {
+    fn files(&mut self, location: &Location) -> Result<()> {
+        let lock_file = format!("{LOCK}.lock");
+        let token_file = format!("{LOCK}.token");
+        for file in fs::read_dir(format!("{}/locks", location.folder))? {
             let file = file?;
-            self.only(&[&kept[0], &kept[1]], "the file", [&*file.file_name().to_string_lossy()]);
+            self.only(
+                &[&lock_file, &token_file],
+                "the file",
+                [&*file.file_name().to_string_lossy()],
+            );
         }
-        let locked = File::open(format!("{}/locks/{}", place.folder, kept[0]))?.try_lock().is_err();
+
+        let locked =
+            File::open(format!("{}/locks/{lock_file}", location.folder))?.try_lock().is_err();
         self.at_most(0, "locked files", locked.into());
         Ok(())
     }
@@ -108,17 +118,20 @@ impl Remains {
         let counter = Layout::Cluster.counter(LOCK.as_bytes());
         let kept = ["__tenure:1:token", str::from_utf8(counter.as_bytes())?, "__tenure:1:quorum"];
         self.only(&kept, "the key", keys.lines());
+
         let connections = cli(server, &["CLIENT", "LIST"])?;
         // Wake-ups have a second connection, which is counted by its subscription.
         let for_requests = connections.lines().filter(|line| line.contains(" sub=0 ")).count();
+        // One of them is `redis-cli`'s own.
         self.at_most(self.allowed.clients, "connections", for_requests - 1);
+
         let channels = connections.split(' ').filter_map(|field| field.strip_prefix("sub="));
         let channels = channels.map(str::parse::<usize>).sum::<Result<_, _>>()?;
         self.at_most(self.allowed.clients, "subscriptions", channels);
         Ok(())
     }
 
-    /// The server does not tell who listens. That ends with the session.
+    /// The server does not report who is listening for notifications. That ends with the session.
     async fn postgres(&mut self, port: u16, idle_sessions: usize) -> Result<()> {
         const OTHERS: &str =
             "pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()";
@@ -162,34 +175,34 @@ impl Remains {
 
     fn etcd(&mut self, port: u16) -> Result<()> {
         let list = |words: &[&str]| {
-            let said = etcdctl(port).args(words).output()?;
-            ensure!(said.status.success(), "etcdctl: {}", String::from_utf8_lossy(&said.stderr));
-            Ok(String::from_utf8(said.stdout)?)
+            let output = etcdctl(port).args(words).output()?;
+            ensure!(
+                output.status.success(),
+                "etcdctl: {}",
+                String::from_utf8_lossy(&output.stderr)
+            );
+            Ok(String::from_utf8(output.stdout)?)
         };
-        self.only(
-            &[],
-            "the key",
-            list(&["get", "--prefix", "--keys-only", ""])?.split_whitespace(),
-        );
-        self.at_most(
-            self.allowed.spare_leases,
-            "leases",
-            figure(&list(&["lease", "list"])?, "found")?,
-        );
-        let metrics = ask(port, "GET /metrics HTTP/1.0\r\n\r\n")?;
-        self.at_most(0, "watches", figure(&metrics, "etcd_debugging_mvcc_watcher_total")?);
-        let streams = figure(&metrics, "etcd_debugging_mvcc_watch_stream_total")?;
+        let keys = list(&["get", "--prefix", "--keys-only", ""])?;
+        self.only(&[], "the key", keys.split_whitespace());
+        let leases = metric(&list(&["lease", "list"])?, "found")?;
+        self.at_most(self.allowed.spare_leases, "leases", leases);
+
+        let metrics = query(port, "GET /metrics HTTP/1.0\r\n\r\n")?;
+        self.at_most(0, "watches", metric(&metrics, "etcd_debugging_mvcc_watcher_total")?);
+        let streams = metric(&metrics, "etcd_debugging_mvcc_watch_stream_total")?;
         self.at_most(0, "streams", streams);
         Ok(())
     }
 
     async fn zookeeper(&mut self, port: u16) -> Result<()> {
-        let metrics = block_in_place(|| ask(port, "mntr"))?;
-        self.at_most(0, "watches", figure(&metrics, "zk_watch_count")?);
-        self.at_most(self.allowed.sessions, "sessions", figure(&metrics, "zk_global_sessions")?);
-        // The request for the metrics has one too.
-        let connections = figure(&metrics, "zk_num_alive_connections")?.saturating_sub(1);
+        let metrics = block_in_place(|| query(port, "mntr"))?;
+        self.at_most(0, "watches", metric(&metrics, "zk_watch_count")?);
+        self.at_most(self.allowed.sessions, "sessions", metric(&metrics, "zk_global_sessions")?);
+        // The request for the metrics uses one connection.
+        let connections = metric(&metrics, "zk_num_alive_connections")?.saturating_sub(1);
         self.at_most(self.allowed.clients, "connections", connections);
+
         let client = Client::connect(&format!("127.0.0.1:{port}")).await?;
         let nodes = client.list_children("/").await?;
         self.only(&["zookeeper"], "the node", nodes.iter().map(String::as_str));
@@ -197,19 +210,20 @@ impl Remains {
     }
 }
 
-/// All that a server answers before it hangs up.
-fn ask(port: u16, question: &str) -> Result<String> {
+/// Sends `request`, and returns all that the server sends until it closes the connection.
+fn query(port: u16, request: &str) -> Result<String> {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     stream.set_read_timeout(Some(SLACK))?;
-    stream.write_all(question.as_bytes())?;
+    stream.write_all(request.as_bytes())?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
     Ok(answer)
 }
 
-/// The number after `name`, in the line that begins with it.
-fn figure(text: &str, name: &str) -> Result<usize> {
+/// Returns the number after `name`, in the line of `text` that begins with it.
+fn metric(text: &str, name: &str) -> Result<usize> {
     let mut lines = text.lines().map(str::split_whitespace);
-    let figure = lines.find_map(|mut words| (words.next()? == name).then(|| words.next())?);
-    Ok(figure.with_context(|| format!("no {name}"))?.parse()?)
+    let metric =
+        lines.find_map(|mut words| if words.next()? == name { words.next() } else { None });
+    Ok(metric.with_context(|| format!("no {name}"))?.parse()?)
 }

@@ -1,3 +1,5 @@
+//! The command that an elected leader runs.
+
 use std::{
     env,
     process::{self, ExitCode},
@@ -9,13 +11,14 @@ use anyhow::{Context as _, Result};
 
 use crate::log::{Act, Event};
 
-/// Says that it lives until it does not.
+/// Reports every 5 ms that this process is running, until it is killed.
 pub(crate) fn lead() -> Result<ExitCode> {
     let token = env::var("TENURE_TOKEN").context("TENURE_TOKEN is not set")?;
-    let say = |act| println!("{}", Event::now(act, "-", format_args!("{token}.{}", process::id())));
-    say(Act::Holds);
+    let report =
+        |act| println!("{}", Event::now(act, "-", format_args!("{token}.{}", process::id())));
+    report(Act::Holds);
     loop {
         sleep(Duration::from_millis(5));
-        say(Act::Writes);
+        report(Act::Writes);
     }
 }

@@ -1,3 +1,5 @@
+//! Checks the events that the leaders' commands reported.
+
 use std::{fmt, time::Duration};
 
 use anyhow::{Result, ensure};
@@ -5,18 +7,19 @@ use anyhow::{Result, ensure};
 use crate::{
     faults::Fault,
     log::{Act, Event},
-    stores::TERM,
+    stores::TTL,
     verdict::token,
 };
 
-/// How soon a leader must have a successor, whatever became of it.
-const SUCCESSION: Duration = TERM.saturating_add(Duration::from_secs(1));
+/// How soon after any fault a leader must have a successor.
+const SUCCESSION: Duration = TTL.saturating_add(Duration::from_secs(1));
 
-/// What came of the elections.
+/// The summary of a run that passed.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Verdict {
     leaders: usize,
     faults: usize,
+    /// The longest time from a fault to the next leader.
     longest: Duration,
 }
 
@@ -30,26 +33,29 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// The life of one command.
+/// One run of the leader's command.
 struct Command {
-    /// Its token and its process.
+    /// Its token and its process ID.
     entry: String,
     token: u64,
+    /// The times of its first and last events, in microseconds.
     first: u64,
     last: u64,
 }
 
-/// There is one command at a time, its token is higher than any before, and after each fault there is
-/// another in time.
+/// Checks that only one command ran at a time, that their tokens rose, and that a new one started
+/// soon after each fault.
 pub(crate) fn judge(faults: &[(u64, Fault)], events: &[(usize, Event)]) -> Result<Verdict> {
     let commands = commands(events)?;
     for pair in commands.windows(2) {
         let [before, after] = pair else { continue };
-        let (old, new) = (&before.entry, &after.entry);
+        let old = &before.entry;
+        let new = &after.entry;
         ensure!(before.token != after.token, "two commands in one term: {old} and {new}");
         ensure!(before.token < after.token, "the fence went back: {new} after {old}");
         ensure!(before.last < after.first, "two commands at once: {old} and {new}");
     }
+
     let mut longest = Duration::ZERO;
     for &(at, fault) in faults {
         let next = commands.iter().map(|command| command.first).find(|&first| first > at);
@@ -60,15 +66,14 @@ pub(crate) fn judge(faults: &[(u64, Fault)], events: &[(usize, Event)]) -> Resul
     Ok(Verdict { leaders: commands.len(), faults: faults.len(), longest })
 }
 
-/// In the order of their beginnings.
+/// Groups the events into commands, sorted by their start.
 fn commands(events: &[(usize, Event)]) -> Result<Vec<Command>> {
     let mut commands: Vec<Command> = Vec::new();
-    for (_, event) in events {
-        let (entry, micros) = (&event.entry, event.micros);
+    for &(_, Event { ref entry, micros, act, .. }) in events {
         match commands.iter_mut().rev().find(|command| command.entry == *entry) {
             Some(command) => command.last = command.last.max(micros),
             None => {
-                ensure!(event.act == Act::Holds, "{entry} did not begin");
+                ensure!(act == Act::Holds, "{entry} did not begin");
                 let token = token(entry)?;
                 commands.push(Command { entry: entry.clone(), token, first: micros, last: micros });
             }
@@ -84,7 +89,8 @@ mod tests {
 
     const SECOND: u64 = 1_000_000;
 
-    /// Each command is its entry, and when it began and ended, in seconds. A leader is killed at 10.
+    /// Judges commands, each given as its entry, start and end in seconds. A leader is killed at
+    /// 10.
     fn verdict(commands: &[(&str, u64, u64)]) -> Result<Verdict, String> {
         let event = |act, entry: &&str, seconds| {
             (0, Event { micros: seconds * SECOND, ..Event::now(act, "-", entry) })
@@ -97,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn one_after_another_is_as_it_should_be() {
+    fn successive_leaders_pass() {
         let longest = Duration::from_secs(4);
         assert_eq!(
             verdict(&[("7.100", 1, 10), ("9.50", 14, 20)]),
@@ -106,15 +112,15 @@ mod tests {
     }
 
     #[test]
-    fn whatever_must_not_be_is_found() {
-        for (successor, complaint) in [
+    fn violations_are_detected() {
+        for (successor, expected) in [
             (("7.50", 12, 20), "two commands in one term"),
             (("6.50", 12, 20), "the fence went back"),
             (("8.50", 10, 20), "two commands at once"),
             (("8.50", 15, 20), "killed: the next after Some(5s)"),
         ] {
-            let found = verdict(&[("7.100", 1, 10), successor]).expect_err(complaint);
-            assert!(found.contains(complaint), "{complaint}: {found}");
+            let found = verdict(&[("7.100", 1, 10), successor]).expect_err(expected);
+            assert!(found.contains(expected), "{expected}: {found}");
         }
         let found = verdict(&[("7.100", 1, 10)]).expect_err("nobody followed");
         assert!(found.contains("the next after None"), "{found}");

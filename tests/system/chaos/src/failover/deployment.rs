@@ -1,4 +1,4 @@
-//! What a replicated deployment offers to the test, and the operations that all kinds share.
+//! The interface of a replicated deployment, and the operations that all kinds share.
 
 use std::{
     thread::{self, sleep},
@@ -29,7 +29,7 @@ pub(super) enum Operation {
     RollingRestart,
     /// The servers change the password, and end the sessions that used the old one.
     NewPassword,
-    /// Not an ordinary operation: the control.
+    /// The servers lose their data. This is the control, which must produce two holders.
     DataLoss,
 }
 
@@ -55,7 +55,7 @@ pub(super) trait Deployment {
     /// Returns its operations, in an order in which each finds the roles that it needs.
     fn operations(&self) -> &'static [Operation];
 
-    /// Returns whether its page says that a change of primary may lose the latest writes.
+    /// Returns whether the store's documentation says that a failover may lose the latest writes.
     fn is_asynchronous(&self) -> bool {
         false
     }
@@ -86,7 +86,7 @@ pub(super) fn freeze(server: &Server) {
 pub(super) fn crash(servers: &mut [Server]) -> Result<()> {
     servers.iter_mut().for_each(Server::kill);
     sleep(OUTAGE);
-    // A member may not serve before a majority runs.
+    // Restart them in parallel, because a member may not be ready until a majority is running.
     thread::scope(|scope| {
         let starts: Vec<_> =
             servers.iter_mut().map(|server| scope.spawn(|| server.restart())).collect();

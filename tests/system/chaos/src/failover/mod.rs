@@ -54,7 +54,7 @@ fn test(name: &str, start: Start, options: &Options) -> Result<()> {
     let mut init = Command::new(&options.tenure);
     output(init.args(["store", "init", &url]).env("XDG_STATE_HOME", folder.path()))?;
 
-    let log = picture::gallery()?.join(format!("failover-{name}.log"));
+    let log = picture::output_folder()?.join(format!("failover-{name}.log"));
     let workers = Workers::new(&options.tenure, url, folder.path(), &log)?;
     let mut periods = vec![Period::quiet(now())];
     let (performed, runs) = workers.during(|| {
@@ -95,14 +95,22 @@ fn perform(
     }
     let primary = deployment.primary()?;
     workers.wait_for_job()?;
+
     workers.note(&format!("{} begins", operation.name()));
+    let excuse = match operation {
+        Operation::Restart => Some(Excuse::Restart),
+        Operation::NewPassword => Some(Excuse::NewPassword),
+        Operation::Switchover
+        | Operation::Crash
+        | Operation::FrozenPrimary
+        | Operation::FrozenFirst
+        | Operation::RollingRestart
+        | Operation::DataLoss => None,
+    };
     let index = periods.len();
-    let excuse =
-        [(Operation::Restart, Excuse::Restart), (Operation::NewPassword, Excuse::NewPassword)]
-            .into_iter()
-            .find_map(|(excused, excuse)| (excused == operation).then_some(excuse));
     periods.push(Period { name: operation.name(), excuse, ..Period::quiet(now()) });
     let period = &mut periods[index];
+
     thread::scope(|scope| {
         scope.spawn(|| {
             sleep(NEWCOMER_DELAY);
@@ -118,6 +126,7 @@ fn perform(
         workers.note("the outage is over");
         deployment.recover()
     })?;
+
     // Sentinels may fail over twice, so the same primary does not prove that none was promoted.
     let promotes =
         matches!(operation, Operation::Switchover | Operation::Crash | Operation::FrozenPrimary);

@@ -8,6 +8,7 @@ use std::{
     collections::BTreeSet,
     fs::File,
     io::{Read as _, Write as _},
+    ops::Range,
     sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc},
     thread::{self, sleep},
     time::Duration,
@@ -26,6 +27,14 @@ const IPV4: u8 = 0x45;
 const TCP: u8 = 6;
 const SYN: u8 = 2;
 
+// Offsets in a TCP packet whose IPv4 header has no options.
+const PROTOCOL: usize = 9;
+/// The source address and the destination address, four bytes each.
+const ADDRESSES: Range<usize> = 12..20;
+const SOURCE_PORT: usize = 20;
+const DESTINATION_PORT: usize = 22;
+const TCP_FLAGS: usize = 33;
+
 #[derive(Clone, Default)]
 pub(super) struct Link(Arc<Mutex<State>>);
 
@@ -40,21 +49,23 @@ struct State {
 impl Link {
     /// Passes on the packets of a TUN device until the process ends.
     pub(super) fn start(mut device: File) -> Result<Self> {
-        let (link, mut writer) = (Self::default(), device.try_clone()?);
+        let link = Self::default();
+        let mut writer = device.try_clone()?;
         let (sender, in_flight) = mpsc::channel::<(u64, Vec<u8>)>();
         thread::spawn(move || {
             for (due, packet) in in_flight {
                 sleep(Duration::from_micros(due.saturating_sub(now())));
-                // TCP sends it again.
+                // If this fails, TCP sends the packet again.
                 let _ = writer.write_all(&packet);
             }
         });
+
         let reader = link.clone();
         thread::spawn(move || {
             let mut packet = [0; 2048];
             while let Ok(length) = device.read(&mut packet) {
                 let Some(delay) = reader.state().route(&packet) else { continue };
-                packet[12..20].rotate_left(4);
+                packet[ADDRESSES].rotate_left(4);
                 let _ = sender.send((now() + delay, packet[..length].to_vec()));
             }
         });
@@ -63,7 +74,8 @@ impl Link {
 
     pub(super) fn begin(&self, fault: Fault) {
         let mut state = self.state();
-        (state.fault, state.has_hit) = (Some(fault), false);
+        state.fault = Some(fault);
+        state.has_hit = false;
         if fault == Fault::Forgotten {
             state.connections.clear();
         }
@@ -91,14 +103,18 @@ impl Link {
 impl State {
     /// Returns the delay of a packet in microseconds, or `None` to drop it.
     fn route(&mut self, packet: &[u8]) -> Option<u64> {
-        if packet[0] != IPV4 || packet[9] != TCP {
+        if packet[0] != IPV4 || packet[PROTOCOL] != TCP {
             return None;
         }
-        let [from, to] = [20, 22].map(|at| u16::from_be_bytes([packet[at], packet[at + 1]]));
+
+        let port_at = |offset: usize| u16::from_be_bytes([packet[offset], packet[offset + 1]]);
+        let from = port_at(SOURCE_PORT);
+        let to = port_at(DESTINATION_PORT);
         // The test servers' ports are below those of clients.
         let (client, loss) =
             if from > to { (from, Fault::LostRequests) } else { (to, Fault::LostReplies) };
-        if packet[33] & SYN != 0 {
+
+        if packet[TCP_FLAGS] & SYN != 0 {
             self.connections.insert(client);
         }
         if !self.connections.contains(&client) {
@@ -111,9 +127,12 @@ impl State {
         Some(if self.hits(Fault::Delay) { DELAY_MICROS } else { 0 })
     }
 
+    /// Returns whether `fault` is in force, and if so records that it has affected a packet.
     fn hits(&mut self, fault: Fault) -> bool {
         let hits = self.fault == Some(fault);
-        self.has_hit |= hits;
+        if hits {
+            self.has_hit = true;
+        }
         hits
     }
 }

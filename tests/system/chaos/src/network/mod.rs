@@ -57,7 +57,10 @@ pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
 fn test_inside(name: &str, options: &Options) -> Result<()> {
     let mut inside = namespace::this_program()?;
     inside.args([ROLE, INSIDE, name, "--command"]).arg(&options.tenure);
-    inside.args(options.operation.iter().flat_map(|operation| ["--operation", operation]));
+    if let Some(operation) = &options.operation {
+        inside.args(["--operation", operation]);
+    }
+
     let result = inside.output().context("cannot start setpriv")?;
     print!("{}", String::from_utf8_lossy(&result.stdout));
     ensure!(result.status.success(), "{}", String::from_utf8_lossy(&result.stderr));
@@ -73,7 +76,7 @@ fn test(name: &str, start: Start, options: &Options) -> Result<()> {
     let mut init = Command::new(&options.tenure);
     output(init.args(["store", "init", &deployment.url]).env("XDG_STATE_HOME", folder.path()))?;
 
-    let log = picture::gallery()?.join(format!("network-{name}.log"));
+    let log = picture::output_folder()?.join(format!("network-{name}.log"));
     let client = deployment.client.as_ref().unwrap_or(&options.tenure);
     let workers = Workers::new(client, deployment.url.clone(), folder.path(), &log)?;
     let mut periods = vec![Period::quiet(now())];
@@ -107,6 +110,7 @@ fn inject(
     workers.wait_for_job()?;
     workers.note(&format!("{} begins", fault.name()));
     periods.push(Period { name: fault.name(), excuse, outage: OUTAGE, ..Period::quiet(now()) });
+
     link.begin(fault);
     thread::scope(|scope| {
         scope.spawn(|| {
@@ -119,6 +123,7 @@ fn inject(
             link.heal();
         }
     });
+
     link.heal();
     workers.note("the newcomer has exited");
     workers.wait_for_recovery()?;

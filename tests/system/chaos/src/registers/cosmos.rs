@@ -3,12 +3,12 @@ use tenure::{
     cosmos::{RecordStore, serde_json::Value},
 };
 
-use super::{Doing, NAME, Register};
+use super::{NAME, Register, RegisterFuture};
 
-/// The item's field that has the text.
+/// The field of the item that holds the text.
 const FIELD: &str = "text";
 
-/// The register as an item beside the locks of this store.
+/// Returns a register that is an item beside the store's locks.
 pub(crate) fn register(store: RecordStore) -> impl Register {
     Item(store)
 }
@@ -16,7 +16,7 @@ pub(crate) fn register(store: RecordStore) -> impl Register {
 struct Item(RecordStore);
 
 impl Register for Item {
-    fn read(&mut self, token: Token) -> Doing<'_, String> {
+    fn read(&mut self, token: Token) -> RegisterFuture<'_, String> {
         Box::pin(async move {
             let mut text = None;
             self.0.change(NAME, token, |item| text = item.get(FIELD).cloned()).await?;
@@ -24,12 +24,12 @@ impl Register for Item {
         })
     }
 
-    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> Doing<'a, ()> {
+    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> RegisterFuture<'a, ()> {
         Box::pin(async move {
-            Ok(self
-                .0
-                .change(NAME, token, |item| drop(item.insert(FIELD.into(), text.into())))
-                .await?)
+            let set_text = self.0.change(NAME, token, |item| {
+                item.insert(FIELD.into(), text.into());
+            });
+            Ok(set_text.await?)
         })
     }
 }

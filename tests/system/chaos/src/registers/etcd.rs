@@ -5,9 +5,9 @@ use tenure::{Store as _, Token, etcd::EtcdStore};
 use tenure_servers::etcd::etcdctl;
 use tokio::process::Command;
 
-use super::{Doing, NAME, Register};
+use super::{NAME, Register, RegisterFuture};
 
-/// The register at the server of this store.
+/// Returns a register that is a key on the store's server.
 pub(crate) fn register(store: Arc<EtcdStore>, port: u16) -> impl Register {
     Etcd { store, port }
 }
@@ -18,20 +18,24 @@ struct Etcd {
 }
 
 impl Register for Etcd {
-    fn read(&mut self, token: Token) -> Doing<'_, String> {
+    fn read(&mut self, token: Token) -> RegisterFuture<'_, String> {
         Box::pin(async move {
             if let Some(fences) = self.store.fences() {
                 fences.install(NAME.as_bytes(), token).await?;
             }
             let mut get = Command::from(etcdctl(self.port));
-            let said =
+            let output =
                 get.args(["get", "--print-value-only", NAME]).kill_on_drop(true).output().await?;
-            ensure!(said.status.success(), "etcdctl: {}", String::from_utf8_lossy(&said.stderr));
-            Ok(String::from_utf8(said.stdout)?.trim().to_owned())
+            ensure!(
+                output.status.success(),
+                "etcdctl: {}",
+                String::from_utf8_lossy(&output.stderr)
+            );
+            Ok(String::from_utf8(output.stdout)?.trim().to_owned())
         })
     }
 
-    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> Doing<'a, ()> {
+    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> RegisterFuture<'a, ()> {
         Box::pin(async move {
             let name = NAME.as_bytes();
             Ok(self.store.write(name, token, name, text.as_bytes()).await?)

@@ -8,9 +8,9 @@ use anyhow::Result;
 use tenure::{Token, file::FileFence};
 use tokio::task::spawn_blocking;
 
-use super::{Doing, NAME, Register};
+use super::{NAME, Register, RegisterFuture};
 
-/// The register in this folder.
+/// Returns a register that is a file in `folder`.
 pub(crate) fn register(folder: &str) -> Result<impl Register + use<>> {
     let path = Path::new(folder).join(NAME);
     Ok(File { fence: FileFence::beside(&path)?, path })
@@ -23,8 +23,9 @@ struct File {
 
 impl Register for File {
     #[expect(clippy::disallowed_methods, reason = "this test does not fork")]
-    fn read(&mut self, token: Token) -> Doing<'_, String> {
-        let (fence, path) = (self.fence.clone(), self.path.clone());
+    fn read(&mut self, token: Token) -> RegisterFuture<'_, String> {
+        let fence = self.fence.clone();
+        let path = self.path.clone();
         Box::pin(async move {
             spawn_blocking(move || {
                 fence.install(token)?;
@@ -38,8 +39,9 @@ impl Register for File {
     }
 
     #[expect(clippy::disallowed_methods, reason = "this test does not fork")]
-    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> Doing<'a, ()> {
-        let (fence, text) = (self.fence.clone(), text.to_owned());
+    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> RegisterFuture<'a, ()> {
+        let fence = self.fence.clone();
+        let text = text.to_owned();
         Box::pin(async move {
             let write = move || fence.write(token, |file| file.write_all(text.as_bytes()));
             Ok(spawn_blocking(write).await??)

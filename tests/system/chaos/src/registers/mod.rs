@@ -1,4 +1,4 @@
-//! Where holders write.
+//! The resources that holders write to, one kind for each store.
 
 pub(crate) mod azure_blob;
 pub(crate) mod cosmos;
@@ -16,22 +16,22 @@ use std::pin::Pin;
 use anyhow::{Error, Result};
 use tenure::{FenceError, Token};
 
-/// What the fence and the value are called.
+/// The name of both the register's value and its fence.
 pub(crate) const NAME: &str = "register";
 
-/// A text that is read and written whole. A connection that failed is not used again.
+/// A text that is read and written as a whole. A connection that has failed is not used again.
 pub(crate) trait Register: Send {
     /// Raises the fence to `token`, then reads.
-    fn read(&mut self, token: Token) -> Doing<'_, String>;
+    fn read(&mut self, token: Token) -> RegisterFuture<'_, String>;
 
-    /// Replaces the text, unless a newer holder was here.
-    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> Doing<'a, ()>;
+    /// Replaces the text, unless the fence has seen a higher token.
+    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> RegisterFuture<'a, ()>;
 }
 
-/// Something under way at a register.
-pub(crate) type Doing<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
+/// A read or a write of a register.
+pub(crate) type RegisterFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
-/// Whether a fence refused the token.
+/// Returns whether `error` is a fence's refusal of a stale token.
 pub(crate) fn is_stale(error: &Error) -> bool {
     matches!(error.downcast_ref(), Some(FenceError::Stale(_)))
 }

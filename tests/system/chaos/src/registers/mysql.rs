@@ -7,7 +7,7 @@ use tenure::{
     },
 };
 
-use super::{Doing, NAME, Register};
+use super::{NAME, Register, RegisterFuture};
 
 /// Creates the table in the database at this URL.
 pub(crate) async fn prepare(url: &str) -> Result<()> {
@@ -17,7 +17,7 @@ pub(crate) async fn prepare(url: &str) -> Result<()> {
     Ok(())
 }
 
-/// The register in the database at this URL.
+/// Returns a register that is a row in the database at `url`.
 pub(crate) fn register(url: String) -> impl Register {
     MySql { url, client: None }
 }
@@ -28,6 +28,7 @@ struct MySql {
 }
 
 impl MySql {
+    /// Takes the idle connection, or opens one. The caller puts it back only after a success.
     async fn client(&mut self) -> Result<Conn> {
         match self.client.take() {
             Some(client) => Ok(client),
@@ -37,7 +38,7 @@ impl MySql {
 }
 
 impl Register for MySql {
-    fn read(&mut self, token: Token) -> Doing<'_, String> {
+    fn read(&mut self, token: Token) -> RegisterFuture<'_, String> {
         Box::pin(async move {
             let mut client = self.client().await?;
             let mut tx = client.start_transaction(TxOpts::default()).await?;
@@ -49,7 +50,7 @@ impl Register for MySql {
         })
     }
 
-    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> Doing<'a, ()> {
+    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> RegisterFuture<'a, ()> {
         Box::pin(async move {
             let mut client = self.client().await?;
             let mut tx = client.start_transaction(TxOpts::default()).await?;

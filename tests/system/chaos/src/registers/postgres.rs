@@ -8,7 +8,7 @@ use tenure::{
 };
 use tenure_servers::url;
 
-use super::{Doing, Register};
+use super::{Register, RegisterFuture};
 
 /// Creates the tables on the server at this port.
 pub(crate) async fn prepare(port: u16) -> Result<()> {
@@ -22,7 +22,7 @@ pub(crate) async fn prepare(port: u16) -> Result<()> {
     Ok(())
 }
 
-/// The register of this name on the server at this port, with or without a fence.
+/// Returns a register that is the row `name` on the server at `port`, with or without a fence.
 pub(crate) fn register(port: u16, name: &str, fenced: bool) -> impl Register + use<> {
     Postgres { port, name: name.to_owned(), fenced, client: None }
 }
@@ -35,6 +35,7 @@ struct Postgres {
 }
 
 impl Postgres {
+    /// Takes the idle connection, or opens one. The caller puts it back only after a success.
     async fn client(&mut self) -> Result<Client> {
         match self.client.take() {
             Some(client) => Ok(client),
@@ -44,7 +45,7 @@ impl Postgres {
 }
 
 impl Register for Postgres {
-    fn read(&mut self, token: Token) -> Doing<'_, String> {
+    fn read(&mut self, token: Token) -> RegisterFuture<'_, String> {
         Box::pin(async move {
             let mut client = self.client().await?;
             let tx = client.transaction().await?;
@@ -59,7 +60,7 @@ impl Register for Postgres {
         })
     }
 
-    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> Doing<'a, ()> {
+    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> RegisterFuture<'a, ()> {
         Box::pin(async move {
             let mut client = self.client().await?;
             let tx = client.transaction().await?;

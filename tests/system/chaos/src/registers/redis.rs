@@ -4,9 +4,9 @@ use anyhow::Result;
 use redis::Client;
 use tenure::{Store as _, Token, redis::RedisStore};
 
-use super::{Doing, NAME, Register};
+use super::{NAME, Register, RegisterFuture};
 
-/// The register at the server of this store.
+/// Returns a register that is a key on the store's server.
 pub(crate) fn register(store: Arc<RedisStore>, url: &str) -> Result<impl Register + use<>> {
     Ok(Redis { store, client: Client::open(url)? })
 }
@@ -17,7 +17,7 @@ struct Redis {
 }
 
 impl Register for Redis {
-    fn read(&mut self, token: Token) -> Doing<'_, String> {
+    fn read(&mut self, token: Token) -> RegisterFuture<'_, String> {
         Box::pin(async move {
             if let Some(fences) = self.store.fences() {
                 fences.install(NAME.as_bytes(), token).await?;
@@ -29,7 +29,7 @@ impl Register for Redis {
         })
     }
 
-    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> Doing<'a, ()> {
+    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> RegisterFuture<'a, ()> {
         Box::pin(async move {
             let name = NAME.as_bytes();
             Ok(self.store.write(name, token, name, text.as_bytes()).await?)

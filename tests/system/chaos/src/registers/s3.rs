@@ -1,8 +1,8 @@
 use tenure::{Token, s3::S3Store};
 
-use super::{Doing, NAME, Register};
+use super::{NAME, Register, RegisterFuture};
 
-/// The register as an object beside the locks of this store.
+/// Returns a register that is an object beside the store's locks.
 pub(crate) fn register(store: S3Store) -> impl Register {
     Object(store)
 }
@@ -10,7 +10,7 @@ pub(crate) fn register(store: S3Store) -> impl Register {
 struct Object(S3Store);
 
 impl Register for Object {
-    fn read(&mut self, token: Token) -> Doing<'_, String> {
+    fn read(&mut self, token: Token) -> RegisterFuture<'_, String> {
         Box::pin(async move {
             let mut text = Vec::new();
             self.0.change(NAME, token, |data| text.clone_from(data)).await?;
@@ -18,7 +18,7 @@ impl Register for Object {
         })
     }
 
-    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> Doing<'a, ()> {
+    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> RegisterFuture<'a, ()> {
         Box::pin(async move { Ok(self.0.change(NAME, token, |data| *data = text.into()).await?) })
     }
 }

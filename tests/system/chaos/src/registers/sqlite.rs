@@ -11,7 +11,7 @@ use tenure::{
 };
 use tokio::task::spawn_blocking;
 
-use super::{Doing, NAME, Register};
+use super::{NAME, Register, RegisterFuture};
 
 /// Creates the register's database in this folder.
 pub(crate) fn prepare(folder: &str) -> Result<()> {
@@ -19,7 +19,7 @@ pub(crate) fn prepare(folder: &str) -> Result<()> {
     Ok(Connection::open(path(folder))?.execute_batch(&format!("{}{table}", schema()))?)
 }
 
-/// The register as a row of a database in this folder.
+/// Returns a register that is a row of a database in `folder`.
 pub(crate) fn register(folder: &str) -> impl Register + use<> {
     Row(path(folder))
 }
@@ -50,11 +50,11 @@ impl Row {
 }
 
 impl Register for Row {
-    fn read(&mut self, token: Token) -> Doing<'_, String> {
+    fn read(&mut self, token: Token) -> RegisterFuture<'_, String> {
         Box::pin(self.update(token, None))
     }
 
-    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> Doing<'a, ()> {
+    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> RegisterFuture<'a, ()> {
         Box::pin(async move { self.update(token, Some(text.into())).await.map(drop) })
     }
 }

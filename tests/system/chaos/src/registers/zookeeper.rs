@@ -7,11 +7,11 @@ use tenure::{
 };
 use zookeeper_client::{Acls, Client, CreateMode, Error};
 
-use super::{Doing, NAME, Register};
+use super::{NAME, Register, RegisterFuture};
 
 const PATH: &str = "/value";
 
-/// The register at the server of this store.
+/// Returns a register that is a node on the store's server.
 pub(crate) fn register(store: Arc<ZooKeeperStore>, port: u16) -> impl Register {
     ZooKeeper { store, port, client: None }
 }
@@ -32,15 +32,15 @@ impl ZooKeeper {
 }
 
 impl Register for ZooKeeper {
-    fn read(&mut self, token: Token) -> Doing<'_, String> {
+    fn read(&mut self, token: Token) -> RegisterFuture<'_, String> {
         Box::pin(async move {
             if let Some(fences) = self.store.fences() {
                 fences.install(NAME.as_bytes(), token).await?;
             }
             let client = self.client().await?;
-            let everybody = CreateMode::Persistent.with_acls(Acls::anyone_all());
+            let open_to_all = CreateMode::Persistent.with_acls(Acls::anyone_all());
             let text = match client.get_data(PATH).await {
-                Err(Error::NoNode) => match client.create(PATH, b"", &everybody).await {
+                Err(Error::NoNode) => match client.create(PATH, b"", &open_to_all).await {
                     Ok(_) | Err(Error::NodeExists) => Vec::new(),
                     Err(error) => return Err(error.into()),
                 },
@@ -51,7 +51,7 @@ impl Register for ZooKeeper {
         })
     }
 
-    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> Doing<'a, ()> {
+    fn write<'a>(&'a mut self, token: Token, text: &'a str) -> RegisterFuture<'a, ()> {
         Box::pin(async move {
             let write = Write::set(PATH, text.as_bytes());
             Ok(self.store.write(NAME.as_bytes(), token, &[write]).await?)

@@ -28,7 +28,7 @@ pub(crate) struct Run {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Job {
-    /// Its token and its process.
+    /// Its token and its process ID.
     pub(crate) entry: String,
     pub(crate) token: u64,
     /// The first and the latest time at which it was alive.

@@ -1,4 +1,5 @@
-//! Checks the runs against what the stores' pages promise, and says what each operation cost.
+//! Checks the runs against the guarantees in the stores' documentation, and reports what each
+//! operation cost.
 
 use std::{fmt, ops::Range, time::Duration};
 
@@ -31,7 +32,7 @@ pub(crate) struct Period {
     pub(crate) may_lose: bool,
 }
 
-/// Why the stores' pages allow some failures in a period.
+/// Why the store's documentation allows some failures in a period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Excuse {
     /// Leases may expire if it takes too long.
@@ -57,9 +58,9 @@ pub(crate) struct Verdict {
     period: Period,
     /// The longest time between the starts of two short jobs.
     longest_gap: Duration,
-    /// What must not happen.
+    /// The failures that must not happen.
     pub(crate) findings: Vec<Finding>,
-    /// What the store's page says can happen in this operation.
+    /// The failures that the store's documentation allows during this operation.
     allowed: Vec<Finding>,
 }
 
@@ -97,15 +98,18 @@ pub(crate) fn judge(periods: &[Period], runs: &[Run], end: u64) -> Vec<Verdict> 
         .collect()
 }
 
+/// Formats the verdicts as a table, with one row for each operation.
 pub(crate) fn table(verdicts: &[Verdict]) -> String {
     let row = |verdict: &Verdict| {
         let Verdict { period, longest_gap, findings, allowed } = verdict;
         let count =
             |like: fn(&&Finding) -> bool| findings.iter().chain(allowed).filter(like).count();
-        let aim = match *longest_gap <= period.outage + AIM {
-            _ if period.has_overrun() => "OVERRAN",
-            true => "met",
-            false => "MISSED",
+        let aim = if period.has_overrun() {
+            "OVERRAN"
+        } else if *longest_gap <= period.outage + AIM {
+            "met"
+        } else {
+            "MISSED"
         };
         format!(
             "  {:16} {:5.1} s {:9.1} s {:>7} {:8} {:12} {:13} {:>8}\n",
@@ -133,13 +137,18 @@ fn judge_one(period: Period, time: Range<u64>, runs: &[Run]) -> Verdict {
     let longest_gap = longest_gap(&jobs(runs, Lock::Short), &time);
     let mut verdict = Verdict { period, longest_gap, findings: Vec::new(), allowed: Vec::new() };
     let mut add = |finding, is_allowed| {
-        if is_allowed { &mut verdict.allowed } else { &mut verdict.findings }.push(finding);
+        if is_allowed {
+            verdict.allowed.push(finding);
+        } else {
+            verdict.findings.push(finding);
+        }
     };
     for lock in [Lock::Long, Lock::Short] {
         // The long job's grant was replicated long ago.
         let may_lose = period.may_lose && lock == Lock::Short;
         let may_expire =
             may_lose || period.has_overrun() || period.excuse == Some(Excuse::EndedSessions);
+
         let jobs = jobs(runs, lock);
         if let Some(overlap) = overlap(&jobs, &time) {
             add(overlap, may_lose);
@@ -150,6 +159,7 @@ fn judge_one(period: Period, time: Range<u64>, runs: &[Run]) -> Verdict {
                 add(Finding::TokenWentBack(format!("{} after {}", new.token, old.token)), false);
             }
         }
+
         for run in runs.iter().filter(|run| run.lock == lock) {
             let Some(Exit { at, code, released, message }) = &run.exit else { continue };
             if (*code == Some(0) && *released) || !time.contains(at) {
@@ -204,9 +214,10 @@ mod tests {
 
     const SECOND: u64 = 1_000_000;
 
-    /// A run whose job lasts from one second to another, and which then exits with `code`.
+    /// Returns a run whose job lasts for this range of seconds, and which then exits with `code`.
     fn ran(lock: Lock, token: u64, seconds: Range<u64>, code: i32) -> Run {
-        let (first, last) = (seconds.start * SECOND, seconds.end * SECOND);
+        let first = seconds.start * SECOND;
+        let last = seconds.end * SECOND;
         let job = Job { entry: format!("{token}.{first}"), token, first, last };
         let exit = Exit { at: last, code: Some(code), released: true, message: String::new() };
         Run { lock, job: Some(job), renewed: None, exit: Some(exit) }
@@ -218,7 +229,8 @@ mod tests {
 
     /// Judges an operation from second 10 to 30, with an outage of 5 s.
     fn verdict(excuse: Option<Excuse>, may_lose: bool, runs: &[Run]) -> Verdict {
-        let (name, outage) = ("operation", Duration::from_secs(5));
+        let name = "operation";
+        let outage = Duration::from_secs(5);
         let periods =
             [Period::quiet(0), Period { name, excuse, start: 10 * SECOND, outage, may_lose }];
         judge(&periods, runs, 30 * SECOND).remove(1)

@@ -38,7 +38,7 @@ const WORKERS: [(Lock, &str); 5] = [
     (Lock::Short, "short-3"),
 ];
 
-/// The pause between a worker's runs, which lets the others take their turn.
+/// The pause between a worker's runs, which lets the others get the lock.
 const PAUSE: Duration = Duration::from_millis(500);
 
 pub(crate) struct Workers {
@@ -62,8 +62,15 @@ struct State {
 impl Workers {
     /// The runs keep their state in `folder`, and all that they print goes to `log`.
     pub(crate) fn new(tenure: &Path, url: String, folder: &Path, log: &Path) -> Result<Self> {
-        let (tenure, folder, log) = (tenure.into(), folder.into(), File::create(log)?);
-        Ok(Self { tenure, url, folder, log, start: now(), state: Mutex::default() })
+        let log = File::create(log)?;
+        Ok(Self {
+            tenure: tenure.into(),
+            url,
+            folder: folder.into(),
+            log,
+            start: now(),
+            state: Mutex::default(),
+        })
     }
 
     /// Keeps the workers busy during `operations`. Returns its result and the runs until then.
@@ -130,6 +137,7 @@ impl Workers {
         let _ = (&self.log).write_all(format!("{seconds:8.3} {text}\n").as_bytes());
     }
 
+    /// Starts one `tenure run`, and records its job, its renewals and its exit.
     fn follow(&self, lock: Lock, worker: &str) -> Result<()> {
         let mut state = self.state();
         if state.is_over {
@@ -145,7 +153,8 @@ impl Workers {
 
         let renewal = format!("lock={} request=renew reply=Renewed", lock.name());
         let release = format!("lease released: lock={} ", lock.name());
-        let (mut released, mut message) = (false, String::new());
+        let mut released = false;
+        let mut message = String::new();
         thread::scope(|scope| {
             scope.spawn(|| lines(stdout).for_each(|line| self.record_heartbeat(index, &line)));
             for line in lines(stderr) {
@@ -159,6 +168,7 @@ impl Workers {
                 }
             }
         });
+
         let mut process = self.state().processes.remove(&index).context("no process")?;
         let status = process.wait()?;
         self.note(&format!("{worker} #{index} {status}"));

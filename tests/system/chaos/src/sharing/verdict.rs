@@ -1,3 +1,5 @@
+//! Checks the events of the readers and writers after a run.
+
 use std::collections::BTreeMap;
 
 use anyhow::{Result, ensure};
@@ -26,6 +28,7 @@ pub(super) fn judge(events: &[(usize, Event)]) -> Result<String> {
         let new = Holding { first: *micros, last: *micros, shared: register == SHARED };
         holdings.entry(entry).or_insert(new).last = *micros;
     }
+
     let mut sorted: Vec<_> = holdings.iter().collect();
     sorted.sort_by_key(|(_, holding)| holding.first);
     let mut overlaps = 0;
@@ -36,17 +39,21 @@ pub(super) fn judge(events: &[(usize, Event)]) -> Result<String> {
             overlaps += 1;
         }
     }
+
     for event in of(Act::Refused) {
         let valid = holdings.get(&event.entry).is_some_and(|holding| holding.last > event.micros);
         ensure!(!valid, "a fence rejected a valid holder: {event}");
     }
     let fenced = of(Act::Torn).find(|event| event.register != UNFENCED);
     ensure!(fenced.is_none(), "a register changed under a reader despite its fence: {fenced:?}");
+
     let torn = of(Act::Torn).count();
     ensure!(torn > 0, "nothing changed under a reader without a fence, so this shows nothing");
     ensure!(overlaps > 0, "no two readers held the lock together");
+
     let readers = holdings.values().filter(|holding| holding.shared).count();
-    let (writers, rejected) = (holdings.len() - readers, of(Act::Refused).count());
+    let writers = holdings.len() - readers;
+    let rejected = of(Act::Refused).count();
     Ok(format!(
         "{writers} writers alone, {readers} readers with {overlaps} overlaps, {rejected} accesses \
          rejected, {torn} changes under a reader without a fence and none with one"

@@ -20,44 +20,57 @@ use super::verdict::SHARED;
 use crate::{
     log::{Act, Event},
     registers::{self, NAME, Register, is_stale},
-    stores::{self, LOCK, Place, TERM, retry},
-    worker::{self, Desk, PATIENCE, UNFENCED},
+    stores::{self, LOCK, Location, TTL, retry},
+    worker::{self, REGISTER_TIMEOUT, Registers, UNFENCED},
 };
 
-/// Runs a worker. `writes` says, from its number and the turn's, whether a turn is a write.
+const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_millis(100);
+
+/// Runs a worker. `writes` decides from the worker's number and the round whether it writes.
 pub(super) fn main(job: &[String], writes: fn(usize, u64) -> bool) -> Result<()> {
     let [store, ports, folder, resource, number] = job else { bail!("not five arguments") };
     set_parent_process_death_signal(Some(Signal::KILL))?;
-    let place = Place::read(ports, folder)?;
-    let (resource, number) = (resource.parse()?, number.parse()?);
-    let stops = worker::listen();
+    let location = Location::from_args(ports, folder)?;
+    let resource = resource.parse()?;
+    let number = number.parse()?;
+    let stop_requested = worker::watch_stdin();
+
     Runtime::new()?.block_on(async {
-        let client = retry(async || stores::connect(store, &place).await).await;
-        let mut desk = retry(async || writers_desk(store, &place, resource).await).await;
-        let mut views = retry(async || views(store, &place, resource).await).await;
-        let pause = (Duration::from_millis(10), Duration::from_millis(100));
-        let lock = Lock::builder(client, LOCK).ttl(TERM).poll_pause(pause.0, pause.1).build()?;
+        let client = retry(async || stores::connect(store, &location).await).await;
+        let mut registers =
+            retry(async || writer_registers(store, &location, resource).await).await;
+        let mut views = retry(async || views(store, &location, resource).await).await;
+        let lock = Lock::builder(client, LOCK)
+            .ttl(TTL)
+            .poll_pause(SHORTEST_PAUSE, LONGEST_PAUSE)
+            .build()?;
         let lock = RwLock::from_lock(lock)?;
-        for turn in 0_u64.. {
-            let name = format!("{number}.{turn}");
-            if writes(number, turn) {
+
+        for round in 0_u64.. {
+            let name = format!("{number}.{round}");
+            if writes(number, round) {
                 if let Ok(guard) = lock.write().await {
-                    worker::hold(guard, &mut desk, &name, &stops).await;
+                    worker::hold(guard, &mut registers, &name, &stop_requested).await;
                 }
                 // Writers that never pause starve readers.
-                sleep(pause.1 * 3).await;
+                sleep(LONGEST_PAUSE * 3).await;
             } else if let Ok(guard) = lock.read().await {
-                hold(guard, &mut views, &name, &stops).await;
+                hold(guard, &mut views, &name, &stop_requested).await;
             }
-            sleep(pause.0).await;
+            sleep(SHORTEST_PAUSE).await;
         }
         Ok(())
     })
 }
 
 /// Returns the registers as writers use them.
-pub(super) async fn writers_desk(store: &str, place: &Place, resource: u16) -> Result<Desk> {
-    Ok(worker::desk(store, stores::register(store, place).await?, resource))
+pub(super) async fn writer_registers(
+    store: &str,
+    location: &Location,
+    resource: u16,
+) -> Result<Registers> {
+    Ok(worker::all_registers(store, stores::register(store, location).await?, resource))
 }
 
 /// A register as a reader uses it.
@@ -73,8 +86,8 @@ enum Source {
     Postgres(Box<dyn Register>, Option<(Client, String)>),
 }
 
-/// Returns the registers of [`writers_desk`].
-async fn views(store: &str, place: &Place, resource: u16) -> Result<Vec<View>> {
+/// Returns a reader's views of the registers of [`writer_registers`].
+async fn views(store: &str, location: &Location, resource: u16) -> Result<Vec<View>> {
     let row = async |port, name: &str, fenced: bool| {
         let fence = match fenced {
             true => Some((tenure::connect(&url("postgres", &[port])).await?, name.to_owned())),
@@ -83,11 +96,11 @@ async fn views(store: &str, place: &Place, resource: u16) -> Result<Vec<View>> {
         let register = registers::postgres::register(port, name, false);
         anyhow::Ok(Source::Postgres(Box::new(register), fence))
     };
-    let address = url(store, &place.ports);
+    let address = url(store, &location.ports);
     let in_store = match store {
         "redis" => Source::Redis(RedisStore::connect(&address).await?),
         "etcd" => Source::Etcd(EtcdStore::connect(&address).await?),
-        _ => row(place.ports[0], store, true).await?,
+        _ => row(location.ports[0], store, true).await?,
     };
     Ok(vec![
         View { name: "store", source: in_store },
@@ -130,10 +143,12 @@ impl View {
     }
 }
 
-async fn hold(guard: ReadGuard, views: &mut [View], turn: &str, stops: &AtomicBool) {
+/// Reads each register twice and releases the lock. Meanwhile it keeps reporting that its lease is
+/// valid.
+async fn hold(guard: ReadGuard, views: &mut [View], round: &str, stop_requested: &AtomicBool) {
     let token = guard.token();
-    let event = |act, register: &str| Event::now(act, register, format_args!("{token}.{turn}"));
-    let vouch = async {
+    let event = |act, register: &str| Event::now(act, register, format_args!("{token}.{round}"));
+    let report_validity = async {
         loop {
             // Timed before the check: a lease that is valid afterwards was valid then.
             let valid = event(Act::Valid, SHARED);
@@ -143,10 +158,10 @@ async fn hold(guard: ReadGuard, views: &mut [View], turn: &str, stops: &AtomicBo
             sleep(Duration::from_millis(5)).await;
         }
     };
-    let say = |act, register: &str| println!("{}", event(act, register));
+    let report = |act, register: &str| println!("{}", event(act, register));
     tokio::select! {
-        () = read_twice(&guard, views, say, stops) => {}
-        () = vouch => {}
+        () = read_twice(&guard, views, report, stop_requested) => {}
+        () = report_validity => {}
     }
     guard.release().await;
 }
@@ -154,8 +169,8 @@ async fn hold(guard: ReadGuard, views: &mut [View], turn: &str, stops: &AtomicBo
 async fn read_twice(
     guard: &ReadGuard,
     views: &mut [View],
-    say: impl Fn(Act, &str),
-    stops: &AtomicBool,
+    report: impl Fn(Act, &str),
+    stop_requested: &AtomicBool,
 ) {
     let token = guard.token();
     let mut texts = Vec::new();
@@ -164,26 +179,30 @@ async fn read_twice(
             view.install(token).await?;
             view.read(token).await
         };
-        let read = timeout(PATIENCE, first).await;
+        let read = timeout(REGISTER_TIMEOUT, first).await;
         if matches!(&read, Ok(Err(error)) if is_stale(error)) {
-            say(Act::Refused, view.name);
+            report(Act::Refused, view.name);
         }
         texts.push(read.ok().and_then(Result::ok));
     }
+
     sleep(Duration::from_millis(50)).await;
     if guard.held().is_none() {
         return;
     }
+
     // From here to the second read, only a fence can help.
-    let stopped = texts.iter().all(Option::is_some) && stops.swap(false, Ordering::Relaxed);
+    let stopped =
+        texts.iter().all(Option::is_some) && stop_requested.swap(false, Ordering::Relaxed);
     if stopped {
-        say(Act::Stops, "-");
+        report(Act::Stops, "-");
         let _ = kill_process(getpid(), Signal::STOP);
     }
+
     for (view, first) in views.iter_mut().zip(texts) {
         let Some(first) = first else { continue };
         let act = loop {
-            match timeout(PATIENCE, view.read(token)).await {
+            match timeout(REGISTER_TIMEOUT, view.read(token)).await {
                 Ok(Ok(second)) if second == first => break Act::Read,
                 Ok(Ok(_)) => break Act::Torn,
                 Ok(Err(error)) if is_stale(&error) => break Act::Refused,
@@ -192,6 +211,6 @@ async fn read_twice(
                 Ok(Err(_)) | Err(_) => break Act::Failed,
             }
         };
-        say(act, view.name);
+        report(act, view.name);
     }
 }

@@ -47,7 +47,8 @@ impl Pair {
     /// commit alone until the old one has rejoined.
     fn promote(&mut self) -> Result<()> {
         sleep(OUTAGE);
-        (self.primary, self.has_standby) = (1 - self.primary, false);
+        self.primary = 1 - self.primary;
+        self.has_standby = false;
         let alone = "ALTER SYSTEM RESET synchronous_standby_names";
         psql(&self.servers[self.primary], &[alone, RELOAD, "SELECT pg_promote()"]).map(drop)
     }

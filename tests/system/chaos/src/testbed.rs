@@ -1,4 +1,4 @@
-//! Processes that use the same servers, each by a way of its own, and what becomes of them.
+//! The servers and worker processes of a run, and the injection of faults into them.
 
 use std::{os::fd::OwnedFd, process::Stdio, sync::Arc};
 
@@ -15,38 +15,41 @@ use tokio::{
 use crate::{
     faults::Fault,
     log::{Log, now},
-    stores::{SLACK, TERM},
+    stores::{SLACK, TTL},
 };
 
-pub(crate) struct Crew {
+pub(crate) struct Testbed {
     pub(crate) servers: Vec<Server>,
-    /// A worker's own way to each server.
+    /// For each worker, its own proxy to each server.
     pub(crate) proxies: Vec<Vec<Proxy>>,
     pub(crate) workers: Vec<Worker>,
-    hire: Hire,
-    hired: usize,
-    /// What they write to their standard outputs.
+    worker_command: WorkerCommand,
+    /// The number of workers started so far, including replacements.
+    spawned: usize,
+    /// The events that the workers have printed.
     pub(crate) log: Arc<Log>,
-    listening: Vec<JoinHandle<()>>,
-    pub(crate) suffered: Vec<(u64, Fault)>,
+    /// The tasks that copy each worker's output to the log.
+    readers: Vec<JoinHandle<()>>,
+    /// The faults injected so far, each with its time.
+    pub(crate) faults: Vec<(u64, Fault)>,
 }
 
-/// What to run for a worker that finds its servers at these ports, and is the so-manieth.
-type Hire = Box<dyn Fn(&[u16], usize) -> Result<Command> + Send + Sync>;
+/// Builds a worker's command from the ports of its proxies and its serial number, counted from 1.
+type WorkerCommand = Box<dyn Fn(&[u16], usize) -> Result<Command> + Send + Sync>;
 
 pub(crate) struct Worker {
     pub(crate) process: Child,
-    /// Names this process and never another one.
+    /// A pidfd, which unlike a process ID never comes to refer to another process.
     handle: Arc<OwnedFd>,
 }
 
 impl Worker {
     pub(crate) fn signal(&self, signal: Signal) {
-        // One that has ended needs none.
+        // This fails only if the worker has exited.
         let _ = pidfd_send_signal(&self.handle, signal);
     }
 
-    /// Fails if it had ended by itself, which none should.
+    /// Kills the worker. Fails if it has already exited, which no worker should do.
     fn kill(&mut self) -> Result<()> {
         if let Some(status) = self.process.try_wait()? {
             bail!("a worker ended by itself: {status}");
@@ -55,56 +58,63 @@ impl Worker {
     }
 }
 
-impl Crew {
-    pub(crate) async fn of(size: usize, servers: Vec<Server>, hire: Hire) -> Result<Self> {
-        let mut crew = Self {
+impl Testbed {
+    /// Starts `size` workers, each with its own proxies to `servers`.
+    pub(crate) async fn start(
+        size: usize,
+        servers: Vec<Server>,
+        worker_command: WorkerCommand,
+    ) -> Result<Self> {
+        let mut testbed = Self {
             servers,
             proxies: Vec::new(),
             workers: Vec::new(),
-            hire,
-            hired: 0,
+            worker_command,
+            spawned: 0,
             log: Arc::default(),
-            listening: Vec::new(),
-            suffered: Vec::new(),
+            readers: Vec::new(),
+            faults: Vec::new(),
         };
-        for place in 0..size {
+        for index in 0..size {
             let mut proxies = Vec::new();
-            for server in &crew.servers {
+            for server in &testbed.servers {
                 proxies.push(Proxy::start(server.port()).await?);
             }
-            crew.proxies.push(proxies);
-            let worker = crew.hire(place)?;
-            crew.workers.push(worker);
+            testbed.proxies.push(proxies);
+            let worker = testbed.spawn_worker(index)?;
+            testbed.workers.push(worker);
         }
-        Ok(crew)
+        Ok(testbed)
     }
 
-    /// A process for this place.
-    fn hire(&mut self, place: usize) -> Result<Worker> {
-        self.hired += 1;
-        let ports: Vec<_> = self.proxies[place].iter().map(Proxy::port).collect();
-        let mut command = (self.hire)(&ports, self.hired)?;
+    /// Starts the worker at `index`, and copies its events to the log.
+    fn spawn_worker(&mut self, index: usize) -> Result<Worker> {
+        self.spawned += 1;
+        let ports: Vec<_> = self.proxies[index].iter().map(Proxy::port).collect();
+        let mut command = (self.worker_command)(&ports, self.spawned)?;
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
         let mut process = command.spawn()?;
         let pid =
             process.id().and_then(|pid| Pid::from_raw(pid.cast_signed())).context("it ended")?;
         let handle = Arc::new(pidfd_open(pid, PidfdFlags::empty())?);
+
         let mut lines = BufReader::new(process.stdout.take().context("no output")?).lines();
         let log = Arc::clone(&self.log);
-        self.listening.push(tokio::spawn(async move {
+        self.readers.push(tokio::spawn(async move {
             while let Ok(Some(line)) = lines.next_line().await {
-                // A line that a kill cut short says nothing.
+                // Skip a line that a kill has cut short.
                 if let Ok(event) = line.parse() {
-                    log.add(place, event);
+                    log.add(index, event);
                 }
             }
         }));
         Ok(Worker { process, handle })
     }
 
-    /// Has this happen now. What a worker suffers for a time ends by itself; a server is back on return.
-    pub(crate) async fn suffer(&mut self, fault: Fault) -> Result<()> {
-        self.suffered.push((now(), fault));
+    /// Injects `fault`. A worker's fault ends in the background, and a server's before this
+    /// returns.
+    pub(crate) async fn inject(&mut self, fault: Fault) -> Result<()> {
+        self.faults.push((now(), fault));
         match fault {
             Fault::Stop { worker, time } => {
                 let handle = Arc::clone(&self.workers[worker].handle);
@@ -117,7 +127,7 @@ impl Crew {
             Fault::Kill { worker } => {
                 self.workers[worker].kill()?;
                 self.workers[worker].process.wait().await?;
-                self.workers[worker] = self.hire(worker)?;
+                self.workers[worker] = self.spawn_worker(worker)?;
             }
             Fault::Cut { worker } => self.proxies[worker].iter().for_each(Proxy::cut),
             Fault::Delay { worker, time } => {
@@ -135,7 +145,7 @@ impl Crew {
                     tokio::spawn(async move {
                         sleep(time).await;
                         proxy.swallow(false);
-                        // What was lost on the way does not come any more.
+                        // A connection that has lost bytes is unusable.
                         proxy.cut();
                     });
                 }
@@ -151,18 +161,20 @@ impl Crew {
         Ok(())
     }
 
-    /// Ends the trouble.
+    /// Ends all faults of the workers and their connections.
     pub(crate) fn recover(&self) {
         for proxy in self.proxies.iter().flatten() {
             proxy.swallow(false);
             proxy.hold(false);
             proxy.cut();
         }
-        self.workers.iter().for_each(|worker| worker.signal(Signal::CONT));
+        for worker in &self.workers {
+            worker.signal(Signal::CONT);
+        }
     }
 
-    /// Kills all workers where they are, and hears them out. When the last was dead.
-    pub(crate) async fn dismiss(&mut self) -> Result<u64> {
+    /// Kills all workers, and reads the rest of their output. Returns the time of the last exit.
+    pub(crate) async fn kill_workers(&mut self) -> Result<u64> {
         for worker in &mut self.workers {
             worker.kill()?;
         }
@@ -170,15 +182,19 @@ impl Crew {
             worker.process.wait().await?;
         }
         let killed = now();
-        let hear = async {
-            for listening in &mut self.listening {
-                listening.await?;
+
+        let read_to_end = async {
+            for reader in &mut self.readers {
+                reader.await?;
             }
             anyhow::Ok(())
         };
-        // What a worker started may outlive it and its term. The judge must hear of that, not wait.
-        timeout(TERM + SLACK, hear).await.unwrap_or(Ok(()))?;
-        self.listening.drain(..).for_each(|listening| listening.abort());
+        // A worker's child may outlive the worker and its lease. The verdict must report that, so
+        // this must not wait for the child to exit.
+        timeout(TTL + SLACK, read_to_end).await.unwrap_or(Ok(()))?;
+        for reader in self.readers.drain(..) {
+            reader.abort();
+        }
         Ok(killed)
     }
 }
@@ -190,36 +206,36 @@ mod tests {
     use super::*;
     use crate::log::Act;
 
-    /// A worker that is this script.
-    async fn crew(script: &'static str) -> Crew {
-        let hire = move |_: &[u16], _: usize| {
+    /// Starts one worker that runs this shell script.
+    async fn testbed(script: &'static str) -> Testbed {
+        let worker_command = move |_: &[u16], _: usize| {
             let mut command = Command::new("sh");
             command.args(["-c", script]);
             Ok(command)
         };
-        Crew::of(1, Vec::new(), Box::new(hire)).await.expect("a shell")
+        Testbed::start(1, Vec::new(), Box::new(worker_command)).await.expect("a shell")
     }
 
     #[tokio::test]
-    async fn a_worker_that_ended_by_itself_is_found() {
-        let mut crew = crew("exit 101").await;
-        crew.workers[0].process.wait().await.expect("its end");
-        let killed = crew.suffer(Fault::Kill { worker: 0 }).await.map(|()| 0);
-        for outcome in [killed, crew.dismiss().await] {
+    async fn unexpected_worker_exit_is_reported() {
+        let mut testbed = testbed("exit 101").await;
+        testbed.workers[0].process.wait().await.expect("its end");
+        let killed = testbed.inject(Fault::Kill { worker: 0 }).await.map(|()| 0);
+        for outcome in [killed, testbed.kill_workers().await] {
             let found = outcome.expect_err("it had ended").to_string();
             assert!(found.contains("by itself: exit status: 101"), "{found}");
         }
     }
 
     #[tokio::test]
-    async fn what_outlives_a_worker_is_not_heard_to_its_end() {
+    async fn killing_workers_does_not_wait_for_their_children() {
         let orphan = "{ for _ in $(seq 2000); do echo '1 Writes - 7.1' || exit; sleep 0.01; done
                         echo '2 Ends - 7.1'; } & wait";
-        let mut crew = crew(orphan).await;
-        crew.log.until(0, "it spoke", |_, _| true).await.expect("an orphan to be");
-        // From here on a time-out is over as soon as there is nothing else to do.
+        let mut testbed = testbed(orphan).await;
+        testbed.log.until(0, "it spoke", |_, _| true).await.expect("an orphan to be");
+        // From here on, a timeout fires as soon as the runtime is idle.
         pause();
-        crew.dismiss().await.expect("the worker's end");
-        assert!(crew.log.events().iter().all(|(_, event)| event.act != Act::Ends));
+        testbed.kill_workers().await.expect("the worker's end");
+        assert!(testbed.log.events().iter().all(|(_, event)| event.act != Act::Ends));
     }
 }
