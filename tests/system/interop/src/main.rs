@@ -1,10 +1,10 @@
-//! Locks that others wrote, and `tenure run`, on the same lock: they must exclude each other. So must
-//! leaders that others elect, and `tenure elect`.
+//! Checks that other projects' locks and `tenure run` exclude each other, and likewise their
+//! elections and `tenure elect`. Each such project is an *opponent*.
 //!
-//! `cargo xtask interop` installs the opponents, and says where they are: TENURE (the command),
-//! TENURE_PYTHON, and what Node.js reads itself.
+//! `cargo xtask interop` installs the opponents. It passes their locations in `TENURE` (the
+//! command), `TENURE_PYTHON`, and the variables that Node.js reads.
 
-mod attempt;
+mod client;
 mod opponents;
 mod scenarios;
 
@@ -17,42 +17,46 @@ use anyhow::Result;
 use libtest_mimic::{Arguments, Trial};
 
 use crate::{
-    opponents::{Ground, OPPONENTS, Opponent},
+    opponents::{Deployment, OPPONENTS, Opponent},
     scenarios::SCENARIOS,
 };
 
 fn main() -> ExitCode {
-    let mut grounds = Vec::new();
+    let mut deployments = Vec::new();
     let mut trials = Vec::new();
     for opponent in OPPONENTS {
-        let ground = Arc::<Mutex<Option<Arc<Ground>>>>::default();
+        let deployment = Arc::<Mutex<Option<Arc<Deployment>>>>::default();
         for (number, scenario) in SCENARIOS.iter().enumerate() {
-            if !(scenario.is_for)(opponent) {
+            if !(scenario.applies_to)(opponent) {
                 continue;
             }
-            let ground = Arc::clone(&ground);
+            let deployment = Arc::clone(&deployment);
             let name = format!("{}::{}", opponent.name, scenario.name);
             trials.push(Trial::test(name, move || {
                 let run = || {
-                    let ground = started(&ground, opponent)?;
-                    (scenario.run)(&opponent.meet(&ground, number))
+                    let deployment = get_or_start(&deployment, opponent)?;
+                    (scenario.run)(&opponent.clients(&deployment, number))
                 };
                 run().map_err(|error| format!("{error:#}").into())
             }));
         }
-        grounds.push(ground);
+        deployments.push(deployment);
     }
+
     let conclusion = libtest_mimic::run(&Arguments::from_args(), trials);
-    // Not at exit, which drops nothing: the servers must end.
-    drop(grounds);
+    // Stop the servers explicitly, because exiting runs no destructors.
+    drop(deployments);
     conclusion.exit_code()
 }
 
-/// The servers that the scenarios of an opponent share; the first one starts them.
-fn started(ground: &Mutex<Option<Arc<Ground>>>, opponent: &Opponent) -> Result<Arc<Ground>> {
-    let mut ground = ground.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(ground) = &*ground {
-        return Ok(Arc::clone(ground));
+/// Returns the servers that an opponent's scenarios share. The first call starts them.
+fn get_or_start(
+    deployment: &Mutex<Option<Arc<Deployment>>>,
+    opponent: &Opponent,
+) -> Result<Arc<Deployment>> {
+    let mut deployment = deployment.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(deployment) = &*deployment {
+        return Ok(Arc::clone(deployment));
     }
-    Ok(Arc::clone(ground.insert(Arc::new((opponent.start)()?))))
+    Ok(Arc::clone(deployment.insert(Arc::new((opponent.start)()?))))
 }

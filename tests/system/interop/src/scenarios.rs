@@ -1,159 +1,186 @@
+//! The scenarios in which Tenure and an opponent contend for one lock.
+//!
+//! Each is named for what the opponent does: in `keeps_tenure_out`, the opponent keeps Tenure out.
+
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
 use crate::{
-    attempt::{Attempt, Holding},
+    client::{Client, Holder, IfBusy},
     opponents::{Opponent, Readers},
 };
 
-/// Long enough to outlast every scenario that does not wait for its end.
-const LONG: Duration = Duration::from_secs(60);
-const SHORT: Duration = Duration::from_secs(3);
+/// A TTL that outlasts every scenario.
+const LONG_TTL: Duration = Duration::from_secs(60);
 
-/// What an opponent and Tenure do to each other.
+/// The TTL of a lease whose expiry a scenario waits for.
+const SHORT_TTL: Duration = Duration::from_secs(3);
+
+/// One test, which runs for each opponent that it applies to.
 pub(crate) struct Scenario {
     pub(crate) name: &'static str,
-    pub(crate) is_for: fn(&Opponent) -> bool,
-    pub(crate) run: fn(&Meeting<'_>) -> Result<()>,
+    pub(crate) applies_to: fn(&Opponent) -> bool,
+    pub(crate) run: fn(&Clients<'_>) -> Result<()>,
+}
+
+/// Tenure's and an opponent's clients of the same lock.
+pub(crate) struct Clients<'a> {
+    /// Tenure's exclusive lock.
+    pub(crate) ours: Client<'a>,
+    /// The opponent's exclusive lock.
+    pub(crate) theirs: Client<'a>,
+    pub(crate) our_reader: Client<'a>,
+    pub(crate) their_reader: Client<'a>,
+    /// Returns the output of `tenure leader`, or `None` if there is no leader.
+    pub(crate) leader: Box<dyn Fn() -> Result<Option<String>> + 'a>,
 }
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
-    Scenario { name: "keeps_tenure_out", is_for: |_| true, run: keeps_tenure_out },
-    Scenario { name: "is_kept_out", is_for: |_| true, run: is_kept_out },
+    Scenario { name: "keeps_tenure_out", applies_to: |_| true, run: keeps_tenure_out },
+    Scenario { name: "is_kept_out", applies_to: |_| true, run: is_kept_out },
     Scenario {
         name: "dies_and_tenure_follows",
-        is_for: |opponent| opponent.dies,
+        applies_to: |opponent| opponent.is_freed_on_kill,
         run: dies_and_tenure_follows,
     },
-    Scenario { name: "follows_when_tenure_dies", is_for: |_| true, run: follows_when_tenure_dies },
+    Scenario {
+        name: "follows_when_tenure_dies",
+        applies_to: |_| true,
+        run: follows_when_tenure_dies,
+    },
     Scenario {
         name: "expires_and_frees_nothing",
-        is_for: |opponent| opponent.expires,
+        applies_to: |opponent| opponent.expires,
         run: expires_and_frees_nothing,
     },
-    Scenario { name: "is_seen_to_lead", is_for: |opponent| opponent.leads, run: is_seen_to_lead },
+    Scenario {
+        name: "is_seen_to_lead",
+        applies_to: |opponent| opponent.is_election,
+        run: is_seen_to_lead,
+    },
     Scenario {
         name: "keeps_a_reader_out",
-        is_for: |opponent| opponent.readers >= Readers::Excludes,
-        run: |meeting| hand_over(&meeting.them, &meeting.our_reader),
+        applies_to: |opponent| opponent.readers >= Readers::Excludes,
+        run: |clients| check_hand_off(&clients.theirs, &clients.our_reader),
     },
     Scenario {
         name: "waits_for_every_reader",
-        is_for: |opponent| opponent.readers >= Readers::Excludes,
+        applies_to: |opponent| opponent.readers >= Readers::Excludes,
         run: waits_for_every_reader,
     },
     Scenario {
         name: "its_reader_keeps_a_writer_out",
-        is_for: |opponent| opponent.readers >= Readers::Waits,
-        run: |meeting| hand_over(&meeting.their_reader, &meeting.us),
+        applies_to: |opponent| opponent.readers >= Readers::Waits,
+        run: |clients| check_hand_off(&clients.their_reader, &clients.ours),
     },
     Scenario {
         name: "its_reader_lets_a_reader_in",
-        is_for: |opponent| opponent.readers >= Readers::Waits,
-        run: |meeting| share(&meeting.their_reader, &meeting.our_reader),
+        applies_to: |opponent| opponent.readers >= Readers::Waits,
+        run: |clients| check_sharing(&clients.their_reader, &clients.our_reader),
     },
     Scenario {
         name: "its_reader_joins_a_reader",
-        is_for: |opponent| opponent.readers == Readers::Shares,
-        run: |meeting| share(&meeting.our_reader, &meeting.their_reader),
+        applies_to: |opponent| opponent.readers == Readers::Shares,
+        run: |clients| check_sharing(&clients.our_reader, &clients.their_reader),
     },
 ];
 
-/// Two that are after one lock.
-pub(crate) struct Meeting<'a> {
-    pub(crate) us: Client<'a>,
-    pub(crate) them: Client<'a>,
-    pub(crate) our_reader: Client<'a>,
-    pub(crate) their_reader: Client<'a>,
-    /// What `tenure leader` says, unless nobody leads.
-    pub(crate) leader: Box<dyn Fn() -> Result<Option<String>> + 'a>,
-}
-
-/// How a client is started, with its term, and whether it may wait.
-pub(crate) type Client<'a> = Box<dyn Fn(Duration, bool) -> Result<Attempt> + 'a>;
-
-fn keeps_tenure_out(Meeting { us, them, .. }: &Meeting<'_>) -> Result<()> {
-    let first = us(LONG, true)?.held()?;
+/// Tenure waits for the opponent, and its tokens keep rising across the opponent's grant.
+fn keeps_tenure_out(Clients { ours, theirs, .. }: &Clients<'_>) -> Result<()> {
+    let first = ours.acquire(LONG_TTL)?;
     let before = token(&first)?;
-    first.give_back()?;
+    first.release()?;
 
-    hand_over(them, us)?;
+    check_hand_off(theirs, ours)?;
 
-    let last = us(LONG, true)?.held()?;
+    let last = ours.acquire(LONG_TTL)?;
     ensure!(token(&last)? > before, "the token did not rise: {before}, {:?}", last.token);
-    last.give_back()
+    last.release()
 }
 
-fn is_kept_out(Meeting { us, them, .. }: &Meeting<'_>) -> Result<()> {
-    hand_over(us, them)
+/// The opponent waits for Tenure.
+fn is_kept_out(Clients { ours, theirs, .. }: &Clients<'_>) -> Result<()> {
+    check_hand_off(ours, theirs)
 }
 
-fn dies_and_tenure_follows(Meeting { us, them, .. }: &Meeting<'_>) -> Result<()> {
-    them(SHORT, true)?.held()?.die();
-    us(LONG, true)?.held()?.give_back()
+/// Tenure gets the lock of an opponent that was killed.
+fn dies_and_tenure_follows(Clients { ours, theirs, .. }: &Clients<'_>) -> Result<()> {
+    theirs.acquire(SHORT_TTL)?.kill();
+    ours.acquire(LONG_TTL)?.release()
 }
 
-fn follows_when_tenure_dies(Meeting { us, them, .. }: &Meeting<'_>) -> Result<()> {
-    us(SHORT, true)?.held()?.die();
-    them(LONG, true)?.held()?.give_back()
+/// The opponent gets the lock of a `tenure` that was killed.
+fn follows_when_tenure_dies(Clients { ours, theirs, .. }: &Clients<'_>) -> Result<()> {
+    ours.acquire(SHORT_TTL)?.kill();
+    theirs.acquire(LONG_TTL)?.release()
 }
 
-fn expires_and_frees_nothing(Meeting { us, them, .. }: &Meeting<'_>) -> Result<()> {
-    let stale = them(SHORT, true)?.held()?;
-    let ours = us(LONG, true)?.held()?;
-    // It may complain that it had no lock to give back, and should.
-    stale.end()?;
-    them(LONG, false)?.busy()?;
-    ours.give_back()
+/// The opponent's late release of an expired lease does not free Tenure's lock.
+fn expires_and_frees_nothing(Clients { ours, theirs, .. }: &Clients<'_>) -> Result<()> {
+    let expired = theirs.acquire(SHORT_TTL)?;
+    let holder = ours.acquire(LONG_TTL)?;
+
+    // The exit status is ignored: the opponent may rightly report that it no longer had the lock.
+    expired.finish()?;
+    theirs.expect_busy(LONG_TTL)?;
+    holder.release()
 }
 
-fn is_seen_to_lead(Meeting { them, leader, .. }: &Meeting<'_>) -> Result<()> {
-    let leads = them(LONG, true)?.held()?;
+/// `tenure leader` shows the opponent's value, `them`, for as long as the opponent leads.
+fn is_seen_to_lead(Clients { theirs, leader, .. }: &Clients<'_>) -> Result<()> {
+    let holder = theirs.acquire(LONG_TTL)?;
     let seen = leader()?;
     ensure!(seen.as_ref().is_some_and(|seen| seen.ends_with(" them\n")), "{seen:?}");
-    leads.give_back()?;
+
+    holder.release()?;
     let seen = leader()?;
-    ensure!(seen.is_none(), "it still leads: {seen:?}");
+    ensure!(seen.is_none(), "the opponent still leads: {seen:?}");
     Ok(())
 }
 
-fn waits_for_every_reader(Meeting { our_reader, them, .. }: &Meeting<'_>) -> Result<()> {
-    let (first, second) = (our_reader(LONG, true)?.held()?, our_reader(LONG, false)?.held()?);
+/// The opponent's exclusive lock stays busy until the last of Tenure's readers has released.
+fn waits_for_every_reader(Clients { our_reader, theirs, .. }: &Clients<'_>) -> Result<()> {
+    let first = our_reader.acquire(LONG_TTL)?;
+    let second = our_reader.acquire_at_once(LONG_TTL)?;
     ensure!(token(&first)? < token(&second)?, "the second reader's token is not higher");
-    first.give_back()?;
-    them(LONG, false)?.busy()?;
-    second.give_back()?;
-    hand_over(our_reader, them)
+
+    first.release()?;
+    theirs.expect_busy(LONG_TTL)?;
+    second.release()?;
+    check_hand_off(our_reader, theirs)
 }
 
-/// While `one` has it, `other` gets it without waiting.
-fn share(one: &Client<'_>, other: &Client<'_>) -> Result<()> {
-    let holder = one(LONG, true)?.held()?;
-    other(LONG, false)?.held()?.give_back()?;
-    holder.give_back()
+/// Checks that `second` gets the lock without waiting while `first` holds it.
+fn check_sharing(first: &Client<'_>, second: &Client<'_>) -> Result<()> {
+    let holder = first.acquire(LONG_TTL)?;
+    second.acquire_at_once(LONG_TTL)?.release()?;
+    holder.release()
 }
 
-/// While `one` has it, `other` does not get it; then it does, and `one` does not.
+/// Checks that `second` waits while `first` holds the lock, gets it when `first` releases, and then
+/// excludes `first`.
 #[expect(clippy::disallowed_methods, reason = "times a program's start, not a lease")]
-fn hand_over(one: &Client<'_>, other: &Client<'_>) -> Result<()> {
-    let holder = one(LONG, true)?.held()?;
+fn check_hand_off(first: &Client<'_>, second: &Client<'_>) -> Result<()> {
+    let holder = first.acquire(LONG_TTL)?;
     let started = Instant::now();
-    other(LONG, false)?.busy()?;
-    // Not every store shows who waits. After the time that the same program has just needed to be
-    // refused, it has asked, and then it may ask again.
-    let asking = started.elapsed();
-    let mut waiter = other(LONG, true)?;
-    waiter.still_waits(asking + Duration::from_secs(2))?;
-    holder.give_back()?;
-    let holder = waiter.held()?;
-    one(LONG, false)?.busy()?;
-    holder.give_back()
+    second.expect_busy(LONG_TTL)?;
+    let time_to_request = started.elapsed();
+
+    // Not every store shows its waiters. So allow the time that the same program has just needed to
+    // be refused, and some more for it to try again.
+    let mut waiter = second.start(LONG_TTL, IfBusy::Wait)?;
+    waiter.expect_waiting(time_to_request + Duration::from_secs(2))?;
+
+    holder.release()?;
+    let holder = waiter.expect_held()?;
+    first.expect_busy(LONG_TTL)?;
+    holder.release()
 }
 
-/// Ours always have one.
-fn token(holding: &Holding) -> Result<u64> {
-    let token = holding.token.unwrap_or_default();
+/// Returns the token of one of Tenure's holders, which always have one.
+fn token(holder: &Holder) -> Result<u64> {
+    let token = holder.token.unwrap_or_default();
     ensure!(token > 0, "no token");
     Ok(token)
 }
