@@ -1,4 +1,4 @@
-//! For cortex-m-rt: the memory of the board lm3s6965evb.
+//! Gives cortex-m-rt the memory layout of the board lm3s6965evb.
 
 use std::{env, error::Error, fs, path::PathBuf};
 

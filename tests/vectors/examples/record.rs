@@ -1,6 +1,6 @@
-//! Records the vectors anew, from a seeded random walk: `cargo run -p tenure-vectors --example record`.
+//! Regenerates the traces from seeded random walks: `cargo run -p tenure-vectors --example record`.
 
-#![expect(clippy::wildcard_enum_match_arm, reason = "an event of the future has a name, too")]
+#![expect(clippy::wildcard_enum_match_arm, reason = "events that are added later have a name too")]
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -10,13 +10,17 @@ use tenure_core::{DenyReason, Event, LeaseConfig, Output, PeriodCheck, QuorumOut
 use tenure_fuzz_replay::{lease, period, quorum, time_limit};
 use tenure_vectors::{Kind, Rule, VERSION, replay};
 
+// The number of traces of each kind.
 const LEASES: usize = 50;
 const QUORUMS: usize = 10;
 const PERIODS: usize = 30;
 const TIME_LIMITS: usize = 10;
 
-/// Bytes of a walk: some hundred steps.
+/// The number of random bytes that drive one walk, enough for a few hundred steps.
 const LENGTH: usize = 1_500;
+
+/// The number of walks from which the traces of each kind are chosen.
+const SEEDS: u64 = 200;
 
 fn main() -> Result<()> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -24,8 +28,8 @@ fn main() -> Result<()> {
         let mut steps = Vec::new();
         let (config, instance) = lease::walk(bytes, |step| steps.push(step));
         let events = steps.iter().flat_map(|(_, _, outputs)| outputs).filter_map(event);
-        let told = events.collect();
-        (encode(Kind::Lease, config, instance, &steps), told)
+        let event_names = events.collect();
+        (encode(Kind::Lease, config, instance, &steps), event_names)
     })?;
     write(&folder.join("lease"), "", &leases)?;
     write(&folder.join("quorum"), "3-", &quorums::<3>(Kind::Quorum3)?)?;
@@ -34,7 +38,7 @@ fn main() -> Result<()> {
     write(&folder.join("rules"), "time-limit-", &time_limits()?)
 }
 
-/// Each kind of schedule with each of its decisions.
+/// Records traces that cover each kind of schedule with each of its decisions.
 fn periods() -> Result<Vec<Vec<u8>>> {
     walks(PERIODS, |bytes| {
         let mut walks = bytes.chunks(250).filter_map(period::walk);
@@ -60,13 +64,13 @@ fn encode_rule<R: Rule<Arguments: Copy, Call: Copy>>(
     calls: Vec<R::Call>,
     name: impl Fn(&R::Answer) -> Option<String>,
 ) -> Recorded {
-    let mut told = BTreeSet::new();
+    let mut event_names = BTreeSet::new();
     let trace = R::create(arguments).context("invalid arguments").and_then(|mut rule| {
         let steps: Vec<_> = calls.into_iter().map(|call| (call, rule.call(call))).collect();
-        told.extend(steps.iter().filter_map(|(_, answer)| name(answer)));
+        event_names.extend(steps.iter().filter_map(|(_, answer)| name(answer)));
         Ok(postcard::to_stdvec(&(VERSION, R::KIND, arguments, steps))?)
     });
-    (trace, told)
+    (trace, event_names)
 }
 
 fn quorums<const N: usize>(kind: Kind) -> Result<Vec<Vec<u8>>> {
@@ -74,29 +78,36 @@ fn quorums<const N: usize>(kind: Kind) -> Result<Vec<Vec<u8>>> {
         let mut steps = Vec::new();
         let (config, instance) = quorum::walk::<N>(bytes, |step| steps.push(step));
         let events = steps.iter().flat_map(|(_, _, outputs)| outputs).filter_map(quorum_event);
-        let told = events.collect();
-        (encode(kind, config, instance, &steps), told)
+        let event_names = events.collect();
+        (encode(kind, config, instance, &steps), event_names)
     })
 }
 
-/// A trace, and the kinds of event in it.
+/// A trace, and the names of the events in it.
 type Recorded = (Result<Vec<u8>>, BTreeSet<String>);
 
-/// Of many walks, those that tell most: first whatever adds an event that none before it had.
+/// Runs many walks, and returns the `count` best traces: first each that adds a new kind of event,
+/// then those with the most kinds.
 fn walks(count: usize, walk: impl Fn(&[u8]) -> Recorded) -> Result<Vec<Vec<u8>>> {
-    let mut told = BTreeSet::new();
-    let (mut telling, mut others) = (Vec::new(), Vec::new());
-    for seed in 0..200 {
+    let mut covered = BTreeSet::new();
+    let mut chosen = Vec::new();
+    let mut others = Vec::new();
+    for seed in 0..SEEDS {
         let (trace, events) = walk(&random_bytes(seed));
-        let news = events.difference(&told).next().is_some();
-        told.extend(events.iter().cloned());
-        if news { telling.push(trace?) } else { others.push((events.len(), trace?)) }
+        let adds_coverage = !events.is_subset(&covered);
+        covered.extend(events.iter().cloned());
+        if adds_coverage {
+            chosen.push(trace?);
+        } else {
+            others.push((events.len(), trace?));
+        }
     }
+
     others.sort_by_key(|(events, _)| std::cmp::Reverse(*events));
-    telling.extend(others.into_iter().map(|(_, trace)| trace));
-    telling.truncate(count);
-    println!("{count} traces with {}", told.into_iter().collect::<Vec<_>>().join(", "));
-    Ok(telling)
+    chosen.extend(others.into_iter().map(|(_, trace)| trace));
+    chosen.truncate(count);
+    println!("{count} traces with {}", covered.into_iter().collect::<Vec<_>>().join(", "));
+    Ok(chosen)
 }
 
 fn encode<S: Serialize>(
@@ -133,7 +144,7 @@ fn quorum_event(output: &QuorumOutput) -> Option<String> {
     }
 }
 
-/// The event without its numbers, but with its reason.
+/// Returns the event's name and its reason, without any numbers.
 fn name(event: Event) -> String {
     match event {
         Event::Lost { reason } => format!("Lost {reason:?}"),
@@ -148,7 +159,7 @@ fn first_word(text: &str) -> String {
     text.split([' ', '(']).next().unwrap_or_default().to_owned()
 }
 
-/// SplitMix64.
+/// Returns [`LENGTH`] bytes from the generator SplitMix64.
 fn random_bytes(seed: u64) -> Vec<u8> {
     let mut state = seed;
     let words = std::iter::repeat_with(|| {

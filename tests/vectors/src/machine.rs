@@ -1,22 +1,24 @@
+//! A common interface to the core's state machines, so that one replay drives them all.
+
 use serde::{Serialize, de::DeserializeOwned};
 use tenure_core::{
     Held, Input, Instant, Lease, LeaseConfig, Output, Quorum, QuorumInput, QuorumOutput,
 };
 
-/// Which machine a trace is of: the second byte of its file.
+/// The machine that a trace was recorded from. It is the second byte of the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Kind {
-    /// [`Lease`], 0.
+    /// A [`Lease`], stored as 0.
     Lease,
-    /// [`Quorum`] of 3, 1.
+    /// A [`Quorum`] of three nodes, stored as 1.
     Quorum3,
-    /// [`Quorum`] of 5, 2.
+    /// A [`Quorum`] of five nodes, stored as 2.
     Quorum5,
 }
 
 impl Kind {
-    /// The kind that `byte` stands for.
+    /// Returns the kind that `byte` encodes.
     #[must_use]
     pub const fn of(byte: u8) -> Option<Self> {
         match byte {
@@ -27,7 +29,7 @@ impl Kind {
         }
     }
 
-    /// The byte that stands for it.
+    /// Returns the byte that encodes this kind.
     #[must_use]
     pub const fn byte(self) -> u8 {
         match self {
@@ -38,24 +40,24 @@ impl Kind {
     }
 }
 
-/// What all machines have in common: the two verbs, and the question.
+/// The methods that [`Lease`] and [`Quorum`] have in common.
 pub trait Machine {
-    /// What `handle` takes.
+    /// The argument of `handle`.
     type Input: Copy + core::fmt::Debug + Serialize + DeserializeOwned;
 
-    /// What `poll` says.
+    /// The result of `poll`.
     type Output: Copy + core::fmt::Debug + Serialize;
 
-    /// A closed machine.
+    /// Creates a machine that holds no lease.
     fn new(config: LeaseConfig, instance: u32) -> Self;
 
-    /// As [`Lease::handle`].
+    /// See [`Lease::handle`].
     fn handle(&mut self, now: Instant, input: Self::Input);
 
-    /// As [`Lease::poll`].
+    /// See [`Lease::poll`].
     fn poll(&mut self) -> Self::Output;
 
-    /// As [`Lease::held`].
+    /// See [`Lease::held`].
     fn held(&self, now: Instant) -> Option<Held>;
 }
 

@@ -95,15 +95,16 @@ impl Rule for TimeLimit {
     }
 
     fn call(&mut self, call: LimitCall) -> Self::Answer {
-        let (mut told, mut capped) = (None, None);
+        let mut emitted = None;
+        let mut capped = None;
         match call {
-            LimitCall::Poll(now) => told = self.poll(now),
-            LimitCall::Filter(now, event) => told = self.filter(now, event),
+            LimitCall::Poll(now) => emitted = self.poll(now),
+            LimitCall::Filter(now, event) => emitted = self.filter(now, event),
             LimitCall::Cap(basis) => capped = Some(self.cap(basis)),
             LimitCall::Start(now) => self.start(now),
             LimitCall::Pause(now) => self.pause(now),
             LimitCall::Cancel => self.cancel(),
         }
-        (told, capped, self.due(), self.end())
+        (emitted, capped, self.due(), self.end())
     }
 }

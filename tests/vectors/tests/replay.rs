@@ -16,7 +16,7 @@ fn traces(folder: &str) -> BTreeMap<String, Vec<u8>> {
 }
 
 #[test]
-fn every_trace_says_the_same_again() {
+fn every_trace_replays_exactly() {
     for (folder, count) in [("lease", 50), ("quorum", 20), ("rules", 40)] {
         let traces = traces(folder);
         assert!(traces.len() >= count, "{} traces in {folder}", traces.len());
@@ -28,21 +28,22 @@ fn every_trace_says_the_same_again() {
 }
 
 #[test]
-fn a_byte_that_differs_is_found() {
+fn damaged_trace_is_detected() {
     let rules = traces("rules");
-    assert_is_checked(traces("lease").values().next().unwrap());
-    assert_is_checked(rules.values().next().unwrap());
-    assert_is_checked(rules.values().next_back().unwrap());
+    assert_damage_is_detected(traces("lease").values().next().unwrap());
+    assert_damage_is_detected(rules.values().next().unwrap());
+    assert_damage_is_detected(rules.values().next_back().unwrap());
 }
 
-fn assert_is_checked(trace: &[u8]) {
-    let mut another = trace.to_vec();
-    *another.last_mut().unwrap() ^= 1;
-    assert!(matches!(replay(&another, |_| {}), Err(Difference::At(_) | Difference::Unreadable)));
+/// Checks that a changed, truncated, extended or empty copy of `trace` fails to replay.
+fn assert_damage_is_detected(trace: &[u8]) {
+    let mut damaged = trace.to_vec();
+    *damaged.last_mut().unwrap() ^= 1;
+    assert!(matches!(replay(&damaged, |_| {}), Err(Difference::At(_) | Difference::Unreadable)));
     assert_eq!(replay(&trace[..trace.len() - 1], |_| {}), Err(Difference::At(last_step(trace))));
     assert_eq!(replay(&[trace, b"x"].concat(), |_| {}), Err(Difference::Unreadable));
-    another[0] = 9;
-    assert_eq!(replay(&another, |_| {}), Err(Difference::Version(9)));
+    damaged[0] = 9;
+    assert_eq!(replay(&damaged, |_| {}), Err(Difference::Version(9)));
     assert_eq!(replay(&[], |_| {}), Err(Difference::Unreadable));
 }
 

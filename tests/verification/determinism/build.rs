@@ -1,4 +1,4 @@
-//! Puts the recorded traces into the program: a bare machine has no files.
+//! Embeds the recorded traces in the program, because a bare-metal target has no files.
 
 use std::{
     env,
@@ -19,6 +19,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
     }
     traces.sort();
+
     let mut list = String::from("&[");
     for trace in &traces {
         let name = trace.strip_prefix(&vectors)?;
@@ -27,7 +28,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     list.push(']');
     fs::write(out.join("traces.rs"), list)?;
 
-    // For cortex-m-rt: the memory of the board mps2-an385.
+    // Give cortex-m-rt the memory layout of the board mps2-an385.
     println!("cargo::rerun-if-changed=memory.x");
     fs::copy("memory.x", out.join("memory.x"))?;
     println!("cargo::rustc-link-search={}", out.display());

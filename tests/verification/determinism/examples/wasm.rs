@@ -1,4 +1,4 @@
-//! The report of a wasm module: one export, one import. `run.mjs` is its host.
+//! The report as a wasm module with one export and one import. `run.mjs` hosts it.
 #![cfg(target_family = "wasm")]
 #![no_std]
 
@@ -6,7 +6,7 @@ use core::{fmt, panic::PanicInfo};
 
 #[link(wasm_import_module = "host")]
 unsafe extern "C" {
-    /// Shows `length` bytes of UTF-8.
+    /// Prints `length` bytes of UTF-8.
     fn write(text: *const u8, length: usize);
 }
 
@@ -20,7 +20,7 @@ struct Host;
 
 impl fmt::Write for Host {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        // SAFETY: the host only reads, only these bytes, and only until it returns.
+        // SAFETY: the host only reads these bytes, and keeps no pointer to them after it returns.
         unsafe { write(text.as_ptr(), text.len()) };
         Ok(())
     }

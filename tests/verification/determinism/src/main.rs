@@ -1,4 +1,4 @@
-//! The report to standard output: the host's, or through semihosting.
+//! Prints the report to standard output, which on bare metal goes through semihosting.
 #![cfg_attr(target_os = "none", no_std, no_main)]
 
 #[cfg(target_os = "none")]

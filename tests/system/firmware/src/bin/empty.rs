@@ -1,4 +1,4 @@
-//! A program that does nothing: what `lease` is measured against.
+//! An empty program, as the baseline for the size of `lease`.
 #![cfg_attr(target_os = "none", no_std, no_main)]
 
 #[cfg(not(target_os = "none"))]

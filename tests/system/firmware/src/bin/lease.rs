@@ -1,5 +1,5 @@
-//! A program that keeps a lease on Redis and guards a resource, without any I/O: what the machines and the
-//! dialect cost.
+//! Measures the code size of the core and the Redis dialect. This program keeps a lease and fences
+//! a resource, with `black_box` in place of all I/O.
 #![cfg_attr(target_os = "none", no_std, no_main)]
 
 #[cfg(not(target_os = "none"))]
@@ -14,7 +14,7 @@ mod thumb {
     use tenure_core::{Fence, Input, Instant, Lease, LeaseConfig, Output, Wait};
     use tenure_dialects::redis::{Answer, Layout, Step, resp, start};
 
-    /// In a static, so that its size is told with the program's.
+    /// A static, so that its size is counted in the program's.
     static LEASE: StaticCell<Lease> = StaticCell::new();
 
     #[cortex_m_rt::entry]

@@ -1,8 +1,8 @@
-//! The time of embassy: SysTick counts it, and a timer rings.
+//! The time driver for embassy: SysTick keeps the time, and timer 0 wakes tasks.
 //!
-//! SysTick alone could do both if it interrupted every millisecond. But interrupts that come while one is
-//! waiting are merged, so the clock of a busy processor would go slow, and a lease would end late. As it is,
-//! the longest round of SysTick (1.3 s) would have to be missed.
+//! SysTick alone could do both if it interrupted every millisecond. But pending interrupts are
+//! merged, so the clock of a busy processor would run slow, and a lease would end late. This clock
+//! loses time only if a whole period of SysTick (1.3 s) is missed.
 
 use core::{cell::RefCell, task::Waker};
 
@@ -17,6 +17,7 @@ use super::board::Register;
 /// Timer 0's interrupt.
 pub(super) const ALARM: i16 = 19;
 
+// The registers of timer 0.
 const CONFIG: Register = Register(0x4003_0000);
 const MODE: Register = Register(0x4003_0004);
 const CONTROL: Register = Register(0x4003_000c);
@@ -24,14 +25,15 @@ const INTERRUPT_MASK: Register = Register(0x4003_0018);
 const INTERRUPT_CLEAR: Register = Register(0x4003_0024);
 const INTERVAL: Register = Register(0x4003_0028);
 
-/// Cycles in 2 µs: the processor runs at 12.5 MHz.
+/// The number of cycles in 2 µs. The processor runs at 12.5 MHz.
 const CYCLES: u64 = 25;
-/// Cycles in a round of SysTick.
+/// The number of cycles in one period of SysTick, its longest possible.
 const ROUND: u32 = 1 << 24;
 
 struct Clock(Mutex<RefCell<State>>);
 
 struct State {
+    /// The number of SysTick periods that have passed.
     rounds: u64,
     queue: Queue,
 }
@@ -42,7 +44,7 @@ embassy_time_driver::time_driver_impl!(static CLOCK: Clock = Clock(Mutex::new(Re
 }))));
 
 pub(super) fn start() {
-    // SAFETY: nobody else has it.
+    // SAFETY: nothing else uses SysTick.
     let mut systick = unsafe { cortex_m::Peripherals::steal() }.SYST;
     systick.set_clock_source(SystClkSource::Core);
     systick.set_reload(ROUND - 1);
@@ -51,7 +53,7 @@ pub(super) fn start() {
     systick.enable_interrupt();
     while SYST::get_current() == 0 {}
 
-    // One count of 32 bits, one shot.
+    // Configure timer 0 as one 32-bit, one-shot timer, and enable its interrupt.
     CONFIG.write(0);
     MODE.write(1);
     INTERRUPT_MASK.write(1);
@@ -62,6 +64,7 @@ fn SysTick() {
     critical_section::with(|cs| CLOCK.0.borrow_ref_mut(cs).rounds += 1);
 }
 
+/// Handles timer 0's interrupt.
 pub(super) fn alarm() {
     INTERRUPT_CLEAR.write(1);
     critical_section::with(|cs| CLOCK.0.borrow_ref_mut(cs).ring());
@@ -83,10 +86,12 @@ impl Driver for Clock {
 }
 
 impl State {
+    /// Returns the time since the start, in microseconds.
     fn now(&self) -> u64 {
-        // It counts down, and begins a round after 0.
+        // SysTick counts down, and begins a new period after 0.
         let mut cycles = ROUND - SYST::get_current();
         let mut rounds = self.rounds;
+        // A pending interrupt means that a period has ended and has not been counted yet.
         if SCB::is_pendst_pending() {
             cycles = (ROUND - SYST::get_current()) % ROUND;
             rounds += 1;
@@ -94,7 +99,7 @@ impl State {
         (rounds * u64::from(ROUND) + u64::from(cycles)) * 2 / CYCLES
     }
 
-    /// Wakes who is due, and sets the timer for the next.
+    /// Wakes the tasks that are due, and sets the timer for the next one.
     fn ring(&mut self) {
         let now = self.now();
         let left = self.queue.next_expiration(now).saturating_sub(now);

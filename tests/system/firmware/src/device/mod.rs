@@ -1,5 +1,7 @@
-//! It holds the valve open while it has the lock `valve`, until its shift is over: until it gets the lock
-//! `shift`, which somebody else has so far.
+//! A device that keeps a valve open while it holds the lock `valve`.
+//!
+//! It shuts the valve when its lease is about to end, or when its shift is over. The test signals
+//! the end of the shift by releasing the lock `shift`, for which the device waits.
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
 mod board;
@@ -31,7 +33,7 @@ async fn live(leases: &'static mut Leases<'static, 2>) {
     select(runner.run(Serial), work(locks)).await;
 }
 
-/// Not inlined, so that the stack that it takes is free again when the work begins.
+/// Creates the leases. It is not inlined, so that its stack space is free when the work begins.
 #[inline(never)]
 fn leases() -> &'static mut Leases<'static, 2> {
     let config =
@@ -59,7 +61,8 @@ async fn work([mut valve, mut shift]: [Lock<'_>; 2]) {
     }
 }
 
-/// This device is the only one of its kind, and is started once: a counter does not repeat itself.
+/// A counter in place of random bytes. It never repeats, because the test has only one device and
+/// starts it only once.
 struct Entropy(u128);
 
 impl Entropy {

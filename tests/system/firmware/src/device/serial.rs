@@ -17,17 +17,19 @@ const INTERRUPT_MASK: Register = Register(0x4000_c038);
 const NOTHING_RECEIVED: u32 = 1 << 4;
 const CANNOT_SEND: u32 = 1 << 5;
 
-/// What has come and was not read yet.
+/// The bytes that have been received and not yet read.
 static INBOX: Pipe<CriticalSectionRawMutex, INBOX_BYTES> = Pipe::new();
 
+/// Enables the receive interrupt.
 pub(super) fn start() {
     INTERRUPT_MASK.write(1 << 4);
 }
 
+/// Handles the receive interrupt.
 pub(super) fn received() {
     while FLAGS.read() & NOTHING_RECEIVED == 0 {
         let byte = DATA.read().to_le_bytes()[0];
-        // What finds no room is lost, as on any serial line.
+        // If the inbox is full, the byte is lost, as on any serial line.
         let _ = INBOX.try_write(&[byte]);
     }
 }

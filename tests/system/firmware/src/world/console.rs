@@ -48,7 +48,8 @@ impl Console {
         Ok(line)
     }
 
-    pub(super) async fn says(&mut self, expected: &str) -> Result<()> {
+    /// Reads the next line, and checks that it is `expected`.
+    pub(super) async fn expect_line(&mut self, expected: &str) -> Result<()> {
         let line = self.next().await?;
         ensure!(line == expected, "expected \"{expected}\", but got \"{line}\"");
         Ok(())

@@ -31,9 +31,9 @@ async fn share_a_lock(site: &mut Site, firmware: &str) -> Result<u64> {
     site.console.stack().await?;
 
     let mut rival = site.rival(&["run", "valve"])?;
-    keeps_its_holder(site).await?;
+    expect_no_change(site).await?;
     let second = pull_the_cable(site).await?;
-    keeps_its_holder(site).await?;
+    expect_no_change(site).await?;
 
     ensure!(rival.wait().await?.success(), "`tenure run` failed");
     let third = site.console.token("opened").await?;
@@ -46,24 +46,24 @@ pub(super) async fn election(firmware: &str) -> Result<u64> {
     let mut rival = site.rival(&["elect", "--value=alpha", "gateway"])?;
     let first = site.console.token("job").await?;
     site.boot(firmware)?;
-    site.console.says(&format!("alpha leads with token {first}")).await?;
+    site.console.expect_line(&format!("alpha leads with token {first}")).await?;
     site.console.stack().await?;
 
     ensure!(rival.wait().await?.success(), "`tenure elect` failed");
     let second = site.console.token("elected").await?;
     let mut rival = site.rival(&["elect", "--value=beta", "gateway"])?;
-    keeps_its_holder(site).await?;
+    expect_no_change(site).await?;
     let leader = site.tenure(&["leader", "gateway"])?.output().await?;
     ensure!(leader.stdout == format!("{second} device\n").as_bytes(), "wrong leader: {leader:?}");
 
     let third = pull_the_cable(site).await?;
-    site.console.says(&format!("beta leads with token {third}")).await?;
+    site.console.expect_line(&format!("beta leads with token {third}")).await?;
     ensure!(first < second && second < third, "tokens {first}, {second}, {third}");
     ensure!(rival.wait().await?.success(), "`tenure elect` failed");
     site.console.stack().await
 }
 
-async fn keeps_its_holder(site: &mut Site) -> Result<()> {
+async fn expect_no_change(site: &mut Site) -> Result<()> {
     let line = timeout(HOLD, site.console.next()).await;
     ensure!(line.is_err(), "expected no change, but got {line:?}");
     Ok(())
@@ -73,7 +73,7 @@ async fn keeps_its_holder(site: &mut Site) -> Result<()> {
 /// restores the link.
 async fn pull_the_cable(site: &mut Site) -> Result<Token> {
     site.set_link("off").await?;
-    site.console.says("stopped").await?;
+    site.console.expect_line("stopped").await?;
     let token = site.console.token("job").await?;
     site.set_link("on").await?;
     Ok(token)

@@ -10,30 +10,30 @@ use tokio::try_join;
 use super::{console::Console, qemu};
 
 /// The firmware's TTL.
-const TERM: Duration = Duration::from_secs(6);
+const TTL: Duration = Duration::from_secs(6);
 
 /// Returns the bytes of stack that the device used.
 pub(super) async fn lock(firmware: &str) -> Result<u64> {
     let server = redis::start(&[])?;
     let line = Proxy::start(server.port()).await?;
     let store = RedisStore::connect(&url("redis", &[server.port()])).await?;
-    let valve = Lock::builder(store.clone(), "valve").ttl(TERM).build()?;
-    let shift = Lock::builder(store, "shift").ttl(TERM).build()?;
+    let valve = Lock::builder(store.clone(), "valve").ttl(TTL).build()?;
+    let shift = Lock::builder(store, "shift").ttl(TTL).build()?;
 
     let on_duty = shift.acquire().await?;
     let mut device = boot(firmware, line.port())?;
     let first = device.token("opened").await?;
-    let refused = valve.acquire_timeout(TERM * 3).await;
+    let refused = valve.acquire_timeout(TTL * 3).await;
     ensure!(matches!(refused, Err(AcquireError::Busy(_))), "not kept for three terms: {refused:?}");
     println!("the device kept the lock for three terms");
 
     let (rival, ()) = try_join!(async { Ok(valve.acquire().await?) }, async {
         on_duty.release().await;
-        device.says("shut, since the shift is over").await
+        device.expect_line("shut, since the shift is over").await
     })?;
     let on_duty = shift.acquire().await?;
     let stack = device.stack().await?;
-    let early = tokio::time::timeout(TERM * 2, device.token("opened")).await;
+    let early = tokio::time::timeout(TTL * 2, device.token("opened")).await;
     ensure!(early.is_err() && rival.held().is_some(), "two holders: {early:?}");
     println!("the rival kept the lock for two terms");
 
@@ -43,27 +43,28 @@ pub(super) async fn lock(firmware: &str) -> Result<u64> {
     ensure!(first < second && second < third, "tokens {first}, {second}, {third}");
     println!("tokens {first}, {second} and {third}: in order");
 
-    // What the server still answers comes late, when the line is whole again.
+    // Cut the line. The server's last replies are delivered late, when the line is restored.
     line.hold(true);
     line.swallow(true);
-    device.says("shut, since the lease ends").await?;
+    device.expect_line("shut, since the lease ends").await?;
     let held = valve.store().inspect(valve.name()).await?;
     let in_time = matches!(held, Inspection::Held { token: Some(token), .. } if token == third);
     ensure!(in_time, "the valve was open without the lock: {held:?}");
-    device.says("lost").await?;
+    device.expect_line("lost").await?;
     let rival = valve.acquire().await?;
     println!("the line was cut, and the device shut in time");
 
     line.swallow(false);
     line.hold(false);
-    let (fourth, stack) = (rival.token(), stack.max(device.stack().await?));
+    let fourth = rival.token();
+    let stack = stack.max(device.stack().await?);
     rival.release().await;
     let fifth = device.token("opened").await?;
     ensure!(third < fourth && fourth < fifth, "tokens {third}, {fourth}, {fifth}");
     println!("the line is whole, and the device has the lock again");
 
     on_duty.release().await;
-    device.says("shut, since the shift is over").await?;
+    device.expect_line("shut, since the shift is over").await?;
     Ok(stack.max(device.stack().await?))
 }
 

@@ -32,7 +32,8 @@ impl Site {
     }
 
     pub(super) fn boot(&mut self, firmware: &str) -> Result<()> {
-        let (mut qemu, folder) = (qemu(firmware), self.folder.path().display());
+        let mut qemu = qemu(firmware);
+        let folder = self.folder.path().display();
         qemu.args(["-nic", "user,id=cable,ipv6=off", "-serial", &format!("file:{folder}/log")]);
         qemu.args(["-monitor", &format!("unix:{folder}/monitor,server=on,wait=off")]);
         self.console
@@ -43,8 +44,10 @@ impl Site {
     pub(super) async fn set_link(&self, state: &str) -> Result<()> {
         let mut monitor = UnixStream::connect(self.folder.path().join("monitor")).await?;
         monitor.write_all(format!("set_link cable {state}\n").as_bytes()).await?;
+
         // The prompt `(qemu)` appears before and after the command.
-        let (mut monitor, mut text) = (BufReader::new(monitor), Vec::new());
+        let mut monitor = BufReader::new(monitor);
+        let mut text = Vec::new();
         while String::from_utf8_lossy(&text).matches("(qemu)").count() < 2 {
             ensure!(monitor.read_until(b')', &mut text).await? > 0, "the monitor closed");
         }
@@ -66,8 +69,8 @@ impl Site {
         Ok(tenure)
     }
 
-    /// Starts `tenure` with a job that prints its token. [`Child::wait`] ends the job, by closing its
-    /// standard input.
+    /// Starts `tenure` with a job that prints its token. [`Child::wait`] ends the job, by closing
+    /// its standard input.
     pub(super) fn rival(&self, args: &[&str]) -> Result<Child> {
         let job = ["--quiet", "--", "sh", "-c", "echo job with token $TENURE_TOKEN; exec cat"];
         self.console.spawn(self.tenure(args)?.args(job).stdin(Stdio::piped()))
