@@ -1,5 +1,5 @@
-//! The program for `tenure-driver-check` on `tenure-embassy`, with all names on one runner. Its first
-//! argument is the runner's method: `run` or `run_with`.
+//! The program for `tenure-driver-check` on `tenure-embassy`, with all names on one runner. Its
+//! first argument is the runner's method: `run` or `run_with`.
 
 use std::{
     env,
@@ -21,8 +21,8 @@ use tokio::{
     task::yield_now,
 };
 
-/// Sets embassy's mock clock to the real time. The `std` time driver cannot be used, because a build
-/// has only one driver and the tests of `tenure-embassy` enable the mock.
+/// Sets embassy's mock clock to the real time. The `std` time driver cannot be used, because a
+/// build has only one driver and the tests of `tenure-embassy` enable the mock.
 #[expect(clippy::disallowed_methods, reason = "the check never suspends the machine")]
 fn update_clock() {
     static START: LazyLock<Mutex<Instant>> = LazyLock::new(|| Mutex::new(Instant::now()));
@@ -65,6 +65,8 @@ impl Write for Socket {
     }
 }
 
+/// Holds `lock` for `steps` steps of 10 ms, and yields to the runner after every `in_a_row` of
+/// them.
 async fn work(mut lock: Lock<'_>, name: &str, steps: u64, in_a_row: u64) {
     let mut entropy = [0; 16];
     getrandom::fill(&mut entropy).expect("the system has a random source");
@@ -72,6 +74,7 @@ async fn work(mut lock: Lock<'_>, name: &str, steps: u64, in_a_row: u64) {
         Ok(guard) => guard,
         Err(denied) => return eprintln!("{denied}"),
     };
+
     let finished = guard.run(async {
         for step in 1..=steps {
             update_clock();
@@ -96,12 +99,15 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let [_, method, port, ttl, in_a_row, names @ ..] = &*args else {
         Err("give METHOD PORT TTL_MS STEPS NAME...")?
     };
-    let (port, ttl, in_a_row) = (Port(port.parse()?), ttl.parse()?, in_a_row.parse()?);
+    let port = Port(port.parse()?);
+    let ttl = ttl.parse()?;
+    let in_a_row = in_a_row.parse()?;
     let slots = match names {
         [name] => [name, "unused"],
         [first, second] => [&**first, second],
         _ => Err("give one or two names")?,
     };
+
     thread::spawn(|| {
         loop {
             update_clock();

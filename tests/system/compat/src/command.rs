@@ -90,22 +90,30 @@ impl Tenure {
 
     /// Returns the token and value of an election's leader.
     pub fn leader(&self, name: &str) -> Result<Option<(u64, String)>> {
-        let mut asked = self.start(&["leader", "--json", name])?;
-        asked.wait()?;
+        let mut query = self.start(&["leader", "--json", name])?;
+        query.wait()?;
         let answer: Value =
-            serde_json::from_str(&asked.stdout()?).with_context(|| asked.describe())?;
+            serde_json::from_str(&query.stdout()?).with_context(|| query.describe())?;
         let value = answer["value"].as_str().map(str::to_owned);
         Ok(answer["token"].as_u64().zip(value))
     }
 
     fn start(&self, args: &[&str]) -> Result<Running> {
-        let (stdout, stderr) = (NamedTempFile::new()?, NamedTempFile::new()?);
+        let stdout = NamedTempFile::new()?;
+        let stderr = NamedTempFile::new()?;
         let line = format!("{} {}", self.program.display(), args.join(" "));
+
         let mut command = Command::new(&self.program);
         // Variables such as PGOPTIONS must not redirect the command.
-        command.env_clear().envs(env::var_os("PATH").map(|path| ("PATH", path)));
+        command.env_clear();
+        if let Some(path) = env::var_os("PATH") {
+            command.env("PATH", path);
+        }
         command.args(args).env("TENURE_STORE", &self.url);
-        command.envs(self.ticket.iter().map(|ticket| ("TENURE_TICKET", ticket)));
+        if let Some(ticket) = &self.ticket {
+            command.env("TENURE_TICKET", ticket);
+        }
+
         command.stdin(Stdio::piped()).stdout(stdout.reopen()?).stderr(stderr.reopen()?);
         let child = command.spawn().with_context(|| format!("cannot start `{line}`"))?;
         Ok(Running { line, child, stdout, stderr })

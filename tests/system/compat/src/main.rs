@@ -31,34 +31,35 @@ enum Order {
     Upgraded,
 }
 
+/// The features of the released build that earlier releases lack.
+struct Features {
+    format_2: bool,
+    schedule: bool,
+    tickets: bool,
+}
+
+impl Features {
+    /// Reads them from the command's help.
+    fn of(released: &Tenure) -> Result<Self> {
+        let options = released.exits(0, &["run", "--help"])?;
+        let commands = released.exits(0, &["--help"])?;
+        Ok(Self {
+            format_2: options.contains("--shared"),
+            schedule: options.contains("--schedule"),
+            tickets: commands.contains("\n  acquire "),
+        })
+    }
+}
+
 fn main() -> Result<ExitCode> {
-    let released = Tenure::released("")?;
-    let options = released.exits(0, &["run", "--help"])?;
-    let (has_format_2, has_schedule) =
-        (options.contains("--shared"), options.contains("--schedule"));
-    let has_tickets = released.exits(0, &["--help"])?.contains("\n  acquire ");
+    let features = Features::of(&Tenure::released("")?)?;
+    let newer_stores = if features.format_2 { FORMAT_2_STORES } else { &[] };
+
     let mut trials = Vec::new();
-    for store in STORES.iter().chain(FORMAT_2_STORES.iter().filter(|_| has_format_2)) {
-        let mut scenarios: Vec<(_, Scenario)> =
-            vec![("exclusion", exclusion), ("tokens", tokens), ("leader", leader)];
-        if store.has_fence {
-            scenarios.push(("fence", fence));
-        }
-        if has_format_2 {
-            let permits: Scenario = if store.has_readers { permits } else { slots };
-            scenarios.extend([("permits", permits), ("holders", holders)]);
-            scenarios.extend(store.has_fence.then_some(("periods", periods as Scenario)));
-            scenarios.extend(store.has_readers.then_some(("both_read", both_read as Scenario)));
-        }
-        if has_schedule && store.has_fence {
-            scenarios.push(("schedule", schedule));
-        }
-        if has_tickets && store.has_tickets() {
-            scenarios.push(("tickets", tickets));
-        }
+    for store in STORES.iter().chain(newer_stores) {
         // Started by the first trial that uses it, and dropped with the last.
         let deployment = Arc::default();
-        for (name, scenario) in scenarios {
+        for (name, scenario) in scenarios(store, &features) {
             for order in [Order::ReleasedFirst, Order::CurrentFirst] {
                 trials.push(trial(store, &deployment, name, order, scenario));
             }
@@ -70,6 +71,33 @@ fn main() -> Result<ExitCode> {
     Ok(libtest_mimic::run(&Arguments::from_args(), trials).exit_code())
 }
 
+/// Returns the scenarios that both `store` and the released build support, with their names.
+fn scenarios(store: &Store, features: &Features) -> Vec<(&'static str, Scenario)> {
+    let mut scenarios: Vec<(_, Scenario)> =
+        vec![("exclusion", exclusion), ("tokens", tokens), ("leader", leader)];
+    if store.has_fence {
+        scenarios.push(("fence", fence));
+    }
+    if features.format_2 {
+        scenarios.push(("permits", if store.has_readers { permits } else { slots }));
+        scenarios.push(("holders", holders));
+        if store.has_fence {
+            scenarios.push(("periods", periods));
+        }
+        if store.has_readers {
+            scenarios.push(("both_read", both_read));
+        }
+    }
+    if features.schedule && store.has_fence {
+        scenarios.push(("schedule", schedule));
+    }
+    if features.tickets && store.has_tickets() {
+        scenarios.push(("tickets", tickets));
+    }
+    scenarios
+}
+
+/// Returns the test that runs `scenario` in this order, with a plain, a special and a long name.
 fn trial(
     store: &'static Store,
     deployment: &Arc<OnceLock<Result<Deployment>>>,
@@ -86,10 +114,12 @@ fn trial(
     let run = move || {
         let deployed = deployment.get_or_init(|| store.deploy(Tenure::released));
         let url = &deployed.as_ref().map_err(|error| anyhow!("{error:#}"))?.url;
-        let (released, current) = (Tenure::released(url)?, Tenure::current(url)?);
+        let released = Tenure::released(url)?;
+        let current = Tenure::current(url)?;
         if order == Order::Upgraded && store.needs_init {
             current.exits(0, &["store", "init"])?;
         }
+
         let (first, second) = if order == Order::CurrentFirst {
             (&current, &released)
         } else {
@@ -145,7 +175,7 @@ fn permits(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
     count_permits(first, second, name, &["--limit=2"])
 }
 
-/// The same on a store without readers.
+/// Like [`permits`], on a store without readers.
 fn slots(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
     count_permits(first, second, name, &["--limit=2", "--slots-only"])
 }
@@ -157,6 +187,7 @@ fn count_permits(first: &Tenure, second: &Tenure, name: &str, options: &[&str]) 
         holder.token()?;
         holders.push(holder);
     }
+
     let third = [&["run", "--no-wait"], options, &[name, "--", "true"]].concat();
     first.exits(BUSY, &third)?;
     second.exits(BUSY, &third)?;
@@ -172,9 +203,9 @@ fn race_for_permits(builds: [&Tenure; 2], name: &str, options: &[&str]) -> Resul
     let slots = tempfile::tempdir()?;
     let folder = slots.path().display().to_string();
     let run = [&["run"], options, &[name, "--", "sh", "-c", JOB, &folder]].concat();
-    let take_turns = |build: &Tenure| (0..3).try_for_each(|_| build.exits(0, &run).map(drop));
+    let run_thrice = |build: &Tenure| (0..3).try_for_each(|_| build.exits(0, &run).map(drop));
     thread::scope(|scope| {
-        let racers = builds.repeat(3).into_iter().map(|build| scope.spawn(|| take_turns(build)));
+        let racers = builds.repeat(3).into_iter().map(|build| scope.spawn(|| run_thrice(build)));
         let racers: Vec<_> = racers.collect();
         racers.into_iter().try_for_each(|racer| racer.join().map_err(|_| anyhow!("a panic"))?)
     })
@@ -208,12 +239,14 @@ fn schedule(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
 /// A lease that one build has acquired is extended and released by the other, with its ticket.
 fn tickets(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
     let ticket = first.exits(0, &["acquire", "--ttl=1h", name])?;
-    let (issuer, receiver) = (first.with_ticket(&ticket), second.with_ticket(&ticket));
+    let issuer = first.with_ticket(&ticket);
+    let receiver = second.with_ticket(&ticket);
     second.exits(BUSY, &["acquire", "--no-wait", name])?;
     receiver.exits(0, &["extend", "--ttl=3h"])?;
     // An extension never shortens a lease, so this one reports what the other build has stored.
     let lease: Value = serde_json::from_str(&issuer.exits(0, &["extend", "--json"])?)?;
-    ensure!(lease["remaining_ms"].as_u64() > Some(7_200_000), "{name}: not extended: {lease}");
+    let is_extended = lease["remaining_ms"].as_u64().is_some_and(|left| left > 7_200_000);
+    ensure!(is_extended, "{name}: not extended: {lease}");
     receiver.exits(0, &["release"])?;
 
     let mut holder = first.lock(name)?;
@@ -249,7 +282,7 @@ fn exclusion(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
     waiter.release()
 }
 
-/// Tokens rise when the builds take turns.
+/// Tokens rise when the builds alternate.
 fn tokens(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
     let tokens = [first.lock_once(name)?, second.lock_once(name)?, first.lock_once(name)?];
     ensure!(tokens.is_sorted_by(|a, b| a < b), "{name}: the tokens {tokens:?} do not rise");
@@ -258,7 +291,8 @@ fn tokens(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
 
 /// A fence refuses the other build's older token, and the other build can raise it.
 fn fence(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
-    let (older, newer) = (second.lock_once(name)?, first.lock_once(name)?);
+    let older = second.lock_once(name)?;
+    let newer = first.lock_once(name)?;
     let [older, newer, newest] = [older, newer, newer + 1].map(|token| token.to_string());
     first.exits(0, &["fence", "install", name, &newer])?;
     second.exits(STALE, &["fence", "admit", name, &older])?;
@@ -273,8 +307,10 @@ fn leader(first: &Tenure, second: &Tenure, name: &str) -> Result<()> {
     for (candidate, observer, value) in [(first, second, "first:80"), (second, first, "größe 2")]
     {
         let mut leader = candidate.lead(name, value)?;
-        let (expected, seen) = (Some((leader.token()?, value.to_owned())), observer.leader(name)?);
+        let expected = Some((leader.token()?, value.to_owned()));
+        let seen = observer.leader(name)?;
         ensure!(seen == expected, "{name}: saw {seen:?} instead of {expected:?}");
+
         leader.release()?;
         let seen = observer.leader(name)?;
         ensure!(seen.is_none(), "{name}: saw {seen:?} after the leader resigned");

@@ -201,7 +201,8 @@ impl Store {
 
     /// Starts an empty store, and prepares it with the command that `build` returns.
     pub fn deploy(&'static self, build: fn(&str) -> Result<Tenure>) -> Result<Deployment> {
-        let (servers, folder) = ((self.start)()?, TempDir::new()?);
+        let servers = (self.start)()?;
+        let folder = TempDir::new()?;
         let ports: Vec<_> = servers.iter().map(Server::port).collect();
         let url = (self.url)(&ports, folder.path());
         let tenure = build(&url)?;

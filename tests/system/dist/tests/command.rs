@@ -8,17 +8,17 @@ use crate::{release::Unpacked, tls};
 
 /// Returns the command with an empty environment, and only its own folder on `PATH`.
 fn tenure(unpacked: &Unpacked, emulator: Option<&str>) -> Command {
-    let mut words = Vec::from_iter(emulator.map(OsString::from));
-    words.push(unpacked.path("bin/tenure").into());
-    let mut command = Command::new(&words[0]);
-    command.args(&words[1..]).env_clear().env("PATH", unpacked.path("bin"));
+    let mut args = Vec::from_iter(emulator.map(OsString::from));
+    args.push(unpacked.path("bin/tenure").into());
+    let mut command = Command::new(&args[0]);
+    command.args(&args[1..]).env_clear().env("PATH", unpacked.path("bin"));
     command.env("HOME", unpacked.path(""));
     command
 }
 
 /// Runs a job twice, and expects a rising token.
 fn runs_jobs(tenure: impl Fn() -> Command, store: &str) {
-    let run = |words: &[&str]| output(tenure().args(words).env("TENURE_STORE", store)).unwrap();
+    let run = |args: &[&str]| output(tenure().args(args).env("TENURE_STORE", store)).unwrap();
     run(&["store", "init"]);
     let job = ["run", "nightly", "--", "/bin/sh", "-c", "echo $TENURE_TOKEN"];
     let [first, second] = [(); 2].map(|()| run(&job).parse::<u64>().unwrap());
@@ -28,13 +28,15 @@ fn runs_jobs(tenure: impl Fn() -> Command, store: &str) {
 fn runs_jobs_on_each_store(arch: &str, emulator: Option<&str>) {
     let unpacked = Unpacked::command(arch);
     let tenure = || tenure(&unpacked, emulator);
-    let (redis, postgres) = (redis::start(&[]).unwrap(), postgres::start(&[]).unwrap());
+    let redis = redis::start(&[]).unwrap();
+    let postgres = postgres::start(&[]).unwrap();
     runs_jobs(tenure, &url("redis", &[redis.port()]));
     runs_jobs(tenure, &url("postgres", &[postgres.port()]));
     runs_jobs(tenure, &format!("sqlite://{}", unpacked.path("locks.db").display()));
     runs_jobs(tenure, &unpacked.path("locks").display().to_string());
 
-    let ((secure, authority), file) = (tls::redis_as("127.0.0.1"), unpacked.path("ca.pem"));
+    let (secure, authority) = tls::redis_as("127.0.0.1");
+    let file = unpacked.path("ca.pem");
     std::fs::write(&file, authority).unwrap();
     let address = url("rediss", &[secure.peer_port()]);
     runs_jobs(tenure, &format!("{address}?cacert={}", file.display()));

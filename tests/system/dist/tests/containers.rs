@@ -16,7 +16,8 @@ const VERSION_AS_A_JOB: [&str; 6] = ["tenure", "run", "nightly", "--", "tenure",
 #[test]
 #[ignore = "needs the release files"]
 fn tls_needs_only_the_authorities_and_a_host_name_only_etc_hosts() {
-    let (root, (server, authority)) = (Root::new(), tls::redis_as("locks.test"));
+    let root = Root::new();
+    let (server, authority) = tls::redis_as("locks.test");
     root.write("/etc/hosts", "127.0.0.1 locks.test\n");
     let store = format!("rediss://locks.test:{}", server.peer_port());
     let job = || {
@@ -66,7 +67,8 @@ fn the_dockerfile_copies_the_archives_executable_to_where_these_tests_put_it() {
     let dockerfile = fs::read_to_string(release::source("examples/containers/Dockerfile")).unwrap();
     let copy = dockerfile.lines().find_map(|line| line.strip_prefix("COPY ")).unwrap();
     let (from, to) = copy.split_once(' ').unwrap();
-    let (unpacked, root) = (Unpacked::command("x86_64"), Root::new());
+    let unpacked = Unpacked::command("x86_64");
+    let root = Root::new();
     let installed = fs::read(root.path().join(to.trim_start_matches('/'))).unwrap();
     assert!(fs::read(unpacked.path(from)).unwrap() == installed);
 }

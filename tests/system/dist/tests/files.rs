@@ -66,27 +66,32 @@ fn each_archive_has_one_top_folder_and_no_owner() {
 fn no_file_names_a_folder_of_this_machine() {
     let unpacked = tempfile::tempdir().unwrap();
     for name in names() {
-        let (file, folder) = (release::folder().join(&name), unpacked.path().join(&name));
+        let file = release::folder().join(&name);
+        let folder = unpacked.path().join(&name);
         fs::create_dir(&folder).unwrap();
-        let (program, options) = if is_zip(&name) {
-            ("python3", &["-m", "zipfile", "-e"][..])
+        let mut unpack;
+        if is_zip(&name) {
+            unpack = Command::new("python3");
+            unpack.args(["-m", "zipfile", "-e"]).arg(file).arg(".");
         } else {
-            ("tar", &["-xf"][..])
-        };
-        let mut unpack = Command::new(program);
-        unpack.args(options).arg(file).args(is_zip(&name).then_some("."));
+            unpack = Command::new("tar");
+            unpack.arg("-xf").arg(file);
+        }
         output(unpack.current_dir(folder)).unwrap();
     }
+
     let home = env::home_dir().unwrap();
     let tools = release::folder().with_file_name("tools").canonicalize().unwrap();
     let folders = [".cargo", ".rustup", ".cache"].map(|name| home.join(name));
     let folders = folders.into_iter().chain([release::source(""), tools]);
     let folders = folders.chain(env::var_os("CARGO_HOME").map(PathBuf::from));
+
     let mut grep = Command::new("grep");
     for folder in folders {
         grep.arg("-e").arg(folder);
     }
     let found = grep.arg("-rlF").arg(unpacked.path()).output().unwrap();
+    // `grep` exits with 1 if nothing matches.
     assert_eq!(found.status.code(), Some(1), "{}", String::from_utf8_lossy(&found.stdout));
 }
 
@@ -131,7 +136,8 @@ fn the_wheel_comes_with_its_licences() {
 #[test]
 #[ignore = "needs the release files"]
 fn the_nuget_package_has_the_library_of_the_c_archive_and_its_licences() {
-    let (archive, mut unzip) = (Unpacked::c_libraries(), Command::new("python3"));
+    let archive = Unpacked::c_libraries();
+    let mut unzip = Command::new("python3");
     let package = release::folder().join(format!("Tenure.{VERSION}.nupkg"));
     output(unzip.args(["-m", "zipfile", "-e"]).arg(package).arg(archive.path("nuget"))).unwrap();
     let read = |path| fs::read(archive.path(path)).expect(path);

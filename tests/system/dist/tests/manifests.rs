@@ -31,7 +31,7 @@ fn the_cron_job_runs_once_per_period() {
     assert!(first.status.success() && first.stderr.is_empty(), "{}", stderr(&first));
     let first = String::from_utf8(first.stdout).unwrap();
     assert!(first.starts_with("backup of 2"), "{first}");
-    // Nothing, or another period if one has begun in between.
+    // The second run prints nothing, or the next period if one has begun in between.
     assert_ne!(output(&mut pod.command()).unwrap(), first.trim());
 }
 
@@ -46,6 +46,7 @@ fn the_deployment_has_one_leader_and_hands_over_when_its_pod_is_deleted() {
     assert_eq!(first.line(), "leading with 1");
     let mut second = Running::of(&mut pod.command());
     second.tells("waiting for");
+
     // The kubelet sends TERM to process 1, which is the only child of `unshare`.
     let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", first.pid())).unwrap();
     kill(Pid::from_raw(children.trim().parse().unwrap()), Signal::SIGTERM).unwrap();
@@ -67,6 +68,7 @@ fn the_role_has_no_verb_to_spare() {
         role["rules"][0]["verbs"] = serde_json::json!(others);
         cluster.request("PUT", &path, &role.to_string());
         until("the Role has changed", || Ok(!cluster.allows(removed))).unwrap();
+
         let refused = pod.command().output().unwrap();
         // Without `update` the job still runs, but is neither recorded nor released.
         let code = if removed == "update" { 0 } else { 69 };
@@ -102,7 +104,8 @@ impl Cluster {
     /// Creates the object of a YAML document. An unknown or repeated field is an error.
     fn create(&self, document: &str) -> Value {
         let field = |key| document.lines().find_map(|line| line.strip_prefix(key)).unwrap();
-        let (version, kind) = (field("apiVersion: "), field("kind: ").to_lowercase());
+        let version = field("apiVersion: ");
+        let kind = field("kind: ").to_lowercase();
         let api = if version.contains('/') { "apis" } else { "api" };
         let path =
             format!("/{api}/{version}/namespaces/{NAMESPACE}/{kind}s?fieldValidation=Strict");
@@ -123,7 +126,7 @@ impl Cluster {
         let spec = &job["spec"]["jobTemplate"]["spec"]["template"]["spec"];
         let pod = self.pod(spec, "echo backup of $TENURE_PERIOD_START");
         for (option, field) in [("--schedule", "schedule"), ("--tz", "timeZone")] {
-            let mut value = pod.words.iter().skip_while(|word| *word != option).skip(1);
+            let mut value = pod.args.iter().skip_while(|word| *word != option).skip(1);
             assert_eq!(value.next().map(String::as_str), job["spec"][field].as_str());
         }
         pod
@@ -132,9 +135,9 @@ impl Cluster {
     /// Prepares the pod of `spec`, with `script` as the program at the end of its command line.
     fn pod(&self, spec: &Value, script: &str) -> Pod {
         let container = &spec["containers"][0];
-        let words: Vec<String> = serde_json::from_value(container["command"].clone()).unwrap();
+        let args: Vec<String> = serde_json::from_value(container["command"].clone()).unwrap();
         let root = Root::new();
-        root.add_script(words.last().unwrap(), script);
+        root.add_script(args.last().unwrap(), script);
 
         let account = spec["serviceAccountName"].as_str().unwrap();
         let path = format!("/api/v1/namespaces/{NAMESPACE}/serviceaccounts/{account}/token");
@@ -149,7 +152,7 @@ impl Cluster {
             container["env"].as_array().unwrap().iter().map(variable).collect();
         variables.push(["KUBERNETES_SERVICE_HOST".into(), "127.0.0.1".into()]);
         variables.push(["KUBERNETES_SERVICE_PORT".into(), self.api.port().to_string()]);
-        Pod { root, words, variables }
+        Pod { root, args, variables }
     }
 
     fn request(&self, method: &str, path: &str, body: &str) -> Value {
@@ -160,14 +163,14 @@ impl Cluster {
 
 struct Pod {
     root: Root,
-    words: Vec<String>,
+    args: Vec<String>,
     variables: Vec<[String; 2]>,
 }
 
 impl Pod {
     fn command(&self) -> Command {
         let mut command = self.root.command(&[]);
-        command.args(&self.words).envs(self.variables.iter().map(|[name, value]| (name, value)));
+        command.args(&self.args).envs(self.variables.iter().map(|[name, value]| (name, value)));
         command
     }
 }

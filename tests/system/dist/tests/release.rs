@@ -41,7 +41,8 @@ impl Unpacked {
     }
 
     fn new(name: String) -> Self {
-        let (archive, folder) = (folder().join(format!("{name}.tar.gz")), TempDir::new().unwrap());
+        let archive = folder().join(format!("{name}.tar.gz"));
+        let folder = TempDir::new().unwrap();
         output(Command::new("tar").arg("-xzf").arg(archive).current_dir(&folder)).unwrap();
         Self { folder, name }
     }

@@ -23,7 +23,8 @@ fn work(lock: &Lock, name: &str, steps: u64) {
 fn main() -> Result<(), Box<dyn Error>> {
     let args: Vec<String> = env::args().collect();
     let [_, port, ttl, _, names @ ..] = &*args else { Err("give PORT TTL_MS STEPS NAME...")? };
-    let (store, ttl) = (blocking::connect(format!("redis://127.0.0.1:{port}"))?, ttl.parse()?);
+    let store = blocking::connect(format!("redis://127.0.0.1:{port}"))?;
+    let ttl = ttl.parse()?;
     thread::scope(|scope| {
         for name in names {
             let lock =

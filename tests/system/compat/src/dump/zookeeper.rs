@@ -9,7 +9,8 @@ use zookeeper_client::Client;
 pub(crate) async fn nodes(port: u16) -> Result<Vec<String>> {
     let connector = Client::connector().with_session_timeout(Duration::from_secs(30));
     let client = connector.connect(&format!("127.0.0.1:{port}")).await?;
-    let (mut lines, mut parents) = (Vec::new(), vec!["/".to_owned()]);
+    let mut lines = Vec::new();
+    let mut parents = vec!["/".to_owned()];
     while let Some(parent) = parents.pop() {
         for child in client.list_children(&parent).await? {
             let path = format!("{}/{child}", parent.trim_end_matches('/'));
@@ -22,7 +23,9 @@ pub(crate) async fn nodes(port: u16) -> Result<Vec<String>> {
             let data = data.escape_ascii().to_string();
             let described = data.split_once(" tenure:1:host=").map(|(known, _)| known);
             lines.push(format!("{path} ({life}) = {}", described.unwrap_or(&data)));
-            lines.extend(described.map(|_| format!("{path} describes its holder")));
+            if described.is_some() {
+                lines.push(format!("{path} describes its holder"));
+            }
             parents.push(path);
         }
     }

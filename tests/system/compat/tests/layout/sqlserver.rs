@@ -4,7 +4,8 @@ use tenure_dialects::sqlserver::SCHEMA;
 
 /// Lists the table, name and type of each column that the schema creates.
 pub(crate) fn columns() -> Vec<String> {
-    let (mut columns, mut table) = (Vec::new(), None);
+    let mut columns = Vec::new();
+    let mut table = None;
     for line in SCHEMA.iter().flat_map(|batch| batch.lines()) {
         let words: Vec<_> = line.split_whitespace().collect();
         match (table, words.as_slice()) {
