@@ -15,6 +15,8 @@ pub(crate) fn target(bytes: &[u8]) {
         quantum: Duration::from_millis(1),
         margin: Duration::from_millis(1),
     };
+
+    // Each setting keeps its default in half of the inputs.
     let mut builder = LeaseConfig::builder();
     if source.one_in(2) {
         builder = builder.term(source.duration());
@@ -43,6 +45,7 @@ pub(crate) fn target(bytes: &[u8]) {
     let waiting = [Waiting::Poll, Waiting::PollAndWatch, Waiting::Queue, Waiting::Block];
     builder = builder.waiting(source.pick(&waiting));
     builder = builder.assurance(source.pick(&[Assurance::Term, Assurance::Session]));
+
     match builder.build() {
         Ok(config) => {
             check_config(&config);
@@ -60,11 +63,13 @@ pub(crate) fn check_config(config: &LeaseConfig) {
     assert!(!config.attempt_timeout().is_zero(), "the attempt timeout is zero: {config:?}");
     let (floor, ceiling) = config.poll_pause();
     assert!(floor >= Duration::from_millis(1) && floor <= ceiling, "{config:?}");
+
     let available = config.usable(ttl);
-    assert!(available < ttl || available == ttl && config.drift().ppm() == 0, "{config:?}");
+    assert!(available < ttl || (available == ttl && config.drift().ppm() == 0), "{config:?}");
     let needed = ttl / 3 + config.attempt_timeout() * 2 + config.grace();
     // Allow 1 µs for rounding, because the core divides the TTL in whole microseconds.
     assert!(needed <= available + Duration::from_micros(1), "D7: {config:?}");
+
     assert_eq!(config.worst_case().is_some(), config.assurance() == Assurance::Term);
     if let Some(worst) = config.worst_case() {
         assert!(worst.warning <= worst.loss && worst.loss <= worst.takeover, "{worst:?}");
@@ -89,7 +94,9 @@ fn survives_one_lost_renewal(config: &LeaseConfig) {
     let ttl = config.term();
     let session = config.assurance() == Assurance::Session;
     let promise = if session { Promise::Session } else { Promise::Term(ttl) };
-    let (mut now, mut renewals) = (Instant::ZERO, 0);
+
+    let mut now = Instant::ZERO;
+    let mut renewals = 0;
     for _ in 0..100 {
         match lease.poll() {
             Output::Request { op, kind: RequestKind::Renew { .. }, respond_by } => {

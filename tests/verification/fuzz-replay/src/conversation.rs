@@ -227,7 +227,8 @@ fn fuzz_inspect(mut source: Source<'_>) {
 
 fn fuzz_fence(mut source: Source<'_>) {
     let token = source.token();
-    let (key, value) = (source.text(), source.text());
+    let key = source.text();
+    let value = source.text();
     let (accepted, (mut conversation, step)) = if source.one_in(2) {
         ("installed", fence::install(key, token))
     } else {

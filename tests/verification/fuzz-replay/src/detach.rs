@@ -26,6 +26,7 @@ pub(crate) fn target(bytes: &[u8]) {
             break;
         }
         host.now = source.instant(host.now, host.timer);
+
         // A detach comes alone, or between an input and its polls.
         let choice = source.below(4);
         if choice != 0 {
@@ -34,8 +35,8 @@ pub(crate) fn target(bytes: &[u8]) {
         if choice < 2
             && let Some(grant) = host.detach()
         {
-            let (remaining, elapsed) =
-                (source.duration().min(config.term() * 1_000), source.duration());
+            let remaining = source.duration().min(config.term() * 1_000);
+            let elapsed = source.duration();
             let limit = deductions.usable(remaining).saturating_sub(elapsed.as_nanos());
             assert!(grant.time_left(remaining, elapsed).as_nanos() <= limit, "D1");
         }
@@ -75,8 +76,10 @@ impl Host {
         };
         self.lease.handle(self.now, input);
         self.monitor.handled(self.now, input, self.lease.held(self.now)).expect("monitor");
-        if let Input::Reply { op, reply: Reply::Renewed { .. }, .. } = input {
-            self.renewal.take_if(|it| it.0 == op && self.now < it.1);
+        if let Input::Reply { op, reply: Reply::Renewed { .. }, .. } = input
+            && self.renewal.is_some_and(|(sent, respond_by)| sent == op && self.now < respond_by)
+        {
+            self.renewal = None;
         }
     }
 
@@ -103,6 +106,7 @@ impl Host {
             assert_eq!(self.lease.held(self.now), before, "S45: a failed detach changed the lease");
             return None;
         };
+
         let Some(held) = before else { panic!("S45: the lease was not held") };
         let Basis::Term { until } = held.basis else { panic!("S45: a session was detached") };
         assert!(until.saturating_since(self.now) > self.lease.config().grace(), "S45: too late");
@@ -111,7 +115,8 @@ impl Host {
             (held.token, None, None),
             "S45"
         );
-        let Some((op, _)) = self.sent.iter().find(|it| it.1 == grant.nonce) else {
+
+        let Some((op, _)) = self.sent.iter().find(|(_, nonce)| *nonce == grant.nonce) else {
             panic!("S45: unknown nonce")
         };
         self.detached.push((op.generation, grant.nonce));
@@ -125,7 +130,8 @@ impl Host {
             match output {
                 Output::Request { kind: RequestKind::Unwatch { .. }, .. } => {}
                 Output::Request { op, kind, respond_by } => {
-                    assert!(self.detached.iter().all(|it| it.1 != kind.nonce()), "S45: {kind:?}");
+                    let is_detached = self.detached.iter().any(|(_, nonce)| *nonce == kind.nonce());
+                    assert!(!is_detached, "S45: {kind:?}");
                     self.sent.push((op, kind.nonce()));
                     if let RequestKind::Renew { .. } = kind {
                         self.renewal = Some((op, respond_by));
@@ -136,11 +142,14 @@ impl Host {
                     ..
                 } => {}
                 Output::Event { generation, event } => {
-                    assert!(self.detached.iter().all(|it| it.0 != generation), "S45: {event:?}");
+                    let is_detached = self.detached.iter().any(|(old, _)| *old == generation);
+                    assert!(!is_detached, "S45: {event:?}");
                 }
                 Output::Wait(timer) => break timer,
             }
         };
-        self.renewal.take_if(|_| self.lease.held(self.now).is_none());
+        if self.lease.held(self.now).is_none() {
+            self.renewal = None;
+        }
     }
 }

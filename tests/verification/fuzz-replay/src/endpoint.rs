@@ -10,7 +10,8 @@ const ID: Nonce = Nonce::from_bytes([0x11; 16]);
 /// kind, and every error is safe to print.
 pub(crate) fn check(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
-    let (nonce, term) = (Nonce::from_bytes([2; 16]), Duration::from_secs(30));
+    let nonce = Nonce::from_bytes([2; 16]);
+    let term = Duration::from_secs(30);
     for kind in [
         RequestKind::Acquire { nonce, term, block: false },
         RequestKind::Renew { nonce, term },

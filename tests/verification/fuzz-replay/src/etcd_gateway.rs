@@ -1,3 +1,5 @@
+//! The etcd dialect, with arbitrary responses of etcd's JSON gateway to every operation.
+
 use serde_json::Value;
 use tenure_core::{Leader, Token};
 use tenure_dialects::etcd::{
@@ -9,17 +11,18 @@ use tenure_dialects::etcd::{
 
 use crate::script::{LOCK, NONCE, Script, TTL, check_reply, may_free};
 
-/// Arbitrary responses of etcd's JSON gateway to every operation.
 pub(crate) fn target(bytes: &[u8]) {
     let script = &mut Script::new(bytes);
     let lease = LeaseId::of(NONCE);
     match script.choose(6) {
         0 => {
             let request = script.request();
-            let seat = [ReusableLease::own(NONCE), ReusableLease::on(lease, TTL)]
-                [usize::from(script.choose(2))];
+            let reusable = match script.choose(2) {
+                0 => ReusableLease::own(NONCE),
+                _ => ReusableLease::on(lease, TTL),
+            };
             let (mut conversation, step) =
-                start(LOCK, request, seat.keeping(script.choose(2) == 1));
+                start(LOCK, request, reusable.keeping(script.choose(2) == 1));
             let checked = |step| {
                 if let Step::Send(operation) = &step {
                     assert!(may_free(request) || !can_free(operation), "S47: {operation:?}");
@@ -36,8 +39,8 @@ pub(crate) fn target(bytes: &[u8]) {
             let _ = run(script, step, |answer| conversation.next(answer));
         }
         2 => {
-            let (offer, step) = fence::install(LOCK, Token::MIN);
-            let _ = run(script, step, |answer| offer.next(answer));
+            let (check, step) = fence::install(LOCK, Token::MIN);
+            let _ = run(script, step, |answer| check.next(answer));
         }
         3 => {
             let (mut conversation, step) = leader::look(LOCK, |_, value: &[u8]| value.len());
@@ -50,12 +53,15 @@ pub(crate) fn target(bytes: &[u8]) {
         }
         _ => {
             let mut settings = Settings::default();
-            Query::ALL.into_iter().for_each(|query| settings.read(query, script.response()));
-            assert!(settings.concerns().all(|concern| !concern.text().is_empty()));
+            for query in Query::ALL {
+                settings.read(query, script.response());
+            }
+            assert!(settings.concerns().all(|issue| !issue.text().is_empty()));
         }
     }
 }
 
+/// Answers each operation of a conversation with the script's next response.
 fn run<'a, R>(
     script: &mut Script<'_>,
     mut step: Step<'a, R>,
@@ -71,7 +77,7 @@ fn run<'a, R>(
         let response = script.response();
         step = gateway::read(&operation, response, |answer| {
             if let Operation::Range(_) = operation {
-                finds_a_listed_key(response, answer);
+                check_finds_listed_key(response, answer);
             }
             next(answer)
         });
@@ -83,11 +89,11 @@ fn can_free(operation: &Operation<'_>) -> bool {
     let Operation::Txn(txn) = operation else {
         return matches!(operation, Operation::Revoke { .. });
     };
-    let unguarded = |act: &TxnOp<'_>| match act {
+    let unguarded = |op: &TxnOp<'_>| match op {
         TxnOp::Delete { key } => !requires_another_key(txn, &key.parts().concat()),
         TxnOp::Put { .. } | TxnOp::Range(_) => false,
     };
-    txn.success().any(unguarded) || txn.failure().any(|act| matches!(act, TxnOp::Delete { .. }))
+    txn.success().any(unguarded) || txn.failure().any(|op| matches!(op, TxnOp::Delete { .. }))
 }
 
 /// Returns whether `txn` succeeds only while one particular entry other than `own` exists.
@@ -99,14 +105,15 @@ fn requires_another_key(txn: &Txn<'_>, own: &[u8]) -> bool {
     })
 }
 
-/// A listed key must not read as "no key", which would mean that the lock is free.
-fn finds_a_listed_key(response: &[u8], answer: Answer<'_>) {
+/// Checks that a listed key does not read as "no key", which would mean that the lock is free.
+fn check_finds_listed_key(response: &[u8], answer: Answer<'_>) {
     let Ok(value) = serde_json::from_slice::<Value>(response) else { return };
     let is_unambiguous = !response.contains(&b'\\')
         && String::from_utf8_lossy(response).matches("\"kvs\"").count() == 1
         && value.get("result").is_none();
-    if let (true, Some(keys), Answer::Txn { found, .. }) =
-        (is_unambiguous, value["kvs"].as_array(), answer)
+    if is_unambiguous
+        && let Some(keys) = value["kvs"].as_array()
+        && let Answer::Txn { found, .. } = answer
     {
         assert_eq!(found[0].is_empty(), keys.is_empty(), "{value}");
     }

@@ -13,8 +13,10 @@ pub(crate) fn target(bytes: &[u8]) {
     let mut reference = ReferenceFence::default();
     let mut map = FenceMap::<u8, CAPACITY>::new();
     let mut reference_map: BTreeMap<u8, ReferenceFence> = BTreeMap::new();
+
     while !source.is_empty() {
-        let (token, key) = (token(&mut source), source.below(8));
+        let token = token(&mut source);
+        let key = source.below(8);
         match source.below(8) {
             0 => assert_eq!(fence.install(token).is_ok(), reference.raise(token)),
             1 => assert_eq!(fence.admit(token).is_ok(), reference.raise(token)),
@@ -30,22 +32,25 @@ pub(crate) fn target(bytes: &[u8]) {
             kind => {
                 let full = reference_map.len() == CAPACITY && !reference_map.contains_key(&key);
                 let raised = !full && reference_map.entry(key).or_default().raise(token);
+
+                let is_restore = kind == 4;
                 let result = match kind {
                     4 => map.restore(key, token),
                     5 => map.install(key, token),
                     _ => map.admit(key, token),
                 };
                 match result {
-                    Ok(()) => assert!(raised || kind == 4 && !full),
+                    Ok(()) => assert!(raised || (is_restore && !full)),
                     Err(FenceMapError::Full) => assert!(full),
                     Err(FenceMapError::Stale(stale)) => {
-                        assert!(!raised && !full && kind != 4 && stale.offered == token);
+                        assert!(!raised && !full && !is_restore && stale.offered == token);
                         assert_eq!(Some(stale.highest), reference_map[&key].highest);
                     }
                     Err(other) => panic!("unknown error: {other:?}"),
                 }
             }
         }
+
         assert_eq!(fence.highest(), reference.highest);
         assert_eq!(map.len(), reference_map.len());
         assert!(reference_map.iter().all(|(key, fence)| map.highest(key) == fence.highest));
@@ -68,14 +73,14 @@ struct ReferenceFence {
 
 impl ReferenceFence {
     fn raise(&mut self, token: Token) -> bool {
-        if Some(token) > self.highest {
+        if self.highest.is_none_or(|highest| token > highest) {
             *self = Self { highest: Some(token), write: None };
         }
         Some(token) == self.highest
     }
 
     fn write(&mut self, token: Token, write: u64) -> bool {
-        let admitted = self.raise(token) && Some(write) > self.write;
+        let admitted = self.raise(token) && self.write.is_none_or(|last| write > last);
         if admitted {
             self.write = Some(write);
         }

@@ -48,12 +48,14 @@ impl EventOrder {
             assert!(is_open || generation > self.generation, "C1: `InUse` after `Closed`");
             return;
         }
+
         if generation != self.generation {
             assert!(self.reported.closed, "a new generation before the last one closed");
             assert_eq!(generation, self.generation.wrapping_add(1), "a generation was skipped");
             self.generation = generation;
             self.reported = Reported { ended: false, closed: false, ..Reported::default() };
         }
+
         let reported = self.reported;
         assert!(!reported.closed, "{event:?} after Closed");
         match event {
@@ -109,7 +111,9 @@ impl EventOrder {
 
     /// Records a `Release` or `Cancel` input, if the application holds the lease.
     pub(crate) const fn record_release(&mut self) {
-        self.reported.released |= self.holds();
+        if self.holds() {
+            self.reported.released = true;
+        }
     }
 
     /// Checks that `held` matches the events exactly. This applies once all of them have been

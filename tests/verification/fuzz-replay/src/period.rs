@@ -19,26 +19,32 @@ pub(crate) fn target(bytes: &[u8]) {
 /// Panics if a rule is violated.
 pub fn walk(bytes: &[u8]) -> Option<((Schedule, Duration), Vec<PeriodCall>)> {
     let mut source = Source::new(bytes);
-    let (one, other, created) = (time(&mut source), time(&mut source), time(&mut source));
-    let (kind, no_retry) = (source.below(3), source.one_in(3));
+    let one = time(&mut source);
+    let other = time(&mut source);
+    let created = time(&mut source);
+    let kind = source.below(3);
+    let no_retry = source.one_in(3);
     let (schedule, scheduled) = match kind {
         0 => (Schedule::every(one).offset(other), created),
         1 => (Schedule::between(one, one.saturating_add(other)), one),
         _ => (Schedule::at_least(one), created),
     };
-    let due = source.one_in(3).then(|| time(&mut source));
+    let due = if source.one_in(3) { Some(time(&mut source)) } else { None };
     let schedule = due.map_or(schedule, |due| schedule.due(due));
     let schedule = if no_retry { schedule.no_retry() } else { schedule };
-    let (scheduled, is_interval) = (due.unwrap_or(scheduled).as_secs(), kind == 2);
+    let scheduled = due.unwrap_or(scheduled).as_secs();
+    let is_interval = kind == 2;
 
     let mut check = PeriodCheck::new(schedule, created).ok()?;
-    let (start, end) = (check.start(), check.end());
+    let start = check.start();
+    let end = check.end();
     assert!((start..end).contains(&scheduled) || scheduled == u64::MAX, "{check:?}");
 
     let choices = [0, scheduled, scheduled.saturating_add(1), end, time(&mut source).as_secs()];
     let before = source.pick(&choices).clamp(1, Token::MAX.get());
     let mut fence = Fence::from_highest(Token::new(before));
     let mut calls = vec![PeriodCall::Poll];
+
     let now = created.saturating_add(source.duration());
     let (step, record) = answer(&mut check, now, &mut fence, &mut calls);
     // Token 1 is admitted by a record of 1, which therefore reads as no record.

@@ -1,4 +1,6 @@
-use std::{mem, time::Duration};
+//! The dialects' reader list, compared with a reference model.
+
+use std::time::Duration;
 
 use tenure_core::{Nonce, Token};
 use tenure_dialects::readers::{
@@ -7,8 +9,13 @@ use tenure_dialects::readers::{
 
 use crate::source::Source;
 
-/// A reader's nonce, token and expiry.
-type Entry = (Nonce, Token, u64);
+/// One reader in the reference model.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Entry {
+    nonce: Nonce,
+    token: Token,
+    expires_at: u64,
+}
 
 /// The work that one input may cause, in encoded entries. A short list gets about 20 rounds, and a
 /// full one three.
@@ -28,35 +35,48 @@ pub(crate) fn target(bytes: &[u8]) {
         assert_eq!(decoded.to_string().as_bytes(), stored);
         list = decoded;
     }
-    let (mut model, mut now) = (entries(&list), 0_u64);
-    let (mut spent, mut filled) = (0, false);
+
+    let mut model = entries(&list);
+    let mut now = 0_u64;
+    let mut spent = 0;
+    let mut filled = false;
     while !source.is_empty() && spent < BUDGET {
         now = now.saturating_add(u64::from(source.below(4)).pow(3));
-        model.retain(|&(.., expiry)| expiry > now);
+        model.retain(|entry| entry.expires_at > now);
         let text = list.to_string();
         spent += ROUND_COST + model.len();
         assert!(text.starts_with(PREFIX) && text.len() <= MAX_LEN);
         list = ReaderList::decode(text.as_bytes(), now).expect("an encoded list decodes");
-        let (before, mut changed) = (model.clone(), false);
+
+        let before = model.clone();
+        let mut changed = false;
         for request in requests(&mut source, &model, &mut filled) {
             let outcome = list.apply(request);
             assert_eq!(outcome, apply(&mut model, request, now), "{request:?} after {before:?}");
-            changed |= outcome.changed();
+            if outcome.changed() {
+                changed = true;
+            }
         }
         assert!(changed || model == before);
         assert_eq!(entries(&list), model);
-        assert_eq!(list.expires_at(), model.iter().map(|&(.., expiry)| expiry).max());
+        assert_eq!(list.expires_at(), model.iter().map(|entry| entry.expires_at).max());
     }
 }
 
 fn entries(list: &ReaderList) -> Vec<Entry> {
-    list.readers().map(|reader| (reader.nonce, reader.token, reader.expires_at)).collect()
+    list.readers()
+        .map(|reader| Entry {
+            nonce: reader.nonce,
+            token: reader.token,
+            expires_at: reader.expires_at,
+        })
+        .collect()
 }
 
 /// Returns one request or, at most once per input, enough acquires to nearly fill the list.
 fn requests(source: &mut Source<'_>, model: &[Entry], filled: &mut bool) -> Vec<Request> {
     let (nonce, token) = match model.get(usize::from(source.any::<u8>())) {
-        Some(&(nonce, token, _)) => (nonce, token),
+        Some(entry) => (entry.nonce, entry.token),
         None => (Nonce::from_bytes([source.any(); 16]), source.token()),
     };
     let ttl = if source.one_in(8) {
@@ -70,35 +90,39 @@ fn requests(source: &mut Source<'_>, model: &[Entry], filled: &mut bool) -> Vec<
         3..=5 => vec![Request::Renew { nonce, term: ttl }],
         6 => vec![Request::Release { nonce }],
         7 => vec![Request::Break { token }],
-        _ if mem::replace(filled, true) => vec![acquire(nonce)],
-        _ => (0..127).map(|byte| acquire(Nonce::from_bytes([byte; 16]))).collect(),
+        _ if *filled => vec![acquire(nonce)],
+        _ => {
+            *filled = true;
+            (0..127).map(|byte| acquire(Nonce::from_bytes([byte; 16]))).collect()
+        }
     }
 }
 
-/// The reference model.
+/// Applies `request` to the reference model, and returns the outcome that the list must report.
 fn apply(model: &mut Vec<Entry>, request: Request, now: u64) -> Outcome {
     let end =
         |ttl: Duration| (u128::from(now) + ttl.as_micros()).clamp(1, MAX_EXPIRY.into()) as u64;
     let position = model.iter().position(|entry| match request {
         Request::Acquire { nonce, .. }
         | Request::Renew { nonce, .. }
-        | Request::Release { nonce } => entry.0 == nonce,
-        Request::Break { token } => entry.1 == token,
+        | Request::Release { nonce } => entry.nonce == nonce,
+        Request::Break { token } => entry.token == token,
         _ => unreachable!("{request:?} is not generated"),
     });
+
     match (request, position) {
-        (Request::Acquire { .. }, Some(own)) => Outcome::Listed { token: model[own].1 },
+        (Request::Acquire { .. }, Some(own)) => Outcome::Listed { token: model[own].token },
         (Request::Acquire { .. }, None) if model.len() == MAX_READERS => {
-            let first = model.iter().map(|entry| entry.2).min().unwrap_or(now);
+            let first = model.iter().map(|entry| entry.expires_at).min().unwrap_or(now);
             Outcome::Full { retry_after: Duration::from_micros(first - now) }
         }
         (Request::Acquire { nonce, term: ttl, next_token }, None) => {
-            model.push((nonce, next_token, end(ttl)));
+            model.push(Entry { nonce, token: next_token, expires_at: end(ttl) });
             Outcome::Joined { token: next_token }
         }
         (_, None) => Outcome::Gone,
         (Request::Renew { term: ttl, .. }, Some(own)) => {
-            model[own].2 = model[own].2.max(end(ttl));
+            model[own].expires_at = model[own].expires_at.max(end(ttl));
             Outcome::Renewed
         }
         (_, Some(own)) => {

@@ -34,7 +34,8 @@ impl<'a> Script<'a> {
     }
 
     pub(crate) fn request(&mut self) -> RequestKind {
-        let (nonce, ttl) = (NONCE, TTL);
+        let nonce = NONCE;
+        let ttl = TTL;
         [
             RequestKind::Acquire { nonce, term: ttl, block: false },
             RequestKind::Renew { nonce, term: ttl },

@@ -37,7 +37,7 @@ impl<'a> Source<'a> {
         items[at]
     }
 
-    /// Up to 255 bytes.
+    /// Returns up to 255 bytes.
     pub(crate) fn text(&mut self) -> &'a [u8] {
         let length = usize::from(self.any::<u8>()).min(self.0.len());
         self.0.bytes(length).unwrap_or_default()
@@ -82,7 +82,7 @@ impl<'a> Source<'a> {
     }
 
     pub(crate) fn maybe_duration(&mut self) -> Option<Duration> {
-        self.one_in(2).then(|| self.duration())
+        if self.one_in(2) { Some(self.duration()) } else { None }
     }
 
     pub(crate) fn wait(&mut self, now: Instant) -> Wait {
@@ -102,7 +102,7 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// The instant of the first input: mostly the clock's origin.
+    /// Returns the time of the first input, which is usually the clock's origin.
     pub(crate) fn origin(&mut self) -> Instant {
         let micros = if self.below(16) == 0 { self.any() } else { 0 };
         later(Instant::ZERO, micros)
@@ -119,7 +119,7 @@ impl<'a> Source<'a> {
             3 => timer.map_or(now, |timer| Instant::from_micros(timer.as_micros() - 1)),
             4..=40 => timer.unwrap_or(now),
             41..=140 => now,
-            // Up to some seconds, mostly less than a second.
+            // Usually less than a second, and at most a few seconds.
             long => later(now, u64::from(long - 140).pow(2) * u64::from(self.any::<u8>())),
         }
     }
@@ -170,8 +170,8 @@ impl Deductions {
 
     /// Returns the monitor's settings for a machine with `config`.
     pub(crate) fn settings(&self, config: &LeaseConfig) -> Settings {
-        let (drift_ppm, margin) = (self.ppm, self.quantum + self.margin);
-        Settings { ttl: config.ttl(), grace: config.grace(), drift_ppm, margin }
+        let margin = self.quantum + self.margin;
+        Settings { ttl: config.ttl(), grace: config.grace(), drift_ppm: self.ppm, margin }
     }
 
     /// Returns the usable part of `ttl` (D1) in nanoseconds. The core rounds to microseconds, so

@@ -9,7 +9,7 @@ use tenure_dialects::{
 
 use crate::script::{LOCK, NONCE, Script, TTL, check_reply, may_free};
 
-/// Arbitrary answers to the statements of the three SQL dialects.
+/// Gives arbitrary answers to the statements of the three SQL dialects.
 ///
 /// A response is `!STATE NUMBER` for an error, `=CHANGED LAST_ID` for no row, or else cells between
 /// `|`: empty for `NULL`, `#` and an integer, or text.
@@ -18,7 +18,9 @@ pub(crate) fn target(bytes: &[u8]) {
     let token = Token::new(34).expect("not 0");
     let leader = Leader { nonce: NONCE, token, edition: 1 };
     let keep = |_: Leader, _: Option<Duration>, value: &[u8]| value.len();
-    let (pg_kind, my_kind) = (postgres::leader::Kind::Lease, mysql::leader::Kind::Lease);
+    let pg_kind = postgres::leader::Kind::Lease;
+    let my_kind = mysql::leader::Kind::Lease;
+
     match script.choose(25) {
         dialect @ 0..4 => {
             let request = script.request();
@@ -56,16 +58,18 @@ pub(crate) fn target(bytes: &[u8]) {
         22 => run_to_end(script, sqlserver::facts()),
         23 => {
             let settings = postgres::settings::Settings::read(&cells(script.response()));
-            assert!(settings.concerns().all(|concern| !concern.text().is_empty()));
+            assert!(settings.concerns().all(|issue| !issue.text().is_empty()));
         }
         _ => {
             let mut settings = mysql::settings::Settings::default();
             for &query in mysql::settings::Query::ALL {
                 let count = script.choose(8);
-                script.rows(count).for_each(|row| settings.row(query, &cells(row)));
+                for row in script.rows(count) {
+                    settings.row(query, &cells(row));
+                }
                 settings.finish(query);
             }
-            assert!(settings.concerns().all(|concern| !concern.text().is_empty()));
+            assert!(settings.concerns().all(|issue| !issue.text().is_empty()));
         }
     }
 }
@@ -101,6 +105,7 @@ fn run<'a, C: Conversation<'a>>(
             Step::Send(statement) => check_statement(statement.text()),
             Step::Done(result) => return result.ok(),
         }
+
         let line = script.response();
         let text = String::from_utf8_lossy(line.get(1..).unwrap_or_default());
         let (first, second) = text.split_once(' ').unwrap_or((&text, ""));

@@ -22,22 +22,33 @@ pub(crate) fn target(bytes: &[u8]) {
 /// Panics if a rule is violated.
 pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
     let mut source = Source::new(bytes);
-    let arguments @ (length, ..) = (source.duration(), source.maybe_duration(), source.config().0);
+    let length = source.duration();
+    let grace = source.maybe_duration();
+    let (config, _) = source.config();
+    let arguments = (length, grace, config);
     let mut limit = TimeLimit::create(arguments)?;
     assert!(limit.grace() < length, "{limit:?}");
-    let (mut now, mut calls) = (source.origin(), Vec::new());
-    let (mut warned, mut ended, mut lease_ended) = (false, false, false);
+
+    let mut now = source.origin();
+    let mut calls = Vec::new();
+    let mut warned = false;
+    let mut ended = false;
+    let mut lease_ended = false;
     while !source.is_empty() {
-        let (due_before, end_before) = (limit.due(), limit.end());
+        let due_before = limit.due();
+        let end_before = limit.end();
         now = source.instant(now, due_before);
         let call = any_call(&mut source, now);
         let (reported, capped, due, end) = limit.call(call);
         let context = || format!("S44: {call:?} gave {reported:?} and left {limit:?}");
+
         let from_now = now.checked_add(length).unwrap_or(Instant::NEVER);
         let too_late = warned || ended || due_before.is_some_and(|due| due <= now);
         let expected_end = match call {
             LimitCall::Filter(_, Event::Acquired { .. }) if lease_ended => {
-                (warned, ended, lease_ended) = (false, false, false);
+                warned = false;
+                ended = false;
+                lease_ended = false;
                 from_now
             }
             LimitCall::Start(_) | LimitCall::Filter(_, Event::Acquired { .. }) if !too_late => {
@@ -68,12 +79,19 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
             }
             _ => true,
         };
-        warned |= matches!(reported, Some(Event::Stopping { .. }));
-        lease_ended |= matches!(
+
+        if matches!(reported, Some(Event::Stopping { .. })) {
+            warned = true;
+        }
+        if matches!(
             call,
             LimitCall::Cancel | LimitCall::Filter(_, Event::Lost { .. } | Event::Released { .. })
-        );
-        ended |= lease_ended || matches!(reported, Some(Event::Lost { .. }));
+        ) {
+            lease_ended = true;
+        }
+        if lease_ended || matches!(reported, Some(Event::Lost { .. })) {
+            ended = true;
+        }
         assert!(is_expected, "{}", context());
         assert_eq!(due.is_none(), ended || end == Instant::NEVER, "{}", context());
         calls.push(call);

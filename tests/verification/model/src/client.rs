@@ -113,7 +113,7 @@ impl<M: Machine> Client<M> {
         self.timer.is_some_and(|timer| timer <= self.now)
     }
 
-    /// The token of the lease, if it is held now.
+    /// Returns the lease's token, if it is held now.
     pub(crate) fn held(&self) -> Option<Token> {
         self.machine.holds(self.now).map(|held| held.token)
     }
@@ -199,8 +199,13 @@ impl<M: Machine> Client<M> {
                 MachineOutput::Request { store, op, request, respond_by } => {
                     self.request_count += 1;
                     if self.packets.len() < self.capacity {
-                        let (number, payload) = (self.request_count, Payload::Request(request));
-                        self.packets.push(Packet { store, op, number, respond_by, payload });
+                        self.packets.push(Packet {
+                            store,
+                            op,
+                            number: self.request_count,
+                            respond_by,
+                            payload: Payload::Request(request),
+                        });
                     }
                 }
                 MachineOutput::LeaderChanged(leader) => {
@@ -266,7 +271,8 @@ impl<M: Machine> Client<M> {
 
     /// Checks that `event` is allowed in the current phase (C1), and updates the phase.
     fn check_event(&mut self, event: Event, tokens: &mut TokenHistory) -> Result<(), Violation> {
-        let (before, number) = (self.phase, self.number);
+        let before = self.phase;
+        let number = self.number;
         let in_order = |holds: bool| {
             ensure(holds, "order of events", || format!("client {number}: {event:?} in {before:?}"))
         };

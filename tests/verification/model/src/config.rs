@@ -2,8 +2,8 @@ use std::time::Duration;
 
 use tenure_core::{Drift, LeaseConfig};
 
-/// One tick of the stores' clock, in microseconds: one second, so that one part per million of it is
-/// the smallest difference in rate that a machine can see.
+/// One tick of the stores' clock, in microseconds. It is one second, so that a difference in rate
+/// of 1 ppm is the smallest that a machine can see.
 pub(crate) const TICK: u64 = 1_000_000;
 
 /// Returns the clients' configuration for a TTL of `ttl` ticks. `attempt_timeout` is in

@@ -12,8 +12,8 @@ use crate::store::Store;
 pub(crate) trait Machine: Clone + Debug + Hash {
     /// The number of stores.
     const STORES: usize;
-    /// Whether the machine handles a reply to a timed-out request by its content alone. Fingerprints
-    /// then leave out the sequence number of such a request.
+    /// Whether the machine handles a reply to a timed-out request by its content alone.
+    /// Fingerprints then leave out the sequence number of such a request.
     const FORGETS_TIMED_OUT_REQUESTS: bool = false;
     type Request: Copy + Debug + Hash + PartialEq;
     type Reply: Copy + Debug + Hash + PartialEq;
@@ -24,7 +24,7 @@ pub(crate) trait Machine: Clone + Debug + Hash {
     fn holds(&self, now: Instant) -> Option<Held>;
     fn relative(&self, now: Instant) -> Self;
 
-    /// The observed leader. Only an election has one.
+    /// Returns the observed leader. Only an election has one.
     fn leader(&self, _now: Instant) -> Option<Leader> {
         None
     }
@@ -32,14 +32,15 @@ pub(crate) trait Machine: Clone + Debug + Hash {
     /// Executes a request on `store`. Returns `None` if the store refuses or does not support it.
     fn serve(store: &mut Store, client: usize, request: Self::Request) -> Option<Self::Reply>;
 
-    /// The reply to a successful renewal. Only flawed hosts use it.
+    /// Returns the reply to a successful renewal. Only flawed hosts use it.
     fn renewed(_ttl: Duration) -> Option<Self::Reply> {
         None
     }
 
-    /// The nonce that the reply grants the lock to, if it is a grant.
+    /// Returns the nonce that the reply grants the lock to, if it is a grant.
     fn granted(reply: &Self::Reply) -> Option<Nonce>;
-    /// The nonce that the request releases.
+
+    /// Returns the nonce that the request releases, if it is a release.
     fn released(request: &Self::Request) -> Option<Nonce>;
 }
 

@@ -26,6 +26,13 @@ struct Options {
     trace: bool,
 }
 
+/// The results of all models that have been explored so far.
+#[derive(Clone, Copy)]
+struct Totals {
+    states: u64,
+    passed: bool,
+}
+
 fn main() -> ExitCode {
     let Some(options) = options(env::args().skip(1)) else {
         eprint!("{USAGE}");
@@ -35,8 +42,9 @@ fn main() -> ExitCode {
         .iter()
         .filter(|row| row.name.contains(&options.row) && (!options.deep || row.deep_limit > 0));
     let queue = Mutex::new(chosen);
-    let results = Mutex::new((0, true));
+    let totals = Mutex::new(Totals { states: 0, passed: true });
     println!("{:>12} {:>6} {:>8}  model", "states", "depth", "seconds");
+
     let work = || {
         loop {
             let Some(row) = locked(&queue).next() else { break };
@@ -46,9 +54,13 @@ fn main() -> ExitCode {
             let found = row.explore(max_states);
             let is_expected = row.expects(&found, max_states);
             let took = started.elapsed();
-            let mut results = locked(&results);
-            results.0 += found.states;
-            results.1 &= is_expected;
+
+            // The lock also keeps the threads' reports from interleaving.
+            let mut totals = locked(&totals);
+            totals.states += found.states;
+            if !is_expected {
+                totals.passed = false;
+            }
             report(row, &found, is_expected, took, &options);
         }
     };
@@ -57,7 +69,8 @@ fn main() -> ExitCode {
             scope.spawn(work);
         }
     });
-    let (states, passed) = *locked(&results);
+
+    let Totals { states, passed } = *locked(&totals);
     println!("{states:>12}                  in all");
     if passed && states > 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -46,7 +46,8 @@ pub(crate) struct Parameters {
     pub(crate) clients: usize,
     /// In ticks.
     pub(crate) ttl: u32,
-    /// In microseconds. Unless it exceeds a tick, a reply is only in time within its request's tick.
+    /// In microseconds. Unless it exceeds a tick, a reply is only in time within its request's
+    /// tick.
     pub(crate) attempt_timeout: u64,
     /// The possible drifts of a client's clock against the stores', in parts per million.
     pub(crate) rates: &'static [i64],
@@ -85,7 +86,7 @@ impl Parameters {
 
     /// The reply that a flawed host invents for a request that has failed.
     fn false_renewal<M: Machine>(&self) -> Option<M::Reply> {
-        M::renewed(self.config().term()).filter(|_| self.flawed)
+        if self.flawed { M::renewed(self.config().term()) } else { None }
     }
 }
 
@@ -99,8 +100,8 @@ pub(crate) enum Fault {
     Duplicate,
     /// A store refuses a request. A flawed host reports the refusal as a successful renewal.
     Refusal,
-    /// A process dies, and its successor asks for the lease again. A flawed host gives both the same
-    /// entropy.
+    /// A process dies, and its successor asks for the lease again. A flawed host gives both the
+    /// same entropy.
     Crash,
     /// A process misses its timer by one tick. A flawed host's clock stops meanwhile.
     Pause,
@@ -279,10 +280,11 @@ impl<M: Machine> Timed<M> {
 
     /// Resets the application's state unless it is using a lease.
     fn reset_idle_app(&mut self, number: usize) {
-        let (client, app) = (&self.clients[number], &mut self.apps[number]);
-        if !client.is_using_lease() {
-            (app.has_read, app.has_written, app.hold_ticks) =
-                (false, false, self.parameters.hold_ticks);
+        if !self.clients[number].is_using_lease() {
+            let app = &mut self.apps[number];
+            app.has_read = false;
+            app.has_written = false;
+            app.hold_ticks = self.parameters.hold_ticks;
         }
     }
 
@@ -380,7 +382,7 @@ impl<M: Machine> Timed<M> {
                 ensure(!freed || owner.is_some_and(|owner| owner.client == number), "S8", || {
                     format!("client {number} released another client's record: {owner:?}")
                 })?;
-                if let Some(token) = owner.filter(|_| freed).and_then(|owner| owner.token) {
+                if freed && let Some(token) = owner.and_then(|owner| owner.token) {
                     self.released_tokens |= 1 << token.get();
                 }
                 let client = &mut self.clients[number];
@@ -512,7 +514,9 @@ impl<M: Machine> Model for Timed<M> {
             Action::Read { client } => self.read_resource(client, trace)?,
             Action::Write { client } => {
                 self.apps[client].has_written = true;
-                self.writes |= self.clients[client].held().map_or(0, |token| 1 << token.get());
+                if let Some(token) = self.clients[client].held() {
+                    self.writes |= 1 << token.get();
+                }
             }
             Action::DeliverWrite { token } => self.deliver_write(token, trace)?,
             Action::Deliver { client, packet } => self.deliver(client, packet, trace)?,

@@ -71,8 +71,11 @@ impl Adapter {
                 self.on_zookeeper(layout, &sent).await.map(Answer::from)
             }
         };
-        let (client, Sent { name, request, shared, .. }) = (self.network.host.id, sent);
-        let (mode, shown) = (if shared { "shared" } else { "exclusive" }, reply.as_ref().ok());
+
+        let client = self.network.host.id;
+        let Sent { name, request, shared, .. } = sent;
+        let mode = if shared { "shared" } else { "exclusive" };
+        let shown = reply.as_ref().ok();
         let world = &self.network.world;
         world.note(format_args!("client {client}: {mode} {name} {request:?}: {shown:?}"));
         reply
@@ -87,7 +90,9 @@ impl Adapter {
         let execute =
             move |state: &mut State| state.servers.list.permit(&lock, request, &mut state.report);
         let reply = self.on_list(&name, execute).await;
-        let (client, shown) = (self.network.host.id, reply.as_ref().ok());
+
+        let client = self.network.host.id;
+        let shown = reply.as_ref().ok();
         self.network
             .world
             .note(format_args!("client {client}: permit {name} {request:?}: {shown:?}"));
@@ -101,7 +106,8 @@ impl Adapter {
         execute: impl Fn(&mut State) -> T + Clone + Send + 'static,
     ) -> Result<T, StoreError> {
         if self.network.strikes() {
-            let (network, execute) = (self.network.clone(), execute.clone());
+            let network = self.network.clone();
+            let execute = execute.clone();
             tokio::spawn(async move {
                 network.host.time.sleep(network.host.plan.term / 2).await;
                 network.world.step(|state, _| {
@@ -115,8 +121,8 @@ impl Adapter {
 
     async fn on_etcd(&self, sent: &Sent) -> Result<Answer, StoreError> {
         let mode = if sent.shared { Mode::Shared } else { Mode::Exclusive };
-        let (lock, notices) = (&LockName::new(&sent.name).expect("a name"), &sent.notices);
-        let call = Call { lock, request: sent.request, time_left: None, notices };
+        let lock = &LockName::new(&sent.name).expect("a name");
+        let call = Call { lock, request: sent.request, time_left: None, notices: &sent.notices };
         // A request that the library has dropped must still arrive.
         let deadline = Instant::now() + Duration::from_secs(3_600);
         self.etcd.execute(&(&self.network, sent), mode, call, deadline).await
@@ -129,10 +135,13 @@ impl Adapter {
         let saved =
             Arc::clone(locked(&self.sessions).entry(nonce).or_insert_with(|| Arc::new(new.into())));
         let (session, attempt) = &mut *saved.lock().await;
+
+        // An expired session is replaced by one with another ID.
         let expired = |state: &mut State, now| state.servers.zookeeper.is_expired(*session, now);
         if self.network.world.step(expired) {
             session.id -= 1;
         }
+
         let start = if sent.shared { zookeeper::start_shared } else { zookeeper::start };
         let path = LockPath::of(sent.name.as_bytes());
         let (mut conversation, mut step) = start(layout, &path, *session, *attempt, sent.request);
@@ -141,13 +150,13 @@ impl Adapter {
             let operation = match step {
                 zookeeper::Step::Send(operation) => operation,
                 zookeeper::Step::Done(reply) => {
-                    return reply.map_err(|trouble| StoreError::new(trouble.failure(), trouble));
+                    return reply.map_err(|error| StoreError::new(error.failure(), error));
                 }
             };
             sent.is_awaited()?;
             let execute = |state: &mut State, now| {
-                let hear = |answer: zookeeper::Answer<'_>| conversation.next(answer);
-                state.servers.zookeeper.execute(*session, &operation, now, hear)
+                let on_answer = |answer: zookeeper::Answer<'_>| conversation.next(answer);
+                state.servers.zookeeper.execute(*session, &operation, now, on_answer)
             };
             step = self.network.round_trip(&sent.name, execute).await?;
         }
@@ -182,9 +191,10 @@ fn at_table(state: &mut State, sent: &Sent) -> Reply {
     if !sent.shared {
         return servers.list.exclusive(name, *request, report.now);
     }
+
     let (reply, joined) = servers.list.shared(name, *request, report);
     let taken = servers.list.held_since(&format!("{name}~turnstile"), report.now);
-    if let Some(taken) = taken.filter(|_| joined) {
+    if joined && let Some(taken) = taken {
         let why = format_args!("a reader joined {name}, whose turnstile was taken at {taken}");
         report.require(sent.passed_at <= taken, "L10", why);
         report.count_if(true, Seen::ReaderPassedEarlier);

@@ -60,25 +60,29 @@ impl Client {
             let eager =
                 matches!(self.target, Target::Reader(_)) || host.plan.company == Company::InCrowd;
             host.idle(if eager { 10 * MILLIS } else { host.plan.term }).await;
+
             let began = host.time.now();
             let guard = self.acquire(began >= CALM).await;
             host.running().await;
             if let Some(guard) = guard {
-                calm_rounds += u32::from(began >= CALM);
+                if began >= CALM {
+                    calm_rounds += 1;
+                }
                 self.hold(guard, began).await;
             }
         }
     }
 
-    /// Waits without a limit, tries once, waits with a timeout, or drops the future.
-    async fn acquire(&self, patient: bool) -> Option<MultiGuard> {
+    /// Waits without a limit, tries once, waits with a timeout, or drops the future. It always
+    /// waits without a limit if `must_succeed` is true.
+    async fn acquire(&self, must_succeed: bool) -> Option<MultiGuard> {
         let host = self.host();
         let limit =
             Duration::from_micros(host.draw(|random| random.between(1, 2 * host.plan.term)));
         match host.draw(|random| random.between(0, 5)) {
-            0 if !patient => self.target.acquire(Some(Duration::ZERO)).await.ok(),
-            1 if !patient => self.target.acquire(Some(limit)).await.ok(),
-            2 if !patient => timeout(limit, self.target.acquire(None)).await.ok()?.ok(),
+            0 if !must_succeed => self.target.acquire(Some(Duration::ZERO)).await.ok(),
+            1 if !must_succeed => self.target.acquire(Some(limit)).await.ok(),
+            2 if !must_succeed => timeout(limit, self.target.acquire(None)).await.ok()?.ok(),
             _ => self.target.acquire(None).await.ok(),
         }
     }
@@ -90,15 +94,17 @@ impl Client {
         let parts =
             members.flat_map(|(holding, &(name, mode))| parts(holding, name, mode)).collect();
         let went_back = guard.holdings().iter().find_map(Holding::token_went_back);
+
         let index = world.step(|state, acquired| {
             state.report.require(went_back.is_none(), "S36", format_args!("{went_back:?}"));
             if host.plan.company == Company::BesideCrowd {
-                state.ledger.check_turn(began, &mut state.report);
+                state.ledger.check_not_overtaken(began, &mut state.report);
             }
             let multi = host.plan.members.len() > 1;
             let holder = Holder { client: host.id, parts, multi, began, acquired, until };
             state.ledger.acquired(holder, &mut state.report)
         });
+
         self.work(&guard, index, began, until).await;
         world.step(|state, _| state.ledger.stopped(host.id));
         if host.draw(|random| random.coin()) {
@@ -116,8 +122,12 @@ impl Client {
             host.idle(250 * MILLIS).await;
             let result =
                 if installed { guard.check_fence().await } else { guard.install_fence().await };
-            installed |= result.is_ok();
-            let (deadline, paused) = (self.deadline(guard), host.was_paused_since(began));
+            if result.is_ok() {
+                installed = true;
+            }
+
+            let deadline = self.deadline(guard);
+            let paused = host.was_paused_since(began);
             let lost = guard.check().is_err();
             world.step(|state, now| {
                 let why = format_args!("a guard says lost: {lost}, valid until {deadline:?}");

@@ -63,8 +63,8 @@ impl<W: Wire> Transport for W {
         response.decode(next)
     }
 
-    fn error(&self, trouble: DialectError, _: &[Response]) -> StoreError {
-        StoreError::new(trouble.failure(), trouble)
+    fn error(&self, error: DialectError, _: &[Response]) -> StoreError {
+        StoreError::new(error.failure(), error)
     }
 }
 

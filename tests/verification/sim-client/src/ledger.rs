@@ -21,7 +21,7 @@ pub(crate) struct Ledger {
     /// The index of each client's current holder.
     current: BTreeMap<usize, usize>,
     /// When a client's request for a name last suffered a fault.
-    trouble: BTreeMap<(usize, String), Micros>,
+    last_faults: BTreeMap<(usize, String), Micros>,
     largest_limit: u32,
 }
 
@@ -88,7 +88,9 @@ impl Ledger {
             let follows = (previous, part.kind) == (Some(Kind::Shared), Kind::Old);
             report.count_if(follows, Seen::OldClientAfterReader);
         }
-        let (index, until) = (self.holders.len(), holder.until);
+
+        let index = self.holders.len();
+        let until = holder.until;
         self.current.insert(holder.client, index);
         self.holders.push(holder);
         self.relies(index, until, report);
@@ -101,6 +103,7 @@ impl Ledger {
         if until <= report.now {
             return;
         }
+
         let holder = &self.holders[index];
         let new = holder.acquired == report.now;
         for part in &holder.parts {
@@ -111,7 +114,9 @@ impl Ledger {
                     let why = format_args!("{holder:?} is valid beside {other:?}");
                     report.require(!part.conflicts_with(theirs), invariant, why);
                     report.count_if(new && part.name == theirs.name, Seen::ReadersTogether);
-                    permits += u32::from(theirs.semaphore() == part.semaphore());
+                    if theirs.semaphore() == part.semaphore() {
+                        permits += 1;
+                    }
                 }
             }
             if let Some(name) = part.semaphore() {
@@ -124,7 +129,7 @@ impl Ledger {
 
     /// Checks that a waiter beside a crowd, which began at `began` and has got its permit, was not
     /// overtaken for long once the faults had no more effect (L13).
-    pub(crate) fn check_turn(&self, began: Micros, report: &mut Report) {
+    pub(crate) fn check_not_overtaken(&self, began: Micros, report: &mut Report) {
         let since = began.max(SETTLED);
         let overtaken = self.holders.iter().filter(|holder| holder.acquired > since).count();
         let why = format_args!("{overtaken} permits were granted while one waiter waited");
@@ -137,8 +142,8 @@ impl Ledger {
         self.current.remove(&client);
     }
 
-    pub(crate) fn troubled(&mut self, client: usize, name: &str, now: Micros) {
-        self.trouble.insert((client, name.to_owned()), now);
+    pub(crate) fn record_fault(&mut self, client: usize, name: &str, now: Micros) {
+        self.last_faults.insert((client, name.to_owned()), now);
     }
 
     /// Returns the client's current guard and its index.
@@ -158,7 +163,7 @@ impl Ledger {
                     Kind::Exclusive | Kind::Old | Kind::Slot => "S2",
                 };
                 let why = format_args!("the server keeps {part:?} until {kept:?}: {holder:?}");
-                report.require(kept >= Some(holder.until), invariant, why);
+                report.require(kept.is_some_and(|kept| kept >= holder.until), invariant, why);
             }
         }
     }
@@ -169,7 +174,8 @@ impl Ledger {
         let holder = &self.holders[index];
         let invariant = if holder.parts.len() > 1 { "S39" } else { "L2" };
         for part in &holder.parts {
-            if self.trouble.get(&(holder.client, part.name.clone())) < Some(&holder.began) {
+            let last_fault = self.last_faults.get(&(holder.client, part.name.clone()));
+            if last_fault.is_none_or(|&at| at < holder.began) {
                 let kept = kept_until(servers, part, report.now).is_some();
                 let why = format_args!("{part:?} ended before the work of {holder:?}");
                 report.require(kept, invariant, why);

@@ -1,10 +1,10 @@
 //! Simulates reader-writer locks, semaphores and multi-locks on the shipped code.
 //!
-//! Clients call the crate `tenure` on a paused tokio clock. Their requests cross a faulty network to
-//! a modelled server, through the real reader list or the real etcd or ZooKeeper dialect, and their
-//! accesses meet a real `SharedFence`. Clocks drift, processes pause, and some clients know only the
-//! exclusive lock and `Fence`. A seed decides all of it. Faults end before the run does, and every
-//! client must then get its lock.
+//! Clients call the crate `tenure` on a paused tokio clock. Their requests cross a faulty network
+//! to a modelled server, through the real reader list or the real etcd or ZooKeeper dialect, and
+//! their accesses meet a real `SharedFence`. Clocks drift, processes pause, and some clients know
+//! only the exclusive lock and `Fence`. A seed decides all of it. Faults end before the run does,
+//! and every client must then get its lock.
 //!
 //! The module `waiting` runs crowds of callers against the same servers, with tighter bounds.
 

@@ -41,7 +41,8 @@ impl Link {
 
     /// Sends an access of the client's current guard to the resource.
     fn access<'a>(&'a self, resource: &'a [u8], access: Access, token: Token) -> Admitting<'a> {
-        let (network, name) = (&self.adapter.network, text(resource));
+        let network = &self.adapter.network;
+        let name = text(resource);
         Box::pin(async move {
             let arrive = |state: &mut State, _| {
                 let State { resource, ledger, report, .. } = state;
@@ -68,7 +69,8 @@ impl Store for Link {
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move {
-            let (adapter, caller) = (Arc::clone(&self.adapter), Arc::new(()));
+            let adapter = Arc::clone(&self.adapter);
+            let caller = Arc::new(());
             let passage = locked(&adapter.passage).take();
             let sent = Sent {
                 name: text(call.lock.as_bytes()),
@@ -126,7 +128,8 @@ impl Store for Link {
 
 impl Permits for Link {
     fn execute_permit<'a>(&'a self, call: Call<'a>, permit: PermitRequest) -> PermitFuture<'a> {
-        let (adapter, name) = (Arc::clone(&self.adapter), text(call.lock.as_bytes()));
+        let adapter = Arc::clone(&self.adapter);
+        let name = text(call.lock.as_bytes());
         Box::pin(async move {
             let reply = tokio::spawn(async move { adapter.execute_permit(name, permit).await });
             reply.await.map_err(StoreError::unknown)?

@@ -39,24 +39,31 @@ impl Network {
             world.step(|state, now| {
                 state.report.note(format_args!("client {}: {fault:?} for {name}", host.id));
                 state.report.count_if(fault == Fault::ReplyLost, Seen::LostReply);
-                state.ledger.troubled(host.id, name, now);
-                // One request is for a slot and the name.
-                for slot in (0..LARGEST_LIMIT).filter(|_| host.plan.whole_permits) {
-                    state.ledger.troubled(host.id, &format!("{name}~slot~{slot}"), now);
+                state.ledger.record_fault(host.id, name, now);
+                // A permit's request covers both the name and its slots.
+                if host.plan.whole_permits {
+                    for slot in 0..LARGEST_LIMIT {
+                        state.ledger.record_fault(host.id, &format!("{name}~slot~{slot}"), now);
+                    }
                 }
             });
         }
+
         let delay = |late: [Fault; 2]| {
             let is_late = fault.is_some_and(|fault| late.contains(&fault));
             let longest = if is_late { host.plan.term * 3 / 2 } else { 8 * MILLIS };
             host.time.sleep(host.draw(|random| random.between(MILLIS, longest)))
         };
         delay([Fault::RequestLost, Fault::RequestLate]).await;
-        let result = (fault != Some(Fault::RequestLost)).then(|| world.step(execute));
+        let result =
+            if fault == Some(Fault::RequestLost) { None } else { Some(world.step(execute)) };
         delay([Fault::ReplyLost, Fault::ReplyLate]).await;
         host.running().await;
-        let result = result.filter(|_| fault != Some(Fault::ReplyLost));
-        result.ok_or_else(|| StoreError::unknown("the connection was lost"))
+
+        match result {
+            Some(result) if fault != Some(Fault::ReplyLost) => Ok(result),
+            Some(_) | None => Err(StoreError::unknown("the connection was lost")),
+        }
     }
 
     /// Returns whether a fault strikes now.
@@ -65,13 +72,21 @@ impl Network {
         host.time.now() < CALM && host.draw(|random| random.chance(host.plan.fault_rate))
     }
 
+    /// Draws the fault, if any, of a request about `name`.
     fn fault(&self, name: &str) -> Option<Fault> {
         use Fault::{ReplyLate, ReplyLost, RequestLate, RequestLost};
-        let (outage, now) = (&self.host.plan.outage, self.host.time.now());
-        if outage.as_ref().is_some_and(|(cut, when)| name.starts_with(cut) && when.contains(&now)) {
+        let now = self.host.time.now();
+        if let Some((prefix, during)) = &self.host.plan.outage
+            && name.starts_with(prefix)
+            && during.contains(&now)
+        {
             return Some(RequestLost);
         }
+
+        if !self.strikes() {
+            return None;
+        }
         let faults = [RequestLost, ReplyLost, RequestLate, ReplyLate];
-        self.strikes().then(|| self.host.draw(|random| random.pick(&faults)))
+        Some(self.host.draw(|random| random.pick(&faults)))
     }
 }

@@ -22,7 +22,7 @@ use crate::{
 /// When every client must have finished.
 const END: Micros = CALM + 60 * SECONDS;
 
-/// What a run does differently.
+/// The options of a run.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct Settings {
@@ -30,11 +30,11 @@ pub struct Settings {
     pub trace: bool,
     /// Whether the clients' clocks are slower than the drift bound allows.
     pub drift_beyond: bool,
-    /// What is simulated.
+    /// Which simulation to run.
     pub simulation: Simulation,
 }
 
-/// What a seed runs.
+/// The kinds of simulation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "the command must handle each")]
 pub enum Simulation {
@@ -65,8 +65,10 @@ pub fn overload_table() -> Report {
 
 fn run_sharing(seed: u64, settings: Settings) -> Report {
     let mut scenario = Scenario::new(seed);
-    for plan in scenario.clients.iter_mut().filter(|_| settings.drift_beyond) {
-        plan.speed = SECONDS - 2 * u64::from(DRIFT);
+    if settings.drift_beyond {
+        for plan in &mut scenario.clients {
+            plan.speed = SECONDS - 2 * u64::from(DRIFT);
+        }
     }
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     runtime.expect("a runtime without I/O").block_on(simulate(scenario, settings))
@@ -93,16 +95,19 @@ async fn simulate(scenario: Scenario, settings: Settings) -> Report {
         let exposed = exposed.clone();
         tasks.push(tokio::spawn(async move {
             let goes_on = || {
-                keeps_coming && exposed.receiver_count() > 0
-                    || beside_crowd && time.now() < SETTLED + 5 * SECONDS
+                (keeps_coming && exposed.receiver_count() > 0)
+                    || (beside_crowd && time.now() < SETTLED + 5 * SECONDS)
             };
             client.run(goes_on).await;
             drop(waiting);
         }));
     }
+
     while time.now() < END && !tasks.iter().all(|task| task.is_finished()) {
         time.sleep(SECONDS).await;
     }
+
+    // A client that is still running has starved.
     for (id, (plan, task)) in scenario.clients.iter().zip(tasks).enumerate() {
         task.abort();
         let Err(error) = task.await else { continue };

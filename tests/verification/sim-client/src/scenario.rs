@@ -1,4 +1,4 @@
-//! What a seed decides before the run: the server, the clients and their faults.
+//! The parameters that a seed chooses before the run: the server, the clients and their faults.
 
 use std::ops::Range;
 
@@ -16,7 +16,7 @@ pub(crate) const CALM: Micros = 12 * SECONDS;
 /// When the leases that the faults left behind have expired.
 pub(crate) const SETTLED: Micros = CALM + 5 * SECONDS;
 
-/// No semaphore has more slots.
+/// The most slots that a semaphore has.
 pub(crate) const LARGEST_LIMIT: u32 = 3;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -52,16 +52,18 @@ pub(crate) enum Company {
     Alone,
     /// It shares them with the rest of the crowd, and never pauses between two permits.
     InCrowd,
-    /// It is alone, and must get its turn beside a crowd.
+    /// It is alone, and must get a permit although a crowd competes for it.
     BesideCrowd,
 }
 
+/// The parameters of one client.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
-    /// More than one make a multi-lock, in the order in which the client names them.
+    /// The names that it locks, in its own order. More than one make a multi-lock.
     pub(crate) members: Vec<(&'static str, Mode)>,
     pub(crate) company: Company,
-    /// Whether it takes a permit in one request. Otherwise it is like a client of an earlier release.
+    /// Whether it takes a permit in one request. Otherwise it is like a client of an earlier
+    /// release.
     pub(crate) whole_permits: bool,
     pub(crate) term: Micros,
     /// The clock's rate, in parts per million of real time.
@@ -82,11 +84,13 @@ impl Scenario {
         let zookeeper = ServerKind::ZooKeeper(random.pick(&[Layout::Curator, Layout::Kazoo]));
         let list = ServerKind::ReaderList;
         let server = random.pick(&[list, list, ServerKind::Etcd, zookeeper]);
+
         let workloads: [(fn(&mut Random) -> _, _); 4] =
             [(readers_and_writers, false), (permits, false), (multi_locks, false), (crowd, true)];
         let (workload, is_crowd) = random.pick(&workloads);
         let fault_rate = random.pick(&[0, 10_000, 50_000, 200_000]);
         let clients: Vec<Members> = workload(random);
+
         let client = |(index, members)| {
             let company = match index {
                 _ if !is_crowd => Company::Alone,
@@ -121,7 +125,9 @@ fn permits(random: &mut Random) -> Vec<Members> {
     let limits = [1, 2, LARGEST_LIMIT].map(|limit| Mode::Permit { limit });
     let limits = [random.pick(&limits), random.pick(&limits)];
     let mut modes: Vec<_> = (0..random.between(3, 5)).map(|_| random.pick(&limits)).collect();
-    modes.extend(random.pick(&[None, Some(Mode::Write), Some(Mode::Old)]));
+    if let Some(exclusive) = random.pick(&[None, Some(Mode::Write), Some(Mode::Old)]) {
+        modes.push(exclusive);
+    }
     modes.into_iter().map(|mode| vec![(NAMES[0], mode)]).collect()
 }
 
@@ -148,9 +154,11 @@ fn multi_locks(random: &mut Random) -> Vec<Members> {
 
 fn plan(random: &mut Random, members: Members, fault_rate: Ppm) -> Plan {
     let term = random.pick(&[1, 1, 2]) * SECONDS;
-    let (slowest, fastest) = (SECONDS - u64::from(DRIFT), SECONDS + u64::from(DRIFT));
+    let slowest = SECONDS - u64::from(DRIFT);
+    let fastest = SECONDS + u64::from(DRIFT);
     let any_speed = random.between(slowest, fastest);
     let speed = random.pick(&[slowest, slowest, fastest, any_speed]);
+
     let mut interval = |within: Range<Micros>| {
         let start = random.between(within.start / MILLIS, within.end / MILLIS) * MILLIS;
         let length = random.between(1, 3 * term / MILLIS) * MILLIS;
@@ -158,11 +166,10 @@ fn plan(random: &mut Random, members: Members, fault_rate: Ppm) -> Plan {
     };
     let pauses = [0..CALM / 2, CALM / 2..CALM].into_iter().filter_map(&mut interval).collect();
     let outage = interval(0..CALM).map(|during| (random.pick(&members).0, during));
-    let (company, whole_permits) = (Company::Alone, false);
     Plan {
         members,
-        company,
-        whole_permits,
+        company: Company::Alone,
+        whole_permits: false,
         term,
         speed,
         fault_rate,

@@ -48,7 +48,8 @@ impl World {
 
     /// Runs one atomic step, and then checks every valid holder against the server.
     pub(crate) fn step<T>(&self, step: impl FnOnce(&mut State, Micros) -> T) -> T {
-        let (state, now) = (&mut *locked(&self.state), self.time.now());
+        let state = &mut *locked(&self.state);
+        let now = self.time.now();
         state.report.now = now;
         let result = step(state, now);
         state.ledger.check_cover(&state.servers, &mut state.report);

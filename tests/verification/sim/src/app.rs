@@ -94,7 +94,9 @@ impl App {
                 let hold =
                     random.between(1, if faults_stopped { plan.hold / 4 } else { plan.hold });
                 self.stage = Stage::Holding { token, installed: false, until: now + hold };
-                self.served |= faults_stopped;
+                if faults_stopped {
+                    self.served = true;
+                }
                 return Some(token);
             }
             Event::Denied { reason: tenure_core::DenyReason::InUse } => {}

@@ -33,11 +33,10 @@ pub(crate) fn build(
     require(matches!(beyond, Err(ConfigError::NoRoomToRenew { .. })), "D7", || {
         format!("an attempt longer than half of {room} must be rejected: {beyond:?}")
     })?;
-    let (short, long) = (LeaseConfig::MIN_TTL, LeaseConfig::MAX_TTL);
     let tick = Duration::from_micros(1);
     let refused = [
-        ("S24", builder.ttl(short.saturating_sub(tick))),
-        ("S24", builder.ttl(long.saturating_add(tick))),
+        ("S24", builder.ttl(LeaseConfig::MIN_TTL.saturating_sub(tick))),
+        ("S24", builder.ttl(LeaseConfig::MAX_TTL.saturating_add(tick))),
         ("S24", builder.drift(Drift::from_ppm(1_000_000))),
         ("C3", builder.attempt_timeout(Duration::ZERO)),
         ("L6", builder.poll_pause(Duration::ZERO, Duration::from_secs(1))),

@@ -14,7 +14,7 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    /// A clock that shows `reading` at true time zero and runs `rate` parts per million fast.
+    /// Creates a clock that shows `reading` at true time zero, and runs `rate` ppm fast.
     pub(crate) fn new(reading: Micros, rate: i32) -> Self {
         Self { since: 0, reading, rate }
     }
@@ -23,7 +23,7 @@ impl Clock {
         self.reading + (now - self.since) * self.speed() / MILLION
     }
 
-    /// The first true instant, from `now` on, at which the clock shows `reading` or more.
+    /// Returns the first true instant, from `now` on, at which the clock shows `reading` or more.
     pub(crate) fn when(&self, now: Micros, reading: Micros) -> Micros {
         let ahead = reading.saturating_sub(self.reading);
         // If the product saturates, the result is still later than the end of any run.

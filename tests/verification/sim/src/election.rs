@@ -103,6 +103,7 @@ impl World {
                 require(holds == (Some(leader.nonce), Some(leader.token)), "S28", || {
                     format!("client {client} proclaims as {leader:?}, but holds {holds:?}")
                 })?;
+
                 let first =
                     *self.election.values.entry((leader.nonce, leader.edition)).or_insert(value);
                 require(first == value, "S32", || format!("{leader:?} was used for two values"))
@@ -113,10 +114,12 @@ impl World {
                 Ok(())
             }
             ElectionOutput::LeaderChanged(leader) => {
-                let (look, last) = (state.participant.look, state.participant.reported);
+                let look = state.participant.look;
+                let last = state.participant.reported;
                 state.participant.reported = leader;
                 self.coverage.note(Covered::LeaderChanged);
                 require(leader != last, "C1", || format!("{leader:?} was reported twice"))?;
+
                 let answers = &self.election.answers;
                 let published = |leader: Leader| {
                     look.is_some_and(|op| answers.contains(&(op, leader.nonce, leader.edition)))
@@ -164,8 +167,9 @@ impl World {
         if self.now < site.stalled_until {
             return self.at(site.stalled_until, SimEvent::ToElectionStore(request));
         }
+
         let owner = self.lock_owner();
-        let remaining = site.remaining(self.now).filter(|_| self.reports_remaining());
+        let remaining = if self.reports_remaining() { site.remaining(self.now) } else { None };
         let input = if let Some(failure) = self.refusal(client) {
             AnyInput::Failed { op, failure }
         } else if let Some((leader, value)) = publishes {

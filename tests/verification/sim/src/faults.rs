@@ -203,7 +203,8 @@ impl World {
     fn partition(&mut self, client: usize) {
         let span = self.random.between(500 * MILLIS, self.scenario.faults.partition_for);
         let until = self.now + span;
-        let (to, from) = (self.random.coin(), self.random.coin());
+        let to = self.random.coin();
+        let from = self.random.coin();
         // Cut the client off from all sites, or from one.
         let all = self.random.coin();
         let one = self.random.between(0, self.sites.len() as u64 - 1) as usize;
@@ -275,7 +276,9 @@ impl World {
             Amnesia::Delayed => self.coverage.note(Covered::DelayedRestart),
             Amnesia::Unnoticed => {}
         }
-        self.lost_data |= self.scenario.may_regress;
+        if self.scenario.may_regress {
+            self.lost_data = true;
+        }
     }
 
     /// Schedules a failover to a replica that misses all of the node's writes from now on.

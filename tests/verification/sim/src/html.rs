@@ -70,7 +70,8 @@ struct LaneState {
 
 impl Drawing {
     fn of(world: &World) -> Self {
-        let (clients, sites) = (world.clients.len(), world.sites.len());
+        let clients = world.clients.len();
+        let sites = world.sites.len();
         let mut lanes: Vec<_> = (0..clients).map(|client| format!("client {client}")).collect();
         lanes.extend((0..sites).map(|site| match sites {
             1 => "store's owner".to_owned(),
@@ -193,8 +194,8 @@ impl Drawing {
         label: String,
     ) {
         if let Some(class) = state.class.take() {
-            let (from, label) = (state.since, std::mem::take(&mut state.label));
-            self.spans.push(Span { lane, from, to: at, class, label });
+            let label = std::mem::take(&mut state.label);
+            self.spans.push(Span { lane, from: state.since, to: at, class, label });
         }
         *state = LaneState { since: at, class, label };
     }
@@ -266,7 +267,8 @@ impl Drawing {
 }
 
 fn bar(svg: &mut String, span: &Span) {
-    let (from, width) = (LEFT + x(span.from), x(span.to - span.from).max(1.5));
+    let from = LEFT + x(span.from);
+    let width = x(span.to - span.from).max(1.5);
     let (top, height) = if span.class == "fault" { (1.0, LANE - 2.0) } else { (7.0, LANE - 14.0) };
     let y = y(span.lane);
     let label = escape(&span.label);
@@ -279,7 +281,7 @@ fn bar(svg: &mut String, span: &Span) {
         span.class,
         y + top,
     );
-    // Text only where it fits.
+    // Draw the label only if it fits.
     let room = (width / 6.6) as usize;
     if span.class != "fault" && room >= 3 {
         // Use the whole label if it fits, or else its first clause.
@@ -299,7 +301,8 @@ fn bar(svg: &mut String, span: &Span) {
 }
 
 fn dot(svg: &mut String, mark: &Mark) {
-    let (at, y) = (LEFT + x(mark.at), y(mark.lane));
+    let at = LEFT + x(mark.at);
+    let y = y(mark.lane);
     let (from, to) = match mark.class {
         "applied" | "install" => (y + 8.0, y + LANE / 2.0),
         "refused" => (y + LANE / 2.0, y + LANE - 8.0),

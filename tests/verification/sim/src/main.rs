@@ -97,6 +97,7 @@ impl Options {
             html: None,
             settings: Settings::default(),
         };
+
         while let Some(argument) = arguments.next() {
             if let Some((_, profile)) = Profile::FLAGS.iter().find(|(flag, _)| *flag == argument) {
                 options.settings.profile = *profile;
@@ -128,6 +129,7 @@ impl Options {
                 _ => return Err(format!("unknown argument {argument}")),
             }
         }
+
         if options.seed.is_none()
             && (options.shrink || options.trace.is_some() || options.html.is_some())
         {

@@ -220,7 +220,8 @@ impl World {
             return [None; 2];
         }
         let first = self.delay();
-        let second = self.fault_occurs(self.scenario.faults.duplicate).then(|| self.delay());
+        let is_duplicated = self.fault_occurs(self.scenario.faults.duplicate);
+        let second = if is_duplicated { Some(self.delay()) } else { None };
         [Some(first), second]
     }
 
@@ -239,7 +240,9 @@ impl World {
     /// Decides whether a fault with probability `ppm` occurs now, and counts it.
     pub(crate) fn fault_occurs(&mut self, ppm: Ppm) -> bool {
         let fault_occurs = ppm > 0 && !self.faults_stopped() && self.random.chance(ppm);
-        self.coverage.faults += u64::from(fault_occurs);
+        if fault_occurs {
+            self.coverage.faults += 1;
+        }
         fault_occurs
     }
 }

@@ -31,7 +31,7 @@ pub struct RecordCoverage {
     pub grants: u64,
     /// How often a holder rewrote its own record.
     pub renewals: u64,
-    /// How often a client took over a record that still named another holder.
+    /// How often a client reclaimed a record that still named another holder.
     pub takeovers: u64,
 }
 
@@ -110,13 +110,17 @@ impl<'c> World<'c> {
     }
 
     fn run(mut self) -> Result<(), Violation> {
-        (0..self.clients.len()).for_each(|client| self.within(TTL, client, SimEvent::Acquire));
+        for client in 0..self.clients.len() {
+            self.within(TTL, client, SimEvent::Acquire);
+        }
+
         while let Some(((now, _), (client, instance, sim_event))) = self.queue.pop_first() {
             if now > LENGTH {
                 break;
             }
             self.now = now;
             self.dispatch(client, instance, sim_event)?;
+
             let holds =
                 |it: &&Client| it.lease.held(Instant::from_micros(it.clock.read(now))).is_some();
             let holders = self.clients.iter().filter(holds).count();
@@ -153,8 +157,9 @@ impl<'c> World<'c> {
             }
             SimEvent::Crash => {
                 let crashed = &mut self.clients[client];
-                (crashed.lease, crashed.seen, crashed.instance) =
-                    (lease(instance + 1), None, instance + 1);
+                crashed.lease = lease(instance + 1);
+                crashed.seen = None;
+                crashed.instance = instance + 1;
                 crashed.wake = None;
                 self.within(TTL, client, SimEvent::Acquire);
                 return Ok(());
@@ -180,7 +185,8 @@ impl<'c> World<'c> {
                 }
                 Output::Event { event: Event::Acquired { token, .. }, .. } => {
                     let last = self.last_token.replace(token);
-                    require(last < Some(token), "S13", || format!("{token} after {last:?}"))?;
+                    let has_risen = last.is_none_or(|last| last < token);
+                    require(has_risen, "S13", || format!("{token} after {last:?}"))?;
                     self.coverage.grants += 1;
                     let crashes = self.random.chance(250_000);
                     let end = if crashes { SimEvent::Crash } else { SimEvent::Release };
@@ -193,7 +199,10 @@ impl<'c> World<'c> {
                 Output::Wait(until) => {
                     let Client { clock, wake, .. } = &mut self.clients[client];
                     let next = until.map(|until| clock.when(self.now + 1, until.as_micros()));
-                    if let Some(at) = next.filter(|_| next != std::mem::replace(wake, next)) {
+                    if let Some(at) = next
+                        && *wake != next
+                    {
+                        *wake = next;
                         self.at(at, client, SimEvent::Tick);
                     }
                     return Ok(());
@@ -226,7 +235,7 @@ impl<'c> World<'c> {
         let current = self.object.as_ref().and_then(|(body, written)| {
             let (record, writes) = Document::read(body.as_bytes())?;
             // The store's clock may be as fast as any client's.
-            let age = (self.now - written) * u64::from(self.reports_age) * 10_004 / 10_000;
+            let age = if self.reports_age { (self.now - written) * 10_004 / 10_000 } else { 0 };
             Some((record, hash(body).with_writes(writes), Duration::from_micros(age)))
         });
         let record = match (operation, current) {
@@ -242,14 +251,21 @@ impl<'c> World<'c> {
             }
             _ => return Ok(Answer::Changed),
         };
+
         if let Some((old, new)) = current.and_then(|(old, ..)| old.holder.zip(record.holder)) {
-            self.coverage.renewals += u64::from(old.nonce == new.nonce);
-            self.coverage.takeovers += u64::from(old.nonce != new.nonce);
+            if old.nonce == new.nonce {
+                self.coverage.renewals += 1;
+            } else {
+                self.coverage.takeovers += 1;
+            }
         }
+
         let writes = operation.writes();
         let body = Document { record, writes, name: None, value: None }.to_string();
-        let is_new = self.history.as_mut().is_none_or(|history| history.insert(body.clone()));
-        require(is_new, "S41", || format!("written twice: {body}"))?;
+        if let Some(history) = &mut self.history {
+            let is_new = history.insert(body.clone());
+            require(is_new, "S41", || format!("written twice: {body}"))?;
+        }
         let version = hash(&body).with_writes(writes);
         self.object = Some((body, self.now));
         Ok(Answer::Written(version))

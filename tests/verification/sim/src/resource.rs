@@ -47,11 +47,11 @@ impl Resource {
         tokens_rise: bool,
     ) -> Result<bool, Violation> {
         let accepted = !raise || self.fence.install(token).is_ok();
-        require(
-            !accepted || !raise || !tokens_rise || Some(token) >= self.newest_admitted,
-            "S18",
-            || format!("token {token} was installed after {:?}", self.newest_admitted),
-        )?;
+        if accepted && raise && tokens_rise {
+            require(!is_older(token, self.newest_admitted), "S18", || {
+                format!("token {token} was installed after {:?}", self.newest_admitted)
+            })?;
+        }
         if accepted {
             self.newest_installed = self.newest_installed.max(Some(token));
             self.newest_admitted = self.newest_admitted.max(self.newest_installed);
@@ -79,14 +79,15 @@ impl Resource {
         } else {
             Verdict::Stale
         };
+
         if tokens_rise {
             require(
-                verdict == Verdict::Stale || Some(token) >= self.newest_installed,
+                verdict == Verdict::Stale || !is_older(token, self.newest_installed),
                 "S18",
                 || format!("a write under {token} was applied after a newer holder was installed"),
             )?;
             require(
-                verdict != Verdict::Stale || Some(token) < self.newest_admitted,
+                verdict != Verdict::Stale || is_older(token, self.newest_admitted),
                 "S17",
                 || format!("a write under {token} was refused, though nothing newer was seen"),
             )?;
@@ -99,12 +100,13 @@ impl Resource {
                 || format!("write {number} under {token} after {:?}: {verdict:?}", self.last),
             )?;
         }
+
         if verdict == Verdict::Applied {
             self.newest_admitted = self.newest_admitted.max(Some(token));
             self.last = Some((token, number));
         }
-        let overwritten = Some(token) < self.newest_written;
-        let by_install_alone = verdict == Verdict::Stale && Some(token) >= self.newest_written;
+        let overwritten = is_older(token, self.newest_written);
+        let by_install_alone = verdict == Verdict::Stale && !overwritten;
         self.newest_written = self.newest_written.max(Some(token));
         Ok(Written { verdict, overwritten, by_install_alone })
     }
@@ -117,4 +119,9 @@ impl Resource {
         };
         self.last = None;
     }
+}
+
+/// Returns whether `token` is below `newest`, if there is one.
+fn is_older(token: Token, newest: Option<Token>) -> bool {
+    newest.is_some_and(|newest| token < newest)
 }

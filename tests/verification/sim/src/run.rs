@@ -22,7 +22,7 @@ use crate::{
 /// How many of the last events a failure's message shows.
 const FAILURE_TRACE_LEN: usize = 30;
 
-/// Seeds that a thread takes at once.
+/// The number of seeds that a thread takes at once.
 const CHUNK: u64 = 64;
 
 /// Runs one seed.
@@ -185,7 +185,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// The name of the invariant, as in the documentation: `S1`, `L2`, …
+    /// Returns the invariant's name, as in the documentation: `S1`, `L2`, …
     #[must_use]
     pub fn invariant(&self) -> &'static str {
         self.violation.invariant
@@ -197,7 +197,7 @@ impl Failure {
         self.kind
     }
 
-    /// The seed that broke it.
+    /// Returns the seed of the failed run.
     #[must_use]
     pub fn seed(&self) -> u64 {
         self.seed

@@ -34,7 +34,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Every kind; seed `n` gets the one at `n` modulo their number.
+    /// All kinds. Seed `n` gets the one at index `n` modulo their number.
     pub const ALL: [Self; 8] = [
         Self::Polled,
         Self::Hinted,
@@ -69,7 +69,7 @@ impl Kind {
     }
 }
 
-/// Everything about a run that is decided before it starts.
+/// The parameters of a run, which are all chosen before it starts.
 #[derive(Clone, Debug)]
 pub(crate) struct Scenario {
     pub(crate) kind: Kind,
@@ -82,15 +82,15 @@ pub(crate) struct Scenario {
     pub(crate) faults: Faults,
     /// Whether the run has no faults.
     pub(crate) faultless: bool,
-    /// The first two clients share a host, hence its clock and its pauses.
+    /// Whether the first two clients share a host, and so its clock and its pauses.
     pub(crate) same_host: bool,
     /// Whether the resource also enforces the order of each holder's writes.
     pub(crate) ordered: bool,
     /// Whether a holder installs its token before its first read.
     pub(crate) installs: bool,
-    /// The resource loses its fence when it restarts.
+    /// Whether the resource loses its fence when it restarts.
     pub(crate) resource_loses_fence: bool,
-    /// The first two clients draw the same entropy.
+    /// Whether the first two clients draw the same entropy.
     pub(crate) clones: bool,
     pub(crate) amnesia: Amnesia,
     /// Whether nodes may lose their counters unnoticed. Such a loss sets `World::lost_data`.
@@ -239,6 +239,7 @@ impl Scenario {
         (scenario, random)
     }
 
+    /// Builds a scenario with a random store, random clients and a random subset of the faults.
     fn swarm(seed: u64, random: &mut Random, profile: Profile) -> Self {
         let nodes = [Kind::Quorum3, Kind::Quorum4, Kind::Quorum5];
         let clock_tokens = ClockTokens::of(profile);
@@ -248,6 +249,8 @@ impl Scenario {
             _ => &Kind::ALL[..],
         };
         let kind = kinds[(seed % kinds.len() as u64) as usize];
+
+        // The drift bound is split between the store's clock and the clients'.
         let bound: i32 = random.pick(&[1_000, 1_000, 20_000, 100_000, 150_000]);
         let some = random.between(0, bound as u64) as i32;
         let at_store = random.pick(&[0, bound / 2, bound, some]);
@@ -263,6 +266,7 @@ impl Scenario {
             // Derived from the seed directly, to leave the random sequence unchanged.
             site.store.hands_off = seed / kinds.len() as u64 % 2 == 1;
         }
+
         let deductions = Deductions { drift: bound as Ppm, quantum: tick, margin: MILLIS };
         let mut clients: Vec<_> = (0..random.between(2, 5))
             .map(|_| {
@@ -278,6 +282,7 @@ impl Scenario {
         if same_host {
             clients[1].clock = clients[0].clock.clone();
         }
+
         let faultless = profile == Profile::Swarm && random.between(0, 15) == 0;
         let may_regress = kind.is_quorum() && random.between(0, 3) == 0;
         let mut faults =
@@ -304,6 +309,7 @@ impl Scenario {
             faults_stop_at: random.between(200, 500) * SECONDS,
             faults: Faults::default(),
         };
+
         if let Profile::Amnesia | Profile::DelayedRestart = profile {
             // Nodes lose data, but the checks stay enabled, so they must fail.
             faults.amnesia_every = random.between(25, 100) * SECONDS;
@@ -317,7 +323,8 @@ impl Scenario {
         if clock_tokens.is_some() {
             faults.flush_every = random.between(10, 60) * SECONDS;
             let store = &mut scenario.sites[0].store;
-            (store.clock_tokens, store.initial_counter) = (clock_tokens, 0);
+            store.clock_tokens = clock_tokens;
+            store.initial_counter = 0;
         }
         scenario.faults = faults;
         scenario
@@ -467,14 +474,17 @@ impl ClientPlan {
             Kind::Queue => Waiting::Queue,
             Kind::Blocking => Waiting::Block,
         };
+
         // Use the default grace period, or a random one that leaves room for two renewals.
         let usual = (ttl / 10).clamp(100 * MILLIS, 5 * SECONDS);
-        let chosen = random.coin().then(|| ttl / random.between(9, 30));
+        let chosen = if random.coin() { Some(ttl / random.between(9, 30)) } else { None };
         let mut builder = LeaseConfig::builder();
         if let Some(grace) = chosen {
             builder = builder.grace(Duration::from_micros(grace));
         }
-        let (grace, ceiling) = (chosen.unwrap_or(usual), floor * random.between(4, 30));
+        let grace = chosen.unwrap_or(usual);
+        let ceiling = floor * random.between(4, 30);
+
         let builder = builder
             .ttl(Duration::from_micros(ttl))
             .drift(Drift::from_ppm(deductions.drift))
@@ -528,6 +538,7 @@ impl Faults {
         Self { latency: random.between(1, 20) * MILLIS, ..Self::default() }
     }
 
+    /// Enables each fault in about one run of three, at a random rate.
     fn swarm(random: &mut Random, kind: Kind, may_regress: bool) -> Self {
         let mut faults = Self::none(random);
         let on = |random: &mut Random| random.between(0, 2) == 0;
@@ -548,11 +559,13 @@ impl Faults {
         faults.misdelivered = rate(random, 100_000);
         faults.undrained = rate(random, 30_000);
         faults.early_exchange = rate(random, 500_000);
+
         faults.reports = random.pick(&[0, 500_000, 1_000_000]);
         faults.slow_by = random.pick(&[3 * SECONDS, 15 * SECONDS, 75 * SECONDS]);
         faults.late_wake = random.pick(&[0, 0, 30 * MILLIS, 2_500 * MILLIS]);
         faults.pause_for = random.pick(&[5 * SECONDS, 25 * SECONDS, 125 * SECONDS]);
         faults.stall_for = random.pick(&[5 * SECONDS, 40 * SECONDS]);
+
         let every = |random: &mut Random, least: u64| {
             if on(random) { random.between(5 * least, 200) * SECONDS } else { 0 }
         };

@@ -19,7 +19,8 @@ pub fn shrink(seed: u64, settings: Settings) -> Option<Failure> {
             if let Err(failure) = run(seed, smaller)
                 && failure.invariant() == smallest.invariant()
             {
-                (best, smallest) = (smaller, failure);
+                best = smaller;
+                smallest = failure;
             }
         };
         for fewer in 2..5 {

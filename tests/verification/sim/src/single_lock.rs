@@ -15,16 +15,22 @@ pub(crate) struct SingleLock {
 impl SingleLock {
     /// Returns when the grant with this token expires, unless it was released or replaced.
     pub(crate) fn expiry(&self, token: Token) -> Option<Micros> {
-        self.holder.filter(|_| self.grants == token.get()).map(|(_, expiry)| expiry)
+        let (_, expiry) = self.holder?;
+        (self.grants == token.get()).then_some(expiry)
     }
 
     pub(crate) fn execute(&mut self, now: Micros, request: RequestKind) -> Reply {
-        self.holder.take_if(|(_, expiry)| *expiry <= now);
+        if self.holder.is_some_and(|(_, expiry)| expiry <= now) {
+            self.holder = None;
+        }
+
         let is_holder = self.holder.is_some_and(|(nonce, _)| nonce == request.nonce());
         let expiry = |ttl: Duration| now + ttl.as_micros() as Micros;
         match request {
             RequestKind::Acquire { nonce, term: ttl, .. } if is_holder || self.holder.is_none() => {
-                self.grants += u64::from(!is_holder);
+                if !is_holder {
+                    self.grants += 1;
+                }
                 self.holder.get_or_insert_with(|| (nonce, expiry(ttl)));
                 let token = Token::new(self.grants).unwrap_or(Token::MAX);
                 Reply::Granted { nonce, token, promise: Promise::Term(ttl) }

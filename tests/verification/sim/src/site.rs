@@ -94,11 +94,13 @@ impl World {
         if self.scenario.kind.is_session() && self.connections.get(nonce).is_none_or(|c| c.dead) {
             return Ok(());
         }
+
         self.coverage.messages += 1;
         if let Some(failure) = self.refusal(client) {
             self.answer(client, number, op, AnyInput::Failed { op, failure });
             return Ok(());
         }
+
         if request.acquires() && !self.executed.insert(op) {
             self.coverage.note(Covered::DuplicateExecuted);
         }
@@ -110,14 +112,19 @@ impl World {
         if request.renews() && site.store.next() < promised {
             self.ended_early(nonce);
         }
+
         self.note_execution(&arrival, &effects);
-        if let (true, Some(connection)) = (request.releases(), self.connections.get(nonce)) {
+        if request.releases()
+            && let Some(connection) = self.connections.get(nonce)
+        {
             connection.idle = true;
         }
         if let Some(permanent) = effects.refused {
             let failure = Failure::Refused { permanent, retry_after: None };
             self.answer(client, number, op, AnyInput::Failed { op, failure });
-            self.tokens_exhausted |= permanent;
+            if permanent {
+                self.tokens_exhausted = true;
+            }
             self.coverage.note(if permanent {
                 Covered::TokensExhausted
             } else {
@@ -127,6 +134,7 @@ impl World {
         self.apply_effects(number, effects)
     }
 
+    /// Records which notable situations the execution of a request has covered.
     fn note_execution(&mut self, arrival: &Arrival, effects: &Effects) {
         let Arrival { client, site, op, request, .. } = *arrival;
         let nonce = request.nonce();
@@ -139,6 +147,7 @@ impl World {
         if newly && self.released_early.contains(&(site, nonce)) {
             self.coverage.note(Covered::ReleaseOvertookAcquire);
         }
+
         if request.releases() && effects.released.is_none() {
             if self.taken.contains(&(site, nonce)) {
                 if self.sites[site].owner(self.now).is_some_and(|owner| owner != nonce) {
@@ -151,6 +160,7 @@ impl World {
         if newly {
             self.taken.insert((site, nonce));
         }
+
         if let Request::Store(RequestKind::Acquire { block: true, .. }) = request
             && effects.answers.is_empty()
         {
@@ -167,6 +177,7 @@ impl World {
                 *last = Some((nonce, op));
             }
         }
+
         let busy = effects.answers.iter().any(|(_, _, answer)| {
             matches!(
                 answer,
@@ -191,7 +202,7 @@ impl World {
         }
         self.coverage.note(Covered::Refused);
         let pause = Duration::from_micros(self.random.between(1, 500 * MILLIS));
-        let retry_after = Some(pause).filter(|_| self.random.coin());
+        let retry_after = self.random.coin().then_some(pause);
         Some(Failure::Refused { permanent: false, retry_after })
     }
 
@@ -314,10 +325,10 @@ impl World {
     /// Sometimes returns another attempt's op for a grant, like a client library that mismatches
     /// replies.
     fn cross(&mut self, client: usize, site: usize, op: OpId, answer: Answer) -> OpId {
-        let Some(nonce) = answer.granted_nonce().filter(|_| !self.scenario.kind.is_session())
-        else {
+        if self.scenario.kind.is_session() {
             return op;
-        };
+        }
+        let Some(nonce) = answer.granted_nonce() else { return op };
         let Some(other) = self.clients[client].checker.op_of_other_attempt(site, nonce) else {
             return op;
         };

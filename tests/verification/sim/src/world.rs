@@ -155,6 +155,7 @@ impl World {
             finishing: false,
             scenario,
         };
+
         world.note_scenario();
         for client in 0..world.clients.len() {
             let start_delay = world.random.between(0, world.clients[client].plan.app.start_delay);
@@ -553,7 +554,8 @@ impl World {
     pub(crate) fn set_timer(&mut self, client: usize) {
         let Client { wake_at, timer, .. } = &mut self.clients[client];
         *timer += 1;
-        let (Some(wake_at), timer) = (*wake_at, *timer) else { return };
+        let timer = *timer;
+        let Some(wake_at) = *wake_at else { return };
         let late = match self.scenario.faults.late_wake {
             most if most > 0 && !self.faults_stopped() => self.random.between(0, most),
             _ => 0,
@@ -574,9 +576,10 @@ impl World {
     /// Checks that the store granted this token (S14) or a majority accepted it (S25), and that it
     /// exceeds all tokens acquired before (S13).
     fn check_token(&self, client: usize, token: Token) -> Result<(), Violation> {
-        let Some(nonce) = self.clients[client].checker.nonce().filter(|_| !self.lost_data) else {
+        if self.lost_data {
             return Ok(());
-        };
+        }
+        let Some(nonce) = self.clients[client].checker.nonce() else { return Ok(()) };
         if self.scenario.kind.is_quorum() {
             let nodes = self.tokens.get(&token);
             let accepted =
@@ -630,7 +633,9 @@ impl World {
         if let Some(recorder) = &mut self.recorder {
             recorder.add_machine(self.scenario.kind, &self.clients[client].plan, instance);
         }
-        if let Some(token) = self.resource.highest().filter(|_| self.random.coin()) {
+        if let Some(token) = self.resource.highest()
+            && self.random.coin()
+        {
             self.clients[client].machine.remember(token);
             if let Some(recorder) = &mut self.recorder {
                 recorder.record_token(instance, token);

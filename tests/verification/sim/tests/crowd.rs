@@ -11,11 +11,13 @@ const WAITERS: u32 = 10_000;
 
 /// Polls until `Wait`. Returns the requests, whether the lease was acquired, and the wake-up time.
 fn drain(lease: &mut Lease) -> (Vec<(OpId, RequestKind)>, bool, Option<Instant>) {
-    let (mut requests, mut acquired) = (Vec::new(), false);
+    let mut requests = Vec::new();
+    let mut acquired = false;
     loop {
         match lease.poll() {
             Output::Request { op, kind, .. } => requests.push((op, kind)),
-            Output::Event { event, .. } => acquired |= matches!(event, Event::Acquired { .. }),
+            Output::Event { event: Event::Acquired { .. }, .. } => acquired = true,
+            Output::Event { .. } => {}
             Output::Wait(until) => return (requests, acquired, until),
         }
     }
@@ -62,7 +64,10 @@ fn waking_all_waiters_causes_bounded_requests_and_jittered_retries() {
             let token = Token::new(2).unwrap();
             let reply = Reply::Granted { nonce, token, promise: Promise::Term(ttl) };
             lease.handle(now, Input::Reply { op, reply, as_of: None });
-            holders += u32::from(drain(lease).1);
+            let (_, has_acquired, _) = drain(lease);
+            if has_acquired {
+                holders += 1;
+            }
             continue;
         }
         // The hints that arrived during the request cause exactly one more request.

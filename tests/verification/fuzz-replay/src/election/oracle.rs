@@ -67,15 +67,24 @@ impl Oracle {
 
     pub(super) fn advance(&mut self, now: Instant) {
         if now < self.now {
-            (self.observation, self.look) = (None, None);
+            self.observation = None;
+            self.look = None;
         }
         self.now = now;
-        self.retrying |= self.proclaim.take_if(|sent| sent.respond_by <= now).is_some();
-        self.look.take_if(|sent| sent.respond_by <= now);
+
+        if self.proclaim.as_ref().is_some_and(|sent| sent.respond_by <= now) {
+            self.proclaim = None;
+            self.retrying = true;
+        }
+        if self.look.as_ref().is_some_and(|sent| sent.respond_by <= now) {
+            self.look = None;
+        }
     }
 
     pub(super) fn failed(&mut self, op: OpId) {
-        self.retrying |= take_request(&mut self.proclaim, op).is_some();
+        if take_request(&mut self.proclaim, op).is_some() {
+            self.retrying = true;
+        }
         take_request(&mut self.look, op);
     }
 
@@ -103,7 +112,9 @@ impl Oracle {
         }
         match step {
             Step::Event(Event::Acquired { .. }) => {
-                (self.proclaim, self.sent, self.retrying) = (None, false, false);
+                self.proclaim = None;
+                self.sent = false;
+                self.retrying = false;
             }
             Step::Event(_) => {}
             Step::LockRequest(op) => self.check_unique(op),
@@ -112,7 +123,8 @@ impl Oracle {
                 assert_eq!(leader.edition, self.edition, "S32");
                 assert!(self.proclaim.is_none(), "two values are in flight");
                 self.proclaim = Some(self.send(op, respond_by));
-                (self.sent, self.retrying) = (true, false);
+                self.sent = true;
+                self.retrying = false;
             }
             Step::Look { op, respond_by } => {
                 assert!(self.observing && self.look.is_none(), "an unexpected `Look`");

@@ -102,7 +102,11 @@ impl Oracle {
                 self.order.record_release();
                 may_end = true;
             }
-            Input::SessionLost { nonce } => may_end |= Some(nonce) == self.current_nonce,
+            Input::SessionLost { nonce } => {
+                if Some(nonce) == self.current_nonce {
+                    may_end = true;
+                }
+            }
             Input::Reply { .. } => may_change = answered.is_some(),
             Input::Acquire { .. } | Input::Failed { .. } | Input::Hint | Input::Tick => {}
         }
@@ -148,7 +152,7 @@ impl Oracle {
         );
         if let Basis::Term { until } = basis {
             assert!(until > self.now, "S21: held after its deadline");
-            let stopped = self.order.stopping().filter(|_| self.order.holds());
+            let stopped = if self.order.holds() { self.order.stopping() } else { None };
             assert!(
                 stopped.is_none_or(|announced| announced == until),
                 "S4: the deadline moved after Stopping"

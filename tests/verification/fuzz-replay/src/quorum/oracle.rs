@@ -139,7 +139,7 @@ impl<const N: usize> Oracle<N> {
         let by_majority = justified[Quorum::<N>::MAJORITY - 1];
         let until = u128::from(until.as_micros()) * 1_000;
         assert!(until <= by_majority, "D5: {held:?} where a majority justifies {by_majority} ns");
-        let stopped = self.order.stopping().filter(|_| self.order.holds());
+        let stopped = if self.order.holds() { self.order.stopping() } else { None };
         let moved =
             stopped.is_some_and(|announced| u128::from(announced.as_micros()) * 1_000 != until);
         assert!(!moved, "S4: the deadline moved after Stopping");
@@ -189,7 +189,8 @@ impl<const N: usize> Oracle<N> {
         assert!(node < N, "no such node: {node}");
         assert!(op.sequence > self.sequence, "{op} after {}", self.sequence);
         self.sequence = op.sequence;
-        let (now, nonce) = (self.now, nonce_of(kind));
+        let now = self.now;
+        let nonce = nonce_of(kind);
         assert!(
             respond_by > now || is_near_overflow(now),
             "{kind:?} times out at {respond_by:?}, but is sent at {now:?}"

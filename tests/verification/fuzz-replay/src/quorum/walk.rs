@@ -87,7 +87,7 @@ fn recent<const N: usize>(
 ) -> Option<(OpId, NodeRequest)> {
     let window = if source.one_in(10) { requests.len() } else { N + 1 };
     let recent = &requests[requests.len().saturating_sub(window)..];
-    (!recent.is_empty()).then(|| source.pick(recent))
+    if recent.is_empty() { None } else { Some(source.pick(recent)) }
 }
 
 fn reply(kind: NodeRequest, source: &mut Source<'_>) -> NodeReply {
@@ -120,7 +120,8 @@ fn reply(kind: NodeRequest, source: &mut Source<'_>) -> NodeReply {
         (_, 13) => NodeReply::Gone,
         _ => {
             let nonce = tenure_core::Nonce::from_bytes(source.nonce_bytes());
-            let (ttl, counter) = (source.duration(), Some(source.token()));
+            let ttl = source.duration();
+            let counter = Some(source.token());
             source.pick(&[
                 NodeReply::Locked { nonce, term: ttl, accepted: true, counter },
                 NodeReply::Busy { retry_after: None, counter: None },

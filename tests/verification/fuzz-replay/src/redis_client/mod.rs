@@ -10,7 +10,7 @@ use tenure_dialects::redis::client::{Action, Connection, Lock, Options};
 use self::network::{Delivery, Network, PASSWORD, TTL};
 use crate::source::Source;
 
-/// More actions than this without a wait are an endless loop.
+/// The most actions between two waits. More indicate an endless loop.
 const MAX_ACTIONS: usize = 200;
 
 pub(crate) fn target(bytes: &[u8]) {
@@ -18,12 +18,15 @@ pub(crate) fn target(bytes: &[u8]) {
     let prefix = "p".repeat(source.below(96).into());
     let name = "n".repeat(usize::from(source.below(97)) + 1);
     let options = Options::new().login("", PASSWORD).database(1).prefix(&prefix).expect("a prefix");
+
     let flags = source.any::<u8>();
-    if flags & 1 != 0 {
+    let tests_connection = flags & 1 != 0;
+    let has_wake_ups = flags & 2 != 0;
+    if tests_connection {
         connection(Connection::new(options), &name, source);
     } else {
         let mut new = Lock::new(&*name, LeaseConfig::builder().term(TTL), options).expect("a lock");
-        new.set_wake_ups(flags & 2 != 0).expect("an idle lock");
+        new.set_wake_ups(has_wake_ups).expect("an idle lock");
         lock(new, source);
     }
 }
@@ -31,8 +34,12 @@ pub(crate) fn target(bytes: &[u8]) {
 /// Checks that each request has one outcome and a timer for its timeout, that a grant belongs to
 /// its request, and that a request reported as `NotSent` never reaches the server.
 fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'_>) {
-    let (mut network, mut now, mut timer) = (Network::default(), Instant::ZERO, None);
-    let (mut sequence, mut pending, mut not_sent) = (0, None, Vec::new());
+    let mut network = Network::default();
+    let mut now = Instant::ZERO;
+    let mut timer = None;
+    let mut sequence = 0;
+    let mut pending = None;
+    let mut not_sent = Vec::new();
     while !source.is_empty() {
         now = advance(now, timer, &mut source);
         if pending.is_none() && source.any() {
@@ -44,12 +51,14 @@ fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'
             connection.request(now, name.as_bytes(), op, kind, by).expect("an idle connection");
             pending = Some((op, nonce, by));
         }
+
         match network.deliver(&mut source) {
             Some((socket, Delivery::Connected)) => connection.connected(now, socket),
             Some((socket, Delivery::Bytes(bytes))) => connection.received(now, socket, &bytes),
             Some((socket, Delivery::Closed)) => connection.closed(now, socket),
             None => {}
         }
+
         for count in 0..polls(&mut source) {
             assert!(count < MAX_ACTIONS);
             let action = connection.poll(now);
@@ -80,22 +89,28 @@ fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'
 /// Checks that the lock is held only while its grant is valid on the server, and that it is
 /// acquired once the faults stop.
 fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
-    let (mut network, mut now, mut timer) = (Network::default(), Instant::ZERO, None);
-    let (mut is_closed, mut fault_free_turns) = (true, 0);
-    for turn in 1.. {
+    let mut network = Network::default();
+    let mut now = Instant::ZERO;
+    let mut timer = None;
+    let mut is_closed = true;
+    let mut fault_free_passes = 0;
+    for pass in 1.. {
         now = advance(now, timer, &mut source);
-        if std::mem::take(&mut is_closed) {
+        if is_closed {
+            is_closed = false;
             let wait = source.pick(&[Wait::Forever, Wait::Once]);
-            lock.acquire(now, source.fresh_entropy(turn), wait).expect("entropy");
+            lock.acquire(now, source.fresh_entropy(pass), wait).expect("entropy");
         } else if source.one_in(16) {
             lock.release(now);
         }
+
         match network.deliver(&mut source) {
             Some((socket, Delivery::Connected)) => lock.connected(now, socket),
             Some((socket, Delivery::Bytes(bytes))) => lock.received(now, socket, &bytes),
             Some((socket, Delivery::Closed)) => lock.closed(now, socket),
             None => now = now.max(timer.unwrap_or(now)),
         }
+
         for count in 0..polls(&mut source) {
             assert!(count < MAX_ACTIONS);
             let action = lock.poll(now);
@@ -118,14 +133,17 @@ fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
                 _ => {}
             }
         }
+
         if let Some(held) = lock.held(now) {
             assert!(network.is_garbled || grant(&network, held.token).1 > now, "held after expiry");
             if source.is_empty() {
                 return;
             }
         }
-        fault_free_turns += u32::from(source.is_empty());
-        assert!(fault_free_turns < 200, "the lock is not acquired after the faults stop");
+        if source.is_empty() {
+            fault_free_passes += 1;
+        }
+        assert!(fault_free_passes < 200, "the lock is not acquired after the faults stop");
     }
 }
 
@@ -138,6 +156,7 @@ fn polls(source: &mut Source<'_>) -> usize {
     if source.one_in(8) { source.below(3).into() } else { usize::MAX }
 }
 
+/// Returns the nonce and the expiry of the server's grant with this token.
 fn grant(network: &Network, token: Token) -> (Nonce, Instant) {
     network.grants[usize::try_from(token.get() - 1).expect("a token of the server")]
 }

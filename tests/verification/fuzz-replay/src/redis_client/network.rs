@@ -19,7 +19,8 @@ pub(super) struct Network {
     /// The socket numbered N is at N - 1.
     sockets: Vec<Socket>,
     is_open: bool,
-    /// Whether the client has received bytes that the server did not send, which can forge any reply.
+    /// Whether the client has received bytes that the server did not send, which can forge any
+    /// reply.
     pub(super) is_garbled: bool,
     /// The nonce of each script that the server has received.
     pub(super) seen: Vec<Nonce>,
@@ -103,8 +104,9 @@ impl Network {
     }
 
     pub(super) fn awaits_unsubscribe(&self) -> bool {
-        let socket = self.sockets.last().filter(|_| self.is_open);
-        socket.is_some_and(|it| it.channel.is_some() && !it.has_refused_unsubscribe)
+        let is_subscribed =
+            |socket: &Socket| socket.channel.is_some() && !socket.has_refused_unsubscribe;
+        self.is_open && self.sockets.last().is_some_and(is_subscribed)
     }
 
     /// Returns what happens next, and on which socket. An empty source gives no faults.
@@ -116,10 +118,15 @@ impl Network {
         let delivery = match source.below(32) {
             31 => Delivery::Closed,
             30 => {
-                self.is_garbled |= !is_old;
+                if !is_old {
+                    self.is_garbled = true;
+                }
                 Delivery::Bytes(source.text().to_vec())
             }
-            _ if !std::mem::replace(&mut socket.is_connected, true) => Delivery::Connected,
+            _ if !socket.is_connected => {
+                socket.is_connected = true;
+                Delivery::Connected
+            }
             _ if socket.reply.is_empty() => return None,
             part @ 1..12 => socket.take(part.into()),
             _ => socket.take(usize::MAX),
@@ -198,6 +205,8 @@ impl Network {
         };
         socket.reply.extend(reply.bytes());
         socket.awaited = socket.reply.len();
-        socket.has_refused_unsubscribe |= word(0) == "UNSUBSCRIBE" && reply.starts_with('-');
+        if word(0) == "UNSUBSCRIBE" && reply.starts_with('-') {
+            socket.has_refused_unsubscribe = true;
+        }
     }
 }

@@ -36,6 +36,7 @@ struct Lease {
     until: Micros,
 }
 
+/// The keys that one range has found.
 type Found = Vec<(Vec<u8>, Key)>;
 
 pub(crate) enum Response {
@@ -49,7 +50,7 @@ impl Response {
             Self::Plain(answer) => next(answer),
             Self::Txn { succeeded, revision, ref found } => {
                 let found: Vec<Vec<_>> =
-                    found.iter().map(|keys| keys.iter().map(shown).collect()).collect();
+                    found.iter().map(|keys| keys.iter().map(key_value).collect()).collect();
                 let found: Vec<_> = found.iter().map(Vec::as_slice).collect();
                 next(Answer::Txn { succeeded, revision, found: &found })
             }
@@ -88,26 +89,30 @@ impl Etcd {
                 None => Answer::Left { ttl: -1, granted_ttl: 0 },
             },
             Operation::KeepAlive { lease } => {
-                let kept = self.leases.get_mut(&lease.get()).map(|kept| {
-                    *kept = lease_of(kept.ttl);
-                    kept.ttl
-                });
-                Answer::KeptAlive { id: lease.get(), ttl: kept.unwrap_or(0) }
+                let ttl = match self.leases.get_mut(&lease.get()) {
+                    Some(kept) => {
+                        *kept = lease_of(kept.ttl);
+                        kept.ttl
+                    }
+                    None => 0,
+                };
+                Answer::KeptAlive { id: lease.get(), ttl }
             }
             Operation::Revoke { lease } => {
                 let revoked = self.leases.remove(&lease.get());
                 self.expire(now);
-                revoked.map_or(NO_LEASE, |_| Answer::Revoked)
+                if revoked.is_some() { Answer::Revoked } else { NO_LEASE }
             }
             Operation::Watch { .. } => Answer::Watching,
             Operation::Range(range) => return self.transact(true, &[TxnOp::Range(range)]),
             Operation::Txn(ref txn) => {
                 let succeeded = txn.compare.is_none_or(|compare| self.compare(&compare));
-                let acts: Vec<_> = match succeeded {
-                    true => txn.success().copied().collect(),
-                    false => txn.failure().copied().collect(),
+                let ops: Vec<_> = if succeeded {
+                    txn.success().copied().collect()
+                } else {
+                    txn.failure().copied().collect()
                 };
-                return self.transact(succeeded, &acts);
+                return self.transact(succeeded, &ops);
             }
         };
         Response::Plain(answer)
@@ -144,21 +149,28 @@ impl Etcd {
         }
     }
 
-    fn transact(&mut self, succeeded: bool, acts: &[TxnOp<'_>]) -> Response {
-        self.revision += i64::from(acts.iter().any(|act| !matches!(act, TxnOp::Range(_))));
+    fn transact(&mut self, succeeded: bool, ops: &[TxnOp<'_>]) -> Response {
+        let writes = ops.iter().any(|op| !matches!(op, TxnOp::Range(_)));
+        if writes {
+            self.revision += 1;
+        }
+
         let mut found = Vec::new();
-        for act in acts {
-            match act {
+        for op in ops {
+            match op {
                 TxnOp::Put { key, value, lease } => {
                     let lease = lease.map_or(0, LeaseId::get);
                     if !self.leases.contains_key(&lease) {
                         return Response::Plain(NO_LEASE);
                     }
-                    let (key, value) = (key.parts().concat(), value.parts().concat());
+                    let key = key.parts().concat();
+                    let value = value.parts().concat();
                     let created = self.keys.get(&key).map_or(self.revision, |key| key.created);
                     self.keys.insert(key, Key { value, created, modified: self.revision, lease });
                 }
-                TxnOp::Delete { key } => drop(self.keys.remove(&key.parts().concat())),
+                TxnOp::Delete { key } => {
+                    self.keys.remove(&key.parts().concat());
+                }
                 TxnOp::Range(range) => found.push(self.read(range)),
             }
         }
@@ -173,16 +185,22 @@ impl Etcd {
         let keys = self.keys.range(start..end).map(|(name, key)| (name.clone(), key.clone()));
         let mut keys: Found =
             keys.filter(|(_, key)| revisions.contains(&key.created.unsigned_abs())).collect();
+
         keys.sort_by_key(|(_, key)| if range.latest_first { -key.created } else { key.created });
-        keys.truncate(if range.one { 1 } else { usize::MAX });
-        for (_, key) in keys.iter_mut().filter(|_| range.keys_only) {
-            (key.value, key.lease) = (Vec::new(), 0);
+        if range.one {
+            keys.truncate(1);
+        }
+        if range.keys_only {
+            for (_, key) in &mut keys {
+                key.value = Vec::new();
+                key.lease = 0;
+            }
         }
         keys
     }
 }
 
-fn shown((name, key): &(Vec<u8>, Key)) -> KeyValue<'_> {
+fn key_value((name, key): &(Vec<u8>, Key)) -> KeyValue<'_> {
     KeyValue {
         key: name,
         value: &key.value,

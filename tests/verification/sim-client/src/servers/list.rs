@@ -33,7 +33,8 @@ struct Row {
 impl Table {
     /// Executes a request as the exclusive lock does, which knows nothing of readers.
     pub(crate) fn exclusive(&mut self, name: &str, request: RequestKind, now: Micros) -> Reply {
-        let (row, nonce) = (self.rows.entry(name.to_owned()).or_default(), request.nonce());
+        let row = self.rows.entry(name.to_owned()).or_default();
+        let nonce = request.nonce();
         let holder = row.holder(now);
         match request {
             RequestKind::Acquire { .. } if holder.is_some_and(|other| other != nonce) => {
@@ -42,7 +43,8 @@ impl Table {
             RequestKind::Acquire { term, .. } => {
                 if holder.is_none() {
                     row.counter += 1;
-                    (row.nonce, row.granted_at) = (Some(nonce), now);
+                    row.nonce = Some(nonce);
+                    row.granted_at = now;
                     row.expires_at = now + micros(term);
                 }
                 Reply::Granted { nonce, token: token(row.counter), promise: Promise::Term(term) }
@@ -66,7 +68,8 @@ impl Table {
         request: RequestKind,
         report: &mut Report,
     ) -> (Reply, bool) {
-        let (row, nonce) = (self.rows.entry(name.to_owned()).or_default(), request.nonce());
+        let row = self.rows.entry(name.to_owned()).or_default();
+        let nonce = request.nonce();
         let now = report.now;
         let (request, term) = match request {
             RequestKind::Acquire { term, .. } => {
@@ -81,6 +84,7 @@ impl Table {
             Some(_) if matches!(request, Request::Acquire { .. }) => return (row.busy(now), false),
             Some(_) => return (Reply::Gone, false),
         };
+
         let others = |row: &Row| {
             let mut readers = row.readers();
             readers.retain(|(other, entry)| *other != nonce && entry.until > now);
@@ -96,6 +100,7 @@ impl Table {
             row.nonce = list.expires_at().map(|_| MARKER);
             row.expires_at = list.expires_at().unwrap_or(now);
         }
+
         let after = others(row);
         let why = format_args!("{request:?} changed the others from {before:?} to {after:?}");
         report.require(before == after, "S35", why);
@@ -109,7 +114,8 @@ impl Table {
         request: PermitRequest,
         report: &mut Report,
     ) -> PermitReply {
-        let (now, nonce) = (report.now, PermitLease::slot_nonce(request.kind.nonce()));
+        let now = report.now;
+        let nonce = PermitLease::slot_nonce(request.kind.nonce());
         let derived = |role: Role| format!("{name}{role}");
         let holder = |role| self.rows.get(&derived(role)).and_then(|row| row.holder(now));
         let own = request.slots().find(|slot| holder(Role::Slot(*slot)) == Some(nonce));
@@ -119,17 +125,23 @@ impl Table {
                 RequestKind::Release { .. } | _ => RequestKind::Release { nonce },
             };
             let (reply, _) = self.shared(name, request.kind, report);
-            let slot = own.map(|slot| self.exclusive(&derived(Role::Slot(slot)), for_slot, now));
-            return slot.map_or(Reply::Gone, |_| reply).into();
+            let Some(slot) = own else { return Reply::Gone.into() };
+            self.exclusive(&derived(Role::Slot(slot)), for_slot, now);
+            return reply.into();
         };
+
+        // Choose a slot. If others are queueing, one free slot is left to them.
         let free: Vec<_> = request.slots().filter(|it| holder(Role::Slot(*it)).is_none()).collect();
         let yields = !request.holds_queue && holder(Role::Queue(request.limit)).is_some();
         let is_open = holder(Role::Turnstile).is_none() && free.len() > usize::from(yields);
         report.count_if(own.is_some(), Seen::PermitRepeated);
         report.count_if(own.is_none() && yields && free.len() == 1, Seen::SlotLeftToQueue);
-        let Some(number) = own.or_else(|| free.first().copied().filter(|_| is_open)) else {
+        let available = if is_open { free.first().copied() } else { None };
+        let Some(number) = own.or(available) else {
             return Reply::Busy { retry_after: None, holder: None }.into();
         };
+
+        // Join the readers of the name, then take the slot.
         let (reply, _) = self.shared(name, request.kind, report);
         if !matches!(reply, Reply::Granted { .. }) {
             return reply.into();
@@ -146,7 +158,8 @@ impl Table {
     /// Returns when the lock's current exclusive holder was granted it.
     pub(crate) fn held_since(&self, name: &str, now: Micros) -> Option<Micros> {
         let row = self.rows.get(name)?;
-        row.holder(now).filter(|&holder| holder != MARKER).map(|_| row.granted_at)
+        let holder = row.holder(now)?;
+        (holder != MARKER).then_some(row.granted_at)
     }
 
     pub(crate) fn has_readers(&self, name: &str, now: Micros) -> bool {
@@ -171,7 +184,7 @@ impl Table {
 
 impl Row {
     fn holder(&self, now: Micros) -> Option<Nonce> {
-        self.nonce.filter(|_| self.expires_at > now)
+        if self.expires_at > now { self.nonce } else { None }
     }
 
     fn busy(&self, now: Micros) -> Reply {
@@ -181,13 +194,16 @@ impl Row {
 
     /// Parses the list without the code under test. No entry outlasts the row.
     fn readers(&self) -> Vec<(Nonce, Entry)> {
+        if self.nonce != Some(MARKER) {
+            return Vec::new();
+        }
         let parse = |word: &str| {
             let mut fields = word.split(':');
             let nonce = Nonce::from_hex(fields.next()?.as_bytes())?;
             let mut number = || fields.next()?.parse::<u64>().ok();
             Some((nonce, Entry { token: token(number()?), until: number()?.min(self.expires_at) }))
         };
-        let words = self.readers.split(' ').skip(1).filter(|_| self.nonce == Some(MARKER));
+        let words = self.readers.split(' ').skip(1);
         words.map(|word| parse(word).expect("an entry")).collect()
     }
 }

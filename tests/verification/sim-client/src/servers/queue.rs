@@ -15,7 +15,8 @@ pub(crate) struct Queues {
 
 impl Queues {
     pub(crate) fn execute(&mut self, name: &str, request: RequestKind, now: Micros) -> Reply {
-        let (queue, nonce) = (self.by_name.entry(name.to_owned()).or_default(), request.nonce());
+        let queue = self.by_name.entry(name.to_owned()).or_default();
+        let nonce = request.nonce();
         queue.retain(|(_, entry)| entry.until > now);
         let position = match (queue.iter().position(|(own, _)| *own == nonce), request) {
             (Some(position), _) => position,
@@ -26,6 +27,7 @@ impl Queues {
             }
             (None, _) => return Reply::Gone,
         };
+
         let entry = &mut queue[position].1;
         let granted = |promise| Reply::Granted { nonce, token: entry.token, promise };
         match request {
@@ -44,14 +46,16 @@ impl Queues {
         }
     }
 
-    /// Removes the first `count` waiters' entries, or moves them to the end.
+    /// Removes the first `count` waiters' entries, or moves them to the end if `keeps` is true.
     pub(crate) fn displace(&mut self, name: &str, count: usize, keeps: bool, now: Micros) {
         let Some(queue) = self.by_name.get_mut(name) else { return };
         queue.retain(|(_, entry)| entry.until > now);
         for _ in 0..count.min(queue.len().saturating_sub(1)) {
             let (nonce, entry) = queue.remove(1);
             let token = next_token(&mut self.counter);
-            queue.extend(keeps.then_some((nonce, Entry { token, ..entry })));
+            if keeps {
+                queue.push((nonce, Entry { token, ..entry }));
+            }
         }
     }
 

@@ -15,6 +15,7 @@ pub(crate) struct Quorum(BTreeMap<String, [Row; NODES as usize]>);
 #[derive(Debug, Default)]
 struct Row {
     counter: Option<Token>,
+    /// The holder's nonce and its expiry.
     holder: Option<(Nonce, Micros)>,
 }
 
@@ -33,20 +34,21 @@ impl Quorum {
                 NodeReply::Busy { retry_after: Some(Duration::from_micros(until - now)), counter }
             }
             (NodeRequest::Lock { nonce, term, guess }, _) => {
-                (row.holder, row.counter) =
-                    (Some((nonce, now + micros(term))), counter.max(Some(guess)));
+                row.holder = Some((nonce, now + micros(term)));
+                row.counter = counter.max(Some(guess));
                 NodeReply::Locked {
                     nonce,
                     term,
-                    accepted: counter < Some(guess),
+                    accepted: counter.is_none_or(|counter| counter < guess),
                     counter: row.counter,
                 }
             }
             (NodeRequest::Raise { nonce, token }, Some((holder, _))) if holder == nonce => {
                 row.counter = counter.max(Some(token));
-                counter
-                    .filter(|it| *it > token)
-                    .map_or(NodeReply::Raised, |counter| NodeReply::Higher { counter })
+                match counter {
+                    Some(counter) if counter > token => NodeReply::Higher { counter },
+                    Some(_) | None => NodeReply::Raised,
+                }
             }
             (NodeRequest::Renew { nonce, term }, Some((holder, _))) if holder == nonce => {
                 row.holder = Some((nonce, now + micros(term)));

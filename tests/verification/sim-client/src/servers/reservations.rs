@@ -18,7 +18,8 @@ struct Reservation {
 }
 
 impl Reservations {
-    /// Executes a waiter's acquire. Returns `None` if the lock is free, but reserved for an older one.
+    /// Executes a waiter's acquire. Returns `None` if the lock is free, but reserved for an older
+    /// one.
     pub(crate) fn acquire(
         &mut self,
         table: &mut Table,

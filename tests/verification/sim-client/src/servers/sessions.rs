@@ -17,7 +17,8 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    /// Executes a request. An acquire that blocks keeps its place after `Busy`, and may be repeated.
+    /// Executes a request. An acquire that blocks keeps its place after `Busy`, and may be
+    /// repeated.
     pub(crate) fn execute(&mut self, name: &str, request: RequestKind) -> Reply {
         let nonce = request.nonce();
         let queue = self.by_name.entry(name.to_owned()).or_default();

@@ -20,19 +20,21 @@ pub(crate) struct ZooKeeper {
 }
 
 impl ZooKeeper {
-    /// Executes an operation, and passes the response to `hear`. A session starts with its first one.
+    /// Executes an operation, and passes the response to `on_answer`. A session starts with its
+    /// first one.
     pub(crate) fn execute<T>(
         &mut self,
         session: Session,
         operation: &Operation,
         now: Micros,
-        hear: impl FnOnce(Answer<'_>) -> T,
+        on_answer: impl FnOnce(Answer<'_>) -> T,
     ) -> T {
         self.nodes.retain(|_, stat| self.sessions[&stat.ephemeral_owner] > now);
         if self.is_expired(session, now) {
-            return hear(Answer::Error(ErrorCode::SESSION_EXPIRED));
+            return on_answer(Answer::Error(ErrorCode::SESSION_EXPIRED));
         }
         self.sessions.insert(session.id, now + micros(session.term));
+
         let path = operation.path();
         let done =
             |found: bool| if found { Answer::Done } else { Answer::Error(ErrorCode::NO_NODE) };
@@ -41,18 +43,18 @@ impl ZooKeeper {
                 self.zxid += 1;
                 let stat = Stat { czxid: self.zxid.into(), ephemeral_owner: session.id };
                 self.nodes.insert(format!("{path}{:010}", self.zxid), stat);
-                hear(Answer::created(self.zxid, stat))
+                on_answer(Answer::created(self.zxid, stat))
             }
-            Operation::MakeFolder(_) => hear(Answer::Done),
+            Operation::MakeFolder(_) => on_answer(Answer::Done),
             Operation::List(_) | Operation::SyncAndList(_) => {
                 let children: Vec<_> = self.children(path).map(|(child, _)| child).collect();
-                hear(Answer::Children(&children))
+                on_answer(Answer::Children(&children))
             }
             Operation::Look(_) | Operation::Watch(_) => {
-                hear(Answer::Exists(self.nodes.get(path).copied()))
+                on_answer(Answer::Exists(self.nodes.get(path).copied()))
             }
-            Operation::Check(_) => hear(done(self.nodes.contains_key(path))),
-            Operation::Delete(_) => hear(done(self.nodes.remove(path).is_some())),
+            Operation::Check(_) => on_answer(done(self.nodes.contains_key(path))),
+            Operation::Delete(_) => on_answer(done(self.nodes.remove(path).is_some())),
         }
     }
 
@@ -67,7 +69,9 @@ impl ZooKeeper {
         let folder = tenure_dialects::zookeeper::LockPath::of(name.as_bytes());
         let entry = |(child, stat): (&str, &Stat)| {
             let head = child.trim_end_matches(|c: char| c.is_ascii_digit());
-            OLD_MARKS.iter().find(|mark| head.ends_with(*mark))?;
+            if !OLD_MARKS.iter().any(|mark| head.ends_with(mark)) {
+                return None;
+            }
             let token = Token::new(stat.czxid.unsigned_abs())?;
             Some(Entry { token, until: self.sessions[&stat.ephemeral_owner] })
         };

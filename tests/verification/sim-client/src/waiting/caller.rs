@@ -12,7 +12,10 @@ use super::{
 };
 use crate::time::{Micros, SECONDS};
 
+/// A token above all that the store grants. Some callers remember having seen it.
 const HIGHER: Token = Token::new(1 << 40).expect("a token");
+
+/// How far the clock of a caller with [`Settings::OtherClock`] is ahead.
 const OFFSET: Micros = 1_000 * SECONDS;
 
 pub(super) fn builder(
@@ -33,7 +36,8 @@ pub(super) fn builder(
     }
 }
 
-/// etcd's adapter and its locks must read the same clock.
+/// Returns how far the caller's clock is ahead. On etcd, the adapter and its locks must read the
+/// same clock.
 fn offset(world: &World, settings: Settings) -> Micros {
     if settings == Settings::OtherClock && world.scenario.store != StoreKind::Etcd {
         OFFSET
@@ -63,6 +67,7 @@ fn plan_next_call(world: &World, previous: usize) -> Option<usize> {
     Some(history.add_call(caller, world.scenario.end))
 }
 
+/// Acquires and holds the lock as the call `id` is planned to, and records the outcome.
 async fn call(world: &Arc<World>, client: &Client, id: usize) {
     let caller = world.caller(id);
     world.time.sleep_until(caller.at).await;
@@ -73,10 +78,12 @@ async fn call(world: &Arc<World>, client: &Client, id: usize) {
         let State { history, report, .. } = &mut *world.state();
         report.note(format_args!("call {id}: {outcome:?}"));
         let call = &mut history.calls[id];
-        (call.outcome, call.ended) = (outcome, call.ended.min(report.now));
+        call.outcome = outcome;
+        call.ended = call.ended.min(report.now);
     };
 
-    let obstacle = matches!(caller.wait, Wait::Cancel(_)).then(|| lock.track_obstacle());
+    let may_cancel = matches!(caller.wait, Wait::Cancel(_));
+    let obstacle = if may_cancel { Some(lock.track_obstacle()) } else { None };
     let guard = match acquire(lock.clone(), other, caller, world.scenario.limit).await {
         Ok(guard) => guard,
         Err(outcome) => {
@@ -87,12 +94,14 @@ async fn call(world: &Arc<World>, client: &Client, id: usize) {
     };
     drop(obstacle);
 
-    let token = guard.holdings()[0].token().filter(|_| caller.mode.is_exclusive());
+    let first = &guard.holdings()[0];
+    let token = if caller.mode.is_exclusive() { first.token() } else { None };
     let granted = |until| record(Outcome::Granted { token, until });
     granted(world.time.now());
     if token.is_some() {
         check_guard(world, id, &lock, &guard);
     }
+
     let lost = timeout(Duration::from_micros(caller.hold), guard.lost()).await;
     let may_lose = world.scenario.fault != Fault::None || caller.settings == Settings::TimeLimit;
     world.state().report.require(
@@ -104,7 +113,9 @@ async fn call(world: &Arc<World>, client: &Client, id: usize) {
 }
 
 fn lock(world: &Arc<World>, client: &Client, id: usize) -> Lock {
-    let (caller, busy, failed) = (world.caller(id), Arc::clone(world), Arc::clone(world));
+    let caller = world.caller(id);
+    let busy = Arc::clone(world);
+    let failed = Arc::clone(world);
     let builder = builder(world, client, NAME, caller.settings)
         .on_contended(move |_| busy.state().history.calls[id].was_told_busy = true)
         .on_failure(move |_| failed.state().history.calls[id].was_told_failure = true);
@@ -142,12 +153,14 @@ async fn acquire(
     result.map_err(|error| Outcome::Failed(error.kind()))
 }
 
-/// Checks that an exclusive guard has its own caller's settings and tokens, whichever call began the
-/// attempt, and that the store covers its deadline.
+/// Checks that an exclusive guard has its own caller's settings and tokens, whichever call began
+/// the attempt, and that the store covers its deadline.
 fn check_guard(world: &World, id: usize, lock: &Lock, guard: &MultiGuard) {
-    let (caller, holding) = (world.caller(id), &guard.holdings()[0]);
-    let (went_back, highest, held) =
-        (holding.token_went_back(), lock.highest_token(), guard.held());
+    let caller = world.caller(id);
+    let holding = &guard.holdings()[0];
+    let went_back = holding.token_went_back();
+    let highest = lock.highest_token();
+    let held = guard.held();
     let State { servers, report, .. } = &mut *world.state();
     let seen = caller.has_seen_higher.then_some(HIGHER);
     let is_own = went_back.map(|it| it.seen) == seen && highest == seen.or_else(|| holding.token());
@@ -159,6 +172,7 @@ fn check_guard(world: &World, id: usize, lock: &Lock, guard: &MultiGuard) {
         "S46",
         format_args!("call {id} has no valid lease"),
     );
+
     let Some(Basis::Term { until }) = held else { return };
     let until = until.as_micros().saturating_sub(offset(world, caller.settings));
     let left = until.saturating_sub(report.now);
@@ -166,6 +180,7 @@ fn check_guard(world: &World, id: usize, lock: &Lock, guard: &MultiGuard) {
     let is_fresh = world.scenario.fault == Fault::None && !world.scenario.store.has_queue();
     let is_own = left <= full && (!is_fresh || left > full * 3 / 4);
     report.require(is_own, "S46", format_args!("call {id} has {left} µs of {full}"));
+
     let is_covered = servers.entries(NAME, report.now).iter().any(|entry| entry.until >= until);
     let may_break = matches!(world.scenario.fault, Fault::Break(_));
     report.require(is_covered || may_break, "S2", format_args!("call {id} is valid until {until}"));

@@ -1,4 +1,4 @@
-//! What happened in a run.
+//! The record of a run: every call, and every state of the store.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -9,7 +9,7 @@ use crate::time::Micros;
 
 #[derive(Debug, Default)]
 pub(super) struct History {
-    /// In the order of the scenario's callers.
+    /// The calls, in the order of the scenario's callers.
     pub(super) calls: Vec<CallRecord>,
     /// The store's states, each of which lasts until the next.
     pub(super) states: Vec<StoreState>,
@@ -34,7 +34,7 @@ pub(super) struct CallRecord {
     pub(super) outcome: Outcome,
     pub(super) was_told_busy: bool,
     pub(super) was_told_failure: bool,
-    /// Whether it was cancelled, and could then say what had been in its way.
+    /// Whether it was cancelled, and could then report what had blocked it.
     pub(super) was_explained: bool,
 }
 
@@ -53,7 +53,8 @@ pub(super) enum Outcome {
 #[derive(Debug)]
 pub(super) struct StoreState {
     pub(super) since: Micros,
-    /// The token of the first entry of the lock, its turnstile, its semaphore's queue and each slot.
+    /// The token of the first entry of the lock, its turnstile, its semaphore's queue and each
+    /// slot.
     pub(super) heads: Vec<Option<Token>>,
 }
 

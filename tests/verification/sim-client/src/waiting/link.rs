@@ -69,24 +69,34 @@ impl Link {
         time_left: Option<Duration>,
         request: impl FnOnce(Network) -> F,
     ) -> BoxFuture<'static, T> {
-        let (world, awaited) = (Arc::clone(&self.world), Arc::new(()));
-        let late = time_left.map(|left| Instant::now() + left).filter(|_| {
-            let State { random, report, .. } = &mut *world.state();
-            let is_late = world.scenario.fault == Fault::LateReplies
-                && report.now < CALM
-                && random.chance(150_000);
-            report.count_if(is_late, Seen::ReplyAfterTimeout);
-            is_late
-        });
+        let world = Arc::clone(&self.world);
+        let awaited = Arc::new(());
+        let delayed_until = match time_left.map(|left| Instant::now() + left) {
+            Some(timeout) if self.draw_late_reply() => Some(timeout),
+            Some(_) | None => None,
+        };
         let request =
             request(Network { world, process: self.process, awaited: Arc::downgrade(&awaited) });
+
         Box::pin(async move {
-            let (_awaited, result) = (awaited, tokio::spawn(request).await);
-            if let Some(timeout) = late {
+            // `awaited` lives as long as this future, so the request can tell when it is dropped.
+            let _awaited = awaited;
+            let result = tokio::spawn(request).await;
+            if let Some(timeout) = delayed_until {
                 sleep_until(timeout).await;
             }
             result.expect("a request that does not panic")
         })
+    }
+
+    /// Decides at random whether a reply is delayed until its request has timed out.
+    fn draw_late_reply(&self) -> bool {
+        let State { random, report, .. } = &mut *self.world.state();
+        let is_late = self.world.scenario.fault == Fault::LateReplies
+            && report.now < CALM
+            && random.chance(150_000);
+        report.count_if(is_late, Seen::ReplyAfterTimeout);
+        is_late
     }
 
     fn round_trip<T: Send + 'static>(
@@ -97,7 +107,8 @@ impl Link {
         self.send(time_left, |network| async move { network.round_trip(execute).await })
     }
 
-    async fn answer_in_turn(&self, call: Call<'_>) -> Result<Answer, StoreError> {
+    /// Answers `call`. A long waiter's exclusive request goes through the reservation protocol.
+    async fn answer_with_reservations(&self, call: Call<'_>) -> Result<Answer, StoreError> {
         let (Some(seniority), Mode::Exclusive) = (reservations::long_waiter(&call), self.mode)
         else {
             return self.answer(self.mode, call).await;
@@ -108,16 +119,19 @@ impl Link {
     }
 
     async fn answer(&self, mode: Mode, call: Call<'_>) -> Result<Answer, StoreError> {
-        let (Call { request, time_left, .. }, kind) = (call, self.kind());
-        let (name, waiters) = (call.lock.to_string(), &self.world.waiters[self.process]);
+        let Call { request, time_left, .. } = call;
+        let kind = self.kind();
+        let name = call.lock.to_string();
+        let waiters = &self.world.waiters[self.process];
         if kind == StoreKind::Blocking && self.process == 0 {
             self.world.state().first_sessions.push((name.clone(), request.nonce()));
         }
 
         let topic = match (kind, mode) {
             (StoreKind::Etcd, _) => {
-                let (etcd, lock, notices) =
-                    (Arc::clone(&self.etcd), call.lock.clone(), call.notices.clone());
+                let etcd = Arc::clone(&self.etcd);
+                let lock = call.lock.clone();
+                let notices = call.notices.clone();
                 let send = self.send(time_left, |network| async move {
                     let call = Call { lock: &lock, request, time_left, notices: &notices };
                     etcd.execute(&network, mode, call, Instant::now() + before_sending(time_left))
@@ -129,6 +143,7 @@ impl Link {
             (_, Mode::Exclusive) => Topic::Exclusive(name.clone()),
             (_, Mode::Shared) => Topic::Shared,
         };
+
         let reply = if let RequestKind::Watch { nonce } = request {
             let reply = self.round_trip(time_left, |_| Reply::Watching).await?;
             waiters.add(&topic, nonce, call.notices).keep();
@@ -145,8 +160,10 @@ impl Link {
         } else if let (RequestKind::Acquire { .. }, Mode::Exclusive) = (request, mode)
             && let Some(waiter) = call.notices.seniority()
         {
-            self.round_trip(time_left, move |state| acquire_in_turn(state, &name, request, waiter))
-                .await?
+            self.round_trip(time_left, move |state| {
+                acquire_unless_reserved(state, &name, request, waiter)
+            })
+            .await?
         } else {
             self.round_trip(time_left, move |state| execute(state, (kind, mode), &name, request))
                 .await?
@@ -165,7 +182,8 @@ fn execute(state: &mut State, store: (StoreKind, Mode), name: &str, request: Req
     }
 }
 
-fn acquire_in_turn(
+/// Executes an acquire that yields to another waiter's reservation.
+fn acquire_unless_reserved(
     state: &mut State,
     name: &str,
     request: RequestKind,
@@ -218,7 +236,8 @@ impl Store for Link {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        let (Call { lock, request, .. }, process) = (call, self.process);
+        let Call { lock, request, .. } = call;
+        let process = self.process;
         let kind = match request {
             RequestKind::Acquire { .. } | RequestKind::Enqueue { .. } => "acquire",
             RequestKind::Claim { .. } | RequestKind::Watch { .. } => "wait",
@@ -227,8 +246,9 @@ impl Store for Link {
         };
         *self.world.state().history.requests.entry(kind).or_default() +=
             u64::from(lock.as_bytes() == NAME.as_bytes());
+
         Box::pin(async move {
-            let answer = self.answer_in_turn(call).await;
+            let answer = self.answer_with_reservations(call).await;
             let reply = answer.as_ref().ok().map(|it| it.reply);
             self.world.note(format_args!("process {process}: {lock} {request:?}: {reply:?}"));
             answer
@@ -277,8 +297,9 @@ impl Nodes for Link {
     }
 
     fn ask<'a>(&'a self, call: NodeCall<'a>) -> NodeFuture<'a> {
-        let (NodeCall { node, request, .. }, name, process) =
-            (call, call.lock.to_string(), self.process);
+        let NodeCall { node, request, .. } = call;
+        let name = call.lock.to_string();
+        let process = self.process;
         if self.world.scenario.fault == Fault::NodeDown(node) {
             return Box::pin(async { Err(StoreError::not_sent("refused")) });
         }
@@ -302,7 +323,8 @@ impl Renewals for Link {
     fn renew<'a>(&'a self, batch: &'a [Renewal<'a>], time_left: Duration) -> Renewing<'a> {
         self.world.state().report.count_if(batch.len() > 1, Seen::RenewalsBatched);
         let batch: Vec<_> = batch.iter().map(|it| (it.lock.clone(), it.nonce, it.term)).collect();
-        let (etcd, kind) = (Arc::clone(&self.etcd), self.kind());
+        let etcd = Arc::clone(&self.etcd);
+        let kind = self.kind();
         self.send(Some(time_left), |network| async move {
             let batch: Vec<_> = batch
                 .iter()
@@ -350,8 +372,12 @@ impl Admin for Link {
         token: Token,
         info: &'a HolderInfo,
     ) -> AdminFuture<'a, ()> {
-        let label = info.label.clone().filter(|_| lock.as_bytes() == NAME.as_bytes());
-        self.round_trip(None, move |state| state.history.labels.extend(label.map(|it| (token, it))))
+        let label = if lock.as_bytes() == NAME.as_bytes() { info.label.clone() } else { None };
+        self.round_trip(None, move |state| {
+            if let Some(label) = label {
+                state.history.labels.insert(token, label);
+            }
+        })
     }
 
     fn status<'a>(&'a self, _: &'a LockName) -> AdminFuture<'a, LockStatus> {

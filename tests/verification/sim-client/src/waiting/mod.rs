@@ -1,7 +1,7 @@
 //! Simulates the whole client, on the path of `tenure::connect`: who waits, and who asks the store.
 //!
-//! Processes with up to 40 callers each share one lock. A run records every call and every change in
-//! the store, and the [`oracles`] then check that history.
+//! Processes with up to 40 callers each share one lock. A run records every call and every change
+//! in the store, and the [`oracles`] then check that history.
 
 mod blocking;
 mod caller;

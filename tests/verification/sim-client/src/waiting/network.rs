@@ -64,7 +64,11 @@ impl Network {
             let State { random, history, .. } = &mut *self.world.state();
             if scenario.fault == Fault::Lossy && clock.now() < CALM && random.chance(50_000) {
                 history.losses += 1;
-                random.coin().then(|| time(random, 0..4 * SECONDS).min(CALM - clock.now()))
+                if random.coin() {
+                    Some(time(random, 0..4 * SECONDS).min(CALM - clock.now()))
+                } else {
+                    None
+                }
             } else {
                 let round_trip = scenario.round_trip_of(self.process);
                 Some(time(random, round_trip * 9 / 20..round_trip / 2))
@@ -84,7 +88,9 @@ impl Wire for Network {
         let (watch, event) = oneshot::channel();
         // A key that is gone already has no further event.
         let start = |state: &mut State| {
-            state.etcd_watches.extend(state.servers.etcd.has(&key).then_some((key, watch)));
+            if state.servers.etcd.has(&key) {
+                state.etcd_watches.push((key, watch));
+            }
         };
         self.round_trip(start).await?;
         Ok(Box::pin(async {

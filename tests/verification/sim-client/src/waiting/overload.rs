@@ -8,14 +8,16 @@ use super::{
 use crate::report::Report;
 
 pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
-    let (served, possible) = (served(scenario, history), served_with(scenario, Wait::Forever));
+    let served = served(scenario, history);
+    let possible = served_with(scenario, Wait::Forever);
     let why = format_args!("{served} callers were served, and {possible} if none gives up");
     // A multi-lock that wastes a grant loses more time.
     let percent = if scenario.callers[0].mode == Mode::Pair { 70 } else { 80 };
     report.require(possible > 0 && served * 100 >= possible * percent, "L15", why);
 }
 
-/// Runs the scenario for as long as callers arrive, with this `wait` for each, and counts the grants.
+/// Runs the scenario for as long as callers arrive, with this `wait` for each, and counts the
+/// grants.
 pub(super) fn served_with(scenario: &Scenario, wait: Wait) -> usize {
     let mut scenario = scenario.clone();
     scenario.workload = Workload::Overload;
@@ -28,7 +30,8 @@ pub(super) fn served_with(scenario: &Scenario, wait: Wait) -> usize {
     served(&scenario, &history)
 }
 
-/// Counts the grants while callers arrive, except in the first quarter, in which the queue builds up.
+/// Counts the grants while callers arrive, except in the first quarter, in which the queue builds
+/// up.
 pub(super) fn served(scenario: &Scenario, history: &History) -> usize {
     let counted = scenario.arrivals_end / 4..=scenario.arrivals_end;
     history.grants().iter().filter(|(_, hold)| counted.contains(&hold.start)).count()

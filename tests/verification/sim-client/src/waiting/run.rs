@@ -48,11 +48,13 @@ async fn simulate(world: &Arc<World>) {
         tokio::spawn(hold_other_locks(Arc::clone(world), client.clone(), process));
         clients.push(client);
     }
+
     let start = |(id, process): (_, usize)| {
         tokio::spawn(caller::run(Arc::clone(world), clients[process].clone(), id))
     };
     let calls: Vec<_> =
         scenario.callers.iter().map(|it| it.process).enumerate().map(start).collect();
+
     let tick = async || {
         time.sleep(TICK).await;
         world.step(|_| {});
@@ -66,12 +68,15 @@ async fn simulate(world: &Arc<World>) {
     if scenario.workload == Workload::Overload {
         return;
     }
+
     // Only a fault may leave something to expire.
     let expiry = if scenario.fault == Fault::None { 0 } else { CALM + scenario.longest_ttl() };
     let end = time.now() + expiry + 8 * scenario.round_trip;
     while time.now() < end {
         tick().await;
     }
+
+    // The first process is exempt if its store was closed.
     let closed = usize::from(matches!(scenario.fault, Fault::Close(_)));
     let is_empty = world.waiters[closed..].iter().all(|waiters| waiters.is_empty());
     world.state().report.require(is_empty, "L17", format_args!("a subscription remains"));
@@ -85,6 +90,7 @@ async fn inject_fault(world: &Arc<World>, first: &Client, calls: &[JoinHandle<()
     else {
         return;
     };
+
     world.time.sleep_until(at).await;
     world.note(format_args!("{fault:?}"));
     if let Fault::Displace { keeps, .. } = *fault {
@@ -99,10 +105,12 @@ async fn inject_fault(world: &Arc<World>, first: &Client, calls: &[JoinHandle<()
             }
         });
     } else {
+        // The first process dies.
         for call in world.state().history.calls.iter_mut().filter(|it| it.caller.process == 0) {
             match &mut call.outcome {
                 Outcome::Waiting => {
-                    (call.outcome, call.ended) = (Outcome::Cancelled, at.max(call.caller.at))
+                    call.outcome = Outcome::Cancelled;
+                    call.ended = at.max(call.caller.at);
                 }
                 Outcome::Granted { until, .. } if !calls[call.id].is_finished() => *until = at,
                 Outcome::Granted { .. } | Outcome::Cancelled | Outcome::Failed(_) => {}
@@ -112,13 +120,14 @@ async fn inject_fault(world: &Arc<World>, first: &Client, calls: &[JoinHandle<()
     }
 }
 
-/// Holds leases that are renewed in batches, and that no crowd may cost (L2).
+/// Holds other leases, which are renewed in batches. No crowd may cause their loss (L2).
 async fn hold_other_locks(world: Arc<World>, client: Client, process: usize) {
     let locks = [0, 1, 2].map(|number| {
         let name = format!("other-{process}-{number}");
         caller::builder(&world, &client, &name, Settings::Usual).build().expect("valid settings")
     });
-    // The library knows a store by its address, so no later run may reuse one whose leases were cut off.
+    // The library knows a store by its address, so no later run may reuse one whose leases were cut
+    // off.
     mem::forget(Arc::downgrade(locks[0].store()));
     let Ok(guards) = try_join_all(locks.iter().map(Lock::acquire)).await else { return };
     world.time.sleep(2 * Settings::Usual.ttl()).await;

@@ -239,7 +239,8 @@ impl Scenario {
     }
 
     /// Adds callers like `caller`, on average one in each `interval`, for 200 round trips.
-    /// They come almost evenly, which is the worst case: no gap between two timeouts fits a request.
+    /// They come almost evenly, which is the worst case: no gap between two timeouts fits a
+    /// request.
     fn flood(&mut self, random: &mut Random, mut caller: Caller, interval: Micros) {
         self.end = 200 * self.round_trip;
         self.arrivals_end = self.end;
@@ -259,7 +260,8 @@ impl Scenario {
         match self.workload {
             Workload::Load => unreachable!("the table has its callers"),
             Workload::Overload => {
-                (self.round_trip, self.processes) = (100 * MILLIS, random.pick(&[1, 1, 2]));
+                self.round_trip = 100 * MILLIS;
+                self.processes = random.pick(&[1, 1, 2]);
                 let limit = random.pick(&[5, 10, 20]) * self.round_trip;
                 let wait = random.pick(&[Wait::Timeout(limit), Wait::Cancel(limit)]);
                 let is_pair = wait == Wait::Timeout(20 * self.round_trip) && random.coin();
@@ -317,7 +319,8 @@ impl Scenario {
                 }
             }
             Workload::Crowd | Workload::Exclusive | Workload::Mixed => {
-                (self.processes, self.fault) = (random.pick(&[1, 1, 2, 3]), self.any_fault(random));
+                self.processes = random.pick(&[1, 1, 2, 3]);
+                self.fault = self.any_fault(random);
                 self.spread_out(random);
                 let has_readers = !matches!(
                     self.store,
@@ -331,8 +334,8 @@ impl Scenario {
                     let longest_hold = random.pick(&[5, 100, 800]) * MILLIS;
                     for _ in 0..random.between(1, 40) {
                         let longest = if random.chance(30_000) { CALM } else { longest_hold };
-                        let (at, hold) =
-                            (time(random, start..start + spread), time(random, MILLIS..longest));
+                        let at = time(random, start..start + spread);
+                        let hold = time(random, MILLIS..longest);
                         self.callers
                             .push(self.vary(random, Caller { process, at, mode, hold, ..plain }));
                     }
@@ -356,7 +359,8 @@ impl Scenario {
         }
         let longest = random.pick(&[4 * self.round_trip, POLL, CALM]);
         let limit = time(random, MILLIS..longest);
-        let (timeout, cancel) = (Wait::Timeout(limit), Wait::Cancel(limit));
+        let timeout = Wait::Timeout(limit);
+        let cancel = Wait::Cancel(limit);
         let shares = self.workload == Workload::Mixed && random.coin();
         Caller {
             mode: random.pick(if shares { &[Mode::Reader, Mode::Permit] } else { &EXCLUSIVE }),

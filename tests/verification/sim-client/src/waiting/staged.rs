@@ -1,5 +1,5 @@
-//! Cases for the rules of the local queue that random callers rarely need, or whose loss stays within
-//! the bounds of the general oracles.
+//! Cases for the rules of the local queue that random callers rarely need, or whose loss stays
+//! within the bounds of the general oracles.
 
 use tenure::Token;
 

@@ -78,7 +78,8 @@ pub(super) enum Topic {
 
 impl World {
     pub(super) fn new(scenario: &Scenario, history: History, report: Report) -> Arc<Self> {
-        let (time, random) = (RealTime::start(), Random::new(!scenario.seed));
+        let time = RealTime::start();
+        let random = Random::new(!scenario.seed);
         TIME.set(Some(time));
         let state = State {
             servers: Servers::default(),
@@ -122,9 +123,11 @@ impl World {
 
     /// Runs one atomic step of the store, records its new state, and sends the wake-ups.
     pub(super) fn step<T>(self: &Arc<Self>, step: impl FnOnce(&mut State) -> T) -> T {
-        let (state, now) = (&mut *self.state(), self.time.now());
+        let state = &mut *self.state();
+        let now = self.time.now();
         state.servers.etcd.expire(now);
         let result = step(state);
+
         let etcd = &state.servers.etcd;
         let fired: Vec<_> = state.etcd_watches.extract_if(.., |(key, _)| !etcd.has(key)).collect();
         for (_, watch) in fired {

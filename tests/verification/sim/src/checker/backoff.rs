@@ -121,11 +121,13 @@ impl Backoff {
         *self.pause_for(request) = Some(pause);
     }
 
-    /// Waives the backoff after a failed renewal, because a short TTL may leave no time for it (D7).
+    /// Waives the backoff after a failed renewal, because a short TTL may leave no time for it
+    /// (D7).
     pub(super) fn allow_early_retry(&mut self) {
         let (failed_at, allowed_at) = self.last_failure;
         if let Some(pause) = self.acquire_or_renew.as_mut().filter(|it| it.from == failed_at) {
-            (pause.until, pause.jittered) = (allowed_at, false);
+            pause.until = allowed_at;
+            pause.jittered = false;
         }
     }
 
@@ -157,10 +159,10 @@ impl Backoff {
 
     /// Checks that `request` is not sent before its pause ends.
     pub(super) fn check_send(&mut self, request: Request, now: Micros) -> Result<(), Violation> {
-        let (per_entry, hinted) = (self.per_entry, self.hinted);
+        let Self { per_entry, hinted, .. } = *self;
         let Some(pause) = self.pause_for(request).take() else { return Ok(()) };
         let another = per_entry && pause.nonce != request.nonce();
-        let exempt = another || pause.ends_on_hint && hinted;
+        let exempt = another || (pause.ends_on_hint && hinted);
         if pause.ends_on_hint && !another && now < pause.until {
             self.hinted = false;
         }
@@ -221,7 +223,8 @@ impl Backoff {
 pub(super) fn pause_after(failure: Failure, ttl: Micros, retried: bool) -> (Micros, Micros) {
     let ttl = ttl.min(MAX_BACKOFF_TTL);
     // Half of the initial backoff, and the maximum backoff.
-    let (shortest, longest) = (ttl / 128, ttl / 12);
+    let shortest = ttl / 128;
+    let longest = ttl / 12;
     match failure {
         Failure::Refused { permanent: true, .. } if !retried => (Micros::MAX, Micros::MAX),
         Failure::Refused { retry_after: Some(after), .. } => {

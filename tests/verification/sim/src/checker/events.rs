@@ -59,7 +59,7 @@ impl Checker {
     /// Checks that the machine wakes in time for its next retry or cleanup, and has no unreported
     /// result.
     fn check_wake_time(&mut self, held: Option<Held>) -> Result<(), Violation> {
-        let (now, wake_at) = (self.now, self.wake_at);
+        let Self { now, wake_at, .. } = *self;
         let acquiring = self.stage == Stage::Waiting && self.grant.is_none();
         let renewing = held.is_some() && matches!(self.stage, Stage::Acquired | Stage::AtRisk);
         let only_cleanup = self.in_flight.iter().all(|sent| Class::of(sent.request).is_cleanup());

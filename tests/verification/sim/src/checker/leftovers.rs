@@ -51,7 +51,9 @@ impl Leftovers {
     fn note_overflow(&mut self) {
         if self.open.len() + self.unconfirmed.len() > self.capacity {
             let nonces: BTreeSet<_> = self.open.values().chain(&self.unconfirmed).collect();
-            self.overflowed |= nonces.len() > self.capacity;
+            if nonces.len() > self.capacity {
+                self.overflowed = true;
+            }
         }
     }
 
@@ -104,7 +106,9 @@ impl Leftovers {
         let open = self.open.values().enumerate();
         let first = |(at, nonce)| !self.open.values().take(at).any(|known| known == nonce);
         let distinct = open.filter(|one| first(*one)).take(self.capacity + 1).count();
-        self.overflowed |= distinct + in_progress > self.capacity;
+        if distinct + in_progress > self.capacity {
+            self.overflowed = true;
+        }
         self.overflowed
     }
 

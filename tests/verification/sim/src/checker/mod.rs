@@ -257,7 +257,7 @@ impl Checker {
             | AnyInput::Tick
             | AnyInput::Election(_) => None,
         };
-        self.planned_wake = self.wake_at.filter(|_| self.drained);
+        self.planned_wake = if self.drained { self.wake_at } else { None };
         if went_back {
             self.leftovers.iter_mut().for_each(Leftovers::disable_check);
             self.in_flight.clear();
@@ -555,7 +555,8 @@ impl Checker {
 
     /// If this input ended the lease, records which loss reasons are correct.
     fn note_loss(&mut self, before: &Before, input: &AnyInput, held: Option<Held>) {
-        let Some(last) = self.held.take().filter(|_| held.is_none()) else { return };
+        let last = self.held.take();
+        let (Some(last), None) = (last, held) else { return };
         let timed = matches!(last.basis, Basis::Term { .. });
         self.loss_reasons = match *input {
             _ if before.went_back => vec![LossReason::ClockWentBack],

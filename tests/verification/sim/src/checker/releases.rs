@@ -127,14 +127,13 @@ impl Releases {
         // If an earlier cleanup of this nonce has expired, this request starts a new one.
         self.remove_expired(now);
         let Some(pending) = self.find(site, nonce) else {
-            let (not_before, due, must_disconnect) = (0, 0, false);
             self.pending.push(Cleanup {
                 site,
                 nonce,
                 expires: (max_lifetime, max_lifetime),
-                not_before,
-                due,
-                must_disconnect,
+                not_before: 0,
+                due: 0,
+                must_disconnect: false,
                 is_disconnect,
                 done: false,
             });
@@ -148,7 +147,8 @@ impl Releases {
         }
         pending.is_disconnect = is_disconnect;
         pending.done = false;
-        let (not_before, closes) = (pending.not_before, pending.must_disconnect);
+        let not_before = pending.not_before;
+        let closes = pending.must_disconnect;
         require(is_disconnect || !closes, "S10", || {
             format!("{request:?} on a session that must be disconnected")
         })?;
@@ -207,7 +207,9 @@ impl Releases {
         let Some(pending) = self.find(site, request.nonce()) else { return };
         pending.not_before = now.saturating_add(shortest);
         pending.due = now.saturating_add(longest);
-        pending.must_disconnect |= session && (permanent || failure == Failure::Unknown);
+        if session && (permanent || failure == Failure::Unknown) {
+            pending.must_disconnect = true;
+        }
     }
 
     /// Allows an immediate new cleanup of `nonce`, whose acquire may have been executed after the
@@ -225,7 +227,9 @@ impl Releases {
 
     pub(super) fn session_lost(&mut self, nonce: Nonce) {
         for in_flight in &mut self.in_flight {
-            in_flight.take_if(|(_, in_flight)| *in_flight == nonce);
+            if in_flight.is_some_and(|(_, in_flight)| in_flight == nonce) {
+                *in_flight = None;
+            }
         }
         self.pending.retain(|pending| pending.nonce != nonce);
         self.on_possible_late_effect(nonce);
@@ -256,7 +260,8 @@ impl Releases {
     /// Checks that the release reports a loss if it proves one, and only then.
     pub(super) fn check_found_gone(&self, found_gone: bool, now: Micros) -> Result<(), Violation> {
         let Some(app_release) = &self.app_release else { return Ok(()) };
-        let (gone, tolerated) = (count_true(&app_release.gone), self.sites - self.majority);
+        let gone = count_true(&app_release.gone);
+        let tolerated = self.sites - self.majority;
         // A quorum does not ask the nodes that it knows not to have the lock.
         let skipped = if self.quorum { self.sites - count_true(&app_release.sent) } else { 0 };
         require(!found_gone || gone + skipped > tolerated, "S9", || {
@@ -298,7 +303,7 @@ impl Releases {
         result_pending: bool,
         overflowed: bool,
     ) -> Result<(), Violation> {
-        if let Some(app_release) = self.app_release.as_ref().filter(|_| result_pending) {
+        if result_pending && let Some(app_release) = &self.app_release {
             let expired = app_release.first.is_some_and(|first| first + self.max_lifetime <= now);
             require(self.session || !expired, "L5", || {
                 format!(
@@ -317,7 +322,7 @@ impl Releases {
             !pending.done && unexpired && self.in_flight[pending.site].is_none()
         };
         let certain = !overflowed && now > self.unchecked_until;
-        for pending in self.pending.iter().filter(|_| certain).filter(idle) {
+        for pending in self.pending.iter().filter(|pending| certain && idle(pending)) {
             require(!pending.must_disconnect || pending.is_disconnect, "L5", || {
                 format!("a session was not disconnected: {pending:?}")
             })?;

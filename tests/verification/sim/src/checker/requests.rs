@@ -95,7 +95,9 @@ impl Checker {
                 if before.held.is_none() && held.is_some() {
                     self.granted(nonce, token, before.highest, coverage);
                     self.check_usable_on_grant(held)?;
-                } else if let (Promise::Term(ttl), true, None) = (promise, awaited, held)
+                } else if awaited
+                    && held.is_none()
+                    && let Promise::Term(ttl) = promise
                     && self.deductions.usable(ttl) <= self.grace
                 {
                     self.wait.unusable_ttl();
@@ -115,7 +117,10 @@ impl Checker {
                 // attempt's first send (D2).
                 let since = sent_at.min(self.first_sent_at);
                 let lasts = since + self.deductions.usable(ttl) > self.now;
-                if let (Some(longest), true, true) = (retry_after, awaited, lasts) {
+                if awaited
+                    && lasts
+                    && let Some(longest) = retry_after
+                {
                     self.backoff.queued(nonce, self.now, longest);
                 }
                 self.justify(nonce, sent_at, ttl);
@@ -403,12 +408,14 @@ impl Checker {
             };
             self.justified = self.justified.map(|(nonce, at)| (nonce, at.min(effect)));
         }
-        if let (Request::Store(RequestKind::Renew { term: ttl, .. }), None) = (request, &self.grant)
+        if let Request::Store(RequestKind::Renew { term: ttl, .. }) = request
+            && self.grant.is_none()
+            && self.last_ttl.is_some_and(|last| last > ttl)
         {
             // The same applies to a queue entry, whose grant then has the requested TTL.
-            self.ttl_is_ambiguous |= self.last_ttl.is_some_and(|last| last > ttl);
+            self.ttl_is_ambiguous = true;
         }
-        if let (Request::Node(NodeRequest::Lock { nonce, guess, .. }), false) = (request, regains) {
+        if !regains && let Request::Node(NodeRequest::Lock { nonce, guess, .. }) = request {
             match &mut self.offered {
                 Some((last, token, sites)) if (*last, *token) == (nonce, guess) => sites.push(site),
                 offered => *offered = Some((nonce, guess, vec![site])),
@@ -423,7 +430,9 @@ impl Checker {
             }
             self.check_retry_window()?;
             self.votes.begin_lock(site, self.now);
-            self.send_count += u32::from(site == 0);
+            if site == 0 {
+                self.send_count += 1;
+            }
         }
         if request.acquires() {
             self.leftovers[site].open(op, nonce);
@@ -441,7 +450,9 @@ impl Checker {
             self.watched = Some(nonce);
         }
         if let Request::Store(RequestKind::Unwatch { .. }) = request {
-            self.watched.take_if(|watched| *watched == nonce);
+            if self.watched == Some(nonce) {
+                self.watched = None;
+            }
             self.in_flight.retain(|sent| Class::of(sent.request) != Class::Watch);
         }
         self.in_flight.push(Sent { op, site, request, at: self.now, respond_by });

@@ -72,7 +72,9 @@ impl Votes {
     /// Records that `sent` produced no vote. Returns whether it was a `Lock` whose round had
     /// already failed or been replaced.
     pub(super) fn fail(&mut self, sent: &Sent) -> bool {
-        self.failed += usize::from(sent.request.renews() && sent.at == self.renewal);
+        if sent.request.renews() && sent.at == self.renewal {
+            self.failed += 1;
+        }
         if !sent.request.acquires() {
             return false;
         }
@@ -122,7 +124,8 @@ impl Checker {
             return Ok(false);
         };
         let Request::Node(request) = sent.request else { return Ok(false) };
-        let (site, nonce) = (sent.site, sent.request.nonce());
+        let site = sent.site;
+        let nonce = sent.request.nonce();
         match (request, reply) {
             (NodeRequest::Lock { .. }, NodeReply::Locked { nonce: named, .. })
                 if named != nonce =>
@@ -218,7 +221,9 @@ impl Checker {
         // If the round has already failed, the machine may ignore this reply.
         let undecided = self.votes.nodes - gone - self.votes.failed >= self.votes.majority;
         let fatal = self.votes.nodes - gone <= self.votes.majority;
-        self.votes.gone[sent.site] |= sent.at == self.votes.renewal;
+        if sent.at == self.votes.renewal {
+            self.votes.gone[sent.site] = true;
+        }
         if self.nonce() == Some(sent.request.nonce()) && fatal {
             let lost = held.is_none() || !undecided;
             return require(lost, "S5", || format!("held after {} nodes had lost it", gone + 1));

@@ -30,7 +30,7 @@ impl WaitState {
     pub(super) fn new(wait: Wait, now: Micros) -> Self {
         let limit = if let Wait::Until(at) = wait { Some(at.as_micros()) } else { None };
         let once = wait == Wait::Once || limit.is_some_and(|limit| limit <= now);
-        Self { once, limit: limit.filter(|_| !once), ..Self::default() }
+        Self { once, limit: if once { None } else { limit }, ..Self::default() }
     }
 
     pub(super) fn cancel(&mut self) {
@@ -71,7 +71,7 @@ impl WaitState {
 
     /// Checks that a `Denied` is not premature, and that its reason is true.
     pub(super) fn check_denial(&self, reason: DenyReason, now: Micros) -> Result<(), Violation> {
-        let enough = self.once && self.request_ended
+        let enough = (self.once && self.request_ended)
             || self.may_give_up
             || self.refused_permanently
             || self.ttl_unusable;
@@ -107,8 +107,10 @@ impl WaitState {
         on(self.once && self.answered, "C5", "its single try has failed")?;
         on(self.refused_permanently, "L6", "it was refused permanently")?;
         on(self.ttl_unusable, "L6", "the granted TTL is too short to use")?;
-        let oversleeps = wake_at.is_none_or(|at| Some(at.as_micros()) > self.limit);
-        require(self.limit.is_none() || !oversleeps, "C5", || {
+
+        let wakes_in_time =
+            self.limit.is_none_or(|limit| wake_at.is_some_and(|at| at.as_micros() <= limit));
+        require(wakes_in_time, "C5", || {
             format!("sleeps until {wake_at:?}, but the wait times out at {:?}", self.limit)
         })
     }

@@ -102,7 +102,8 @@ impl<'p> World<'p> {
             command_at: 0,
         };
         let clients = plan.drivers.iter().zip(1..).map(client).collect();
-        let (events, stores) = (EventQueue::new(), Stores::new(plan.store));
+        let events = EventQueue::new();
+        let stores = Stores::new(plan.store);
         Self { plan, random, now: 1, events, stores, clients, free_since: 0, tally }
     }
 

@@ -34,7 +34,7 @@ pub(super) struct Oracle<'p> {
     /// Whether `Acquire` was called during this generation.
     acquired_again: bool,
     /// When the last generation began that ended with a release.
-    last_turn: Micros,
+    last_released_start: Micros,
     has_released: bool,
 }
 
@@ -47,7 +47,7 @@ impl<'p> Oracle<'p> {
             since: 0,
             started: 0,
             acquired_again: false,
-            last_turn: 0,
+            last_released_start: 0,
             has_released: false,
         }
     }
@@ -55,13 +55,17 @@ impl<'p> Oracle<'p> {
     pub(super) fn on_acquire(&mut self, now: Micros, once: bool) {
         self.acquired_again = self.stage != Stage::Closed;
         if !self.acquired_again {
-            (self.started, self.has_released) = (now, false);
-            (self.stage, self.since) = (if once { Stage::Trying } else { Stage::Waiting }, now);
+            self.started = now;
+            self.has_released = false;
+            self.stage = if once { Stage::Trying } else { Stage::Waiting };
+            self.since = now;
         }
     }
 
     pub(super) const fn on_release(&mut self, now: Micros) {
-        (self.stage, self.since, self.has_released) = (Stage::Releasing, now, true);
+        self.stage = Stage::Releasing;
+        self.since = now;
+        self.has_released = true;
     }
 
     pub(super) fn on_event(
@@ -86,7 +90,7 @@ impl<'p> Oracle<'p> {
             | (Event::Released { .. }, Stage::Releasing) => Stage::Closing,
             (Event::Closed, Stage::Closing) => {
                 if self.has_released {
-                    self.last_turn = self.started;
+                    self.last_released_start = self.started;
                 }
                 Stage::Closed
             }
@@ -96,7 +100,8 @@ impl<'p> Oracle<'p> {
         Ok(())
     }
 
-    /// Checks that nothing fails while a majority is healthy, and that a refusal is reported as one.
+    /// Checks that nothing fails while a majority is healthy, and that a refusal is reported as
+    /// one.
     fn check_event(&self, now: Micros, event: Event, tally: &mut Tally) -> Result<(), Violation> {
         let store = self.plan.store;
         match event {
@@ -156,8 +161,8 @@ impl<'p> Oracle<'p> {
         })
     }
 
-    /// Returns how long an acquire or a release may take. A blocking driver may wait for one timeout
-    /// of each silent node. Another may wait for one node's vote on the token.
+    /// Returns how long an acquire or a release may take. A blocking driver may wait for one
+    /// timeout of each silent node. Another may wait for one node's vote on the token.
     fn step_time(&self, now: Micros) -> Micros {
         let silent = self.plan.count(Health::Silent, self.since, now);
         self.plan.round_trips()
@@ -177,15 +182,15 @@ impl<'p> Oracle<'p> {
     /// Returns whether the last release has already failed on the nodes that are silent now.
     fn knows_silent_nodes(&self, now: Micros) -> bool {
         let phase_start = now - now % PHASE;
-        self.driver == Driver::Draining && self.last_turn > phase_start
+        self.driver == Driver::Draining && self.last_released_start > phase_start
     }
 
-    /// Returns whether refusals have ruled out a majority during the whole stage, and no silent node
-    /// can have delayed them.
+    /// Returns whether refusals have ruled out a majority during the whole stage, and no silent
+    /// node can have delayed them.
     fn is_refused(&self, now: Micros) -> bool {
         let count = |health| self.plan.count(health, now, now);
         2 * count(Health::Refusing) >= self.plan.store.nodes() as u64
             && (count(Health::Silent) == 0
-                || self.driver != Driver::Blocking && self.plan.drivers.len() == 1)
+                || (self.driver != Driver::Blocking && self.plan.drivers.len() == 1))
     }
 }

@@ -88,7 +88,8 @@ impl Plan {
         let nodes = store.nodes();
         let drivers = [Driver::Draining, Driver::Blocking, Driver::Interleaving];
         let clients = random.between(1, 2);
-        // The slowest link that the core's README allows. Contention on it has no useful time limit.
+        // The slowest link that the core's README allows. Contention on it has no useful time
+        // limit.
         let slowest = ATTEMPT_TIMEOUT / (2 * nodes as u64 + 2) / 2;
         let is_slow = nodes > 1 && clients == 1 && random.coin();
         Self {
@@ -151,7 +152,8 @@ impl Plan {
         &self.health[(now / PHASE) as usize]
     }
 
-    /// Returns the largest number of nodes that have had this health at once, from `start` to `end`.
+    /// Returns the largest number of nodes that have had this health at once, from `start` to
+    /// `end`.
     pub(super) fn count(&self, health: Health, start: Micros, end: Micros) -> u64 {
         let phases = self.health[(start / PHASE) as usize..=(end / PHASE) as usize].iter();
         let counts = phases.map(|nodes| nodes.iter().filter(|node| **node == health).count());

@@ -46,7 +46,8 @@ impl Stores {
     pub(super) fn execute(&mut self, now: Micros, request: AnyOutput) -> Option<AnyInput> {
         Some(match request {
             AnyOutput::Request { site, op, request: Request::Node(request), .. } => {
-                let (node, effects) = (&mut self.nodes[site], &mut Effects::default());
+                let node = &mut self.nodes[site];
+                let effects = &mut Effects::default();
                 node.advance(now, effects);
                 AnyInput::Answered { op, answer: Answer::Node(node.answer(now, request, effects)?) }
             }
@@ -74,7 +75,8 @@ impl Stores {
         };
         let is_renewal = matches!(request, RequestKind::Renew { .. });
         if fails_over && is_renewal && now > self.last_failover + FAILOVER_INTERVAL {
-            (self.last_failover, self.published) = (now, None);
+            self.last_failover = now;
+            self.published = None;
             return None;
         }
         if let RequestKind::Acquire { term, .. } | RequestKind::Renew { term, .. } = &mut request {

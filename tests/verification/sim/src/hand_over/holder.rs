@@ -49,9 +49,17 @@ impl Holder {
 
     pub(super) fn handle(&mut self, now: Instant, input: Input, tally: &mut Tally) {
         match input {
-            Input::Acquire { .. } => (self.renewal, self.has_renewed) = (None, false),
-            Input::Reply { op, reply: Reply::Renewed { .. }, .. } => {
-                self.has_renewed |= self.renewal.take_if(|it| it.0 == op && now < it.1).is_some();
+            Input::Acquire { .. } => {
+                self.renewal = None;
+                self.has_renewed = false;
+            }
+            Input::Reply { op, reply: Reply::Renewed { .. }, .. }
+                if self
+                    .renewal
+                    .is_some_and(|(sent, respond_by)| sent == op && now < respond_by) =>
+            {
+                self.renewal = None;
+                self.has_renewed = true;
             }
             Input::Reply { reply: Reply::Granted { nonce, promise, .. }, .. } => {
                 self.has_short_grant = promise != Promise::Term(self.lease.config().term());
@@ -82,12 +90,15 @@ impl Holder {
             return check(self.held(now) == before, "a failed detach changed the lease")
                 .map(|()| None);
         };
+
         let grace = self.lease.config().grace();
-        let usable = before.filter(|it| it.0 == grant.token && it.1.saturating_since(now) > grace);
+        let usable = before
+            .filter(|(token, until)| *token == grant.token && until.saturating_since(now) > grace);
         check(usable.is_some(), "detached in or after the grace period")?;
         check(self.renewal.is_none(), "detached although the last renewal has not succeeded")?;
         check(self.has_renewed || !self.has_short_grant, "a short grant was detached")?;
         check(self.held(now).is_none(), "the lease is held after its detach")?;
+
         tally.count(seen::DETACHED);
         tally.count_if(self.has_short_grant, seen::TOPPED_UP);
         self.detached.push(grant.nonce);

@@ -1,7 +1,7 @@
 //! Two real `Lease`s that compete for a lock and detach it, and the tickets that result (S45).
 //!
-//! Messages are lost, delayed and duplicated, timers are late, and the clients' clock is at the drift
-//! bound. The store's clock is the true time.
+//! Messages are lost, delayed and duplicated, timers are late, and the clients' clock is at the
+//! drift bound. The store's clock is the true time.
 
 mod holder;
 mod seen;
@@ -113,7 +113,9 @@ impl<'t> World<'t> {
             Step::Input(client, input) => {
                 self.holders[client].handle(now, input, self.tally);
                 // Sometimes the application detaches before the events of this input are polled.
-                self.holders[client].detaching |= self.random.chance(20_000);
+                if self.random.chance(20_000) {
+                    self.holders[client].detaching = true;
+                }
                 self.drive(client)?;
             }
             Step::Detach(client) => {
@@ -124,7 +126,8 @@ impl<'t> World<'t> {
                 if let RequestKind::Acquire { term: ttl, .. } = &mut kind {
                     *ttl = self.first_ttl;
                 }
-                let (client, reply) = (op.instance as usize, self.lock.execute(self.now, kind));
+                let client = op.instance as usize;
+                let reply = self.lock.execute(self.now, kind);
                 let is_late = self.holders[client].detached.contains(&kind.nonce());
                 self.tally.count_if(
                     is_late && matches!(reply, Reply::Renewed { .. }),
@@ -187,15 +190,16 @@ impl<'t> World<'t> {
         self.lock.expiry(grant.token).map(|expiry| Duration::from_micros(expiry - self.now))
     }
 
-    /// The store keeps each grant for as long as a machine or a ticket relies on it. This implies S1.
+    /// The store keeps each grant for as long as a machine or a ticket relies on it. This implies
+    /// S1.
     fn check_deadlines(&mut self) -> Result<(), Violation> {
         let now = self.instant();
         self.tickets.retain(|(_, until)| now < *until);
         let held = self.holders.iter().filter_map(|holder| holder.held(now));
         held.chain(self.tickets.iter().copied()).try_for_each(|(token, until)| {
-            let (end, expiry) =
-                (self.clock.when(self.now, until.as_micros()), self.lock.expiry(token));
-            require(Some(end + QUANTUM) <= expiry, "S2", || {
+            let end = self.clock.when(self.now, until.as_micros());
+            let expiry = self.lock.expiry(token);
+            require(expiry.is_some_and(|expiry| end + QUANTUM <= expiry), "S2", || {
                 format!("token {token} is relied on until {end} µs, but expires at {expiry:?}")
             })
         })

@@ -127,7 +127,8 @@ impl<'t> World<'t> {
     /// Plans each start on one machine: at the boundaries of its periods, or at any time.
     fn add_machine(&mut self, clock: &Clock, old: bool, [before, after]: [Timetable; 2]) {
         let edited = self.random.between(LENGTH / 3, LENGTH / 2);
-        let (punctual, mut at) = (self.random.coin(), 0);
+        let punctual = self.random.coin();
+        let mut at = 0;
         while at < LENGTH {
             let timetable = if at < edited { before } else { after };
             let timetable = if old { timetable.without_explicit_periods() } else { timetable };
@@ -150,7 +151,8 @@ impl<'t> World<'t> {
         intended: Micros,
         start: Micros,
     ) {
-        let (id, now) = (self.processes.len(), clock.read(start));
+        let id = self.processes.len();
+        let now = clock.read(start);
         let scheduled = timetable.scheduled(intended, now);
         self.oracle.launched(old, timetable, scheduled);
         let check = if old {
@@ -258,7 +260,10 @@ impl<'t> World<'t> {
                 }
                 Output::Wait(next) => {
                     let Process { clock, wake_at, .. } = &mut self.processes[id];
-                    if let Some(next) = next.filter(|_| next != std::mem::replace(wake_at, next)) {
+                    if let Some(next) = next
+                        && *wake_at != Some(next)
+                    {
+                        *wake_at = Some(next);
                         let at = clock.when(self.now + 1, next.as_micros());
                         self.events.add(at, (id, SimEvent::Lease(Input::Tick)));
                     }
@@ -280,7 +285,8 @@ impl<'t> World<'t> {
 
     /// Performs the next step of the period check.
     fn proceed(&mut self, id: usize) -> Result<(), Violation> {
-        let (now, step) = (self.reading(id), self.processes[id].check.poll());
+        let now = self.reading(id);
+        let step = self.processes[id].check.poll();
         let starts_job = step == PeriodStep::Run && self.holds(id);
         let span = if starts_job { self.random.pick(&[1, 10, 30]) * SECONDS } else { 40 * MILLIS };
         for fault in [SimEvent::Crash, SimEvent::Pause, SimEvent::Terminate] {
@@ -309,7 +315,8 @@ impl<'t> World<'t> {
 
     fn send(&mut self, id: usize) -> Result<(), Violation> {
         let Process { check, attempt, .. } = &self.processes[id];
-        let (PeriodStep::Raise { seconds }, attempt) = (check.poll(), *attempt) else {
+        let attempt = *attempt;
+        let PeriodStep::Raise { seconds } = check.poll() else {
             unreachable!("only an answer changes the step");
         };
         if let Some(failure) = self.network.refusal(&mut self.random, self.now, false) {
@@ -327,7 +334,8 @@ impl<'t> World<'t> {
         id: usize,
         result: Result<(Option<u64>, Micros), RecordFailure>,
     ) -> Result<(), Violation> {
-        let (now, holds) = (self.reading(id), self.holds(id));
+        let now = self.reading(id);
+        let holds = self.holds(id);
         let Process { check, attempt, first_attempt: (first, since), .. } = &mut self.processes[id];
         let failure = match result {
             Ok((higher, before)) => {

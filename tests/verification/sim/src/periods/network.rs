@@ -51,6 +51,6 @@ impl Network {
     /// Returns how long a request or a reply takes, or `None` if it is lost.
     pub(super) fn delay(&self, random: &mut Random) -> Option<Micros> {
         let longest = if random.chance(self.faults) { 40 * SECONDS } else { 50 * MILLIS };
-        (!random.chance(self.faults)).then(|| random.between(1, longest))
+        if random.chance(self.faults) { None } else { Some(random.between(1, longest)) }
     }
 }

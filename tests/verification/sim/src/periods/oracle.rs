@@ -33,7 +33,8 @@ struct Run {
     scheduled: Micros,
     period: (Micros, Micros),
     job: Job,
-    /// The record when the lock was granted, and at the first and the last request that was answered.
+    /// The record when the lock was granted, and at the first and the last request that was
+    /// answered.
     at_grant: Micros,
     at_first: Option<Micros>,
     at_last: Micros,
@@ -58,7 +59,7 @@ impl<'t> Oracle<'t> {
         Self { runs: Vec::new(), record: 0, writers: BTreeMap::new(), outcomes_only, tally }
     }
 
-    /// Runs are numbered in the order of these calls.
+    /// Records a new run. Runs are numbered in the order of these calls.
     pub(super) fn launched(&mut self, old: bool, timetable: Timetable, scheduled: Micros) {
         let period = timetable.period(scheduled);
         self.runs.push(Run {
@@ -94,9 +95,10 @@ impl<'t> Oracle<'t> {
         require(right, "S42", || format!("sends {seconds} instead of {expected}: {run:?}"))
     }
 
-    /// Returns the record before the request.
+    /// Applies a request to the record, and returns the record's previous value.
     pub(super) fn executed(&mut self, run: usize, seconds: u64, abandoned: bool) -> Micros {
-        let (before, value) = (self.record, seconds * SECONDS);
+        let before = self.record;
+        let value = seconds * SECONDS;
         if value >= before {
             self.record = value;
             self.writers.entry(value).or_default().push(run);
@@ -123,7 +125,7 @@ impl<'t> Oracle<'t> {
     /// Giving up allows a repeat only after the documented time, or after a permanent refusal.
     pub(super) fn gave_up(&mut self, run: usize, why: RecordFailure, after: Micros, ttl: Micros) {
         let old = self.runs[run].old;
-        if why == RecordFailure::Permanent || old && why == RecordFailure::Denied {
+        if why == RecordFailure::Permanent || (old && why == RecordFailure::Denied) {
             self.allow_repeat(run, seen::TWICE_REFUSED);
         } else if after >= 30 * SECONDS && (old || after >= ttl) {
             self.allow_repeat(run, seen::TWICE_OUTAGE);
@@ -136,7 +138,7 @@ impl<'t> Oracle<'t> {
         require(run.at_grant <= run.scheduled, "S40", || format!("runs although done: {run:?}"))?;
         let record = run.at_first.unwrap_or(Micros::MAX);
         let claim_stands = run.at_last <= run.until.next_multiple_of(SECONDS);
-        let due = self.outcomes_only || record <= run.scheduled && claim_stands;
+        let due = self.outcomes_only || (record <= run.scheduled && claim_stands);
         require(due, "S42", || format!("runs although not due: {run:?}"))?;
 
         let earlier = self.runs.iter().filter(|other| other.job != Job::NotStarted);
@@ -152,6 +154,7 @@ impl<'t> Oracle<'t> {
                 _ => {}
             }
         }
+
         let kind = run.timetable.kind;
         let new_record = self.is_from_new_client(record);
         self.tally.count_if(run.old && new_record, seen::RUN_OLD_AFTER_NEW);
@@ -209,7 +212,7 @@ impl<'t> Oracle<'t> {
         Ok(())
     }
 
-    /// The complete list of the reasons for which a skip may come without a warning.
+    /// Returns why a skip may come without a warning. This is the complete list of such reasons.
     fn reason_for_silence(&self, run: &Run, now: Micros) -> Option<&'static str> {
         let record = run.at_last;
         let writers = || self.writers.get(&record).into_iter().flatten().map(|it| &self.runs[*it]);

@@ -68,7 +68,9 @@ impl HandOffStore {
         {
             self.owner = None;
             effects.expired += 1;
-            effects.unclaimed |= !owner.claimed;
+            if !owner.claimed {
+                effects.unclaimed = true;
+            }
         }
     }
 
@@ -265,7 +267,8 @@ mod tests {
                         }
                         Output::Event { .. } => {}
                         Output::Request { op, kind, .. } => {
-                            let (request, timeout) = (Request::Store(kind), 0);
+                            let request = Request::Store(kind);
+                            let timeout = 0;
                             if let Some(answer) = self.notifications[client].answer(now, request) {
                                 self.effects.answers.push((client, op, answer));
                                 continue;

@@ -141,8 +141,8 @@ impl NodeStore {
         self.data.owner = Some(owner);
         let remaining = if self.plan.reports_remaining { owner.expires - now } else { owner.ttl };
         let accepted = self.accept(nonce, guess, effects);
-        let (ttl, counter) = (Duration::from_micros(remaining), self.data.counter);
-        NodeReply::Locked { nonce, term: ttl, accepted, counter }
+        let ttl = Duration::from_micros(remaining);
+        NodeReply::Locked { nonce, term: ttl, accepted, counter: self.data.counter }
     }
 
     fn raise(&mut self, nonce: Nonce, token: Token, effects: &mut Effects) -> NodeReply {

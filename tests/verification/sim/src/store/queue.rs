@@ -75,7 +75,9 @@ impl QueueStore {
         let had_owner = self.claimed().is_some();
         self.entries.retain(|entry| now < entry.expires);
         if first != self.first() {
-            effects.expired += u32::from(had_owner);
+            if had_owner {
+                effects.expired += 1;
+            }
             self.hint(effects);
         }
     }

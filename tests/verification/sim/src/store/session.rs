@@ -113,7 +113,8 @@ impl SessionStore {
     }
 
     fn busy(&self) -> Reply {
-        let holder = self.owner.map(|owner| owner.token).filter(|_| self.plan.reports_holder);
+        let holder =
+            if self.plan.reports_holder { self.owner.map(|owner| owner.token) } else { None };
         Reply::Busy { retry_after: None, holder }
     }
 }

@@ -62,7 +62,7 @@ impl<'t> World<'t> {
         let config = LeaseConfig::builder().ttl(Duration::from_micros(TTL)).build();
         let config = config.unwrap_or_else(|error| unreachable!("{error}"));
         let length = random.pick(&[1, 5, 12, 30]) * SECONDS;
-        let grace = random.coin().then(|| random.between(0, length - 1));
+        let grace = if random.coin() { Some(random.between(0, length - 1)) } else { None };
         let limit = TimeLimit::new(
             Duration::from_micros(length),
             grace.map(Duration::from_micros),
@@ -89,7 +89,8 @@ impl<'t> World<'t> {
             // The process may be suspended. Everything that it missed then happens at once.
             let pause = if self.random.chance(self.faults / 10) { TTL } else { 0 };
             self.now = self.now.max(at + self.random.between(0, pause));
-            let (now, held) = (self.instant(), self.lease.held(self.instant()).is_some());
+            let now = self.instant();
+            let held = self.lease.held(now).is_some();
             let input = match sim_event {
                 SimEvent::Lease(input) => input,
                 SimEvent::Executes(op, kind) => {
@@ -146,9 +147,14 @@ impl<'t> World<'t> {
                 }
             }
         };
-        if let Some(at) = next.filter(|_| next != std::mem::replace(&mut self.wake_at, next)) {
+
+        if let Some(at) = next
+            && self.wake_at != next
+        {
+            self.wake_at = next;
             self.events.add(at.as_micros(), SimEvent::Lease(Input::Tick));
         }
+
         let validity = self.lease.held(now).map(|held| (held.basis, self.limit.cap(held.basis)));
         self.oracle.waits(self.now, self.limit.due(), validity)
     }

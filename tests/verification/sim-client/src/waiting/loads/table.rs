@@ -38,7 +38,8 @@ fn parse_row(line: &'static str, seed: u64) -> Option<Row> {
     scenario.round_trips = round_trips;
     scenario.arrivals_end = parse_millis(length)?;
 
-    // The table's exclusive lock is that of the bindings, which holds off readers once it has seen one.
+    // The table's exclusive lock is that of the bindings, which holds off readers once it has seen
+    // one.
     let mode = match split_argument(lock) {
         ("exclusive", "") => Mode::LazyWriter,
         ("reader", "") => Mode::Reader,

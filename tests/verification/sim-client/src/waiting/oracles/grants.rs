@@ -13,16 +13,24 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
     if let Fault::Break(_) = scenario.fault {
         return;
     }
+
     let mut grants = history.grants();
     grants.retain(|(_, hold)| !hold.is_empty());
     for (index, (call, hold)) in grants.iter().enumerate() {
         let mut permits = u32::from(call.caller.mode == Mode::Permit);
         for (earlier, earlier_hold) in &grants[..index] {
             let why = format_args!("{call:?} follows {earlier:?}");
-            report.require(call.token().is_none() || earlier.token() < call.token(), "S36", why);
+            let has_risen = match (earlier.token(), call.token()) {
+                (Some(earlier), Some(later)) => earlier < later,
+                (None, _) | (_, None) => true,
+            };
+            report.require(has_risen, "S36", why);
             if overlap(hold, earlier_hold) {
-                report.require(call.token().or_else(|| earlier.token()).is_none(), "S33", why);
-                permits += u32::from(earlier.caller.mode == Mode::Permit);
+                // Only exclusive grants have a token.
+                report.require(call.token().is_none() && earlier.token().is_none(), "S33", why);
+                if earlier.caller.mode == Mode::Permit {
+                    permits += 1;
+                }
             }
         }
         report.require(
@@ -30,11 +38,12 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
             "S38",
             format_args!("{permits} permits at {call:?}"),
         );
+
         let has_arrived =
             scenario.fault == Fault::None && hold.end + scenario.round_trip < scenario.end;
-        if let Some(token) = call.token().filter(|_| has_arrived) {
-            let (label, own) =
-                (history.labels.get(&token), call.caller.has_label.then(|| call.id.to_string()));
+        if has_arrived && let Some(token) = call.token() {
+            let label = history.labels.get(&token);
+            let own = call.caller.has_label.then(|| call.id.to_string());
             report.require(
                 label == own.as_ref(),
                 "S46",

@@ -20,19 +20,25 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
         let is_occupied =
             history.states_in(&(idle.start..idle.start)).last().is_some_and(|it| !it.is_empty())
                 || history.was_reserved(&idle);
+
         let waiters = history.calls.iter().filter(|it| it.caller.settings != Settings::ShortTtl);
         let waits = waiters.map(|call| {
             let start = idle.start.max(call.caller.at).max(recovered);
             (idle.end.min(call.ended).saturating_sub(start), call)
         });
         let Some((waited, call)) = waits.max_by_key(|(waited, _)| *waited) else { continue };
+
         let excess = waited.saturating_sub(allowed(scenario, history, call, &idle));
         let why =
             format_args!("nothing happened during {idle:?}, {excess} µs too long for {call:?}");
-        report.require(excess == 0 || is_occupied && excess <= budget, "L14", why);
+        report.require(excess == 0 || (is_occupied && excess <= budget), "L14", why);
         budget = budget.saturating_sub(excess);
     }
-    for call in history.calls.iter().filter(|_| scenario.workload != Workload::Overload) {
+
+    if scenario.workload == Workload::Overload {
+        return;
+    }
+    for call in &history.calls {
         report.require(
             call.outcome != Outcome::Waiting,
             "L14",
@@ -81,20 +87,23 @@ fn allowed(
             false
         }
     };
+
     // The pause grows with the time for which the lock has been in use.
     let first = history.calls.iter().filter_map(|it| Some(it.hold()?.start)).min().unwrap_or(0);
-    let in_use =
-        Some(idle.start.saturating_sub(first) + round_trip).filter(|it| *it >= POLL).unwrap_or(0);
+    let since_first = idle.start.saturating_sub(first) + round_trip;
+    let in_use = if since_first >= POLL { since_first } else { 0 };
     let pause = match store {
         _ if call.caller.wait == Wait::Once => 0,
         StoreKind::Notifying => in_use.min(100 * MILLIS),
         StoreKind::Polled | StoreKind::Quorum => POLL.min(in_use / 4),
         StoreKind::Queue | StoreKind::Etcd | StoreKind::Blocking => 0,
     };
+
     // A short TTL costs a request that times out, and the release of its grant.
     let abandoned = if *workload == Workload::ShortTtl { POLL + 4 * round_trip } else { 0 };
     let round_trips = if store.has_queue() || !is_exclusive { 8 } else { 4 };
-    round_trips * round_trip + pause.max(u64::from(polls) * POLL) + abandoned + 2 * MILLIS
+    let poll = if polls { POLL } else { 0 };
+    round_trips * round_trip + pause.max(poll) + abandoned + 2 * MILLIS
 }
 
 /// Returns the spans in which no caller holds the lock, and no grant or first entry of the store
@@ -102,10 +111,14 @@ fn allowed(
 fn idle_spans(scenario: &Scenario, history: &History) -> Vec<Range<Micros>> {
     let only_permits = scenario.callers.iter().all(|it| it.mode == Mode::Permit);
     let capacity = if only_permits { i64::from(scenario.limit) } else { 1 };
+
+    // Each event is a time, and the change in the number of holders.
     let holds = history.calls.iter().filter_map(CallRecord::hold);
-    let changes = history.states.iter().filter(|_| scenario.workload != Workload::ShortTtl);
     let mut events: Vec<_> = holds.flat_map(|hold| [(hold.start, 1), (hold.end, -1)]).collect();
-    events.extend(changes.map(|state| (state.since, 0)).chain([(0, 0), (scenario.end, 0)]));
+    if scenario.workload != Workload::ShortTtl {
+        events.extend(history.states.iter().map(|state| (state.since, 0)));
+    }
+    events.extend([(0, 0), (scenario.end, 0)]);
     // A broken lease leaves the lock free, although its holder goes on.
     if let Fault::Break(at) = scenario.fault {
         let broken =
@@ -113,11 +126,16 @@ fn idle_spans(scenario: &Scenario, history: &History) -> Vec<Range<Micros>> {
         events.extend(broken.flat_map(|hold| [(at, -1), (hold.end, 1)]));
     }
     events.sort_unstable();
+
     let mut holders = 0;
-    let spans = events.windows(2).filter_map(|pair| {
-        holders += pair[0].1;
-        (holders < capacity && pair[1].0 - pair[0].0 > scenario.round_trip)
-            .then_some(pair[0].0..pair[1].0)
-    });
-    spans.collect()
+    let mut spans = Vec::new();
+    for pair in events.windows(2) {
+        let (start, change) = pair[0];
+        let (end, _) = pair[1];
+        holders += change;
+        if holders < capacity && end - start > scenario.round_trip {
+            spans.push(start..end);
+        }
+    }
+    spans
 }

@@ -1,4 +1,4 @@
-//! What a wait reports is true (L16), and it ends on time (C5).
+//! Checks that what a wait reports is true (L16), and that it ends on time (C5).
 
 use std::ops::Range;
 
@@ -19,40 +19,48 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
     for call in &history.calls {
         report.count_if(call.outcome == BUSY, Seen::Busy);
         if call.outcome == BUSY {
-            let was_held = history
-                .states_in(&evidence_span(scenario, call))
-                .iter()
-                .any(|state| !state.is_empty());
-            let is_unnoticed = matches!(scenario.fault, Fault::Break(at) if call.caller.at <= at + POLL + scenario.round_trip);
-            report.require(
-                was_held || is_unnoticed || history.was_reserved(&call.wait()),
-                "L16",
-                format_args!("the lock was free for {call:?}"),
-            );
-            // Otherwise the only refusal may be another caller's.
-            let must_be_told = call.caller.mode.is_exclusive()
-                && !scenario.store.has_queue()
-                && scenario.fault == Fault::None
-                && call.ended > call.caller.at + 4 * scenario.round_trip;
-            report.require(
-                call.was_told_busy || !must_be_told,
-                "L16",
-                format_args!("no callback for {call:?}"),
-            );
+            check_busy(scenario, history, call, report);
         }
         if let (Outcome::Failed(_), Wait::Timeout(limit)) = (call.outcome, call.caller.wait) {
             check_timeout(scenario, call, limit, report);
             check_outage(scenario, history, call, limit, report);
         }
-        if let (Fault::Close(at), 0) = (&scenario.fault, call.caller.process) {
+        if let Fault::Close(at) = &scenario.fault
+            && call.caller.process == 0
+        {
             let is_prompt = call.ended <= call.caller.at.max(*at) + 4 * scenario.round_trip;
             report.require(is_prompt, "C5", format_args!("{call:?} outlasts its store"));
         }
     }
 }
 
-/// Returns when the lock must have been held for `call` to be busy. A waiter for a permit relies on the
-/// latest reply to those before it, until they have been woken and have asked again.
+/// Checks that a call which failed as busy had a reason to, and that its callback was called.
+fn check_busy(scenario: &Scenario, history: &History, call: &CallRecord, report: &mut Report) {
+    let states = history.states_in(&evidence_span(scenario, call));
+    let was_held = states.iter().any(|state| !state.is_empty());
+    let time_to_notice = POLL + scenario.round_trip;
+    let is_unnoticed =
+        matches!(scenario.fault, Fault::Break(at) if call.caller.at <= at + time_to_notice);
+    report.require(
+        was_held || is_unnoticed || history.was_reserved(&call.wait()),
+        "L16",
+        format_args!("the lock was free for {call:?}"),
+    );
+
+    // In other cases, the only refusal may be another caller's.
+    let must_be_told = call.caller.mode.is_exclusive()
+        && !scenario.store.has_queue()
+        && scenario.fault == Fault::None
+        && call.ended > call.caller.at + 4 * scenario.round_trip;
+    report.require(
+        call.was_told_busy || !must_be_told,
+        "L16",
+        format_args!("no callback for {call:?}"),
+    );
+}
+
+/// Returns when the lock must have been held for `call` to be busy. A waiter for a permit relies on
+/// the latest reply to those before it, until they have been woken and have asked again.
 fn evidence_span(scenario: &Scenario, call: &CallRecord) -> Range<Micros> {
     if call.caller.mode != Mode::Permit {
         return call.wait();
@@ -75,6 +83,7 @@ fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mu
     {
         return;
     }
+
     // A composed lock first releases its parts.
     let on_time = limit..=limit + 3 * scenario.round_trip + MILLIS;
     report.require(
@@ -82,6 +91,7 @@ fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mu
         "C5",
         format_args!("{call:?}"),
     );
+
     let round_trips = match scenario.store {
         StoreKind::Blocking => 4,
         StoreKind::Polled | StoreKind::Notifying if call.caller.mode.is_exclusive() => 4,
@@ -109,11 +119,10 @@ fn check_outage(
     report: &mut Report,
 ) {
     let Fault::Outage { during, is_silent } = &scenario.fault else { return };
-    let (start, ttl, is_exclusive) = (
-        during.start + scenario.round_trip,
-        scenario.longest_ttl(),
-        call.caller.mode.is_exclusive(),
-    );
+    let start = during.start + scenario.round_trip;
+    let ttl = scenario.longest_ttl();
+    let is_exclusive = call.caller.mode.is_exclusive();
+
     let mut local = history.calls.iter().filter(|it| it.caller.process == call.caller.process);
     let is_behind_holder = local.any(|it| {
         // It may have its grant, and be stuck in the request for its record or its turnstile.
@@ -125,9 +134,16 @@ fn check_outage(
             || it.hold().is_some_and(|hold| hold.start <= call.ended && hold.end >= call.caller.at)
     });
     let has_no_evidence = call.caller.at >= start && !is_behind_holder;
-    // A local release puts the next check off, and a waiter in a store's queue may only renew its entry.
-    let until_request =
-        if scenario.store.has_queue() { ttl / 3 } else { POLL * (1 + u64::from(is_behind_holder)) };
+
+    // A local release delays the next check, and a waiter in a store's queue may only renew its
+    // entry.
+    let until_request = if scenario.store.has_queue() {
+        ttl / 3
+    } else if is_behind_holder {
+        2 * POLL
+    } else {
+        POLL
+    };
     let until_failure = if !is_silent {
         ttl / 12
     } else if scenario.store == StoreKind::Blocking {
@@ -138,6 +154,7 @@ fn check_outage(
     // A writer returns later than its wait ends if the release of its turnstile has no reply.
     let decided = call.ended.min(call.caller.at + limit);
     let must_have_failed = decided > call.caller.at.max(start) + until_request + until_failure;
+
     let must_report = if is_exclusive {
         has_no_evidence || must_have_failed
     } else {

@@ -1,8 +1,9 @@
-//! Order and requests per grant (L17), the pause for other processes (L13), and the turnstile (L10).
+//! Order and requests per grant (L17), the pause for other processes (L13), and the turnstile
+//! (L10).
 
 use crate::{
     report::{Report, Seen},
-    time::MILLIS,
+    time::{MILLIS, Micros},
     waiting::{
         history::{CallRecord, History, StoreState},
         scenario::{Fault, Mode, POLL, Scenario, StoreKind, Wait, Workload},
@@ -10,12 +11,14 @@ use crate::{
 };
 
 pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
-    let last = history.states.last().filter(|_| scenario.workload != Workload::Overload);
-    report.require(
-        last.is_none_or(StoreState::is_empty),
-        "L17",
-        format_args!("the store keeps {last:?}"),
-    );
+    if scenario.workload != Workload::Overload {
+        let last = history.states.last();
+        report.require(
+            last.is_none_or(StoreState::is_empty),
+            "L17",
+            format_args!("the store keeps {last:?}"),
+        );
+    }
     if !scenario.store.has_queue() {
         check_order(scenario, history, report);
     }
@@ -48,10 +51,12 @@ fn check_order(scenario: &Scenario, history: &History, report: &mut Report) {
             scenario.fault,
             Fault::LateReplies | Fault::Lossy | Fault::Outage { is_silent: true, .. }
         );
+
     // A lease that is broken or reaches its time limit may end before its caller gets it.
-    for call in
-        queued().filter(|it| it.token().is_some() && !matches!(scenario.fault, Fault::Break(_)))
-    {
+    if matches!(scenario.fault, Fault::Break(_)) {
+        return;
+    }
+    for call in queued().filter(|it| it.token().is_some()) {
         let earlier = || {
             queued().filter(|it| {
                 it.caller.process == call.caller.process && it.caller.at < call.caller.at
@@ -78,9 +83,9 @@ fn check_turnstile(scenario: &Scenario, history: &History, report: &mut Report) 
         .filter(|it| it.token().is_none())
         .filter_map(CallRecord::hold)
         .collect();
-    for call in
-        history.calls.iter().filter(|it| matches!(it.caller.mode, Mode::Writer | Mode::LazyWriter))
-    {
+    let writers =
+        history.calls.iter().filter(|it| matches!(it.caller.mode, Mode::Writer | Mode::LazyWriter));
+    for call in writers {
         for hold in &readers {
             let both = hold.start.max(call.caller.at)..hold.end.min(call.ended);
             if both.end > both.start + 2 * POLL + 8 * scenario.round_trip {
@@ -95,6 +100,7 @@ fn check_turnstile(scenario: &Scenario, history: &History, report: &mut Report) 
     }
 }
 
+/// Bounds the numbers of requests to acquire, to release and to wait, in this order.
 fn check_requests(scenario: &Scenario, history: &History, report: &mut Report) {
     let grants = history.grants();
     let count = grants.len() as u64;
@@ -127,7 +133,8 @@ fn check_requests(scenario: &Scenario, history: &History, report: &mut Report) {
 /// Once the lock has passed between local waiters for a poll pause, it is left free.
 fn check_pauses(scenario: &Scenario, history: &History, report: &mut Report) {
     let shortest = if scenario.store == StoreKind::Notifying { POLL / 10 } else { POLL / 4 };
-    let mut passed_since = None;
+    // When the current series of hand-offs without a pause began.
+    let mut passed_since: Option<Micros> = None;
     for pair in history.grants().windows(2) {
         let [(_, hold), (next, next_hold)] = pair else { continue };
         let was_waiting = next.caller.at < hold.end;
@@ -136,7 +143,11 @@ fn check_pauses(scenario: &Scenario, history: &History, report: &mut Report) {
             report.count_if(true, Seen::PauseForOthers);
             report.require(has_paused, "L13", format_args!("no pause before {next:?}"));
         }
-        passed_since =
-            passed_since.filter(|_| !has_paused).or(Some(next_hold.start)).filter(|_| was_waiting);
+
+        if !was_waiting {
+            passed_since = None;
+        } else if has_paused || passed_since.is_none() {
+            passed_since = Some(next_hold.start);
+        }
     }
 }
