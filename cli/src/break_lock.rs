@@ -14,7 +14,7 @@ use tenure::{
 
 use crate::{
     args,
-    duration::{millis, spoken},
+    duration::{humanize, millis},
     exit::{self, Failure},
     holders::{Holder, Holders, slot_name},
     output::{json_line, print, say, visible},
@@ -102,7 +102,8 @@ fn needs_slot(
     token: Token,
     address: Option<&Address>,
 ) -> Failure {
-    let (mut store, mut note) = (String::new(), "");
+    let mut store = String::new();
+    let mut note = "";
     if let Some(address) = address {
         let url = address.expose();
         let is_public = !secrets::has_credentials(url) && !url.contains(['?', '#']);
@@ -116,7 +117,8 @@ fn needs_slot(
     let dashes = if name.as_bytes().starts_with(b"-") { "-- " } else { "" };
     let name = quoted(name.as_bytes());
     let command = |permit: &Holder| {
-        let (who, slot) = (permit.identity(), permit.slot().unwrap_or_default());
+        let who = permit.identity();
+        let slot = permit.slot().unwrap_or_default();
         format!(
             "to free {who}{note}: tenure break{store} --token {token} --slot {slot} {dashes}{name}"
         )
@@ -127,7 +129,9 @@ fn needs_slot(
     ));
     let mut commands: Vec<_> = permits.iter().copied().map(command).collect();
     let last = commands.pop().unwrap_or_default();
-    commands.iter().for_each(|line| say(line));
+    for line in &commands {
+        say(line);
+    }
     Failure::usage(last)
 }
 
@@ -167,12 +171,12 @@ fn consequence(remaining: Option<Duration>) -> String {
     let until = remaining.map_or_else(
         || "until its next renewal, for up to its TTL".to_owned(),
         // Rounded up, because this is how long a careful operator waits.
-        |left| format!("for up to {} more", spoken(rounded_up(left))),
+        |left| format!("for up to {} more", humanize(rounded_up(left))),
     );
     format!("its holder may keep working {until}; only a fence rejects its writes meanwhile")
 }
 
-/// Rounds up to the precision of [`spoken`].
+/// Rounds up to the precision of [`humanize`].
 fn rounded_up(duration: Duration) -> Duration {
     let unit = match duration.as_secs() {
         0..3600 => 1_000,

@@ -1,3 +1,5 @@
+//! `tenure doctor`.
+
 use std::{env, fmt, time::Duration};
 
 use nix::time::{ClockId, clock_getres, clock_gettime};
@@ -14,13 +16,13 @@ use crate::{
 };
 
 /// The name that is read to measure the round trip. Reading creates nothing, and a Redis user
-/// with the least rights may read only keys under `__tenure:`.
+/// with minimal permissions may read only keys under `__tenure:`.
 const PROBE: &str = "__tenure:1:doctor";
 /// The layout of the keys, tables and files that this version writes; see the changelog.
 const STORAGE_FORMAT: u32 = 2;
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const ROUND_TRIPS: usize = 15;
-/// Long enough to see a clock that is being slewed or was set; short enough to wait for.
+/// How long the clocks are compared: enough to notice one that is being slewed or was set.
 const CLOCK_WATCH: Duration = Duration::from_millis(250);
 
 /// Prints a store's guarantees and warnings. The JSON values are stable, and the text is not.
@@ -28,16 +30,22 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
     let address = Address::of(args.store.into())?;
     address.check_creation()?;
     // Opening an existing folder creates nothing, and shows whether this user can lock there.
-    let is_there = address.is_folder() && address.missing_path().is_none();
-    let store = if is_there { address.open().await } else { address.open_existing().await };
-    let proxy = unused_proxy().filter(|_| !address.is_local());
-    let store =
-        store.inspect_err(|_| proxy.iter().for_each(|it| say(&format!("warning: {it}"))))?;
+    let folder_exists = address.is_folder() && address.missing_path().is_none();
+    let store = if folder_exists { address.open().await } else { address.open_existing().await };
+    let proxy_warning = if address.is_local() { None } else { unused_proxy() };
+    if store.is_err()
+        && let Some(warning) = &proxy_warning
+    {
+        say(&format!("warning: {warning}"));
+    }
+    let store = store?;
+
     let round_trip = round_trip(&*store).await.map_err(Failure::unavailable)?;
     let clock = ClockReading::take().await.map_err(Failure::system)?;
     let guarantees = store.guarantees();
     let findings: Vec<_> =
-        guarantees.findings.iter().map(Finding::to_string).chain(proxy).collect();
+        guarantees.findings.iter().map(Finding::to_string).chain(proxy_warning).collect();
+
     let text = if args.json {
         let object = json!({
             "store": address.to_string(),
@@ -65,7 +73,8 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
             _ => "unknown",
         };
         let warnings: String = findings.iter().map(|it| format!("warning:  {it}\n")).collect();
-        let (round_trip, scope) = (micros(round_trip), scope_line(&*store));
+        let round_trip = micros(round_trip);
+        let scope = scope_line(&*store);
         format!(
             "store:    {address}\n{scope}sharing:  {sharing}\nfencing:  {fencing}\n\
              expiry:   {expiry}\nfailover: {failover}\nfairness: {fairness}\n\
@@ -89,13 +98,14 @@ fn unused_proxy() -> Option<String> {
     Some(format!("{name} is set, but is not used: Tenure connects to the store directly"))
 }
 
+/// Returns the median time to read a lock.
 async fn round_trip(store: &dyn Store) -> Result<Duration, Box<dyn std::error::Error>> {
     let name = LockName::new(PROBE)?;
     let clock = SystemClock::default();
     let mut times = Vec::with_capacity(ROUND_TRIPS);
     for _ in 0..ROUND_TRIPS {
         let sent = clock.now();
-        // A user with the least rights may be denied this name, which is an answer too.
+        // A user with minimal permissions may be denied this name, which is still a round trip.
         if let Err(error) = store.inspect(&name).await
             && error.kind() != ErrorKind::Permission
         {
@@ -107,12 +117,12 @@ async fn round_trip(store: &dyn Store) -> Result<Duration, Box<dyn std::error::E
     Ok(times.get(ROUND_TRIPS / 2).copied().unwrap_or_default())
 }
 
-/// How the clock that leases are timed by behaves.
+/// Measurements of the clock that times leases.
 struct ClockReading {
     resolution: Duration,
-    /// How long this machine was suspended since it was started, which that clock counts.
+    /// How long this machine has been suspended since it booted. The clock includes that time.
     suspended: Duration,
-    /// How much faster the wall clock went meanwhile, in parts per million.
+    /// How much faster the wall clock ran during the measurement, in parts per million.
     wall_ppm: i64,
 }
 
@@ -129,7 +139,7 @@ impl ClockReading {
         let ppm = (wall_nanos - boot_nanos) * 1_000_000 / boot_nanos.max(1);
         Ok(Self {
             resolution: clock_getres(LEASES)?.into(),
-            // Two readings are never of the same instant.
+            // The two clocks were read one after the other, so a small difference means nothing.
             suspended: if suspended > Duration::from_millis(1) {
                 suspended
             } else {

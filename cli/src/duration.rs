@@ -62,20 +62,25 @@ pub(crate) fn parse_or_zero(text: &str) -> Result<Duration, String> {
 }
 
 /// Rounds to the two largest units: `850 ms`, `12 s`, `2 min 5 s`, `3 d 4 h`.
-pub(crate) fn spoken(duration: Duration) -> String {
+pub(crate) fn humanize(duration: Duration) -> String {
+    const MINUTE: u64 = 60;
+    const HOUR: u64 = 60 * MINUTE;
+    const DAY: u64 = 24 * HOUR;
+
     let seconds = duration.as_secs();
-    let pair = |unit: u64, name: &str, small_unit: u64, small_name: &str| match seconds % unit
-        / small_unit
-    {
-        0 => format!("{} {name}", seconds / unit),
-        rest => format!("{} {name} {rest} {small_name}", seconds / unit),
+    let two_units = |unit: u64, name: &str, small_unit: u64, small_name: &str| {
+        let whole = seconds / unit;
+        match seconds % unit / small_unit {
+            0 => format!("{whole} {name}"),
+            rest => format!("{whole} {name} {rest} {small_name}"),
+        }
     };
     match seconds {
         0 => format!("{} ms", duration.as_millis()),
-        1..60 => format!("{seconds} s"),
-        60..3600 => pair(60, "min", 1, "s"),
-        3600..86_400 => pair(3600, "h", 60, "min"),
-        _ => pair(86_400, "d", 3600, "h"),
+        1..MINUTE => format!("{seconds} s"),
+        MINUTE..HOUR => two_units(MINUTE, "min", 1, "s"),
+        HOUR..DAY => two_units(HOUR, "h", MINUTE, "min"),
+        _ => two_units(DAY, "d", HOUR, "h"),
     }
 }
 
@@ -91,7 +96,7 @@ pub(crate) fn millis(duration: Duration) -> u64 {
 /// Reads a number as flock(1) does, which includes what `bc` and `awk` print.
 fn bare_number(text: &str) -> Option<f64> {
     // The check for a digit excludes `inf` and `nan`.
-    text.parse().ok().filter(|_| text.contains(|c: char| c.is_ascii_digit()))
+    if text.contains(|c: char| c.is_ascii_digit()) { text.parse().ok() } else { None }
 }
 
 /// Converts what follows the `P` of an ISO 8601 duration, in lower case.
@@ -203,7 +208,7 @@ mod tests {
             (7_260_000, "2 h 1 min"),
             (273_700_000, "3 d 4 h"),
         ] {
-            assert_eq!(spoken(Duration::from_millis(millis)), text);
+            assert_eq!(humanize(Duration::from_millis(millis)), text);
         }
     }
 }

@@ -16,11 +16,13 @@ use crate::{
 pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
     let args::Elect { value, lease, name, command } = args;
     let command = Invocation::of(&name, command, None).and_then(|command| {
-        value.as_deref().map_or(Ok(()), secrets::check_value)?;
+        if let Some(value) = &value {
+            secrets::check_value(value)?;
+        }
         Ok(command)
     });
     let grace = lease.grace;
-    Holder::attend(Request::exclusive(lease, name), command, async |holder, command| {
+    Holder::run(Request::exclusive(lease, name), command, async |holder, command| {
         holder.report().grace(grace, holder.lock().config().grace());
         let value = value.map_or_else(gethostname, Ok).map_err(Failure::system)?;
         let election = Election::new(holder.lock().clone()).map_err(Failure::usage)?;
@@ -30,22 +32,28 @@ pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
                     Outcome::Granted(leadership) => leadership,
                     Outcome::Denied(error) => return Err(error.into()),
                     Outcome::Failed(failure) => return Err(failure),
-                    Outcome::Hopeless => return Ok(exit::BUSY),
+                    Outcome::SelfDeadlock => return Ok(exit::BUSY),
                     Outcome::Interrupted(code) => return Ok(code),
                 };
             holder.report().leading(leadership.token());
             holder.announce(&*leadership);
-            // It keeps the command's streams, which the next command needs.
+
+            // This process keeps its standard streams open, because the next command needs them.
             let held = holder.hold(&*leadership, command, Vec::new(), Leftovers::Stop, || ()).await;
             let ending = held.map(|(ending, _)| ending);
             let lost = matches!(ending, Ok(Ending::Lost));
             let code = ending.map(|ending| holder.code_after(ending));
             let signal = holder.release(leadership.remaining(), || leadership.resign()).await;
-            match signal.or_else(|| holder.dismissed()) {
-                _ if !lost => return code,
-                Some(signal) => return Ok(exit::heard(signal)),
-                None if exit::is_interrupted() => return code,
-                None => {}
+
+            // Campaign again only after a lost lease, and only if no signal has asked to stop.
+            if !lost {
+                return code;
+            }
+            if let Some(signal) = signal.or_else(|| holder.stop_signal()) {
+                return Ok(exit::after_signal(signal));
+            }
+            if exit::is_interrupted() {
+                return code;
             }
         }
     })

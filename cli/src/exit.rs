@@ -1,5 +1,5 @@
-//! What `tenure` exits with when it is not the command's own code: the numbers of sysexits.h, where
-//! those have one.
+//! The exit codes of `tenure` itself, as opposed to the command's. They follow sysexits.h where it
+//! has a matching code.
 
 use std::{
     fmt,
@@ -14,19 +14,19 @@ use nix::{
 };
 use tenure::{AcquireError, ConnectError, ErrorKind, StoreError, TurnError};
 
-/// Nobody leads: as `grep` says that it found nothing.
-pub(crate) const NOBODY: u8 = 1;
-/// The command line makes no sense (EX_USAGE).
+/// There is no leader. `grep` uses the same code when it finds nothing.
+pub(crate) const NO_LEADER: u8 = 1;
+/// The command line is invalid (EX_USAGE).
 pub(crate) const USAGE: u8 = 64;
-/// The store cannot be reached, or will not serve us (EX_UNAVAILABLE).
+/// The store cannot be reached, or refuses the request (EX_UNAVAILABLE).
 pub(crate) const UNAVAILABLE: u8 = 69;
 /// The lease was lost, and the command stopped (EX_SOFTWARE).
 pub(crate) const LOST: u8 = 70;
 /// This machine lacks what `tenure` needs to run the command safely (EX_OSERR).
 pub(crate) const SYSTEM: u8 = 71;
-/// Somebody else has the lock (EX_TEMPFAIL).
+/// Another client holds the lock (EX_TEMPFAIL).
 pub(crate) const BUSY: u8 = 75;
-/// A newer holder was here (EX_NOPERM).
+/// The token is stale: there has been a newer holder (EX_NOPERM).
 pub(crate) const STALE: u8 = 77;
 /// The command was stopped at the limit of `--at-most`, as by timeout(1).
 pub(crate) const TIMED_OUT: u8 = 124;
@@ -35,7 +35,7 @@ pub(crate) const NOT_EXECUTABLE: u8 = 126;
 /// The command was not found, as in a shell.
 pub(crate) const NOT_FOUND: u8 = 127;
 
-/// What a shell makes of an end by a signal.
+/// Returns the exit code that a shell reports for a process that `signal` has ended.
 pub(crate) fn by_signal(signal: i32) -> u8 {
     u8::try_from(signal.saturating_add(128)).unwrap_or(u8::MAX)
 }
@@ -44,29 +44,33 @@ pub(crate) fn by_signal(signal: i32) -> u8 {
 /// Other programs ignore this signal by default.
 pub(crate) const CTRL_C_MARK: Signal = Signal::SIGURG;
 
-/// Whether this process ends by an INT when all is done; see [`leave`].
+/// Whether this process ends itself with an INT at exit; see [`finish`].
 static ENDS_BY_INTERRUPT: AtomicBool = AtomicBool::new(false);
 
-/// Whether the rest of its process group gets an INT then.
+/// Whether the rest of its process group is sent an INT at exit.
 static INTERRUPTS_CALLER: AtomicBool = AtomicBool::new(false);
 
-/// What a shell makes of an end by this signal, which we have had. By INT we do end: a shell goes on with the next
-/// line of its script after one that only exits.
-pub(crate) fn heard(signal: i32) -> u8 {
+/// Returns the exit code for a `signal` that this process has received.
+///
+/// After an INT, it also arranges to end by that signal: a shell continues its script after a
+/// process that merely exits.
+pub(crate) fn after_signal(signal: i32) -> u8 {
     if signal == libc::SIGINT {
         ENDS_BY_INTERRUPT.store(true, Ordering::Relaxed);
     }
     by_signal(signal)
 }
 
-/// The same for a ^C that ended the command, and that only the command has had.
-pub(crate) fn overheard() -> u8 {
+/// Like [`after_signal`], for a Ctrl-C that ended the command and that only the command received.
+pub(crate) fn after_command_ctrl_c() -> u8 {
     interrupt_caller();
-    heard(libc::SIGINT)
+    after_signal(libc::SIGINT)
 }
 
-/// Passes on a ^C that only the command has had, because the terminal was its own. It was meant for this whole
-/// process group, such as a calling script. That may kill this process, so the signal is sent last.
+/// Arranges to pass on a Ctrl-C that only the command received, because it had the terminal.
+///
+/// The Ctrl-C was meant for this whole process group, which may include a calling script. The
+/// signal may kill this process, so it is sent at exit.
 pub(crate) fn interrupt_caller() {
     INTERRUPTS_CALLER.store(true, Ordering::Relaxed);
 }
@@ -76,24 +80,24 @@ pub(crate) fn is_interrupted() -> bool {
     ENDS_BY_INTERRUPT.load(Ordering::Relaxed) || INTERRUPTS_CALLER.load(Ordering::Relaxed)
 }
 
-/// Ends the process.
-pub(crate) fn leave(code: u8) -> ExitCode {
+/// Sends the pending interrupts, which may end this process, and returns `code` for `main`.
+pub(crate) fn finish(code: u8) -> ExitCode {
     if INTERRUPTS_CALLER.load(Ordering::Relaxed) {
         // SAFETY: ignoring a signal runs no code.
-        let _as_ever = unsafe { signal(Signal::SIGINT, SigHandler::SigIgn) };
+        let _best_effort = unsafe { signal(Signal::SIGINT, SigHandler::SigIgn) };
         for signal in [CTRL_C_MARK, Signal::SIGINT] {
-            let _as_ever = kill(Pid::from_raw(0), signal);
+            let _best_effort = kill(Pid::from_raw(0), signal);
         }
     }
     if ENDS_BY_INTERRUPT.load(Ordering::Relaxed) {
         // SAFETY: the default action runs no code of ours.
-        let _as_ever = unsafe { signal(Signal::SIGINT, SigHandler::SigDfl) };
-        let _as_ever = kill(getpid(), Signal::SIGINT);
+        let _best_effort = unsafe { signal(Signal::SIGINT, SigHandler::SigDfl) };
+        let _best_effort = kill(getpid(), Signal::SIGINT);
     }
     ExitCode::from(code)
 }
 
-/// Why `tenure` ends without success, in words and as an exit code.
+/// An error that ends `tenure`, with its message and exit code.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
     pub(crate) code: u8,
@@ -108,7 +112,7 @@ impl Failure {
         Self { code, text: text.to_string(), kind: ErrorKind::Other, server_code: None }
     }
 
-    /// For an address that the command itself refuses.
+    /// Creates the error for an address that `tenure` itself refuses.
     pub(crate) fn address(text: impl fmt::Display) -> Self {
         Self::usage(text).caused_by(ErrorKind::InvalidAddress, None)
     }
@@ -117,7 +121,7 @@ impl Failure {
         Self::new(USAGE, text).caused_by(ErrorKind::InvalidArgument, None)
     }
 
-    /// For something that the store does not offer.
+    /// Creates the error for a feature that the store does not offer.
     pub(crate) fn unsupported(text: impl fmt::Display) -> Self {
         Self::usage(text).caused_by(ErrorKind::Unsupported, None)
     }
@@ -161,9 +165,13 @@ impl From<StoreError> for Failure {
 /// Converts the error of detaching a lease, or of a request with its ticket.
 pub(crate) fn of_ticket(error: &StoreError) -> Failure {
     let failure = Failure::from(error);
-    let codes = [(ErrorKind::LeaseLost, LOST), (ErrorKind::InvalidArgument, USAGE)];
-    let code = codes.into_iter().find(|(kind, _)| *kind == error.kind());
-    Failure { code: code.map_or(failure.code, |(_, code)| code), ..failure }
+    if error.kind() == ErrorKind::LeaseLost {
+        Failure { code: LOST, ..failure }
+    } else if error.kind() == ErrorKind::InvalidArgument {
+        Failure { code: USAGE, ..failure }
+    } else {
+        failure
+    }
 }
 
 impl From<TurnError> for Failure {

@@ -16,7 +16,10 @@ use crate::{
 /// Installs or checks a token. Exits 77 if it is stale.
 pub(crate) async fn main(command: args::FenceCommand) -> Result<u8, Failure> {
     let (args::FenceCommand::Install(fence) | args::FenceCommand::Admit(fence)) = &command;
-    let number = fence.token.map_or_else(|| token_of_the_run(fence.read), Ok)?;
+    let number = match fence.token {
+        Some(number) => number,
+        None => token_of_the_run(fence.read)?,
+    };
     let token = store::token(number)?;
     let address = Address::of(fence.store.clone())?;
     secrets::check_resource(&fence.resource, !address.is_default())?;
@@ -24,6 +27,7 @@ pub(crate) async fn main(command: args::FenceCommand) -> Result<u8, Failure> {
         Some(slot) => slot_name(fence.resource.as_bytes(), slot),
         None => fence.resource.as_bytes().to_vec(),
     };
+
     let store = address.open().await?;
     store::warnings::show(&*store, &address, false);
     let fences = store.fences().ok_or_else(|| {
@@ -31,6 +35,7 @@ pub(crate) async fn main(command: args::FenceCommand) -> Result<u8, Failure> {
             "{address} has no fences: check the token in the system that keeps the data"
         ))
     })?;
+
     tracing::debug!(resource = %resource.escape_ascii(), %token, fence.read, "asking the fence");
     let reader = ReadToken::from_grant(token);
     let verdict = match (&command, fence.read) {
@@ -47,7 +52,8 @@ pub(crate) async fn main(command: args::FenceCommand) -> Result<u8, Failure> {
     }
 }
 
-/// A reader's token is never used without `--read`, because the caller may be about to write.
+/// Reads the enclosing run's token. A reader's token is never used without `--read`, because the
+/// caller may be about to write.
 fn token_of_the_run(read: bool) -> Result<u64, Failure> {
     let variable = if read { READ_TOKEN } else { TOKEN };
     number_in(variable)?.ok_or_else(|| {
@@ -60,7 +66,8 @@ fn token_of_the_run(read: bool) -> Result<u64, Failure> {
     })
 }
 
-/// Tokens of different slots are not comparable, so a permit's token goes to its slot's fence.
+/// Returns the slot whose fence to use. Tokens of different slots are not comparable, so a permit's
+/// token goes to its slot's fence.
 fn slot(fence: &args::Fence, token: u64) -> Result<Option<u8>, Failure> {
     let is_the_runs = !fence.read && env::var(TOKEN).is_ok_and(|text| text == token.to_string());
     if fence.slot.is_none() && is_the_runs { number_in(SLOT) } else { Ok(fence.slot) }

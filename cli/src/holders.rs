@@ -7,7 +7,7 @@ use tenure::{Grant, HolderInfo, LockName, LockStatus, Role, Store, StoreError, T
 use tokio::task::JoinSet;
 
 use crate::{
-    duration::{millis, spoken},
+    duration::{humanize, millis},
     timestamp,
 };
 
@@ -65,8 +65,9 @@ impl Holders {
         Self::of(status, mode)
     }
 
-    fn of(status: LockStatus, unless_shared: Mode) -> Self {
-        let mode = if status.shared { Mode::Shared } else { unless_shared };
+    /// Converts a status. Its holders get `unshared_mode`, unless the lock is shared.
+    fn of(status: LockStatus, unshared_mode: Mode) -> Self {
+        let mode = if status.shared { Mode::Shared } else { unshared_mode };
         let holder = |grant| Holder { mode, grant, read_token: None };
         let mut holders: Vec<_> = status.grants.into_iter().map(holder).collect();
         holders.sort_by_key(|holder| holder.grant.token);
@@ -98,7 +99,8 @@ impl Holders {
     /// Adds the queues and slots that are in the way of a permit, but do not hold the lock.
     pub(crate) fn add_obstacles(&mut self, locks: Vec<LockStatus>) {
         for lock in locks {
-            let (role, found) = (Role::split(lock.name.as_bytes()).1, Self::listed(lock));
+            let (_, role) = Role::split(lock.name.as_bytes());
+            let found = Self::listed(lock);
             self.warnings.extend(found.warnings);
             if let Role::Queue(limit) = role {
                 self.waiting_permits.extend(found.all.into_iter().map(|it| (limit, it)));
@@ -109,15 +111,17 @@ impl Holders {
         self.reserved_slots.sort_by_key(Holder::slot);
     }
 
-    /// A permit is a slot and a shared hold. They are joined if only one process can own both.
+    /// Adds `permits`. A permit is a slot and a shared hold, so a slot is merged with a reader if
+    /// their process has exactly one of each.
     fn merge(&mut self, mut permits: Vec<Holder>) {
-        let only = |holders: &[Holder], process: &(String, u32)| {
-            let mut found = (0..).zip(holders).filter(|(_, it)| it.is(&process.0, process.1));
-            found.next().filter(|_| found.next().is_none()).map(|(index, _): (usize, _)| index)
-        };
-        let processes = permits.iter().filter_map(|it| it.grant.info.as_ref());
-        for process in processes.map(|info| (info.host.clone(), info.pid)).collect::<Vec<_>>() {
-            if let Some((permit, reader)) = only(&permits, &process).zip(only(&self.all, &process))
+        let processes: Vec<_> = permits
+            .iter()
+            .filter_map(|permit| permit.grant.info.as_ref())
+            .map(|info| (info.host.clone(), info.pid))
+            .collect();
+        for (host, pid) in processes {
+            if let Some(permit) = sole_holder_of(&permits, &host, pid)
+                && let Some(reader) = sole_holder_of(&self.all, &host, pid)
                 && self.all[reader].mode == Mode::Shared
             {
                 permits[permit].read_token = self.all.remove(reader).grant.token;
@@ -155,9 +159,9 @@ impl Holders {
             }
             None => vec![self.summary()],
         };
-        let writer = self.writer();
-        lines
-            .extend(writer.map(|it| format!("a writer is waiting{it}, and holds off new readers")));
+        if let Some(writer) = self.writer() {
+            lines.push(format!("a writer is waiting{writer}, and holds off new readers"));
+        }
         let reserved = |slot: &Holder| format!("a slot is reserved: {}", slot.details());
         lines.extend(self.reserved_slots.iter().map(reserved));
         lines.extend(self.waiting_permits.iter().map(|(limit, waiter)| {
@@ -170,7 +174,10 @@ impl Holders {
     pub(crate) fn writer(&self) -> Option<String> {
         let writer = self.waiting_writer.as_ref()?;
         let is_known = writer.grant.info.is_some() || writer.grant.holder.is_some();
-        Some(writer.who().filter(|_| is_known).map(|who| format!(" ({who})")).unwrap_or_default())
+        match writer.description() {
+            Some(description) if is_known => Some(format!(" ({description})")),
+            _ => Some(String::new()),
+        }
     }
 
     /// Returns `free`, or `held by …` in one line, with the first warning.
@@ -182,7 +189,7 @@ impl Holders {
     fn state(&self) -> String {
         let Some(first) = self.all.first() else { return "free".to_owned() };
         let Some(headline) = self.headline() else {
-            let by = if first.who().is_some() { "by " } else { "" };
+            let by = if first.description().is_some() { "by " } else { "" };
             return format!("held {by}{}", first.details());
         };
         let named: Vec<String> = self.all.iter().take(NAMED).map(Holder::identity).collect();
@@ -241,7 +248,7 @@ impl Holder {
         if let Mode::Permit(slot) = self.mode { Some(slot) } else { None }
     }
 
-    /// Returns whether the holder has said that it is this process.
+    /// Returns whether the holder has identified itself as the process `pid` on `host`.
     pub(crate) fn is(&self, host: &str, pid: u32) -> bool {
         self.grant.info.as_ref().is_some_and(|info| info.host == host && info.pid == pid)
     }
@@ -252,17 +259,21 @@ impl Holder {
         let token = self.grant.token.map(|token| format!("token {token}"));
         let numbers: Vec<String> = slot.into_iter().chain(token).collect();
         let numbers = (!numbers.is_empty()).then(|| format!("({})", numbers.join(", ")));
-        self.who().into_iter().chain(numbers).collect::<Vec<_>>().join(" ")
+        self.description().into_iter().chain(numbers).collect::<Vec<_>>().join(" ")
     }
 
     pub(crate) fn fields(&self) -> Value {
         let Grant { token, remaining, holder, info, .. } = &self.grant;
         let info = info.as_ref();
+        let read_token = match self.mode {
+            Mode::Shared => self.read_token.or(*token),
+            Mode::Exclusive | Mode::Permit(_) | Mode::Waiting => self.read_token,
+        };
         json!({
             "mode": self.mode.as_str(),
             "token": token.map(Token::get),
             "slot": self.slot(),
-            "read_token": self.read_token.or_else(|| token.filter(|_| self.mode == Mode::Shared)).map(Token::get),
+            "read_token": read_token.map(Token::get),
             "remaining_ms": remaining.map(millis),
             "holder": holder.clone().or_else(|| info.map(process)),
             "host": info.map(|info| &info.host),
@@ -279,11 +290,11 @@ impl Holder {
         if let Some(HolderInfo { since, .. }) = self.grant.info {
             let age = timestamp::now().duration_since(since).unwrap_or_default();
             let _infallible =
-                write!(text, " since {} ({} ago)", timestamp::in_seconds(since), spoken(age));
+                write!(text, " since {} ({} ago)", timestamp::in_seconds(since), humanize(age));
         }
         if let Some(remaining) = self.grant.remaining {
             let comma = if self.grant.info.is_some() { "," } else { "" };
-            let left = spoken(remaining);
+            let left = humanize(remaining);
             let _infallible = match remaining.checked_add(self.grant.lingers) {
                 Some(longest) if longest == remaining => {
                     write!(text, "{comma} for at most {left} more unless renewed")
@@ -291,7 +302,7 @@ impl Holder {
                 Some(longest) => write!(
                     text,
                     "; unless renewed, a waiter gets it within {left}, and --no-wait within {}",
-                    spoken(longest)
+                    humanize(longest)
                 ),
                 None => write!(
                     text,
@@ -302,7 +313,8 @@ impl Holder {
         text
     }
 
-    fn who(&self) -> Option<String> {
+    /// Describes the holder by its process, label and session, as far as they are known.
+    fn description(&self) -> Option<String> {
         let Grant { token, holder, info, .. } = &self.grant;
         let Some(info) = info else {
             let foreign = || token.is_none().then(|| "a client that shows no token".to_owned());
@@ -326,17 +338,26 @@ impl Mode {
     }
 }
 
+/// Returns the index of the holder that belongs to this process, if there is exactly one.
+fn sole_holder_of(holders: &[Holder], host: &str, pid: u32) -> Option<usize> {
+    let mut found = holders.iter().enumerate().filter(|(_, holder)| holder.is(host, pid));
+    let (index, _) = found.next()?;
+    found.next().is_none().then_some(index)
+}
+
 /// Reads the locks that have these `roles` for `name`, in no particular order.
 pub(crate) async fn read_each(
     store: &Arc<dyn Store>,
     name: &LockName,
     mut roles: impl Iterator<Item = Role>,
 ) -> Result<Vec<LockStatus>, StoreError> {
-    let (mut locks, mut reads) = (Vec::new(), JoinSet::new());
+    let mut locks = Vec::new();
+    let mut reads = JoinSet::new();
     loop {
         for role in roles.by_ref().take(CONCURRENT_READS - reads.len()) {
             let name = LockName::new([name.as_bytes(), role.to_string().as_bytes()].concat());
-            let (store, name) = (Arc::clone(store), name.map_err(StoreError::refused)?);
+            let name = name.map_err(StoreError::refused)?;
+            let store = Arc::clone(store);
             reads.spawn(async move { admin::status(&*store, &name).await });
         }
         let Some(read) = reads.join_next().await else { return Ok(locks) };

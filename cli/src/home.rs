@@ -35,16 +35,17 @@ pub(crate) fn foreign_owner(path: &Path) -> Option<Uid> {
     })
 }
 
-/// Removes each `missing/..`, behind which the path would look missing too.
+/// Removes each `missing/..`, which would make the rest of the path look missing too.
 fn without_detours(path: &Path) -> PathBuf {
-    path.components().fold(PathBuf::new(), |mut path, part| {
-        if part == Component::ParentDir && !path.exists() {
-            path.pop();
+    let mut direct = PathBuf::new();
+    for part in path.components() {
+        if part == Component::ParentDir && !direct.exists() {
+            direct.pop();
         } else {
-            path.push(part);
+            direct.push(part);
         }
-        path
-    })
+    }
+    direct
 }
 
 /// Returns the absolute `path` if it exists, or else the nearest folder above it that does.

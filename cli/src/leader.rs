@@ -1,3 +1,5 @@
+//! `tenure leader`.
+
 use std::ffi::OsStr;
 
 use serde_json::json;
@@ -10,7 +12,7 @@ use crate::{
     store::{self, Address},
 };
 
-/// Says who leads, once or at each change. Exits 1 if nobody does.
+/// Prints the leader, once or at each change. Exits 1 if there is none.
 pub(crate) async fn main(args: args::Leader) -> Result<u8, Failure> {
     let args::Leader { store, watch, json, name } = args;
     let lock_name = store::lock_name(&name)?;
@@ -19,29 +21,30 @@ pub(crate) async fn main(args: args::Leader) -> Result<u8, Failure> {
     store::warnings::show(&*store, &address, json);
     let lock = Lock::new(store, lock_name.as_bytes()).map_err(Failure::usage)?;
     let election = Election::new(lock).map_err(Failure::usage)?;
-    let tell = |leader: Option<&Leader>| {
+    let print_leader = |leader: Option<&Leader>| {
         write(if json { object(&name, leader) } else { line(leader) }.as_bytes())
     };
 
     let leader = election.leader().await.map_err(Failure::unavailable)?;
     if !watch {
         if leader.is_some() || json {
-            tell(leader.as_ref())?;
+            print_leader(leader.as_ref())?;
         } else {
             say(&format!("nobody leads {name:?}"));
         }
-        return Ok(if leader.is_some() { 0 } else { exit::NOBODY });
+        return Ok(if leader.is_some() { 0 } else { exit::NO_LEADER });
     }
-    // An observer takes it for granted that at first nobody leads.
-    let mut anybody_reads = leader.is_some() || tell(None)?;
+
+    // An observer starts from "no leader", so it never reports that as the first state.
+    let mut has_reader = leader.is_some() || print_leader(None)?;
     let mut leaders = election.observe();
-    while anybody_reads {
-        anybody_reads = tell(leaders.changed().await.as_ref())?;
+    while has_reader {
+        has_reader = print_leader(leaders.changed().await.as_ref())?;
     }
     Ok(0)
 }
 
-/// A line for `read token value`: the value is the rest of it.
+/// Formats a line for the shell's `read token value`, so the value comes last.
 fn line(leader: Option<&Leader>) -> String {
     leader.map_or_else(|| "-\n".to_owned(), |it| format!("{} {}\n", it.token, visible(&it.value)))
 }

@@ -20,7 +20,7 @@ use crate::{
 /// How many more open files a run needs to start its command.
 const FILES_NEEDED: usize = 3;
 
-/// Must be called before any thread is started.
+/// Installs the handlers for SIGXFSZ and for panics. Call it before any thread is started.
 pub(crate) fn prepare() {
     // SIGXFSZ would end this process while it holds the lock. With a handler the write fails instead,
     // and the command still starts with the default action, unless our caller ignores the signal.
@@ -28,7 +28,7 @@ pub(crate) fn prepare() {
     // SAFETY: the handler does nothing, and ignoring a signal runs no code.
     unsafe {
         if let Ok(SigHandler::SigIgn) = signal(Signal::SIGXFSZ, SigHandler::Handler(nothing)) {
-            let _as_before = signal(Signal::SIGXFSZ, SigHandler::SigIgn);
+            let _best_effort = signal(Signal::SIGXFSZ, SigHandler::SigIgn);
         }
     }
 
@@ -46,13 +46,15 @@ pub(crate) fn prepare() {
 /// Returns a failure if a limit of this process may be the cause of the store's `failure`. Waiting for
 /// the store would then never end.
 pub(crate) fn reached(failure: &Failure) -> Option<Failure> {
-    // SQLite does not say which error of the system it met.
+    // SQLite does not report which system error occurred.
     let limits_files =
         getrlimit(Resource::RLIMIT_FSIZE).is_ok_and(|(soft, _)| soft != RLIM_INFINITY);
     if limits_files && failure.text.contains("disk I/O error") {
         let advice = "raise the limit of a file's size (ulimit -f, LimitFSIZE)";
         return Some(Failure::system(format_args!("{}; {advice}", failure.text)));
     }
+
+    // Tests whether this process can still open files and start a thread.
     let files: io::Result<Vec<_>> = (0..FILES_NEEDED).map(|_| File::open("/dev/null")).collect();
     let error = files.and_then(|_| thread::Builder::new().spawn(|| ())).err()?;
     explain(&error.to_string())

@@ -6,7 +6,7 @@ use tenure::{LockStatus, admin};
 
 use crate::{
     args,
-    duration::spoken,
+    duration::humanize,
     exit::Failure,
     holders::{Holder, Holders},
     output::{json_line, say, visible, write},
@@ -33,14 +33,16 @@ pub(crate) async fn main(args: args::List) -> Result<u8, Failure> {
     store::warnings::show(&*store, &address, args.json);
 
     let mut listing = admin::list(&*store, prefix.as_bytes());
-    let (mut batch, mut table, mut any) = (Vec::new(), Table::default(), false);
+    let mut batch = Vec::new();
+    let mut table = Table::default();
+    let mut found_any = false;
     loop {
         let page = listing.next_page().await?;
         tracing::debug!(locks = page.as_ref().map(Vec::len), "read a page");
         let finished = page.is_none();
         batch.extend(page.into_iter().flatten());
         if !batch.is_empty() && (finished || batch.len() >= BATCH) {
-            any = true;
+            found_any = true;
             batch.sort_by(|a, b| a.name.cmp(&b.name));
             batch.dedup_by(|a, b| a.name == b.name);
             let locks = batch.drain(..);
@@ -54,7 +56,8 @@ pub(crate) async fn main(args: args::List) -> Result<u8, Failure> {
             break;
         }
     }
-    if !any && !args.json {
+
+    if !found_any && !args.json {
         let which =
             if prefix.is_empty() { String::new() } else { format!(" that starts with {prefix:?}") };
         say(&format!("no lock{which} is held in {}", address.described()));
@@ -77,17 +80,22 @@ struct Table(Option<[usize; HEADINGS.len()]>);
 impl Table {
     /// Formats a row for each holder, after the headings if these are the first.
     fn rows(&mut self, locks: impl Iterator<Item = LockStatus>) -> String {
-        let mut rows = Vec::from_iter(self.0.is_none().then(|| HEADINGS.map(str::to_owned)));
+        let mut rows = Vec::new();
+        if self.0.is_none() {
+            rows.push(HEADINGS.map(str::to_owned));
+        }
         for lock in locks {
             let name = visible(lock.name.as_bytes());
             rows.extend(Holders::listed(lock).all.iter().map(|holder| row(&name, holder)));
         }
+
         let widths = self.0.get_or_insert_default();
         for row in &rows {
             for (width, cell) in widths.iter_mut().zip(row) {
                 *width = cell.chars().count().min(MAX_WIDTH).max(*width);
             }
         }
+
         let mut text = String::new();
         for row in &rows {
             for (&width, cell) in widths.iter().zip(row) {
@@ -101,7 +109,8 @@ impl Table {
 }
 
 fn row(name: &str, holder: &Holder) -> Row {
-    let (grant, info) = (&holder.grant, holder.grant.info.as_ref());
+    let grant = &holder.grant;
+    let info = grant.info.as_ref();
     let age = info.map(|info| timestamp::now().duration_since(info.since).unwrap_or_default());
     let label = info.map_or(grant.holder.as_ref(), |info| info.label.as_ref());
     [
@@ -111,8 +120,8 @@ fn row(name: &str, holder: &Holder) -> Row {
         info.map(|info| visible(info.host.as_bytes())),
         info.map(|info| if info.detached { "ticket".to_owned() } else { info.pid.to_string() }),
         // Without spaces, so that the columns can be cut apart.
-        age.map(|age| spoken(age).replace(' ', "")),
-        grant.remaining.map(|remaining| spoken(remaining).replace(' ', "")),
+        age.map(|age| humanize(age).replace(' ', "")),
+        grant.remaining.map(|remaining| humanize(remaining).replace(' ', "")),
         label.map(|label| visible(label.as_bytes())),
     ]
     .map(|cell| cell.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned()))

@@ -43,26 +43,27 @@ use args::{Cli, Command};
 use exit::Failure;
 
 fn main() -> ExitCode {
-    // Whoever starts us may ignore it, and then the system would not tell how the command ended.
+    // The parent may have ignored SIGCHLD, which would discard the command's exit status.
     // SAFETY: the default action runs no code of ours.
-    let _as_ever = unsafe { signal(Signal::SIGCHLD, SigHandler::SigDfl) };
+    let _best_effort = unsafe { signal(Signal::SIGCHLD, SigHandler::SigDfl) };
     limits::prepare();
     // SAFETY: no thread has been started yet.
     let code = match unsafe { platform::serve_as_init() } {
         Ok(Some(code)) => code,
         Ok(None) if env::args_os().next().is_some_and(|name| name == args::WATCHDOG) => {
-            perform(run::watchdog::main)
+            parse_and_run(run::watchdog::main)
         }
-        Ok(None) => perform(obey),
+        Ok(None) => parse_and_run(dispatch),
         Err(error) => {
             output::say(&format!("cannot act as process 1: {error}"));
             exit::SYSTEM
         }
     };
-    exit::leave(code)
+    exit::finish(code)
 }
 
-fn perform<A: Parser>(work: impl FnOnce(A) -> Result<u8, Failure>) -> u8 {
+/// Parses the command line, calls `work`, and prints any error. Returns the exit code.
+fn parse_and_run<A: Parser>(work: impl FnOnce(A) -> Result<u8, Failure>) -> u8 {
     match A::try_parse().map(work) {
         Ok(Ok(code)) => code,
         Ok(Err(Failure { code, text, .. })) => {
@@ -71,19 +72,19 @@ fn perform<A: Parser>(work: impl FnOnce(A) -> Result<u8, Failure>) -> u8 {
         }
         Err(error) => {
             let text = usage::message::<A>(&error).ansi().to_string();
-            // Help that was asked for goes to standard output, and is no error.
+            // Requested help goes to standard output, and is not an error.
             if error.use_stderr() {
-                let _nobody_reads = write!(anstream::stderr(), "{text}");
+                let _best_effort = write!(anstream::stderr(), "{text}");
                 exit::USAGE
             } else {
-                let _nobody_reads = write!(anstream::stdout(), "{text}");
+                let _best_effort = write!(anstream::stdout(), "{text}");
                 0
             }
         }
     }
 }
 
-fn obey(cli: Cli) -> Result<u8, Failure> {
+fn dispatch(cli: Cli) -> Result<u8, Failure> {
     if cli.verbose {
         verbose::enable();
     }
@@ -113,7 +114,7 @@ fn block_on(work: impl Future<Output = Result<u8, Failure>>) -> Result<u8, Failu
         .build()
         .map_err(Failure::system)?;
     let result = runtime.block_on(work);
-    // A store's call that hangs in a thread must not keep the process.
+    // A store call that hangs in a thread must not keep the process from exiting.
     runtime.shutdown_background();
     result
 }

@@ -1,3 +1,5 @@
+//! `tenure man` and `tenure completions`.
+
 use clap::CommandFactory;
 use clap_complete::Shell;
 use clap_mangen::{
@@ -13,7 +15,7 @@ use crate::{
     secrets,
 };
 
-/// Prints the man page of `tenure`, or of its command of that name.
+/// Prints the man page of `tenure`, or of the subcommand `command`.
 pub(crate) fn man(command: Option<&str>) -> Result<u8, Failure> {
     let mut root = Cli::command();
     root.build();
@@ -26,7 +28,7 @@ pub(crate) fn man(command: Option<&str>) -> Result<u8, Failure> {
     };
     let sections = command.map(notes::of).unwrap_or_default();
     let mut text = Vec::new();
-    // The sections are in the page's help as well, as one text.
+    // The long help ends with the same sections as plain text, so drop that copy.
     Man::new(page.after_long_help(None))
         .render(&mut text)
         .and_then(|()| sections_as_roff(sections).to_writer(&mut text))
@@ -38,7 +40,7 @@ fn sections_as_roff(sections: &[Section]) -> Roff {
     let mut page = Roff::new();
     for (heading, text) in sections {
         page.control("SH", [heading.to_uppercase().as_str()]);
-        // Their lines are set already.
+        // The text is already wrapped, so turn off filling.
         page.control("nf", []).text([roman(*text)]).control("fi", []);
     }
     page

@@ -1,4 +1,4 @@
-//! What the help, the man pages and the manual's reference say besides the options.
+//! The prose sections of the help, the man pages and the manual's reference.
 
 /// A heading and its text, of at most 72 columns, for a man page.
 pub(crate) type Section = (&'static str, &'static str);
@@ -16,7 +16,7 @@ pub(crate) fn of(command: &str) -> &'static [Section] {
     }
 }
 
-/// The sections as the end of a help text.
+/// Formats the sections as the end of a help text.
 pub(crate) fn text(sections: &[Section]) -> String {
     let indented = |text: &str| text.replace('\n', "\n  ").replace("\n  \n", "\n\n");
     let sections: Vec<String> = sections

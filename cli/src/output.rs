@@ -16,12 +16,13 @@ use serde_json::Value;
 
 use crate::exit::Failure;
 
-/// A reader that has seen enough (`tenure man | head`) is no error.
+/// Writes to standard output, and returns exit code 0. A closed pipe, as in `tenure man | head`, is
+/// not an error.
 pub(crate) fn print(text: &[u8]) -> Result<u8, Failure> {
     write(text).map(|_| 0)
 }
 
-/// Writes to standard output. Whether anybody reads there.
+/// Writes to standard output. Returns `false` if the reader has closed the pipe.
 pub(crate) fn write(text: &[u8]) -> Result<bool, Failure> {
     match stdout().write_all(text).and_then(|()| stdout().flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(Failure::system(error)),
@@ -37,43 +38,43 @@ pub(crate) fn say(text: &str) {
 /// Formats `value` as one line. It also escapes the control characters that JSON allows.
 pub(crate) fn json_line(value: &Value) -> String {
     let mut line = String::new();
-    for letter in value.to_string().chars() {
-        if is_control(letter) {
-            let _infallible = write!(line, "\\u{:04x}", u32::from(letter));
+    for character in value.to_string().chars() {
+        if is_control(character) {
+            let _infallible = write!(line, "\\u{:04x}", u32::from(character));
         } else {
-            line.push(letter);
+            line.push(character);
         }
     }
     line + "\n"
 }
 
-/// Writes to standard error, which may be gone, with the terminal that it was on. Leaves out what nobody
-/// reads: nothing renews the lease while we wait for that.
+/// Writes to standard error, which may be a terminal that has gone away. Drops what is not read
+/// in time, because nothing renews the lease while this blocks.
 pub(crate) fn write_error(text: &str) {
     let timeout = PollTimeout::from(100_u8);
     let stderr = stderr();
-    // While the command has the terminal, a word to it could stop us: see `stty tostop`.
+    // While the command has the terminal, writing to it could stop this process: see `stty tostop`.
     let mask = SigSet::from(Signal::SIGTTOU).thread_swap_mask(SigmaskHow::SIG_BLOCK);
-    // A pipe that takes anything takes as much as this.
+    // A writable pipe accepts `PIPE_BUF` bytes without blocking.
     for part in text.as_bytes().chunks(PIPE_BUF) {
         let ready = poll(&mut [PollFd::new(stderr.as_fd(), PollFlags::POLLOUT)], timeout);
         if ready != Ok(1) || (&stderr).write_all(part).is_err() {
             break;
         }
     }
-    // The command inherits it.
-    let _as_before = mask.and_then(|mask| mask.thread_set_mask());
+    // Restore the signal mask, because the command inherits it.
+    let _best_effort = mask.and_then(|mask| mask.thread_set_mask());
 }
 
 /// Escapes control characters and invalid UTF-8, so that text from outside cannot affect a terminal.
 pub(crate) fn visible(value: &[u8]) -> String {
     let mut text = String::new();
     for chunk in value.utf8_chunks() {
-        for letter in chunk.valid().chars() {
-            if is_control(letter) {
-                text.extend(letter.escape_default())
+        for character in chunk.valid().chars() {
+            if is_control(character) {
+                text.extend(character.escape_default())
             } else {
-                text.push(letter)
+                text.push(character)
             }
         }
         for byte in chunk.invalid() {
@@ -83,9 +84,9 @@ pub(crate) fn visible(value: &[u8]) -> String {
     text
 }
 
-/// Includes the characters that separate lines or reverse the direction of text.
-fn is_control(letter: char) -> bool {
-    letter.is_control() || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+/// Returns whether `character` is a control character, separates lines, or reverses text.
+fn is_control(character: char) -> bool {
+    character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]
@@ -93,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_one_line_and_moves_no_cursor() {
+    fn control_characters_and_invalid_utf8_are_escaped() {
         for (value, shown) in [
             (b"10.0.0.7:8080".as_slice(), "10.0.0.7:8080"),
             ("größe 鍵 \"x\" C:\\y".as_bytes(), "größe 鍵 \"x\" C:\\y"),

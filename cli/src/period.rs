@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     args::{Job, PeriodCommand},
-    duration::spoken,
+    duration::humanize,
     exit::{self, Failure},
     output::{json_line, print, say},
     status,
@@ -19,7 +19,7 @@ use crate::{
     timestamp,
 };
 
-/// For how long a reset retries a request that fails, and the pause between attempts.
+/// How long a reset retries a failing request, and the pause between attempts.
 const RETRY_FOR: Duration = Duration::from_secs(30);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
@@ -40,7 +40,7 @@ async fn show(job: Job) -> Result<u8, Failure> {
     let name = store::lock_name(&job.name)?;
     let address = Address::of(job.store)?;
     let record = if address.missing_path().is_some() {
-        // A question creates no store.
+        // Showing a record must not create the store.
         address.open_existing().await?;
         Record(None)
     } else {
@@ -49,7 +49,9 @@ async fn show(job: Job) -> Result<u8, Failure> {
     if job.json {
         return print(json_line(&record.object(&name, &address)).as_bytes());
     }
-    store::name_warning(&job.name).iter().for_each(|text| say(text));
+    if let Some(warning) = store::name_warning(&job.name) {
+        say(&warning);
+    }
     say(&format!("asked {}", address.described()));
     print(format!("{}\n", record.text()).as_bytes())
 }
@@ -58,12 +60,14 @@ async fn reset(job: Job, until: u64) -> Result<u8, Failure> {
     let name = store::lock_name(&job.name)?;
     let address = Address::of(job.store)?;
     let store = open(&address, job.json).await?;
+
     let guard = lock(&store, &name).await?;
     let outcome = guard.run(overwrite(&*store, &name, until)).await;
     // If the release fails, the lease expires.
     let _released = guard.release().await;
     let old =
         outcome.map_err(|lost| Failure::new(exit::LOST, format!("{lost}; {UNCERTAIN}")))??;
+
     let new = Record((until > 1).then_some(until));
     if job.json {
         let mut object = new.object(&name, &address);
@@ -71,7 +75,9 @@ async fn reset(job: Job, until: u64) -> Result<u8, Failure> {
         object["previous_unix"] = old.0.into();
         return print(json_line(&object).as_bytes());
     }
-    store::name_warning(&job.name).iter().for_each(|text| say(text));
+    if let Some(warning) = store::name_warning(&job.name) {
+        say(&warning);
+    }
     say(&format!("reset the record in {}", address.described()));
     print(format!("was: {}\nnow: {}\n", old.text(), new.text()).as_bytes())
 }
@@ -86,7 +92,8 @@ async fn open(address: &Address, json: bool) -> Result<Arc<dyn Store>, Failure> 
     Ok(store)
 }
 
-/// It does not wait: the holder is about to change the record, or may be the caller's own parent.
+/// Acquires the job's lock without waiting: a holder is about to change the record, or may be the
+/// caller's own parent.
 async fn lock(store: &Arc<dyn Store>, name: &LockName) -> Result<Guard, Failure> {
     let lock = Lock::builder(Arc::clone(store), name.as_bytes()).identify(Some("period reset"));
     match lock.build().map_err(Failure::usage)?.try_acquire().await {
@@ -102,7 +109,7 @@ async fn lock(store: &Arc<dyn Store>, name: &LockName) -> Result<Guard, Failure>
     }
 }
 
-/// Returns the old record.
+/// Sets the record to `until`, and returns the old record.
 async fn overwrite(store: &dyn Store, name: &LockName, until: u64) -> Result<Record, Failure> {
     let old = retry(|| admin::period_record(store, name)).await?;
     match retry(|| admin::reset_period(store, name, old, until)).await {
@@ -121,11 +128,13 @@ async fn retry<T, F>(request: impl Fn() -> F) -> Result<T, Failure>
 where
     F: Future<Output = Result<T, StoreError>>,
 {
-    let (started, mut reported) = (Instant::now(), None);
+    let started = Instant::now();
+    let mut reported = None;
     loop {
         match request().await {
             Err(error) if !store::is_permanent(&error) && started.elapsed() < RETRY_FOR => {
-                if reported.replace(error.kind()) != Some(error.kind()) {
+                if reported != Some(error.kind()) {
+                    reported = Some(error.kind());
                     say(&format!("{error}; retrying"));
                 }
                 sleep(RETRY_PAUSE).await;
@@ -142,7 +151,7 @@ impl Record {
             return "no record".to_owned();
         };
         let now = unix_seconds(timestamp::now());
-        let distance = spoken(Duration::from_secs(seconds.abs_diff(now)));
+        let distance = humanize(Duration::from_secs(seconds.abs_diff(now)));
         if timestamp::parse(&time).is_ok_and(|shown| unix_seconds(shown) < seconds) {
             format!("done until @{seconds} (after {time})")
         } else if seconds == now {

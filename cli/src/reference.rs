@@ -58,7 +58,8 @@ fn the_page_matches_the_command_line() {
 
 #[test]
 fn the_page_lists_every_exit_code() {
-    let (table, source) = (section("Exit codes"), read("cli/src/exit.rs"));
+    let table = section("Exit codes");
+    let source = read("cli/src/exit.rs");
     let codes = source.lines().filter_map(|line| line.split_once(": u8 = ")?.1.strip_suffix(';'));
     let codes: Vec<_> = codes.collect();
     assert!(codes.contains(&"75"), "{codes:?}");
@@ -146,7 +147,9 @@ fn describe(command: &Command, earlier: &[&Command]) -> String {
         }
     }
     for heading in headings {
-        page.extend(heading.map(|heading| format!("### {heading}\n\n")));
+        if let Some(heading) = heading {
+            page += &format!("### {heading}\n\n");
+        }
         page += &arguments(own.iter().copied().filter(|arg| arg.get_help_heading() == heading));
     }
     page + &repeated + &describe_notes(command, earlier)
@@ -168,7 +171,7 @@ fn take_repeated(own: &mut Vec<&Arg>, earlier: &[&Command]) -> String {
     text
 }
 
-/// Returns the notes that stand neither under an earlier command nor elsewhere in the manual.
+/// Returns the notes that appear neither under an earlier command nor elsewhere in the manual.
 fn describe_notes(command: &Command, earlier: &[&Command]) -> String {
     let notes = |command: &Command| command.get_after_long_help().map(ToString::to_string);
     let mut page = String::new();
@@ -245,9 +248,9 @@ fn escape(text: &str) -> String {
     let word = |piece: &str| {
         let word = piece.trim_end_matches([' ', '\n', ',', '.', ':', ';', ')']);
         let is_option = word.starts_with('-') && word.contains(|c: char| c.is_ascii_alphabetic());
-        if !word.starts_with('(') && (is_option || word.contains(['_', '*', '~', '<', '[', '?']))
-            || word.contains("://")
-        {
+        let has_markup = word.contains(['_', '*', '~', '<', '[', '?']);
+        let is_code = !word.starts_with('(') && (is_option || has_markup);
+        if is_code || word.contains("://") {
             format!("`{word}`{}", &piece[word.len()..])
         } else {
             piece.to_owned()

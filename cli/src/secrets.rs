@@ -16,10 +16,14 @@ pub(crate) fn check_name(name: &OsStr) -> Result<(), Failure> {
     check(name, "the name", "choose a name such as `nightly`")
 }
 
-/// The same for the program to run. Its arguments are never printed, and may be anything.
+/// Like [`check_name`], for the program to run. Its arguments are never printed, and may be
+/// anything.
 pub(crate) fn check_command(command: &[OsString]) -> Result<(), Failure> {
     let instead = "put a program after the name, with its arguments as separate words";
-    command.first().map_or(Ok(()), |program| check(program, "the command", instead))
+    match command.first() {
+        Some(program) => check(program, "the command", instead),
+        None => Ok(()),
+    }
 }
 
 /// Refuses a shell command line that is a store's URL. Like arguments, it may contain anything else.
@@ -31,8 +35,8 @@ pub(crate) fn check_script(script: &OsStr) -> Result<(), Failure> {
     }
 }
 
-/// The same as [`check_name`] for a fence's resource. It may be named by a store's URL if `store_is_named`, because
-/// then the URL was not meant to select the store.
+/// Like [`check_name`], for a fence's resource. It may be named by a store's URL if
+/// `store_is_named`, because then the URL was not meant to select the store.
 pub(crate) fn check_resource(resource: &OsStr, store_is_named: bool) -> Result<(), Failure> {
     let text = resource.to_string_lossy();
     if store_is_named && !has_credentials(&text) {
@@ -46,7 +50,7 @@ pub(crate) fn check_value(value: &OsStr) -> Result<(), Failure> {
     check_published("--value", &value.to_string_lossy())
 }
 
-/// The same for a holder's label.
+/// Refuses a holder's label that contains credentials.
 pub(crate) fn check_label(label: &str) -> Result<(), Failure> {
     check_published("--label", label)
 }
@@ -137,7 +141,7 @@ fn refuse_ticket(what: &str, text: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Also recognises quoted URLs, and the spellings of JDBC and SQLAlchemy.
+/// Returns whether `text` is a store's URL, even in quotes or as JDBC or SQLAlchemy spell it.
 fn is_store_url(text: &str) -> bool {
     let Some((scheme, _)) = text.split_once("://") else { return false };
     let scheme = scheme.trim_start_matches([' ', '"', '\'']).to_ascii_lowercase();
@@ -173,7 +177,7 @@ pub(crate) fn has_credentials(text: &str) -> bool {
         || text.match_indices('=').any(|(at, _)| is_secret_key(text.split_at(at).0))
 }
 
-/// Whether `rest`, which follows `scheme://`, starts with a login that may contain a secret.
+/// Returns whether `rest`, which follows `scheme://`, starts with a login that may have a secret.
 fn has_login(scheme: &str, rest: &str) -> bool {
     // Elsewhere a user without a password is often a token, or a password without its colon.
     const PLAIN_USER: [&str; 7] =
@@ -193,7 +197,7 @@ fn has_login(scheme: &str, rest: &str) -> bool {
     is_store || authority.rsplit_once(':').is_some_and(|pair| !is_host_and_port(pair))
 }
 
-/// Whether `before`, the text before an `=`, ends with the name of a secret.
+/// Returns whether `before`, the text before an `=`, ends with the name of a secret.
 fn is_secret_key(before: &str) -> bool {
     const ANYWHERE: [&str; 8] = [
         "password",

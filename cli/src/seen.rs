@@ -44,7 +44,7 @@ impl SeenToken {
         fs::read_to_string(&self.path).ok()?.trim().parse().ok().and_then(Token::new)
     }
 
-    /// Keeps `token`, unless a higher one is kept.
+    /// Stores `token`, unless a higher one is stored.
     pub(crate) fn keep(&self, token: Token) {
         let kept = self.recall();
         if kept.is_none_or(|kept| token > kept) {
@@ -57,12 +57,17 @@ impl SeenToken {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         let mut file = tempfile::NamedTempFile::new_in(folder)?;
         writeln!(file, "{token}")?;
-        let cold_since = timestamp::now().checked_sub(COLD).filter(|_| is_first);
+
+        let cold_since = if is_first { timestamp::now().checked_sub(COLD) } else { None };
         if let Some(time) = cold_since {
             let _stays_warm = file.as_file().set_modified(time);
         }
         file.persist(&self.path)?;
-        cold_since.map_or(Ok(()), |time| remove_oldest(folder, time))
+
+        if let Some(time) = cold_since {
+            remove_oldest(folder, time)?;
+        }
+        Ok(())
     }
 }
 
@@ -99,12 +104,16 @@ mod tests {
         fs::write(folder.path().join("other.token"), "1").unwrap();
         file(0).keep(one);
         file(0).keep(two);
-        (1..=2 * MAX_COLD).for_each(|n| file(n).keep(one));
+        for n in 1..=2 * MAX_COLD {
+            file(n).keep(one);
+        }
         assert_eq!(count(), MAX_COLD + 2);
         assert_eq!([0, 1, 2 * MAX_COLD].map(|n| file(n).recall()), [Some(two), None, Some(one)]);
 
-        // As an earlier release writes them.
-        (0..MAX_WARM + 50).for_each(|n| fs::write(file(1_000 + n).path, "1\n").unwrap());
+        // An earlier release writes files without dating them back.
+        for n in 0..MAX_WARM + 50 {
+            fs::write(file(1_000 + n).path, "1\n").unwrap();
+        }
         file(999).keep(one);
         assert_eq!(count(), MAX_COLD + MAX_WARM + 1);
         assert!(folder.path().join("other.token").exists());

@@ -1,18 +1,18 @@
+//! The folder in which `tenure` keeps state from run to run.
+
 use std::{env, path::PathBuf};
 
 use sha2::{Digest, Sha256};
 
-/// `$XDG_STATE_HOME/tenure`, or `~/.local/state/tenure`.
+/// Returns `$XDG_STATE_HOME/tenure`, or `~/.local/state/tenure`.
 pub(crate) fn folder() -> Option<PathBuf> {
-    // A relative path is to be ignored, says the XDG base directory specification.
-    let absolute = |path: PathBuf| path.is_absolute().then_some(path);
-    let state =
-        env::var_os("XDG_STATE_HOME").map(PathBuf::from).and_then(absolute).or_else(|| {
-            env::var_os("HOME")
-                .map(PathBuf::from)
-                .and_then(absolute)
-                .map(|home| home.join(".local/state"))
-        })?;
+    // The XDG base directory specification requires relative paths to be ignored.
+    let absolute_variable =
+        |name| env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
+    let state = match absolute_variable("XDG_STATE_HOME") {
+        Some(state) => state,
+        None => absolute_variable("HOME")?.join(".local/state"),
+    };
     Some(state.join("tenure"))
 }
 

@@ -26,6 +26,7 @@ pub(crate) async fn main(args: args::Status) -> Result<u8, Failure> {
     let address = Address::of(args.store)?;
     let store = address.open_existing().await?;
     store::warnings::show(&*store, &address, args.json);
+
     let mut holders = with_permits(&store, &name).await.map_err(Failure::unavailable)?;
     if holders.all.iter().all(|holder| holder.mode != Mode::Exclusive) {
         match semaphore_locks(&store, &name, &holders).await {
@@ -33,12 +34,15 @@ pub(crate) async fn main(args: args::Status) -> Result<u8, Failure> {
             Err(error) => tracing::debug!(%error, "cannot read the lock's waiters"),
         }
     }
+
     if args.json {
         let mut object = holders.object(&name, &address.to_string());
         object["scope"] = store.scope().into();
         print(json_line(&object).as_bytes())?;
     } else {
-        store::name_warning(&args.name).iter().for_each(|text| say(text));
+        if let Some(warning) = store::name_warning(&args.name) {
+            say(&warning);
+        }
         // Scripts compare standard output with `free`.
         say(&format!("asked {}", address.described()));
         let lines = holders.lines().into_iter().map(|line| visible(line.as_bytes()) + "\n");
@@ -77,14 +81,18 @@ async fn semaphore_locks(
     let Some(mut locks) = list_briefly(&**store, &[name.as_bytes(), b"~"].concat()).await else {
         // Each queue costs a request, so they are read only where the slots are, and have a TTL.
         let Guarantees { sharing, tenancy, .. } = *store.guarantees();
-        let reads = tenancy == Tenancy::Term && (sharing == Sharing::None || !known.is_empty());
-        let queues = (1..=MAX_LIMIT.into()).filter(|_| reads).map(Role::Queue);
-        return read_each(store, name, queues).await;
+        let reads_queues =
+            tenancy == Tenancy::Term && (sharing == Sharing::None || !known.is_empty());
+        if !reads_queues {
+            return Ok(Vec::new());
+        }
+        return read_each(store, name, (1..=MAX_LIMIT.into()).map(Role::Queue)).await;
     };
     locks.retain(|lock| {
         let (owner, role) = Role::split(lock.name.as_bytes());
         let is_slot = matches!(role, Role::Slot(slot) if slot < MAX_LIMIT.into());
-        owner == name.as_bytes() && (matches!(role, Role::Queue(_)) || is_slot && known.is_empty())
+        owner == name.as_bytes()
+            && (matches!(role, Role::Queue(_)) || (is_slot && known.is_empty()))
     });
     locks.sort_by(|a, b| a.name.cmp(&b.name));
     locks.dedup_by(|a, b| a.name == b.name);
@@ -93,7 +101,8 @@ async fn semaphore_locks(
 
 /// Returns the held locks with this `prefix`, if the store can list them in [`MAX_PAGES`].
 async fn list_briefly(store: &dyn Store, prefix: &[u8]) -> Option<Vec<LockStatus>> {
-    let (mut locks, mut cursor) = (Vec::new(), None::<Vec<u8>>);
+    let mut locks = Vec::new();
+    let mut cursor: Option<Vec<u8>> = None;
     for _ in 0..MAX_PAGES {
         let page = store.admin()?.list(prefix, cursor.as_deref()).await.ok()?;
         locks.extend(page.locks);

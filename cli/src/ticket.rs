@@ -24,7 +24,7 @@ use tokio::{sync::watch, time::timeout};
 
 use crate::{
     args,
-    duration::{millis, spoken, typed},
+    duration::{humanize, millis, typed},
     exit::{self, Failure},
     output::{json_line, print, say},
     store::{self, Address},
@@ -34,7 +34,7 @@ pub(crate) const MAY_STAY_TAKEN: &str = "the lock may stay taken until its TTL e
 
 const VARIABLE: &str = "TENURE_TICKET";
 
-/// More than the ticket of the longest name.
+/// The most bytes that are read. The ticket of the longest name is shorter.
 const MAX_INPUT: u64 = 1 << 20;
 
 /// Extends a lease, and prints the whole seconds that it has left.
@@ -87,7 +87,7 @@ pub(crate) async fn retrying<T>(
     let retries = Retries { limit: Some(limit), attempt_timeout, failures: Some(failures) };
     let report = async {
         if last.changed().await.is_ok() {
-            let text = format!("{}; retrying for up to {}", *last.borrow(), spoken(limit));
+            let text = format!("{}; retrying for up to {}", *last.borrow(), humanize(limit));
             warn(&text);
         }
         pending::<()>().await;
@@ -97,7 +97,8 @@ pub(crate) async fn retrying<T>(
         _ = timeout(limit, report) => {}
         result = work(retries) => return result,
     }
-    let (cause, limit) = (last.borrow().clone(), typed(limit));
+    let cause = last.borrow().clone();
+    let limit = typed(limit);
     let text = format!("{cause}; gave up after --release-timeout {limit}, so {consequence}");
     Err(Failure::unavailable(text))
 }
@@ -123,6 +124,7 @@ async fn connect(
     Ok(store)
 }
 
+/// Reads the ticket from [`VARIABLE`], or else from standard input.
 fn read() -> Result<Ticket, Failure> {
     let mut text = Vec::new();
     let variable = env::var_os(VARIABLE);

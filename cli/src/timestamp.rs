@@ -41,11 +41,13 @@ pub(crate) fn in_millis(time: SystemTime) -> String {
     humantime::format_rfc3339_millis(printable(time)).to_string()
 }
 
-/// A time from the store can be anything, and formatting one outside this range would panic.
+/// Clamps `time` to the range that can be formatted without a panic. A time from the store can be
+/// anything.
 fn printable(time: SystemTime) -> SystemTime {
     time.clamp(SystemTime::UNIX_EPOCH, SystemTime::UNIX_EPOCH + LAST)
 }
 
+/// Reads an RFC 3339 time whose zone is `Z`, `UTC` or an offset.
 fn with_zone(text: &str) -> Option<SystemTime> {
     let as_utc = |local: &str| {
         let local = local.trim_end();
@@ -55,12 +57,16 @@ fn with_zone(text: &str) -> Option<SystemTime> {
     if let Some(local) = text.strip_suffix('Z').or_else(|| text.strip_suffix("UTC")) {
         return as_utc(local);
     }
+
     let (local, zone) = text.split_at(text.rfind(['+', '-'])?);
     let digits = zone.get(1..)?.replace(':', "");
     let (hours, minutes) = digits.split_at_checked(2)?;
     let hours: u64 = hours.parse().ok().filter(|&hours| hours < 24)?;
     let minutes: u64 = if minutes.is_empty() { 0 } else { minutes.parse().ok()? };
-    let offset = Duration::from_secs(hours * 3600 + (minutes < 60).then_some(minutes)? * 60);
+    if minutes >= 60 {
+        return None;
+    }
+    let offset = Duration::from_secs(hours * 3600 + minutes * 60);
     let local = as_utc(local)?;
     if zone.starts_with('+') { local.checked_sub(offset) } else { local.checked_add(offset) }
 }

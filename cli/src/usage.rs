@@ -41,7 +41,8 @@ pub(crate) fn message<A: Parser>(error: &clap::Error) -> StyledStr {
     error.render()
 }
 
-/// clap advises putting `--` before any unknown option, which would make it the command to run.
+/// Replaces clap's tips. It advises putting `--` before any unknown option, which would make that
+/// the command to run.
 fn replace_tips(error: &mut clap::Error) {
     let text = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let subcommand = env::args_os().skip(1).find(|word| word != "-v" && word != "--verbose");
@@ -52,7 +53,7 @@ fn replace_tips(error: &mut clap::Error) {
         .any(|kind| error.get(kind).is_some());
     let tip = if error.kind() == ErrorKind::InvalidSubcommand {
         let word = text(ContextKind::InvalidSubcommand);
-        (subcommand == *word).then(|| subcommand_tip(&word, has_similar)).flatten()
+        if subcommand == *word { subcommand_tip(&word, has_similar) } else { None }
     } else if error.kind() == ErrorKind::UnknownArgument && runs {
         option_tip(&text(ContextKind::InvalidArg), has_similar)
     } else if error.kind() == ErrorKind::UnknownArgument && subcommand.len() > 1 {
@@ -66,6 +67,7 @@ fn replace_tips(error: &mut clap::Error) {
     } else {
         return;
     };
+
     error.remove(ContextKind::Suggested);
     if let Some(tip) = tip {
         error.remove(ContextKind::SuggestedArg);

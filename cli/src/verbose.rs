@@ -55,7 +55,9 @@ impl Subscriber for Printer {
     }
 
     fn event(&self, event: &Event<'_>) {
-        let (mut message, mut details, mut fields) = (String::new(), String::new(), Map::new());
+        let mut message = String::new();
+        let mut details = String::new();
+        let mut fields = Map::new();
         event.record(&mut |field: &Field, value: &dyn fmt::Debug| {
             let value = format!("{value:?}");
             if field.name() == "message" {

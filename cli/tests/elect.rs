@@ -15,14 +15,14 @@ fn candidate(home: &Home, value: &str, script: &str) -> Running {
     home.start(options.iter().chain(&["--", "sh", "-c", script]))
 }
 
-/// Who leads, as soon as that is shown.
+/// Waits until there is a leader, and returns its token and value.
 fn leader(home: &Home) -> String {
     let mut watch = home.start(["leader", "--watch", "office"]);
     let first = watch.line();
     if first == "-" { watch.line() } else { first }
 }
 
-/// The store loses the lock that everybody has.
+/// Deletes every lock file, so that the leader loses its lock.
 fn depose(home: &Home) {
     for file in fs::read_dir(home.folder.path().join("tenure/locks")).unwrap() {
         let path = file.unwrap().path();
@@ -33,14 +33,14 @@ fn depose(home: &Home) {
 }
 
 #[test]
-fn the_command_runs_on_the_leader_alone_and_then_on_the_next() {
+fn command_runs_only_on_the_current_leader() {
     let home = Home::new();
     let mut first = candidate(&home, "a:1", LEAD);
     assert_eq!(first.line(), "office 1");
-    first.tells(r#"leading "office" (token 1)"#);
+    first.expect_stderr(r#"leading "office" (token 1)"#);
     assert_eq!(leader(&home), "1 a:1");
     let mut second = candidate(&home, "b:2", LEAD);
-    second.tells(r#"waiting for "office": held by "#);
+    second.expect_stderr(r#"waiting for "office": held by "#);
 
     first.signal(Signal::SIGTERM);
     assert_eq!(first.code(), 143, "the command's own code");
@@ -49,7 +49,7 @@ fn the_command_runs_on_the_leader_alone_and_then_on_the_next() {
 }
 
 #[test]
-fn who_has_no_command_any_more_resigns_and_exits_with_its_code() {
+fn leader_resigns_and_exits_with_its_commands_code() {
     let home = Home::new();
     let mut first = candidate(&home, "a", "echo led; read line; exit 7");
     assert_eq!((first.line(), first.code()), ("led".to_owned(), 7));
@@ -61,18 +61,18 @@ fn who_has_no_command_any_more_resigns_and_exits_with_its_code() {
 }
 
 #[test]
-fn a_candidate_that_waits_ends_when_it_is_told_to() {
+fn waiting_candidate_exits_on_term() {
     let home = Home::new();
     let mut first = candidate(&home, "a", LEAD);
     first.line();
     let mut second = candidate(&home, "b", LEAD);
-    second.tells("waiting");
+    second.expect_stderr("waiting");
     second.signal(Signal::SIGTERM);
     assert_eq!((second.code(), second.rest()), (143, Vec::new()));
 }
 
 #[test]
-fn a_command_whose_office_is_lost_is_stopped_and_started_again_in_the_next() {
+fn command_is_stopped_on_loss_and_restarted_on_reelection() {
     let home = Home::new();
     let mut leader = candidate(&home, "a", "echo $TENURE_TOKEN; echo $$; exec sleep 1000");
     for token in ["1", "2"] {
@@ -80,14 +80,14 @@ fn a_command_whose_office_is_lost_is_stopped_and_started_again_in_the_next() {
         let command = leader.line();
         assert!(exists(&command));
         depose(&home);
-        leader.tells("was lost: the store no longer has it");
-        leader.tells("leading");
-        assert!(!exists(&command), "the one before is gone first");
+        leader.expect_stderr("was lost: the store no longer has it");
+        leader.expect_stderr("leading");
+        assert!(!exists(&command), "the previous command ends first");
     }
 }
 
 #[test]
-fn who_was_told_to_end_is_no_candidate_again() {
+fn leader_that_got_term_does_not_campaign_again() {
     let home = Home::new();
     let script = "trap 'echo told' TERM; echo led; while :; do sleep 0.05; done";
     let mut leader = candidate(&home, "a", script);
@@ -108,23 +108,23 @@ fn the_value_is_this_hosts_name_by_default() {
 }
 
 #[test]
-fn a_watch_tells_each_change() {
+fn watch_prints_each_change() {
     let home = Home::new();
     let mut watch = home.start(["leader", "--watch", "office"]);
     let mut objects = home.start(["leader", "--watch", "--json", "office"]);
-    let mut told = || {
+    let mut next_change = || {
         let object: Value = serde_json::from_str(&objects.line()).unwrap();
         (watch.line(), object["token"].clone(), object["value"].clone())
     };
-    assert_eq!(told(), ("-".to_owned(), Value::Null, Value::Null));
+    assert_eq!(next_change(), ("-".to_owned(), Value::Null, Value::Null));
     let mut leader = candidate(&home, "a value\nof two lines", LEAD);
     leader.line();
     assert_eq!(
-        told(),
+        next_change(),
         (r"1 a value\nof two lines".to_owned(), json!(1), json!("a value\nof two lines"))
     );
     leader.signal(Signal::SIGINT);
-    assert_eq!(told(), ("-".to_owned(), Value::Null, Value::Null));
+    assert_eq!(next_change(), ("-".to_owned(), Value::Null, Value::Null));
     assert_eq!(leader.wait().signal(), Some(2));
 }
 
@@ -138,7 +138,7 @@ fn a_command_that_exited_is_not_restarted_if_the_lock_is_lost_during_the_cleanup
     let home = Home::new();
     let script = "trap '' TERM; sleep 100 & echo led; exit 7";
     let mut leader = home.start(["elect", "--grace", "2s", "office", "--", "sh", "-c", script]);
-    leader.tells("still runs");
+    leader.expect_stderr("still runs");
     depose(&home);
     assert_eq!((leader.line(), leader.next_line()), ("led".to_owned(), None));
     assert_eq!(leader.code(), 7);

@@ -1,4 +1,4 @@
-//! However `tenure run` ends, its command ends first, and the lock is let go of last.
+//! However `tenure run` ends, its command ends first, and the lock is released last.
 
 use std::{
     io::Write as _,
@@ -19,19 +19,21 @@ use nix::{
     unistd::Pid,
 };
 
-/// Prints the process ids of itself, a child and a grandchild that uses [`SETSID`]; then sleeps.
+/// Returns a script that prints the process IDs of itself, a child and a grandchild that uses
+/// [`SETSID`], and then sleeps.
 fn family_script() -> String {
     format!(
         "sleep 1000 & echo $!; {SETSID} sh -c 'echo $$; sleep 1000' & wait_for_it=$!; echo $$; wait"
     )
 }
 
+/// Reads the process IDs that [`family_script`] prints.
 fn family(run: &mut Running) -> Vec<String> {
     (0..3).map(|_| run.line()).collect()
 }
 
-/// What to run to see whether `pids` are gone when the lock was had.
-fn check(pids: &[String]) -> String {
+/// Returns a script that reports any of `pids` that is still alive, and then prints `held`.
+fn report_survivors(pids: &[String]) -> String {
     let pids = pids.join(" ");
     format!("for pid in {pids}; do kill -0 $pid 2>/dev/null && echo $pid is alive; done; echo held")
 }
@@ -41,8 +43,8 @@ fn a_killed_holders_command_is_gone_before_the_next_holder_starts() {
     let home = Home::new();
     let mut holder = home.start(["run", "n", "--", "sh", "-c", &family_script()]);
     let pids = family(&mut holder);
-    let mut next = home.start(["run", "n", "--", "sh", "-c", &check(&pids)]);
-    next.tells("waiting for");
+    let mut next = home.start(["run", "n", "--", "sh", "-c", &report_survivors(&pids)]);
+    next.expect_stderr("waiting for");
 
     let killed = boottime_ms();
     holder.signal(Signal::SIGKILL);
@@ -56,12 +58,12 @@ fn a_killed_holders_command_is_gone_before_the_next_holder_starts() {
     assert_eq!(next.code(), 0);
 
     let token = home.output(["run", "n", "--", "sh", "-c", "echo $TENURE_TOKEN"]);
-    assert_eq!(crate::support::stdout(&token), "3\n", "tokens rise over a kill");
+    assert_eq!(crate::support::stdout(&token), "3\n", "tokens keep rising after a kill");
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: reads /proc")]
-fn the_watchdog_has_the_lock_open_and_the_command_has_not() {
+fn only_the_watchdog_has_the_lock_file_open() {
     let home = Home::new();
     let list = "readlink /proc/$PPID/fd/*; echo; readlink /proc/$$/fd/*";
     let output = crate::support::stdout(&home.output(["run", "n", "--", "sh", "-c", list]));
@@ -71,7 +73,7 @@ fn the_watchdog_has_the_lock_open_and_the_command_has_not() {
 }
 
 #[test]
-fn a_watchdog_that_is_killed_or_stopped_takes_the_command_with_it() {
+fn killing_or_stopping_the_watchdog_kills_the_command() {
     for signal in [Signal::SIGKILL, Signal::SIGSTOP] {
         let home = Home::new();
         let script = format!("echo $PPID; {}", family_script());
@@ -79,14 +81,15 @@ fn a_watchdog_that_is_killed_or_stopped_takes_the_command_with_it() {
         let watchdog = holder.line();
         let pids = family(&mut holder);
         kill(Pid::from_raw(watchdog.parse().unwrap()), signal).unwrap();
-        // To pass them on is an order each, as is every renewal. One that is stopped reads none.
+        // Each forwarded signal is an order to the watchdog. A stopped watchdog reads none, so
+        // they fill its socket.
         let tenure = holder.pid();
         thread::spawn(move || {
             while kill(tenure, Signal::SIGUSR1).is_ok() {
                 thread::yield_now();
             }
         });
-        holder.tells("the watchdog has died");
+        holder.expect_stderr("the watchdog has died");
         assert_eq!(holder.code(), 71);
         for pid in pids {
             assert!(!exists(&pid), "{pid} is still there");
@@ -100,7 +103,8 @@ fn a_child_from_before_the_run_survives_a_killed_watchdog() {
     let line =
         "sleep 1000 >/dev/null 2>&1 & echo $!; exec tenure run n -c 'echo $PPID; exec sleep 1000'";
     let mut holder = Running::of(&mut home.shell(line));
-    let (earlier, watchdog) = (holder.line(), holder.line());
+    let earlier = holder.line();
+    let watchdog = holder.line();
     kill(Pid::from_raw(watchdog.parse().unwrap()), Signal::SIGKILL).unwrap();
     assert_eq!(holder.code(), 71);
     assert!(exists(&earlier));
@@ -108,7 +112,7 @@ fn a_child_from_before_the_run_survives_a_killed_watchdog() {
 }
 
 #[test]
-fn both_killed_at_once_still_end_the_command() {
+fn killing_tenure_and_its_watchdog_ends_the_command() {
     let home = Home::new();
     let script = "echo $PPID; echo $$; exec sleep 1000";
     let mut holder = home.start(["run", "n", "--", "sh", "-c", script]);
@@ -126,15 +130,16 @@ fn both_killed_at_once_still_end_the_command() {
     any(not(target_os = "linux"), tenure_portable),
     ignore = "needs Linux: the inner job is in another process group"
 )]
-fn a_run_within_a_run_ends_with_it() {
+fn nested_run_ends_with_the_outer_run() {
     let home = Home::new();
-    let (tenure, script) = (program(), family_script());
+    let tenure = program();
+    let script = family_script();
     let inner = [tenure.to_str().unwrap(), "run", "inner", "--", "sh", "-c", &script];
     let mut outer = home.start(["run", "outer", "--"].iter().chain(&inner));
     let pids = family(&mut outer);
     outer.signal(Signal::SIGKILL);
     assert_eq!(outer.rest(), [""; 0]);
-    let mut next = home.start(["run", "outer", "--", "sh", "-c", &check(&pids)]);
+    let mut next = home.start(["run", "outer", "--", "sh", "-c", &report_survivors(&pids)]);
     assert_eq!(next.line(), "held");
     assert_eq!(home.output(["run", "inner", "--", "true"]).status.code(), Some(0));
 }
@@ -150,10 +155,10 @@ fn a_signal_that_is_ignored_stays_ignored() {
 }
 
 #[test]
-fn a_suspended_command_suspends_tenure_and_goes_on_with_it() {
+fn tenure_is_suspended_and_continued_with_its_command() {
     let home = Home::new();
     let script = "echo $$; kill -TSTP $$; echo went on";
-    // As a shell does it that can continue its jobs.
+    // Start it in its own process group, as a shell with job control does.
     let mut run = Running::of(home.tenure(["run", "n", "--", "sh", "-c", script]).process_group(0));
     let command = Pid::from_raw(run.line().parse().unwrap());
     let stopped = waitpid(run.pid(), Some(WaitPidFlag::WUNTRACED)).unwrap();
@@ -173,11 +178,11 @@ fn a_signal_ends_the_waiting() {
         [(Signal::SIGTERM, Some(143)), (Signal::SIGINT, None), (Signal::SIGHUP, Some(129))]
     {
         let mut waiter = home.start(["run", "n", "--", "echo", "run"]);
-        waiter.tells("waiting for");
+        waiter.expect_stderr("waiting for");
         waiter.signal(signal);
         let status = waiter.wait();
         assert_eq!(status.code(), code);
-        // By INT it ends itself, or the script around it would go on.
+        // After an INT it ends by that signal, or a calling script would continue.
         assert_eq!(status.signal(), code.is_none().then_some(2));
         assert_eq!(waiter.rest(), [""; 0]);
     }
@@ -191,12 +196,12 @@ fn a_lost_lock_stops_the_command() {
     assert_eq!(holder.line(), "held");
     home.delete_locks();
     assert_eq!(holder.line(), "TERM");
-    holder.tells(r#""event":"lost""#);
+    holder.expect_stderr(r#""event":"lost""#);
     assert_eq!(holder.code(), 70);
 }
 
 #[test]
-fn a_command_that_does_not_listen_is_killed() {
+fn command_that_ignores_term_is_killed() {
     let home = Home::new();
     let script = format!("trap '' TERM; {}", family_script());
     let mut holder = home.start(["run", "--ttl", "15s", "n", "--", "sh", "-c", &script]);
@@ -209,19 +214,19 @@ fn a_command_that_does_not_listen_is_killed() {
 }
 
 #[test]
-fn what_the_command_left_behind_gets_the_signals() {
+fn leftover_processes_get_forwarded_signals() {
     let home = Home::new();
     let mut run =
         home.start(["run", "n", "--", "sh", "-c", &format!("{SETSID} sleep 1000 & exit 5")]);
-    run.tells("still runs");
+    run.expect_stderr("still runs");
     run.signal(Signal::SIGTERM);
     assert_eq!(run.code(), 5);
 }
 
 #[test]
-fn what_has_ended_is_waited_for_beside_what_lives_on() {
+fn dead_orphan_is_reaped_while_another_runs() {
     let home = Home::new();
-    // Nobody but the watchdog waits for what a subshell has left behind.
+    // Only the watchdog can reap the orphans of a subshell.
     let script = "orphan() { sleep 1000 >/dev/null & echo $!; }; lives=$(orphan); dies=$(orphan); \
         kill $dies; while kill -0 $dies; do sleep 0.01; done; echo gone";
     let mut run = home.start(["run", "n", "--", "sh", "-c", script]);
@@ -229,7 +234,7 @@ fn what_has_ended_is_waited_for_beside_what_lives_on() {
 }
 
 #[test]
-fn nothing_waits_for_a_standard_error_that_nobody_reads() {
+fn full_stderr_pipe_does_not_block_the_run() {
     let home = Home::new();
     let (_unread, mut pipe) = std::io::pipe().unwrap();
     fcntl(&pipe, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).unwrap();
@@ -243,7 +248,7 @@ fn nothing_waits_for_a_standard_error_that_nobody_reads() {
 }
 
 #[test]
-fn a_command_that_handles_an_interrupt_is_believed() {
+fn command_that_handles_an_interrupt_keeps_its_exit_code() {
     let script = "trap 'exit 0' INT; echo up; while :; do sleep 0.01; done";
     for verb in ["run", "elect"] {
         let home = Home::new();
@@ -254,7 +259,7 @@ fn a_command_that_handles_an_interrupt_is_believed() {
     }
 }
 
-/// No renewal is due before the test gives up.
+/// The TTL is so long that no renewal is due before the test times out.
 #[test]
 fn a_deleted_lock_file_stops_the_command_whatever_the_ttl() {
     for verb in ["run", "elect"] {
@@ -264,6 +269,6 @@ fn a_deleted_lock_file_stops_the_command_whatever_the_ttl() {
         assert_eq!(holder.line(), "held");
         std::fs::remove_file(home.folder.path().join("tenure/locks/n.lock")).unwrap();
         assert_eq!(holder.line(), "TERM");
-        holder.tells(r#""reason":"gone""#);
+        holder.expect_stderr(r#""reason":"gone""#);
     }
 }

@@ -4,7 +4,7 @@ use crate::support::{Home, stdout};
 use serde_json::Value;
 
 #[test]
-fn status_tells_who_holds_a_lock() {
+fn status_shows_the_holder() {
     let home = Home::new();
     let free = home.output(["status", "n"]);
     assert_eq!((free.status.code(), stdout(&free)), (Some(0), "free\n".to_owned()));
@@ -13,10 +13,10 @@ fn status_tells_who_holds_a_lock() {
     assert_eq!(holder.line(), "held");
     let held = home.output(["status", "n"]);
     assert_eq!(held.status.code(), Some(75));
-    let told = stdout(&held);
-    assert!(told.starts_with("held by "), "{told}");
-    assert!(told.contains(&holder.pid().to_string()), "{told}");
-    assert!(told.contains("(token 1)"), "{told}");
+    let text = stdout(&held);
+    assert!(text.starts_with("held by "), "{text}");
+    assert!(text.contains(&holder.pid().to_string()), "{text}");
+    assert!(text.contains("(token 1)"), "{text}");
 
     let json: Value =
         serde_json::from_slice(&home.output(["status", "--json", "n"]).stdout).unwrap();
@@ -27,15 +27,15 @@ fn status_tells_who_holds_a_lock() {
 }
 
 #[test]
-fn doctor_tells_what_a_lock_is_worth() {
+fn doctor_shows_the_guarantees() {
     let home = Home::new();
-    let told = stdout(&home.output(["doctor"]));
+    let text = stdout(&home.output(["doctor"]));
     let clock = if cfg!(target_os = "linux") { "CLOCK_BOOTTIME" } else { "CLOCK_MONOTONIC" };
     for word in ["file store", "fencing:", "expiry:   no TTL", clock, "µs to read a lock"] {
-        assert!(told.contains(word), "{word} is not in {told}");
+        assert!(text.contains(word), "{word} is not in {text}");
     }
     let json: Value = serde_json::from_slice(&home.output(["doctor", "--json"]).stdout).unwrap();
-    assert!(told.contains("storage format 2") && json["storage_format"] == 2, "{told}{json}");
+    assert!(text.contains("storage format 2") && json["storage_format"] == 2, "{text}{json}");
     assert_eq!(json["tenancy"], "a session, no term");
     assert!(json["round_trip_us"].is_u64(), "{json}");
     assert!(json["clock"]["resolution_ns"].is_u64(), "{json}");
@@ -44,17 +44,17 @@ fn doctor_tells_what_a_lock_is_worth() {
 #[test]
 fn the_demo_shows_the_three_scenes() {
     let home = Home::new();
-    let told = stdout(&home.output(["demo"]));
-    assert!(!told.contains('\x1b'), "no colours but on a terminal");
-    let scenes: Vec<&str> = told.split("\n\n").collect();
-    let [_, without, fenced, late, _] = scenes[..] else { panic!("{told}") };
+    let text = stdout(&home.output(["demo"]));
+    assert!(!text.contains('\x1b'), "colours are only for a terminal");
+    let scenes: Vec<&str> = text.split("\n\n").collect();
+    let [_, without, fenced, late, _] = scenes[..] else { panic!("{text}") };
     assert!(without.contains("A writes 110, replacing 130"), "{without}");
     assert!(without.contains("The balance is 110"), "{without}");
     assert!(fenced.contains("rejected (stale token 33: 34 is installed)"), "{fenced}");
     assert!(fenced.contains("The balance is 130"), "{fenced}");
     assert!(late.contains("A writes 110 with token 33, replacing 100"), "{late}");
     assert!(late.contains("B writes 130 with token 34, replacing 110"), "{late}");
-    assert_eq!(told, stdout(&home.output(["demo"])), "the same at every run");
+    assert_eq!(text, stdout(&home.output(["demo"])), "the text is the same on every run");
 }
 
 #[test]

@@ -28,10 +28,12 @@ fn killing_tenure_and_its_watchdog_ends_the_whole_group_before_the_lock_is_free(
     let home = Home::new();
     let script = "echo $PPID; echo $$; sleep 100 & echo $!; wait";
     let mut holder = home.start(["run", "n", "--", "sh", "-c", script]);
-    let (watchdog, command, child) = (holder.line(), holder.line(), holder.line());
+    let watchdog = holder.line();
+    let command = holder.line();
+    let child = holder.line();
     let check = format!("ps -o stat= -p {command},{child} | grep -v Z || echo gone");
     let mut next = home.start(["run", "n", "--", "sh", "-c", &check]);
-    next.tells("waiting for");
+    next.expect_stderr("waiting for");
     holder.signal(Signal::SIGSTOP);
     kill(pid(&watchdog), Signal::SIGKILL).unwrap();
     holder.signal(Signal::SIGKILL);
@@ -69,7 +71,8 @@ fn tenure_kills_the_group_if_the_watchdog_and_its_sentinel_are_killed() {
     let mut run = home.start(["run", "n", "--", "sh", "-c", &script]);
     let sentinel = run.line();
     run.signal(Signal::SIGUSR1);
-    let (watchdog, command) = (run.line(), run.line());
+    let watchdog = run.line();
+    let command = run.line();
     kill(pid(&sentinel), Signal::SIGKILL).unwrap();
     kill(pid(&watchdog), Signal::SIGKILL).unwrap();
     assert_eq!(run.code(), 71);

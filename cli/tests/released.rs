@@ -1,4 +1,4 @@
-//! The flags and JSON fields of each release in `tests/released` remain.
+//! Checks that the flags and JSON fields of each release in `tests/released` still exist.
 //!
 //! With `TENURE_RECORD=FOLDER`, the tests write this build's listings into that folder.
 #![expect(clippy::unwrap_used, reason = "these are tests")]
@@ -43,11 +43,12 @@ fn flags(home: &Home, command: &str, found: &mut BTreeSet<String>) {
 /// A flag that is hidden from the help passes, if the parser still knows it.
 #[test]
 fn every_released_flag_is_known() {
-    let (home, mut shown) = (Home::new(), BTreeSet::new());
+    let home = Home::new();
+    let mut shown = BTreeSet::new();
     flags(&home, "", &mut shown);
     let is_unknown = |line: &str| {
-        let said = stderr(&home.output(line.split(' ').chain(["--help"])));
-        said.contains("unexpected argument") || said.contains("unrecognized subcommand")
+        let message = stderr(&home.output(line.split(' ').chain(["--help"])));
+        message.contains("unexpected argument") || message.contains("unrecognized subcommand")
     };
     assert!(is_unknown("run --unheard-of") && is_unknown("unheard-of -h"));
     let released = released("flags.txt", &shown);
@@ -59,11 +60,15 @@ fn every_released_flag_is_known() {
 fn fields(path: &str, value: &Value, found: &mut BTreeSet<String>) {
     let kind = match value {
         Value::Object(object) => {
-            object.iter().for_each(|(name, field)| fields(&format!("{path}.{name}"), field, found));
+            for (name, field) in object {
+                fields(&format!("{path}.{name}"), field, found);
+            }
             "object"
         }
         Value::Array(items) => {
-            items.iter().for_each(|item| fields(&format!("{path}[]"), item, found));
+            for item in items {
+                fields(&format!("{path}[]"), item, found);
+            }
             "array"
         }
         Value::Null => "null",
@@ -79,7 +84,8 @@ fn fields(path: &str, value: &Value, found: &mut BTreeSet<String>) {
 
 #[test]
 fn every_released_json_field_keeps_its_type() {
-    let (home, mut found) = (Home::new(), BTreeSet::new());
+    let home = Home::new();
+    let mut found = BTreeSet::new();
     let _holders = [
         home.hold(&["--label", "text", "writer"]),
         home.hold(&["--shared", "readers"]),
@@ -124,7 +130,8 @@ fn every_released_json_field_keeps_its_type() {
 #[cfg(feature = "sqlite")]
 #[test]
 fn every_released_json_field_of_break_keeps_its_type() {
-    let (home, mut found) = (Home::new(), BTreeSet::new());
+    let home = Home::new();
+    let mut found = BTreeSet::new();
     let url = format!("sqlite://{}", home.folder.path().join("db").display());
     let _holder = home.hold(&["--store", &url, "job"]);
     wait_until_described(&home, &["--store", &url, "job"]);
@@ -141,7 +148,8 @@ fn every_released_json_field_of_break_keeps_its_type() {
 #[cfg(feature = "sqlite")]
 #[test]
 fn every_released_json_field_of_tickets_keeps_its_type() {
-    let (home, mut found) = (Home::new(), BTreeSet::new());
+    let home = Home::new();
+    let mut found = BTreeSet::new();
     for line in [
         "acquire --json --store sqlite:db --ttl 1h job > ticket",
         "extend --json --store sqlite:db < ticket",
@@ -151,7 +159,7 @@ fn every_released_json_field_of_tickets_keeps_its_type() {
     assert_kept("json-tickets.txt", &found);
 }
 
-/// A holder describes itself while its command starts.
+/// Waits until the lock's holder has recorded its identity, which it does while its command starts.
 fn wait_until_described(home: &Home, lock: &[&str]) {
     let is_described = |_| {
         let status = home.objects(&[&["status", "--json"], lock].concat()).remove(0);

@@ -18,7 +18,8 @@ fn the_command_sees_the_name_and_a_token_that_rises() {
 fn the_command_does_not_see_the_store() {
     let home = Home::new();
     let folder = home.folder.path().join("elsewhere");
-    // What names no store in there must not get this machine's own, where every token is welcome.
+    // A nested command without a store must not fall back to the default one, whose fences would
+    // admit any token.
     let script = "env; \"$0\" fence admit data; echo $?";
     let output = home
         .tenure(["run", "nightly", "--", "sh", "-c", script])
@@ -47,7 +48,7 @@ fn the_command_inherits_no_descriptor() {
 }
 
 #[test]
-fn standard_input_is_the_commands_own() {
+fn command_inherits_standard_input() {
     let home = Home::new();
     let output = home
         .tenure(["run", "nightly", "--", "cat"])
@@ -58,7 +59,7 @@ fn standard_input_is_the_commands_own() {
 }
 
 #[test]
-fn the_exit_code_is_the_commands_own() {
+fn run_exits_with_the_commands_code() {
     let home = Home::new();
     let code = |script: &str| home.output(["run", "n", "--", "sh", "-c", script]).status.code();
     assert_eq!(code("exit 0"), Some(0));
@@ -71,7 +72,7 @@ fn the_exit_code_is_the_commands_own() {
 }
 
 #[test]
-fn a_command_that_cannot_run_is_told_as_a_shell_does() {
+fn command_that_cannot_run_gets_a_shells_exit_code() {
     let home = Home::new();
     let missing = home.output(["run", "n", "--", "/no/such/command"]);
     assert_eq!(missing.status.code(), Some(127));
@@ -81,12 +82,12 @@ fn a_command_that_cannot_run_is_told_as_a_shell_does() {
     assert_eq!(
         home.output(["run", "-n", "n", "--", "true"]).status.code(),
         Some(0),
-        "and released"
+        "the lock was released"
     );
 }
 
 #[test]
-fn a_second_run_is_told_that_it_is_busy() {
+fn second_run_reports_the_lock_as_busy() {
     let home = Home::new();
     let mut holder = home.start(["run", "deploy", "--", "sh", "-c", "echo held; sleep 1000"]);
     assert_eq!(holder.line(), "held");
@@ -113,9 +114,9 @@ fn a_second_run_waits_for_the_first() {
     let log = home.folder.path().join("log");
     let script = format!("cat {}", log.display());
     let mut second = home.start(["run", "deploy", "--", "sh", "-c", &script]);
-    let told = second.tells("waiting for");
-    assert!(told.contains(r#"waiting for "deploy": held by "#), "{told}");
-    assert!(told.contains("(token 1)"), "{told}");
+    let text = second.expect_stderr("waiting for");
+    assert!(text.contains(r#"waiting for "deploy": held by "#), "{text}");
+    assert!(text.contains("(token 1)"), "{text}");
     std::fs::write(&log, "the first was there\n").unwrap();
     drop(first);
     assert_eq!(second.line(), "the first was there");
@@ -129,7 +130,7 @@ fn a_process_left_in_the_background_keeps_the_lock() {
     nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).unwrap();
     let script = format!("{SETSID} sh -c 'read line < {}; exit 9' & exit 5", pipe.display());
     let mut run = home.start(["run", "--quiet", "n", "--", "sh", "-c", &script]);
-    run.tells("something that it started still runs");
+    run.expect_stderr("something that it started still runs");
     assert_eq!(home.output(["run", "-n", "n", "--", "true"]).status.code(), Some(75));
     std::fs::write(&pipe, "end\n").unwrap();
     assert_eq!(run.code(), 5, "the exit code is the command's own");
@@ -137,7 +138,7 @@ fn a_process_left_in_the_background_keeps_the_lock() {
 }
 
 #[test]
-fn a_name_is_any_bytes() {
+fn name_may_contain_any_bytes() {
     let home = Home::new();
     let names: [&[u8]; 8] = [
         b"/",
@@ -167,12 +168,12 @@ fn a_name_is_any_bytes() {
 }
 
 #[test]
-fn events_are_told_as_json() {
+fn events_are_printed_as_json() {
     let home = Home::new();
     let output = home.output(["run", "--json", "n", "--", "true"]);
-    let told = stderr(&output);
+    let text = stderr(&output);
     let mut events =
-        told.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+        text.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
     let acquired = events.next().unwrap();
     assert_eq!(acquired["event"], "acquired");
     assert_eq!(acquired["token"], 1);

@@ -4,18 +4,19 @@ use std::thread;
 
 use crate::support::{Home, SCHEMES, leaks, stderr, stdout};
 
-/// Nothing listens on port 1. Each password meets every connection string and a third of the schemes.
+/// Nothing listens on port 1. Each password is tried in every connection string, and with a third
+/// of the schemes.
 ///
 /// Each has its own thread, because some clients keep trying a closed port for seconds.
 #[test]
 fn a_password_in_the_store_url_is_never_shown() {
-    let check = |turn: usize, password: &str| {
+    let check = |round: usize, password: &str| {
         let home = Home::new();
         let schemes = SCHEMES.into_iter().chain(["redis+sentinel", "file", "nats"]).enumerate();
-        let urls = schemes.skip(turn % 3).step_by(3).map(|(index, scheme)| {
+        let urls = schemes.skip(round % 3).step_by(3).map(|(index, scheme)| {
             let path = if scheme.starts_with("red") { "0" } else { "app/locks" };
             // `u!` is no host name either.
-            match (index + turn) % 5 {
+            match (index + round) % 5 {
                 0 => format!("{scheme}://:{password}@127.0.0.1:1/{path}"),
                 1 => format!("{scheme}://127.0.0.1:1/{path}?password={password}"),
                 _ => format!("{scheme}://u!:{password}@127.0.0.1:1/{path}"),
@@ -30,7 +31,7 @@ fn a_password_in_the_store_url_is_never_shown() {
         ];
         for (index, url) in urls.chain(strings).enumerate() {
             let commands = leaks::with_store(&url);
-            let output = match commands.get((index + turn) % (commands.len() + 2)) {
+            let output = match commands.get((index + round) % (commands.len() + 2)) {
                 Some(arguments) => leaks::run(&home, arguments, None),
                 None => leaks::run(&home, &["status", "n"], Some(("TENURE_STORE", &url))),
             };
@@ -38,8 +39,8 @@ fn a_password_in_the_store_url_is_never_shown() {
         }
     };
     thread::scope(|scope| {
-        for (turn, password) in leaks::passwords().into_iter().enumerate() {
-            scope.spawn(move || check(turn, &password));
+        for (round, password) in leaks::passwords().into_iter().enumerate() {
+            scope.spawn(move || check(round, &password));
         }
     });
 }
@@ -48,7 +49,7 @@ fn a_password_in_the_store_url_is_never_shown() {
 fn a_secret_in_the_wrong_place_is_refused_and_never_shown() {
     let home = Home::new();
     let schemes = SCHEMES.iter().chain(&["https", "amqp", "jdbc:postgresql", "REDIS"]).cycle();
-    for (turn, (password, scheme)) in leaks::passwords().iter().zip(schemes).enumerate() {
+    for (round, (password, scheme)) in leaks::passwords().iter().zip(schemes).enumerate() {
         let others = [
             format!("host=127.0.0.1 password={password}"),
             format!("Server=127.0.0.1;User Id=sa;Pwd = {password};"),
@@ -61,7 +62,7 @@ fn a_secret_in_the_wrong_place_is_refused_and_never_shown() {
             format!("\"redis://{password}@127.0.0.1:1\""),
         ];
         let url = format!("{scheme}://u!:{password}@127.0.0.1:1");
-        for text in [&url, &others[turn % others.len()]] {
+        for text in [&url, &others[round % others.len()]] {
             let joined = ["--ttl=", "--", "-w", "--json="].map(|flag| format!("{flag}{text}"));
             let misplaced: [&[&str]; 21] = [
                 &[text],
@@ -86,11 +87,11 @@ fn a_secret_in_the_wrong_place_is_refused_and_never_shown() {
                 &["help", text],
                 &["completions", text],
             ];
-            for arguments in misplaced.iter().skip(turn % 5).step_by(5).chain(&misplaced[1..2]) {
+            for arguments in misplaced.iter().skip(round % 5).step_by(5).chain(&misplaced[1..2]) {
                 let output = leaks::run(&home, arguments, None);
                 assert_eq!(output.status.code(), Some(64), "{arguments:?}: {}", stderr(&output));
             }
-            let last = ["r", "--help"][turn % 2];
+            let last = ["r", "--help"][round % 2];
             leaks::run(&home, &["fence", "admit", last], Some(("TENURE_TOKEN", text)));
         }
     }
@@ -98,7 +99,8 @@ fn a_secret_in_the_wrong_place_is_refused_and_never_shown() {
 
 #[test]
 fn a_store_url_in_the_wrong_place_is_refused_with_advice() {
-    let (home, url) = (Home::new(), "redis://127.0.0.1:1");
+    let home = Home::new();
+    let url = "redis://127.0.0.1:1";
     for arguments in [
         ["run", url, "--", "true"].as_slice(),
         &["run", "n", "--", url],
@@ -114,7 +116,8 @@ fn a_store_url_in_the_wrong_place_is_refused_with_advice() {
 
 #[test]
 fn names_values_and_arguments_without_credentials_work() {
-    let (home, url) = (Home::new(), "postgres://app:pw@127.0.0.1:1/app");
+    let home = Home::new();
+    let url = "postgres://app:pw@127.0.0.1:1/app";
     for name in [
         "https://example.org/page?key=1",
         "https://example.org:8443/@user",

@@ -47,7 +47,7 @@ fn a_lock_outlasts_acquire_and_ends_with_release() {
 }
 
 #[test]
-fn a_ticket_that_cannot_be_printed_gives_the_lock_back() {
+fn lock_is_released_if_its_ticket_cannot_be_printed() {
     let home = Home::new();
     let full = cfg!(target_os = "linux").then_some(">/dev/full");
     for redirect in full.into_iter().chain(["1</dev/null", ">&-"]) {

@@ -1,11 +1,11 @@
-//! The command line: what makes no sense exits 64 and says what to write.
+//! The command line: invalid arguments exit 64, with a message that says how to correct them.
 
 use std::os::unix::process::CommandExt;
 
 use crate::support::{Home, stderr, stdout};
 
 #[test]
-fn usage_errors_exit_64_and_say_what_to_write() {
+fn usage_errors_exit_64_with_a_hint() {
     let home = Home::new();
     let cases: [(&[&str], &str); 18] = [
         (&[], "Usage"),
@@ -29,16 +29,17 @@ fn usage_errors_exit_64_and_say_what_to_write() {
     ];
     for (arguments, hint) in cases {
         let output = home.output(arguments);
-        let told = stderr(&output);
-        assert_eq!(output.status.code(), Some(64), "{arguments:?}: {told}");
-        assert!(told.contains(hint), "{arguments:?}: {told}");
+        let errors = stderr(&output);
+        assert_eq!(output.status.code(), Some(64), "{arguments:?}: {errors}");
+        assert!(errors.contains(hint), "{arguments:?}: {errors}");
         assert_eq!(stdout(&output), "", "{arguments:?}");
     }
 }
 
-/// As of a secret that is missing: each of many machines would have a store of its own.
+/// A missing secret leaves the variable empty. With the default store, each machine would then have
+/// its own locks.
 #[test]
-fn an_empty_variable_names_no_store() {
+fn empty_store_variable_is_refused() {
     let home = Home::new();
     let output = home.tenure(["status", "n"]).env("TENURE_STORE", "").output().unwrap();
     assert_eq!(output.status.code(), Some(64), "{}", stderr(&output));
@@ -46,7 +47,7 @@ fn an_empty_variable_names_no_store() {
 }
 
 #[test]
-fn the_watchdog_is_not_for_people() {
+fn watchdog_cannot_be_started_by_hand() {
     let home = Home::new();
     for control in ["0", "77", "-1"] {
         let mut command = home.tenure(["--control", control, "--", "true"]);
@@ -56,7 +57,7 @@ fn the_watchdog_is_not_for_people() {
 }
 
 #[test]
-fn help_and_version_are_no_errors() {
+fn help_and_version_exit_0() {
     let home = Home::new();
     for arguments in [["--help"].as_slice(), &["--version"], &["run", "--help"], &["help", "run"]] {
         let output = home.output(arguments);
@@ -67,7 +68,7 @@ fn help_and_version_are_no_errors() {
 }
 
 #[test]
-fn a_password_is_never_repeated() {
+fn password_is_never_printed() {
     let home = Home::new();
     for url in ["redis://user:s3cret@127.0.0.1:1/0", "redis://user:s3cret@[", "nats://s3cret@h"] {
         let output = home.output(["run", "--store", url, "n", "--", "true"]);
@@ -79,7 +80,7 @@ fn a_password_is_never_repeated() {
     assert!(!stderr(&output).contains("s3cret"), "{}", stderr(&output));
 }
 
-/// A person writes it down as it is, and does not escape it.
+/// Users paste a password into a URL without escaping it.
 #[test]
 fn no_part_of_a_password_is_taken_for_a_host() {
     const SCHEMES: [&str; 9] = [
@@ -94,17 +95,17 @@ fn no_part_of_a_password_is_taken_for_a_host() {
         "azure-blob+http",
     ];
     let home = Home::new();
-    let mut asked = Vec::new();
+    let mut runs = Vec::new();
     for scheme in SCHEMES {
         for password in ["1@s3cret", "1/s3cret", "1#s3cret", "1?s3cret"] {
             let url = format!("{scheme}://user:{password}@127.0.0.1:1/a");
             let run = home.start(["run", "--store", &url, "-n", "n", "--", "true"]);
-            asked.push((url, run));
+            runs.push((url, run));
         }
     }
-    for (url, mut run) in asked {
-        let told = run.rest_told();
-        assert!(!told.is_empty() && !told.concat().contains("s3cret"), "{url}: {told:?}");
+    for (url, mut run) in runs {
+        let errors = run.rest_of_stderr();
+        assert!(!errors.is_empty() && !errors.concat().contains("s3cret"), "{url}: {errors:?}");
         assert_ne!(run.code(), 0);
     }
 }
@@ -131,7 +132,7 @@ fn man_pages_and_completions_are_printed() {
         for word in ["no-wait", "once-per", "at-most", "limit", "also", "label", "list", "break"] {
             assert!(script.contains(word), "{shell} does not offer {word}");
         }
-        assert!(!script.contains("watchdog"), "{shell} offers what is hidden");
+        assert!(!script.contains("watchdog"), "{shell} offers the hidden watchdog");
     }
 }
 
@@ -152,8 +153,8 @@ fn a_store_that_cannot_be_reached_exits_69() {
     }
     let output = home.output(["run", "--json", "--store", url, "n", "--", "true"]);
     assert_eq!(output.status.code(), Some(69));
-    let told: serde_json::Value = serde_json::from_slice(&output.stderr).unwrap();
-    assert_eq!((&told["event"], &told["kind"]), (&"failed".into(), &"unreachable".into()));
+    let event: serde_json::Value = serde_json::from_slice(&output.stderr).unwrap();
+    assert_eq!((&event["event"], &event["kind"]), (&"failed".into(), &"unreachable".into()));
 }
 
 #[test]
@@ -161,9 +162,9 @@ fn init_succeeds_where_nothing_is_needed() {
     let home = Home::new();
     let folder = home.folder.path().join("named").display().to_string();
     for store in [[&*folder].as_slice(), &["--store", &folder], &["--store-file", &folder]] {
-        let made = home.output(["store", "init"].iter().chain(store));
-        assert_eq!(made.status.code(), Some(0), "{}", stderr(&made));
-        assert!(stdout(&made).starts_with("scope:") && stdout(&made).contains("named"));
+        let init = home.output(["store", "init"].iter().chain(store));
+        assert_eq!(init.status.code(), Some(0), "{}", stderr(&init));
+        assert!(stdout(&init).starts_with("scope:") && stdout(&init).contains("named"));
     }
 }
 

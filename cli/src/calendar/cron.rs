@@ -75,8 +75,10 @@ impl Cron {
             !field.starts_with(['*', '?']) && field.split(',').all(|it| open_step(it).is_none())
         };
         let fixed_times = is_fixed(minute) && is_fixed(hour);
+
         let fields = array::from_fn(|index| as_in_crontab(fields[index], FIELDS[index].2));
         let [_, _, day, month, weekday] = &fields;
+        // Each field is parsed alone, so that an error can name it.
         for (index, (name, values, _)) in FIELDS.into_iter().enumerate() {
             let mut alone = ["*"; 5];
             alone[index] = &fields[index];
@@ -87,6 +89,7 @@ impl Cron {
                 ));
             }
         }
+
         // Vixie cron accepts either day field only if neither starts with `*`, which includes `*/2`.
         let both_days = day.starts_with('*') || weekday.starts_with('*');
         let parser = CronParser::builder().dom_and_dow(both_days).build();
@@ -96,9 +99,11 @@ impl Cron {
         };
         let differs = both_days && !day.split(',').chain(weekday.split(',')).any(is_every_day);
         let either_day = differs.then(|| {
-            let (day, weekday) = (day.replace('*', "1-31"), weekday.replace('*', "0-6"));
+            let day = day.replace('*', "1-31");
+            let weekday = weekday.replace('*', "0-6");
             format!("{minute} {hour} {day} {month} {weekday}")
         });
+
         let cron = Self {
             matcher: parser.parse(&fields.join(" ")).map_err(|_| EXPECTED)?,
             fixed_times,

@@ -24,14 +24,17 @@ pub(crate) fn explain_skip(
     time: SystemTime,
 ) -> Option<String> {
     let start = calendar.period(time)?.start;
-    // Each reading of the days and of the zone comes with its advice, and ours with none.
+
+    // Each other interpretation of the days or the zone has its advice. Our own has none.
     let mut crons = vec![(calendar.cron.clone(), None)];
     if let Some(text) = calendar.cron.as_in_kubernetes() {
         let advice = format!(
             "Kubernetes fires if either day field matches, but --schedule needs both, as cron does: \
              for a CronJob, write --schedule '{text}'"
         );
-        crons.extend(Cron::parse(text).map(|cron| (cron, Some(advice))));
+        if let Ok(cron) = Cron::parse(text) {
+            crons.push((cron, Some(advice)));
+        }
     }
     let is_pod = env::var_os("KUBERNETES_SERVICE_HOST").is_some();
     if is_pod && calendar.cron.has_fixed_times() {
@@ -39,7 +42,8 @@ pub(crate) fn explain_skip(
                       once, as cron does: to run both, write the minute or the hour as N/STEP";
         crons.push((calendar.cron.following_the_clock(), Some(advice.to_owned())));
     }
-    // The latest firing explains the start best, and of equal ones that with the least to change.
+
+    // The latest firing explains the start best. A tie goes to the one with the least to change.
     let explain = |zones: Vec<(TimeZone, Option<String>)>, earliest: SystemTime| {
         let readings = zones.iter().flat_map(|zone| crons.iter().map(move |cron| (zone, cron)));
         let lost = readings.filter_map(|((zone, for_zone), (cron, for_days))| {
@@ -52,6 +56,7 @@ pub(crate) fn explain_skip(
         let best = lost.min_by_key(|(firing, advice)| (Reverse(*firing), advice.len()));
         best.map(|(_, advice)| advice.join("; also, "))
     };
+
     let mut zones = vec![(calendar.zone.clone(), None)];
     if zone_is_chosen {
         return explain(zones, start);
@@ -66,7 +71,9 @@ pub(crate) fn explain_skip(
     }));
     explain(zones, start).or_else(|| {
         // A pod cannot see its CronJob's zone, so any zone counts in which the job has just fired.
-        is_pod.then_some(())?;
+        if !is_pod {
+            return None;
+        }
         let advice = "it has just fired in another time zone, but --schedule is in UTC: add --tz with \
                       the CronJob's timeZone, or --tz UTC if it has none";
         let zones = zone::all().map(|zone| (zone, Some(advice.to_owned())));

@@ -28,7 +28,7 @@ pub(crate) use self::{cron::Cron, mismatch::explain_skip, zone::parse as parse_z
 /// How long before a firing a start already belongs to it.
 const EARLY_START: Duration = Duration::from_secs(5);
 
-/// Its methods return `None` outside the years 1970 to 5000.
+/// A cron expression in a time zone. Its methods return `None` outside the years 1970 to 5000.
 #[derive(Clone, Debug)]
 pub(crate) struct Calendar {
     pub(crate) cron: Cron,
@@ -48,7 +48,7 @@ impl Calendar {
         system_time(self.first_after(self.first_after(end)?)?)
     }
 
-    /// Returns the first firing after `time`. Each turn searches at one offset from UTC.
+    /// Returns the first firing after `time`. Each iteration searches at one offset from UTC.
     fn first_after(&self, mut time: Timestamp) -> Option<Timestamp> {
         let mut inclusive = false;
         loop {
@@ -104,7 +104,7 @@ fn shifted(time: Timestamp, seconds: i64) -> Option<Timestamp> {
     Timestamp::from_second(time.as_second() + seconds).ok()
 }
 
-/// Drops the fraction of a second.
+/// Converts a time, and drops the fraction of a second.
 fn timestamp(time: SystemTime) -> Option<Timestamp> {
     Timestamp::from_second(time.duration_since(UNIX_EPOCH).ok()?.as_secs().try_into().ok()?).ok()
 }

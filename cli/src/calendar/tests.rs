@@ -62,11 +62,11 @@ struct Local {
     time: (i8, i8),
 }
 
-/// One look at the clock.
+/// One reading of the clock.
 struct Reading {
     unix: i64,
     shown: Local,
-    /// The local times that the clock has jumped over since the last look.
+    /// The local times that the clock has jumped over since the previous reading.
     skipped: Vec<Local>,
     is_repeated: bool,
 }
@@ -104,7 +104,8 @@ fn time(unix: i64) -> SystemTime {
 
 #[test]
 fn each_firing_has_exactly_one_period_and_the_periods_tile_time() {
-    let (mut checked, mut at_changes) = (0, 0);
+    let mut checked = 0;
+    let mut at_changes = 0;
     for (zone, year) in ZONES {
         let clock = read_clock(&built_in(zone), year);
         let unusual = clock.iter().filter(|it| it.is_repeated || !it.skipped.is_empty());
@@ -138,7 +139,9 @@ fn each_firing_has_exactly_one_period_and_the_periods_tile_time() {
                     );
                 }
                 checked += 1;
-                at_changes += usize::from(changes.binary_search(&start).is_ok());
+                if changes.binary_search(&start).is_ok() {
+                    at_changes += 1;
+                }
             }
         }
     }

@@ -1,3 +1,5 @@
+//! A simulated client of the demo.
+
 use std::{fmt, time::Duration};
 
 use tenure::{ConfigError, Instant, LeaseConfig, Token};
@@ -8,38 +10,38 @@ use super::store::Store;
 pub(super) const TTL: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Who {
+pub(super) enum ClientId {
     A,
     B,
 }
 
-impl fmt::Display for Who {
+impl fmt::Display for ClientId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
     }
 }
 
-/// A process that wants the lock, with the same machine that every Tenure client has.
+/// A process that wants the lock. It runs the same state machine as every Tenure client.
 #[derive(Debug)]
 pub(super) struct Client {
-    pub(super) who: Who,
+    pub(super) id: ClientId,
     pub(super) paused: bool,
-    /// Its fencing token, once it had the lease.
+    /// Its fencing token, once it has acquired the lock.
     pub(super) token: Option<Token>,
     lease: Lease,
-    alarm: Option<Instant>,
+    wake_at: Option<Instant>,
 }
 
 impl Client {
-    pub(super) fn new(who: Who) -> Result<Self, ConfigError> {
+    pub(super) fn new(id: ClientId) -> Result<Self, ConfigError> {
         let config = LeaseConfig::builder().ttl(TTL).build()?;
-        let lease = Lease::new(config, who as u32);
-        Ok(Self { who, paused: false, token: None, lease, alarm: None })
+        let lease = Lease::new(config, id as u32);
+        Ok(Self { id, paused: false, token: None, lease, wake_at: None })
     }
 
-    /// When the machine wants to be called again; never while it is paused.
-    pub(super) fn alarm(&self) -> Option<Instant> {
-        self.alarm.filter(|_| !self.paused)
+    /// Returns when the machine must next be called, or `None` while the client is paused.
+    pub(super) fn wake_at(&self) -> Option<Instant> {
+        if self.paused { None } else { self.wake_at }
     }
 
     pub(super) fn holds(&self, now: Instant) -> bool {
@@ -48,27 +50,28 @@ impl Client {
 
     /// Starts to wait for the lock.
     pub(super) fn acquire(&mut self, now: Instant, store: &mut Store) -> Vec<Event> {
-        let entropy = [self.who as u8; 16];
+        let entropy = [self.id as u8; 16];
         self.handle(now, Input::Acquire { entropy, wait: Wait::Forever }, store)
     }
 
-    /// Lets the machine see the time. Returns what it has to tell.
+    /// Advances the machine to `now`, and returns its events.
     pub(super) fn tick(&mut self, now: Instant, store: &mut Store) -> Vec<Event> {
         self.handle(now, Input::Tick, store)
     }
 
     fn handle(&mut self, now: Instant, input: Input, store: &mut Store) -> Vec<Event> {
-        let (mut inputs, mut events) = (vec![input], Vec::new());
+        let mut inputs = vec![input];
+        let mut events = Vec::new();
         while let Some(input) = inputs.pop() {
             self.lease.handle(now, input);
-            self.alarm = loop {
+            self.wake_at = loop {
                 match self.lease.poll() {
                     Output::Event { event, .. } => events.push(event),
                     Output::Request { op, kind, .. } => {
                         let reply = store.answer(now, kind);
                         inputs.push(Input::Reply { op, reply, as_of: None });
                     }
-                    Output::Wait(alarm) => break alarm,
+                    Output::Wait(wake_at) => break wake_at,
                 }
             };
         }

@@ -1,4 +1,4 @@
-//! `tenure demo`: what a fencing token is for, played on a virtual clock.
+//! `tenure demo`: shows what a fencing token is for, in a simulation with a virtual clock.
 
 mod client;
 mod play;
@@ -10,8 +10,8 @@ use anstream::{AutoStream, ColorChoice, adapter::strip_str};
 use tenure::{ConfigError, Fence};
 
 use crate::{exit::Failure, output};
-use client::Who::{A, B};
-use play::Play;
+use client::ClientId::{A, B};
+use play::Scene;
 
 const INTRODUCTION: &str = "\
 Two processes deposit into an account with a balance of 100. A adds 10 and B
@@ -26,7 +26,7 @@ install your token before the first read. `tenure run` passes the token to its
 command in TENURE_TOKEN.
 ";
 
-/// Prints the three scenes: the same text at every run.
+/// Prints the three scenes. The text is the same on every run.
 pub(crate) fn main() -> Result<u8, Failure> {
     let text = text().map_err(Failure::system)?;
     if AutoStream::choice(&stdout()) == ColorChoice::Never {
@@ -42,47 +42,49 @@ fn text() -> Result<String, ConfigError> {
 }
 
 fn without_fence() -> Result<String, ConfigError> {
-    let mut play = Play::new("1. Without a fence", None)?;
-    a_pauses_and_b_takes_over(&mut play);
-    play.read(B);
-    play.pass(Duration::from_millis(400));
-    play.write(B, 130);
-    play.pass(Duration::from_millis(800));
-    play.resume_writing(A, 110);
-    play.ends(140, "B's deposit is lost, without an error")
+    let mut scene = Scene::new("1. Without a fence", None)?;
+    a_pauses_until_b_acquires(&mut scene);
+    scene.read(B);
+    scene.advance(Duration::from_millis(400));
+    scene.write(B, 130);
+    scene.advance(Duration::from_millis(800));
+    scene.resume_writing(A, 110);
+    scene.finish(140, "B's deposit is lost, without an error")
 }
 
 fn with_fence() -> Result<String, ConfigError> {
-    let mut play =
-        Play::new("2. With a fence: B installs its token before it reads", Some(Fence::new()))?;
-    a_pauses_and_b_takes_over(&mut play);
-    play.install(B);
-    play.read(B);
-    play.pass(Duration::from_millis(400));
-    play.resume_writing(A, 110);
-    play.pass(Duration::from_millis(800));
-    play.write(B, 130);
-    play.ends(130, "A got an error, and can retry under a new lease")
+    let mut scene =
+        Scene::new("2. With a fence: B installs its token before it reads", Some(Fence::new()))?;
+    a_pauses_until_b_acquires(&mut scene);
+    scene.install(B);
+    scene.read(B);
+    scene.advance(Duration::from_millis(400));
+    scene.resume_writing(A, 110);
+    scene.advance(Duration::from_millis(800));
+    scene.write(B, 130);
+    scene.finish(130, "A got an error, and can retry under a new lease")
 }
 
 fn with_late_fence() -> Result<String, ConfigError> {
-    let mut play =
-        Play::new("3. With a fence, but B reads without installing its token", Some(Fence::new()))?;
-    a_pauses_and_b_takes_over(&mut play);
-    play.read(B);
-    play.pass(Duration::from_millis(400));
-    play.resume_writing(A, 110);
-    play.pass(Duration::from_millis(800));
-    play.write(B, 130);
-    play.ends(140, "A's deposit is lost, without an error")
+    let mut scene = Scene::new(
+        "3. With a fence, but B reads without installing its token",
+        Some(Fence::new()),
+    )?;
+    a_pauses_until_b_acquires(&mut scene);
+    scene.read(B);
+    scene.advance(Duration::from_millis(400));
+    scene.resume_writing(A, 110);
+    scene.advance(Duration::from_millis(800));
+    scene.write(B, 130);
+    scene.finish(140, "A's deposit is lost, without an error")
 }
 
-fn a_pauses_and_b_takes_over(play: &mut Play) {
-    play.acquire(A);
-    play.read(A);
-    play.pass(Duration::from_millis(500));
-    play.acquire(B);
-    play.pass(Duration::from_millis(500));
-    play.check_then_pause(A);
-    play.pass_until_held(B);
+fn a_pauses_until_b_acquires(scene: &mut Scene) {
+    scene.acquire(A);
+    scene.read(A);
+    scene.advance(Duration::from_millis(500));
+    scene.acquire(B);
+    scene.advance(Duration::from_millis(500));
+    scene.check_then_pause(A);
+    scene.advance_until_held(B);
 }

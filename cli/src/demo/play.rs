@@ -1,3 +1,5 @@
+//! Runs one scene of the demo, and writes its transcript.
+
 use std::{
     fmt::{self, Write},
     time::Duration,
@@ -8,7 +10,7 @@ use tenure::{ConfigError, Fence, Instant, Token};
 use tenure_core::Event;
 
 use super::{
-    client::{Client, TTL, Who},
+    client::{Client, ClientId, TTL},
     store::Store,
 };
 
@@ -17,9 +19,9 @@ const GOOD: Style = AnsiColor::Green.on_default().bold();
 const HEAD: Style = Style::new().bold();
 const PLAIN: Style = Style::new();
 
-/// One scene: the time, the lock store, the account, and what was seen of them.
+/// One scene: the virtual time, the lock store, the clients, the account, and the transcript.
 #[derive(Debug)]
-pub(super) struct Play {
+pub(super) struct Scene {
     now: Instant,
     store: Store,
     clients: [Client; 2],
@@ -28,147 +30,151 @@ pub(super) struct Play {
     text: String,
 }
 
-impl Play {
+impl Scene {
     pub(super) fn new(title: &str, fence: Option<Fence>) -> Result<Self, ConfigError> {
         Ok(Self {
             now: Instant::ZERO,
             store: Store::new(),
-            clients: [Client::new(Who::A)?, Client::new(Who::B)?],
+            clients: [Client::new(ClientId::A)?, Client::new(ClientId::B)?],
             balance: 100,
             fence,
             text: format!("{HEAD}{title}{HEAD:#}\n"),
         })
     }
 
-    pub(super) fn acquire(&mut self, who: Who) {
+    pub(super) fn acquire(&mut self, id: ClientId) {
         let now = self.now;
-        let events = self.clients[who as usize].acquire(now, &mut self.store);
+        let events = self.clients[id as usize].acquire(now, &mut self.store);
         if events.is_empty() {
-            self.say(who, PLAIN, "waits for the lock");
+            self.log(id, PLAIN, "waits for the lock");
         }
-        self.tell(who, &events);
+        self.log_events(id, &events);
     }
 
-    pub(super) fn read(&mut self, who: Who) {
+    pub(super) fn read(&mut self, id: ClientId) {
         let balance = self.balance;
-        self.say(who, PLAIN, format_args!("reads the balance: {balance}"));
+        self.log(id, PLAIN, format_args!("reads the balance: {balance}"));
     }
 
     /// Raises the fence to the holder's token.
-    pub(super) fn install(&mut self, who: Who) {
-        let token = self.token(who);
+    pub(super) fn install(&mut self, id: ClientId) {
+        let token = self.token(id);
         match self.fence.as_mut().map(|fence| fence.install(token)) {
             Some(Ok(())) => {
-                self.say(who, PLAIN, format_args!("installs token {token} at the account's fence"));
+                self.log(id, PLAIN, format_args!("installs token {token} at the account's fence"));
             }
-            Some(Err(stale)) => self.say(who, GOOD, format_args!("is rejected: {stale}")),
+            Some(Err(stale)) => self.log(id, GOOD, format_args!("is rejected: {stale}")),
             None => {}
         }
     }
 
-    pub(super) fn write(&mut self, who: Who, balance: i64) {
-        let token = self.token(who);
+    pub(super) fn write(&mut self, id: ClientId, balance: i64) {
+        let token = self.token(id);
         match self.fence.as_mut().map(|fence| fence.admit(token)) {
             Some(Err(stale)) => {
                 let text = format!("tries to write {balance}: rejected ({stale})");
-                self.say(who, GOOD, text);
+                self.log(id, GOOD, text);
             }
             fenced => {
-                let stale = !self.clients[who as usize].holds(self.now);
-                let over = self.balance;
+                let stale = !self.clients[id as usize].holds(self.now);
+                let previous = self.balance;
                 self.balance = balance;
                 let with = match fenced {
                     Some(_) => format!(" with token {token}"),
                     None => String::new(),
                 };
                 let style = if stale { BAD } else { PLAIN };
-                self.say(who, style, format_args!("writes {balance}{with}, replacing {over}"));
+                self.log(id, style, format_args!("writes {balance}{with}, replacing {previous}"));
             }
         }
     }
 
-    /// Makes sure that it holds the lock, as careful code does, and is stopped right after.
-    pub(super) fn check_then_pause(&mut self, who: Who) {
-        let held = self.clients[who as usize].holds(self.now);
+    /// Has the client check that it holds the lock, as careful code does, and then pauses it.
+    pub(super) fn check_then_pause(&mut self, id: ClientId) {
+        let held = self.clients[id as usize].holds(self.now);
         let answer = if held { "yes" } else { "no" };
-        self.say(who, PLAIN, format_args!("checks that it holds the lock: {answer}"));
-        self.say(who, PLAIN, "is paused, for example by garbage collection");
-        self.clients[who as usize].paused = true;
+        self.log(id, PLAIN, format_args!("checks that it holds the lock: {answer}"));
+        self.log(id, PLAIN, "is paused, for example by garbage collection");
+        self.clients[id as usize].paused = true;
     }
 
-    /// Goes on where it was stopped: with a write. Only then its lease sees what time it is.
-    pub(super) fn resume_writing(&mut self, who: Who, balance: i64) {
-        self.say(who, PLAIN, "resumes, unaware of the pause");
-        self.write(who, balance);
-        self.clients[who as usize].paused = false;
-        self.tick(who);
+    /// Resumes the client at its write. Its lease sees the current time only after that.
+    pub(super) fn resume_writing(&mut self, id: ClientId, balance: i64) {
+        self.log(id, PLAIN, "resumes, unaware of the pause");
+        self.write(id, balance);
+        self.clients[id as usize].paused = false;
+        self.tick(id);
     }
 
-    pub(super) fn pass(&mut self, span: Duration) {
+    /// Advances the virtual time by `span`.
+    pub(super) fn advance(&mut self, span: Duration) {
         let end = self.now.checked_add(span).unwrap_or(Instant::NEVER);
-        while let Some((alarm, who)) = self.next_alarm().filter(|(alarm, _)| *alarm <= end) {
-            self.now = alarm;
-            self.tick(who);
+        while let Some((wake_at, id)) = self.next_wakeup().filter(|(wake_at, _)| *wake_at <= end) {
+            self.now = wake_at;
+            self.tick(id);
         }
         self.now = end;
     }
 
-    pub(super) fn pass_until_held(&mut self, who: Who) {
-        while !self.clients[who as usize].holds(self.now) {
-            let Some((alarm, next)) = self.next_alarm() else { return };
-            self.now = alarm;
+    pub(super) fn advance_until_held(&mut self, id: ClientId) {
+        while !self.clients[id as usize].holds(self.now) {
+            let Some((wake_at, next)) = self.next_wakeup() else { return };
+            self.now = wake_at;
             self.tick(next);
         }
     }
 
-    /// The scene's text, with its moral.
-    pub(super) fn ends(mut self, right: i64, moral: &str) -> Result<String, ConfigError> {
-        let (balance, style) = (self.balance, if self.balance == right { GOOD } else { BAD });
-        let _infallible =
-            writeln!(self.text, "            {style}The balance is {balance}: {moral}.{style:#}");
+    /// Returns the transcript, ending with the balance and the `conclusion`.
+    pub(super) fn finish(mut self, correct: i64, conclusion: &str) -> Result<String, ConfigError> {
+        let balance = self.balance;
+        let style = if balance == correct { GOOD } else { BAD };
+        let _infallible = writeln!(
+            self.text,
+            "            {style}The balance is {balance}: {conclusion}.{style:#}"
+        );
         Ok(self.text)
     }
 
-    fn next_alarm(&self) -> Option<(Instant, Who)> {
-        let alarms = self.clients.iter().filter_map(|client| Some((client.alarm()?, client.who)));
-        alarms.min_by_key(|(alarm, _)| *alarm)
+    fn next_wakeup(&self) -> Option<(Instant, ClientId)> {
+        let wakeups = self.clients.iter().filter_map(|client| Some((client.wake_at()?, client.id)));
+        wakeups.min_by_key(|(wake_at, _)| *wake_at)
     }
 
-    fn tick(&mut self, who: Who) {
-        let events = self.clients[who as usize].tick(self.now, &mut self.store);
-        self.tell(who, &events);
+    fn tick(&mut self, id: ClientId) {
+        let events = self.clients[id as usize].tick(self.now, &mut self.store);
+        self.log_events(id, &events);
     }
 
-    fn tell(&mut self, who: Who, events: &[Event]) {
+    fn log_events(&mut self, id: ClientId, events: &[Event]) {
         for event in events {
             match event {
                 Event::Acquired { token, .. } => {
                     let ttl = TTL.as_secs();
-                    self.say(
-                        who,
+                    self.log(
+                        id,
                         PLAIN,
                         format_args!("acquires the lock for {ttl} s, with token {token}"),
                     );
                 }
                 Event::Lost { .. } => {
-                    self.say(who, PLAIN, "detects that its lease has expired");
+                    self.log(id, PLAIN, "detects that its lease has expired");
                 }
                 Event::AtRisk | Event::Stopping { .. } | _ => {}
             }
         }
     }
 
-    fn token(&self, who: Who) -> Token {
-        self.clients[who as usize].token.unwrap_or(Token::MIN)
+    fn token(&self, id: ClientId) -> Token {
+        self.clients[id as usize].token.unwrap_or(Token::MIN)
     }
 
-    fn say(&mut self, who: Who, style: Style, text: impl fmt::Display) {
+    fn log(&mut self, id: ClientId, style: Style, text: impl fmt::Display) {
         let seconds = Duration::from_micros(self.now.as_micros()).as_secs_f64();
-        let name = match who {
-            Who::A => AnsiColor::Cyan.on_default().bold(),
-            Who::B => AnsiColor::Yellow.on_default().bold(),
+        let name = match id {
+            ClientId::A => AnsiColor::Cyan.on_default().bold(),
+            ClientId::B => AnsiColor::Yellow.on_default().bold(),
         };
         let _infallible =
-            writeln!(self.text, "{seconds:8.3} s  {name}{who}{name:#} {style}{text}{style:#}");
+            writeln!(self.text, "{seconds:8.3} s  {name}{id}{name:#} {style}{text}{style:#}");
     }
 }

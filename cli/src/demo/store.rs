@@ -3,7 +3,7 @@ use std::time::Duration;
 use tenure::{Instant, Token};
 use tenure_core::{Nonce, Promise, Reply, RequestKind};
 
-/// The least lock store: one lock, one clock, no network between.
+/// A minimal lock store: one lock, one clock, and no network.
 #[derive(Debug)]
 pub(super) struct Store {
     lease: Option<Lease>,
@@ -18,7 +18,7 @@ struct Lease {
 }
 
 impl Store {
-    /// Has handed out 32 tokens before.
+    /// Creates a store that has already issued 32 tokens.
     pub(super) fn new() -> Self {
         Self { lease: None, last_token: Token::new(32).unwrap_or(Token::MIN) }
     }

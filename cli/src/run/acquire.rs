@@ -50,7 +50,7 @@ pub(crate) async fn main(args: args::Acquire) -> Result<u8, Failure> {
     };
     let request =
         Request { wait: waiting.limit(), for_ticket: true, ..Request::exclusive(lease, name) };
-    Holder::attend(request, Ok(()), async |holder, ()| {
+    Holder::run(request, Ok(()), async |holder, ()| {
         let store = holder.lock().store().clone();
         if store.tickets().is_none() {
             return Err(Failure::unsupported(

@@ -36,8 +36,8 @@ pub(super) enum Obstacle {
     Possible(Pid),
 }
 
-/// A store, as far as it can be recognised again by another process.
-pub(super) struct Place {
+/// Identifies a store, so that another process can recognise it.
+pub(super) struct StoreIdentity {
     key: String,
     folder: Option<PathBuf>,
 }
@@ -51,10 +51,14 @@ struct Watchdog {
     marks: Vec<String>,
 }
 
-impl Place {
+impl StoreIdentity {
     pub(super) fn of(address: &Address, store: &dyn Store) -> Self {
         // A folder's scope is its real path, however it was spelled.
-        let identity = address.identity().filter(|_| !address.is_folder()).unwrap_or_default();
+        let identity = if address.is_folder() {
+            String::new()
+        } else {
+            address.identity().unwrap_or_default()
+        };
         let key = digest(identity.as_bytes(), store.scope().unwrap_or_default().as_bytes());
         Self { key, folder: address.folder().map(Path::to_owned) }
     }
@@ -70,8 +74,8 @@ impl Place {
         format!("{}:{}:{mode}", self.key, name_key(target))
     }
 
-    /// Checks a lock that the store has refused, and whose `holders` it has named. `again` says that
-    /// the caller has been kept out since an earlier check.
+    /// Checks whether the caller's own process tree blocks a lock that the store has refused.
+    /// `again` means that the caller has been kept out since an earlier check.
     pub(super) fn obstacle(
         &self,
         target: &Target,
@@ -81,18 +85,26 @@ impl Place {
         if let Some(descriptor) = self.inherited_descriptor(target, holders) {
             return Some(Obstacle::Descriptor(descriptor));
         }
-        let (name, host) = (name_key(target), store::host_name());
-        let (mut possible, mut slots) = (None, Vec::new());
+
+        let name = name_key(target);
+        let host = store::host_name();
+        let mut possible = None;
+        // The slots that enclosing runs keep until the caller has ended.
+        let mut slots = Vec::new();
         for Watchdog { holder, waits, marks } in watchdogs() {
             // This also recognises a store whose address is spelled differently.
-            let is_named =
+            let is_listed =
                 holders.all.iter().any(|it| it.is(&host, holder.as_raw().cast_unsigned()));
             let mode = marks.iter().find_map(|mark| {
                 let (key, rest) = mark.split_once(':')?;
-                rest.strip_prefix(&name)?.strip_prefix(':').filter(|_| is_named || key == self.key)
+                let mode = rest.strip_prefix(&name)?.strip_prefix(':')?;
+                (is_listed || key == self.key).then_some(mode)
             });
             let Some(mode) = mode else { continue };
-            slots.extend(mode.trim_start_matches('s').parse::<u32>().ok().filter(|_| waits));
+            if waits && let Ok(slot) = mode.trim_start_matches('s').parse::<u32>() {
+                slots.push(slot);
+            }
+
             let conflicts = match target.access {
                 Access::Shared => mode == "x",
                 Access::Permit { limit, .. } => {
@@ -104,7 +116,8 @@ impl Place {
             if conflicts && waits {
                 return Some(Obstacle::EnclosingRun(holder));
             }
-            // Hardly anything else keeps a reader out for long, even if the store shows no writer.
+
+            // Little else keeps a reader out for long, even if the store shows no waiting writer.
             let is_held_off =
                 holders.waiting_writer.is_some() || (again && target.access == Access::Shared);
             if is_held_off && mode.starts_with('s') && waits {
@@ -129,10 +142,12 @@ fn name_key(target: &Target) -> String {
     digest(b"", target.name.as_bytes())
 }
 
+/// Returns the watchdogs among this process's ancestors, nearest first.
 fn watchdogs() -> Vec<Watchdog> {
     let mut watchdogs = Vec::new();
+    let mut child = getpid();
     // `waiter` cannot end before the caller does: first the caller itself, then each enclosing run.
-    let (mut child, mut waiter) = (getpid(), getpid());
+    let mut waiter = getpid();
     for Process { id, parent, arguments } in platform::ancestors() {
         if arguments.first().is_some_and(|program| program == WATCHDOG) {
             let options = || arguments.iter().take_while(|word| *word != "--");

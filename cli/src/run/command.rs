@@ -14,8 +14,8 @@ use crate::{
     secrets,
 };
 
-/// Starts the command as the leader of a process group of its own, in the terminal's foreground if
-/// there is a terminal, with the signals `mask` blocked. `enrol` adds what its process does first.
+/// Starts the command as the leader of a new process group, in the foreground if there is a
+/// terminal, and with the signals in `mask` blocked. `enrol` adds steps to run before the exec.
 pub(super) fn spawn(
     command: &[OsString],
     enrol: impl FnOnce(&mut Command),

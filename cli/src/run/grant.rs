@@ -91,8 +91,12 @@ impl Grant for Guard {
     }
 
     fn tokens(&self) -> Vec<Tokens> {
-        let (token, went_back) = (Some(self.token()), self.token_went_back());
-        vec![Tokens { token, read_token: None, slot: None, went_back }]
+        vec![Tokens {
+            token: Some(self.token()),
+            read_token: None,
+            slot: None,
+            went_back: self.token_went_back(),
+        }]
     }
 
     fn descriptors(&self, main: &Lock) -> Result<Vec<OwnedFd>, StoreError> {

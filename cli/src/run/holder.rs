@@ -10,10 +10,10 @@ use tenure_core::TimeLimit;
 use tokio::{sync::watch, time::timeout};
 
 use super::{
-    ancestors::Place,
+    ancestors::StoreIdentity,
     grant::Grant,
     invocation::Invocation,
-    keeper::{Briefing, Keeper},
+    keeper::{Inheritance, Keeper},
     release::Releases,
     report::Report,
     request::Request,
@@ -36,12 +36,13 @@ use crate::{
 /// A client that wants locks, so that a command can run under them.
 pub(crate) struct Holder<'a> {
     address: Address,
-    place: Place,
+    store_identity: StoreIdentity,
     /// The main lock comes first.
     targets: Vec<Target>,
     /// What is left of `--wait` after connecting.
     wait: Option<Duration>,
-    /// Limits a period's check after a short wait. That begins with a try, whose check gets half the TTL.
+    /// The timeout of a period's check after a short wait. Such a wait begins with a single
+    /// attempt, whose check would otherwise get half the TTL.
     check_limit: Option<Duration>,
     /// The value of `--at-most`, and its limit, which is not counting yet.
     at_most: Option<(Duration, TimeLimit)>,
@@ -49,12 +50,12 @@ pub(crate) struct Holder<'a> {
     /// The index of the target that the store has last refused.
     contended: watch::Receiver<usize>,
     /// The last failure of a request.
-    trouble: watch::Receiver<Failure>,
+    last_failure: watch::Receiver<Failure>,
     releases: Releases,
     signals: Signals,
     report: &'a Report,
     /// The last wait brought no grant, and may have left something in the store.
-    owes: bool,
+    needs_clean_up: bool,
     /// Whether that clean-up is retried like a release.
     retries_clean_up: bool,
     request: &'a Request,
@@ -67,14 +68,14 @@ pub(crate) enum Outcome<G> {
     /// This process could not run the command even with the lock.
     Failed(Failure),
     /// The caller's own process tree holds the lock. That has been reported.
-    Hopeless,
-    /// By a signal, with the exit code for it.
+    SelfDeadlock,
+    /// A signal ended the wait. This is the exit code for it.
     Interrupted(u8),
 }
 
 impl<'a> Holder<'a> {
     /// Opens the store, calls `work`, and reports its failure. Returns the exit code.
-    pub(crate) async fn attend<C>(
+    pub(crate) async fn run<C>(
         request: Request,
         command: Result<C, Failure>,
         work: impl AsyncFnOnce(&mut Holder<'_>, &C) -> Result<u8, Failure>,
@@ -89,7 +90,7 @@ impl<'a> Holder<'a> {
         let result = match Holder::open(&request, &report).await {
             Ok(Ok(mut holder)) => {
                 let result = work(&mut holder, &command).await;
-                holder.leave().await;
+                holder.clean_up().await;
                 result
             }
             Ok(Err(code)) => Ok(code),
@@ -98,35 +99,51 @@ impl<'a> Holder<'a> {
         result.or_else(|failure| report.failed(failure))
     }
 
-    /// Returns the exit code instead if a signal comes first.
+    /// Connects to the store, and configures the locks. Returns the exit code instead if a signal
+    /// comes first.
     async fn open(request: &'a Request, report: &'a Report) -> Result<Result<Self, u8>, Failure> {
-        request.locks.iter().try_for_each(|(name, _)| store::lock_name(name).map(drop))?;
+        for (name, _) in &request.locks {
+            store::lock_name(name)?;
+        }
         let address = Address::of(request.lease.store.clone())?;
         report.set_store(address.to_string());
-        let warnings = request.locks.iter().filter_map(|(name, _)| store::name_warning(name));
-        warnings.for_each(|text| report.advice(&text));
+        for (name, _) in &request.locks {
+            if let Some(warning) = store::name_warning(name) {
+                report.advice(&warning);
+            }
+        }
+
         let mut signals = Signals::catch().map_err(Failure::system)?;
         let Timeouts { attempt_timeout, release_timeout } = request.lease.timeouts;
         let (store, wait) = tokio::select! {
             connected = waiting::connect(&address, request.wait, attempt_timeout, report) => connected?,
-            signal = waiting::fatal(&mut signals) => return Ok(Err(exit::heard(signal))),
+            signal = waiting::fatal(&mut signals) => return Ok(Err(exit::after_signal(signal))),
         };
         report.self_check(&*store, &address);
 
-        let (refused, contended) = watch::channel(0);
-        let (failed, trouble) = watch::channel(Failure::unavailable("the store did not answer"));
-        let (not_released, failure) = watch::channel(trouble.borrow().clone());
+        // The locks report refusals and failures through these channels.
+        let (contended_sender, contended) = watch::channel(0);
+        let (failure_sender, last_failure) =
+            watch::channel(Failure::unavailable("the store did not answer"));
+        let (release_failure_sender, release_failure) =
+            watch::channel(last_failure.borrow().clone());
         let targets = request.locks.iter().cloned().enumerate().map(|(index, lock)| {
-            let (refused, failed) = (refused.clone(), failed.clone());
-            let not_released = not_released.clone();
+            let contended_sender = contended_sender.clone();
+            let failure_sender = failure_sender.clone();
+            let release_failure_sender = release_failure_sender.clone();
             Target::new(lock, request, &address, &store, |builder: LockBuilder| {
                 builder
-                    .on_contended(move |_| refused.send_modify(|last| *last = index))
-                    .on_failure(move |error| drop(failed.send_replace(error.into())))
-                    .on_release_failure(move |error| drop(not_released.send_replace(error.into())))
+                    .on_contended(move |_| contended_sender.send_modify(|last| *last = index))
+                    .on_failure(move |error| {
+                        failure_sender.send_replace(error.into());
+                    })
+                    .on_release_failure(move |error| {
+                        release_failure_sender.send_replace(error.into());
+                    })
             })
         });
         let targets = targets.collect::<Result<Vec<_>, _>>()?;
+
         let time_limit = |length| {
             target::time_limit(length, request.lease.grace, targets[0].lock.config())
                 .map(|limit| (length, limit))
@@ -135,18 +152,18 @@ impl<'a> Holder<'a> {
             wait.is_some_and(|left| left < SHORT_WAIT) && request.wait != Some(Duration::ZERO);
         Ok(Ok(Self {
             check_limit: is_short.then_some(SHORT_WAIT),
-            place: Place::of(&address, &*store),
+            store_identity: StoreIdentity::of(&address, &*store),
             at_most: request.at_most.map(time_limit).transpose()?,
             granted_at: Instant::NEVER,
             address,
             targets,
             wait,
             contended,
-            trouble,
-            releases: Releases { timeout: release_timeout, failure },
+            last_failure,
+            releases: Releases { timeout: release_timeout, failure: release_failure },
             signals,
             report,
-            owes: false,
+            needs_clean_up: false,
             retries_clean_up: false,
             request,
         }))
@@ -172,30 +189,33 @@ impl<'a> Holder<'a> {
         acquire: impl AsyncFn(Option<Duration>) -> Result<G, AcquireError>,
     ) -> Outcome<G> {
         // What happened during an earlier lease has been reported.
-        self.trouble.mark_unchanged();
+        self.last_failure.mark_unchanged();
         self.contended.mark_unchanged();
         self.report.start_waiting();
-        let Self { targets, place, report, .. } = self;
-        let patient = self.wait != Some(Duration::ZERO);
-        let acquire = waiting::outlasting_refused_logins(self.wait, acquire);
+
+        let Self { targets, store_identity, report, .. } = self;
+        let may_wait = self.wait != Some(Duration::ZERO);
+        let acquire = waiting::retry_refused_logins(self.wait, acquire);
+        let holders = waiting::report_holders(targets, &mut self.contended, store_identity, report);
+        let failures = waiting::report_failures(&mut self.last_failure, report);
         let outcome = tokio::select! {
             biased;
             result = acquire => result.map_or_else(Outcome::Denied, Outcome::Granted),
             signal = waiting::fatal(&mut self.signals) => {
-                Outcome::Interrupted(exit::heard(signal))
+                Outcome::Interrupted(exit::after_signal(signal))
             }
-            () = waiting::narrate(targets, &mut self.contended, place, report), if patient => {
-                Outcome::Hopeless
-            }
-            failure = waiting::complain(&mut self.trouble, report) => Outcome::Failed(failure),
+            () = holders, if may_wait => Outcome::SelfDeadlock,
+            failure = failures => Outcome::Failed(failure),
         };
+
         self.granted_at = SystemClock::default().now();
-        self.owes = !matches!(outcome, Outcome::Granted(_));
-        // What refused the wait refuses its release too, but a password file may soon be updated.
+        self.needs_clean_up = !matches!(outcome, Outcome::Granted(_));
+        // A login that was refused for the wait is refused for its clean-up too, but a password
+        // file may soon be updated.
         let was_refused = matches!(&outcome, Outcome::Denied(AcquireError::Failed(error))
             if matches!(error.kind(), ErrorKind::Authentication | ErrorKind::Permission));
         self.retries_clean_up =
-            was_refused || self.request.for_ticket && matches!(outcome, Outcome::Denied(_));
+            was_refused || (self.request.for_ticket && matches!(outcome, Outcome::Denied(_)));
         outcome
     }
 
@@ -217,7 +237,7 @@ impl<'a> Holder<'a> {
             }
             Outcome::Denied(error) => Err(error.into()),
             Outcome::Failed(failure) => Err(failure),
-            Outcome::Hopeless => Ok(Err(if_busy)),
+            Outcome::SelfDeadlock => Ok(Err(if_busy)),
             Outcome::Interrupted(code) => Ok(Err(code)),
         }
     }
@@ -239,11 +259,11 @@ impl<'a> Holder<'a> {
         let late =
             |_| Err(schedule::unchecked(&StoreError::unknown("the store did not answer in time")));
         let failures =
-            waiting::each_failure(&mut self.trouble, |it| self.report.not_checked_yet(it));
+            waiting::each_failure(&mut self.last_failure, |it| self.report.not_checked_yet(it));
         tokio::select! {
             biased;
             output = check => Ok(output.unwrap_or_else(late)),
-            signal = waiting::fatal(&mut self.signals) => Err(exit::heard(signal)),
+            signal = waiting::fatal(&mut self.signals) => Err(exit::after_signal(signal)),
             never = failures => match never {},
         }
     }
@@ -251,7 +271,8 @@ impl<'a> Holder<'a> {
     /// Records a success. Giving up would repeat the job, so that takes two signals.
     pub(super) async fn record(&mut self, due: &Due) {
         let report = self.report;
-        let failures = waiting::each_failure(&mut self.trouble, |it| report.not_recorded_yet(it));
+        let failures =
+            waiting::each_failure(&mut self.last_failure, |it| report.not_recorded_yet(it));
         let notice = || report.advice("still recording the run; another signal gives up");
         let outcome = tokio::select! {
             biased;
@@ -293,33 +314,39 @@ impl<'a> Holder<'a> {
     ) -> Result<(Ending, Work), Failure> {
         let grace = self.lock().config().grace();
         let mut at_most = self.at_most;
-        at_most.iter_mut().for_each(|(_, limit)| limit.start(self.granted_at));
+        if let Some((_, limit)) = &mut at_most {
+            limit.start(self.granted_at);
+        }
         let plan = Plan { grace, leftovers, at_most, on_file_store: self.address.is_folder() };
         let Some(basis) = grant.basis() else {
             self.report.lost(plan.reported(grant.loss().unwrap_or(LossReason::Expired)));
             return Ok((Ending::Lost, Work::Failed));
         };
-        let briefing = self.briefing(grant, variables)?;
+
+        let inheritance = self.inheritance(grant, variables)?;
         if let Some(program) = command.words().first() {
             tracing::debug!("executing {:?}", secrets::redact(program));
         }
         if let Some(warning) = platform::limitation() {
             self.report.advice(warning);
         }
-        let keeper = Keeper::start(command.words(), briefing, leftovers, grace)
+        let keeper = Keeper::start(command.words(), inheritance, leftovers, grace)
             .map_err(|error| Failure::system(format_args!("cannot start the watchdog: {error}")))?;
         started();
-        let (signals, trouble) = (&mut self.signals, &self.trouble);
-        supervision::supervise(grant, basis, plan, keeper, signals, trouble, self.report).await
+
+        let signals = &mut self.signals;
+        supervision::supervise(grant, basis, plan, keeper, signals, &self.last_failure, self.report)
+            .await
     }
 
-    fn briefing(
+    /// Collects what the watchdog and the command inherit: descriptors, variables and marks.
+    fn inheritance(
         &self,
         grant: &dyn Grant,
         variables: Vec<(String, OsString)>,
-    ) -> Result<Briefing, Failure> {
+    ) -> Result<Inheritance, Failure> {
         let descriptors = grant.descriptors(self.lock()).map_err(Failure::system)?;
-        let mut briefing = Briefing { descriptors, variables, marks: Vec::new() };
+        let mut inheritance = Inheritance { descriptors, variables, marks: Vec::new() };
         for (index, (target, tokens)) in self.targets.iter().zip(grant.tokens()).enumerate() {
             let number = |number: u64| OsString::from(number.to_string());
             for (variable, value) in [
@@ -328,16 +355,16 @@ impl<'a> Holder<'a> {
                 (variables::READ_TOKEN, tokens.read_token.map(ReadToken::get).map(number)),
                 (variables::SLOT, tokens.slot.map(u64::from).map(number)),
             ] {
-                briefing
-                    .variables
-                    .extend(value.map(|it| (variables::numbered(variable, index), it)));
+                if let Some(value) = value {
+                    inheritance.variables.push((variables::numbered(variable, index), value));
+                }
             }
-            briefing.marks.push(self.place.mark(target, &tokens));
+            inheritance.marks.push(self.store_identity.mark(target, &tokens));
         }
         if !self.address.is_default() {
-            briefing.variables.push((store::VARIABLE.to_owned(), store::WITHHELD.into()));
+            inheritance.variables.push((store::VARIABLE.to_owned(), store::WITHHELD.into()));
         }
-        Ok(briefing)
+        Ok(inheritance)
     }
 
     /// Starts the release of a lease that has `remaining` time left, and waits for it. Returns the
@@ -350,58 +377,71 @@ impl<'a> Holder<'a> {
         let config = self.targets[0].lock.config();
         // One attempt is enough for a session lock, which ends with this process, and for a caller
         // who has asked it to end.
-        let retry =
-            config.worst_case().is_some() && self.dismissed().is_none() && !exit::is_interrupted();
-        let remaining = remaining.filter(|_| retry).unwrap_or_default();
+        let retry = config.worst_case().is_some()
+            && self.stop_signal().is_none()
+            && !exit::is_interrupted();
+        let remaining = if retry { remaining.unwrap_or_default() } else { Duration::ZERO };
         self.releases.wait(start, remaining, config, &mut self.signals, self.report).await
     }
 
     /// Waits until a failed wait has left the store's queue, where it would block others for a TTL.
     /// Another signal ends this.
-    async fn leave(self) {
-        let Self { owes: true, targets, mut trouble, mut signals, releases, report, .. } = self
+    async fn clean_up(self) {
+        let Self {
+            needs_clean_up: true,
+            targets,
+            mut last_failure,
+            mut signals,
+            releases,
+            report,
+            ..
+        } = self
         else {
             return;
         };
         let lock = &targets[0].lock;
-        // Of several servers, a dead one would be retried for the whole timeout.
-        let several = lock.store().nodes().is_some();
-        let limit = if several { Duration::from_secs(1) } else { lock.config().attempt_timeout() };
+        // In a quorum, a dead server would be retried for the whole timeout.
+        let is_quorum = lock.store().nodes().is_some();
+        let limit =
+            if is_quorum { Duration::from_secs(1) } else { lock.config().attempt_timeout() };
         let limit = self.request.lease.timeouts.attempt_timeout.unwrap_or(limit);
-        let ttl = lock.config().worst_case().filter(|_| !several).map(|_| lock.config().term());
-        let retry = (self.retries_clean_up && !several).then(|| lock.config().term());
-        let refusal = trouble.borrow().clone();
+        let ttl = lock.config().term();
+        let may_stay_taken = lock.config().worst_case().is_some() && !is_quorum;
+        let should_retry = self.retries_clean_up && !is_quorum;
+        let refusal = last_failure.borrow().clone();
         drop(targets);
+
         // The sender belongs to the locks, which live until their last request is answered.
-        let answered = async { while trouble.changed().await.is_ok() {} };
+        let answered = async { while last_failure.changed().await.is_ok() {} };
         let left = async {
-            match retry {
-                Some(ttl) => releases.leave_queue(answered, ttl, &refusal, report).await,
-                None => timeout(limit, answered).await.is_ok(),
+            if should_retry {
+                releases.leave_queue(answered, ttl, &refusal, report).await
+            } else {
+                timeout(limit, answered).await.is_ok()
             }
         };
         let has_left = tokio::select! {
             has_left = left => has_left,
             _signal = waiting::fatal(&mut signals) => false,
         };
-        if let Some(ttl) = ttl.filter(|_| !has_left) {
+        if may_stay_taken && !has_left {
             report.may_stay_taken(ttl);
         }
     }
 
     /// Returns INT or TERM, if one came while a command ran. No other command should start then.
-    pub(crate) const fn dismissed(&self) -> Option<i32> {
-        self.signals.farewell()
+    pub(crate) const fn stop_signal(&self) -> Option<i32> {
+        self.signals.stop_signal()
     }
 
     /// Returns the exit code for `ending`.
     pub(crate) fn code_after(&self, ending: Ending) -> u8 {
-        match (ending, self.dismissed()) {
-            (Ending::Interrupted, None) => exit::overheard(),
-            (Ending::Interrupted, Some(signal)) => exit::heard(signal),
+        match (ending, self.stop_signal()) {
+            (Ending::Interrupted, None) => exit::after_command_ctrl_c(),
+            (Ending::Interrupted, Some(signal)) => exit::after_signal(signal),
             // The command ended by the signal that was passed on to it.
             (Ending::Exited(code), Some(signal)) if code == exit::by_signal(signal) => {
-                exit::heard(signal)
+                exit::after_signal(signal)
             }
             (Ending::Exited(code), _) => code,
             (Ending::Lost, _) => exit::LOST,

@@ -1,3 +1,5 @@
+//! Starts the watchdog process, and talks to it from `tenure run`.
+
 use std::{
     env,
     ffi::OsString,
@@ -24,9 +26,9 @@ use crate::{
     store, variables,
 };
 
-/// What the watchdog and the command are given.
+/// What the watchdog and the command inherit from `tenure run`.
 #[derive(Debug)]
-pub(super) struct Briefing {
+pub(super) struct Inheritance {
     /// The descriptors that hold the locks of a file store while they are open.
     pub(super) descriptors: Vec<OwnedFd>,
     /// The command's additional environment.
@@ -35,22 +37,23 @@ pub(super) struct Briefing {
     pub(super) marks: Vec<String>,
 }
 
-/// The watchdog process, as `tenure run` has it.
+/// The handle through which `tenure run` controls its watchdog process.
 #[derive(Debug)]
 pub(super) struct Keeper {
     watchdog: Child,
     control: UnixStream,
     orphans: Orphans,
-    /// What has arrived of the watchdog's first message.
+    /// The bytes received so far of the watchdog's first message, the command's process ID.
     leader: Vec<u8>,
     terminal: Option<Terminal>,
 }
 
-/// How it all ended.
+/// How the watchdog ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
+    /// It exited with the command's exit code.
     Exited(u8),
-    /// The watchdog was killed; then everything that it had started was.
+    /// It died, and everything that it had started was then killed.
     WatchdogDied,
 }
 
@@ -58,28 +61,31 @@ impl Keeper {
     /// Starts the watchdog, which starts the command after its first order.
     pub(super) fn start(
         command: &[OsString],
-        briefing: Briefing,
+        inheritance: Inheritance,
         leftovers: Leftovers,
         grace: Duration,
     ) -> io::Result<Self> {
         let mut watchdog = platform::own_command(WATCHDOG)?;
         let orphans = Orphans::adopt()?;
         let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
-        watchdog.arg("--control").arg(inherited(&theirs)?);
-        for descriptor in &briefing.descriptors {
-            watchdog.arg("--lock").arg(inherited(descriptor)?);
+
+        watchdog.arg("--control").arg(make_inheritable(&theirs)?);
+        for descriptor in &inheritance.descriptors {
+            watchdog.arg("--lock").arg(make_inheritable(descriptor)?);
         }
         watchdog.args(match leftovers {
             Leftovers::Await => None,
             Leftovers::Stop => Some(format!("--stop-leftovers={}", grace.as_micros())),
             Leftovers::Detach => Some("--close".to_owned()),
         });
-        watchdog.args(briefing.marks.iter().map(|mark| format!("--holds={mark}")));
-        // An enclosing run's token or period must not pass for this one's.
-        for (variable, _) in env::vars_os().filter(|(it, _)| variables::describes_a_grant(it)) {
+        watchdog.args(inheritance.marks.iter().map(|mark| format!("--holds={mark}")));
+
+        // The command must not mistake an enclosing run's token or period for this one's.
+        for (variable, _) in env::vars_os().filter(|(name, _)| variables::describes_a_grant(name)) {
             watchdog.env_remove(variable);
         }
-        watchdog.arg("--").args(command).env_remove(store::VARIABLE).envs(briefing.variables);
+        watchdog.arg("--").args(command).env_remove(store::VARIABLE).envs(inheritance.variables);
+
         let watchdog = watchdog.spawn()?;
         ours.set_nonblocking(true)?;
         let control = UnixStream::from_std(ours)?;
@@ -92,30 +98,33 @@ impl Keeper {
         })
     }
 
-    /// Does not wait: a watchdog that has left hundreds of orders unread does not do its work. One that is not
-    /// there any more is noticed by [`note`](Self::note).
+    /// Sends an order without blocking. A full socket means that the watchdog has left hundreds of
+    /// orders unread, so it is killed. A watchdog that has exited is detected by
+    /// [`next_note`](Self::next_note).
     pub(super) fn order(&mut self, order: Order) {
         if write(&self.control, &order.encode()) == Err(Errno::EAGAIN) {
             self.kill();
         }
     }
 
-    /// What the watchdog has to say next; `None` if it is gone. Cancel-safe.
-    pub(super) async fn note(&mut self) -> Option<Note> {
+    /// Returns the watchdog's next note, or `None` if it has exited. Cancel-safe.
+    pub(super) async fn next_note(&mut self) -> Option<Note> {
         while self.leader.len() < wire::LEADER_SIZE {
             self.leader.push(self.control.read_u8().await.ok()?);
         }
         Note::decode(self.control.read_u8().await.ok()?)
     }
 
-    /// Kills a watchdog that does not do its work.
+    /// Kills an unresponsive watchdog.
     pub(super) fn kill(&mut self) {
         // An error means that it is gone.
         let _gone = self.watchdog.kill();
     }
 
-    /// After the last note: blocks until the watchdog and all that it had started are gone. Tenure's
-    /// thread renews the lease meanwhile, and the process limit may not allow another thread.
+    /// Blocks until the watchdog and all that it had started are gone. Call it after the last note.
+    ///
+    /// Blocking is safe, because Tenure's thread renews the lease meanwhile. The process limit may
+    /// not allow another thread to wait in.
     pub(super) fn finish(self, done: bool) -> io::Result<End> {
         let Self { mut watchdog, orphans, leader, terminal, control } = self;
         drop(control);
@@ -132,8 +141,9 @@ impl Keeper {
     }
 }
 
-/// Has `fd` survive an exec, under this number. Only the watchdog is started while it is open.
-fn inherited(fd: &impl AsFd) -> io::Result<String> {
+/// Lets `fd` survive an exec, and returns its number. Only the watchdog is started while it is
+/// open.
+fn make_inheritable(fd: &impl AsFd) -> io::Result<String> {
     let fd = fd.as_fd();
     fcntl(fd, FcntlArg::F_SETFD(FdFlag::empty()))?;
     Ok(fd.as_raw_fd().to_string())

@@ -41,7 +41,7 @@ pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
     let grace = lease.grace;
     let request = Request::new(lease, name, mode, waiting.limit(), args.at_most);
     let leftovers = if args.close { Leftovers::Detach } else { Leftovers::Await };
-    Holder::attend(request, command, async |holder, command| {
+    Holder::run(request, command, async |holder, command| {
         holder.report().grace(grace, holder.lock().config().grace());
         let schedule = Schedule::of(schedule, started, holder.report())?;
         let mut locks = holder.request()?;
@@ -92,8 +92,8 @@ async fn run_if_due(
     Ok(holder.code_after(ending))
 }
 
-/// Lets go of standard input and output, which are the command's: whoever reads or writes at the
-/// other end must not have to wait for us.
+/// Redirects standard input and output to /dev/null. They belong to the command, and the process
+/// at the other end must not have to wait for this one to exit.
 fn quiet_standard_streams() {
     if let Ok(null) = OpenOptions::new().read(true).write(true).open("/dev/null") {
         let _kept = dup2_stdin(&null).and_then(|()| dup2_stdout(&null));

@@ -33,13 +33,15 @@ impl Releases {
         signals: &mut Signals,
         report: &Report,
     ) -> Option<i32> {
-        let (started, limit) =
-            (Instant::now(), self.timeout.min(remaining.max(config.attempt_timeout())));
+        let started = Instant::now();
+        let limit = self.timeout.min(remaining.max(config.attempt_timeout()));
         let left = || limit.saturating_sub(started.elapsed());
         self.failure.mark_unchanged();
         let mut release = pin!(start());
         let mut released = timeout(FIRST_ATTEMPT.min(limit), &mut release).await.ok();
-        let (mut signal, mut reported) = (None, false);
+
+        let mut signal = None;
+        let mut reported = false;
         while released.is_none() && signal.is_none() {
             tokio::select! {
                 biased;
@@ -53,6 +55,7 @@ impl Releases {
                 number = waiting::fatal(signals) => signal = Some(number),
             }
         }
+
         match released {
             Some(released) if released.found_gone => report.released_gone(),
             Some(released) if released.confirmed => report.released(reported),
@@ -70,7 +73,8 @@ impl Releases {
         refusal: &Failure,
         report: &Report,
     ) -> bool {
-        let (limit, mut left) = (self.timeout.min(ttl), pin!(left));
+        let limit = self.timeout.min(ttl);
+        let mut left = pin!(left);
         let rest = limit.saturating_sub(FIRST_ATTEMPT);
         let has_left = timeout(limit - rest, &mut left).await.is_ok();
         if has_left || rest.is_zero() {

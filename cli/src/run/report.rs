@@ -1,4 +1,4 @@
-//! Tells on standard error what happens to a run, in text or as JSON events.
+//! Reports what happens to a run on standard error, as text or as JSON events.
 
 use std::{
     ffi::{OsStr, OsString},
@@ -17,7 +17,7 @@ use tenure::{
 
 use super::{ancestors::Obstacle, grant::Tokens, wire::Leftovers};
 use crate::{
-    duration::{millis, spoken, typed},
+    duration::{humanize, millis, typed},
     exit::Failure,
     holders::Holders,
     output::{json_line, say, write_error},
@@ -33,7 +33,7 @@ pub(super) const REPAIR: &str = "check the clocks first; then `tenure period sho
 pub(crate) struct Report {
     /// The main lock's name.
     name: OsString,
-    /// The quoted names of all locks, for what concerns any one of them.
+    /// The quoted names of all locks, for messages that may apply to any of them.
     any_lock: String,
     json: bool,
     quiet: bool,
@@ -62,8 +62,8 @@ impl Report {
         report
     }
 
-    /// Whether messages are for a person who may be watching.
-    pub(super) const fn is_conversational(&self) -> bool {
+    /// Returns whether messages are for a person who may be watching.
+    pub(super) const fn is_interactive(&self) -> bool {
         !self.json && !self.quiet
     }
 
@@ -75,17 +75,19 @@ impl Report {
     pub(super) fn start_waiting(&self) {
         let mut progress = self.progress();
         if progress.granted_at.take().is_some() {
-            (progress.waiting_since, progress.lost) = (now(), false);
+            progress.waiting_since = now();
+            progress.lost = false;
         }
     }
 
     pub(super) fn waiting(&self, lock: &OsStr, holders: &Holders) {
-        self.notice("waiting", about(lock, holders), || waiting_line(lock, holders));
+        self.notice("waiting", holder_fields(lock, holders), || waiting_line(lock, holders));
     }
 
-    /// `behind_writer` says that the holders alone would not have kept the caller out.
+    /// Reports a refused lock. `behind_writer` means that its holders alone would have let the
+    /// caller in.
     pub(super) fn busy(&self, lock: &OsStr, holders: &Holders, behind_writer: bool) {
-        let mut fields = about(lock, holders);
+        let mut fields = holder_fields(lock, holders);
         fields["kind"] = ErrorKind::Busy.as_str().into();
         self.notice("busy", fields, || {
             if let Some(writer) = holders.writer() {
@@ -127,8 +129,9 @@ impl Report {
                 ));
             }
         };
-        let mut fields = about(lock, holders);
-        (fields["kind"], fields["text"]) = (ErrorKind::Busy.as_str().into(), text.as_str().into());
+        let mut fields = holder_fields(lock, holders);
+        fields["kind"] = ErrorKind::Busy.as_str().into();
+        fields["text"] = text.as_str().into();
         self.warning("busy", fields, || text);
     }
 
@@ -146,7 +149,7 @@ impl Report {
                 self.warning("ignored_option", json!({ "text": text }), || text.to_owned());
             }
         }
-        let is_watching = self.json || !self.quiet && stderr().is_terminal();
+        let is_watching = self.json || (!self.quiet && stderr().is_terminal());
         if warnings::are_wanted(address, is_watching) {
             for text in warnings::about_server(store) {
                 self.hazard(&text);
@@ -170,7 +173,7 @@ impl Report {
             self.hazard(&format!(
                 "warning: --grace is shortened to {}, because this server keeps the session lock of \
                  an unreachable holder no longer: use the lease table for a longer grace period",
-                spoken(allowed)
+                humanize(allowed)
             ));
         }
     }
@@ -189,19 +192,19 @@ impl Report {
         let mut fields = locks.first().map_or_else(|| json!({}), describe);
         fields["also"] = locks.iter().skip(1).map(describe).collect();
         fields["remaining_ms"] = remaining.map(millis).into();
-        let waited = self.times().0;
-        tracing::debug!("getting the lock took {}", spoken(waited));
+        let (waited, _) = self.times();
+        tracing::debug!("getting the lock took {}", humanize(waited));
         self.event("acquired", fields);
     }
 
-    /// In JSON, `acquired` says the same.
+    /// Reports a won election as text. In JSON, the event `acquired` covers it.
     pub(crate) fn leading(&self, token: Token) {
-        if self.is_conversational() {
+        if self.is_interactive() {
             say(&format!("leading {:?} (token {token})", self.name));
         }
     }
 
-    /// `mismatch` says why the scheduler may have meant this start as a new run.
+    /// Reports a skipped run. `mismatch` explains why the scheduler may have meant a new run.
     pub(super) fn skipped(&self, skip: &Skip, due: &Due, mismatch: Option<String>) {
         let [until, start, end] = [skip.until, due.start(), due.end()].map(timestamp::in_seconds);
         let name = &self.name;
@@ -212,12 +215,12 @@ impl Report {
                 format!("{name:?} has already run, and is not due again before {until}: skipped")
             });
         }
-        let text = match mismatch.filter(|_| !skip.unexpected) {
-            Some(mismatch) => format!(
+        let text = match mismatch {
+            Some(mismatch) if !skip.unexpected => format!(
                 "warning: {name:?} is skipped, because it has run in the period from {start} to \
                  {end}, but this start may be for a new firing: {mismatch}"
             ),
-            None => format!(
+            _ => format!(
                 "warning: {name:?} is skipped, but may not have run for the period from {start} to \
                  {end}: it is recorded as done until {until}, so a later period has begun, the \
                  schedule or the record was changed, or a clock is wrong; {REPAIR}"
@@ -266,7 +269,7 @@ impl Report {
         fields["remaining_ms"] = remaining.map(millis).into();
         self.notice("at_risk", fields, || {
             let left = remaining.map_or_else(String::new, |left| {
-                format!("; the lease lasts another {}", spoken(left))
+                format!("; the lease lasts another {}", humanize(left))
             });
             format!("a renewal failed: {}{left}", error.text)
         });
@@ -278,7 +281,7 @@ impl Report {
         });
     }
 
-    /// `error` is that of the last renewal, if it failed.
+    /// Reports that the lease is ending. `error` is that of the last renewal, if it failed.
     pub(super) fn stopping(&self, remaining: Duration, error: Option<&Failure>) {
         self.progress().lost = true;
         let mut fields = cause(error);
@@ -288,7 +291,7 @@ impl Report {
             format!(
                 "the lease of {} was not renewed{why} and ends in {}: stopping the command",
                 self.any_lock,
-                spoken(remaining)
+                humanize(remaining)
             )
         });
     }
@@ -315,12 +318,12 @@ impl Report {
                 "the release of {} failed: {}; retrying for up to {}",
                 self.any_lock,
                 error.text,
-                spoken(left)
+                humanize(left)
             )
         });
     }
 
-    /// `late` says that a failure of this release has been reported.
+    /// Reports a confirmed release. `late` means that a failure of it has been reported.
     pub(super) fn released(&self, late: bool) {
         let fields = json!({ "confirmed": true });
         if late {
@@ -337,7 +340,7 @@ impl Report {
         }
         let until = ttl.map_or_else(
             || "until the store notices that the connection has closed".to_owned(),
-            |ttl| format!("for up to {}, until it expires", spoken(ttl)),
+            |ttl| format!("for up to {}, until it expires", humanize(ttl)),
         );
         let text = format!(
             "the store did not confirm the release of {}: either it stays locked {until}, or it had \
@@ -353,7 +356,7 @@ impl Report {
             "warning: {} may stay taken for up to {}, because a request for it could not be undone: \
              check with `tenure status`",
             self.any_lock,
-            spoken(ttl)
+            humanize(ttl)
         ));
     }
 
@@ -371,7 +374,7 @@ impl Report {
         self.warning("released", fields, || text.clone());
     }
 
-    /// `file` keeps the highest token from run to run.
+    /// Reports a token lower than an earlier one. `file` keeps the highest token from run to run.
     pub(super) fn token_went_back(&self, lock: &OsStr, tokens: TokenWentBack, file: Option<&Path>) {
         let fields = json!({
             "lock": lock.to_string_lossy(),
@@ -463,7 +466,7 @@ pub(super) fn waiting_line(lock: &OsStr, holders: &Holders) -> String {
     }
 }
 
-fn about(lock: &OsStr, holders: &Holders) -> Value {
+fn holder_fields(lock: &OsStr, holders: &Holders) -> Value {
     let mut fields = holders.event_fields();
     fields["lock"] = lock.to_string_lossy().into();
     fields

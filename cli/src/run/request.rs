@@ -74,6 +74,9 @@ impl Request {
                 )));
             }
         }
-        self.lease.label.as_deref().map_or(Ok(()), secrets::check_label)
+        if let Some(label) = &self.lease.label {
+            secrets::check_label(label)?;
+        }
+        Ok(())
     }
 }

@@ -13,7 +13,7 @@ use super::report::{REPAIR, Report};
 use crate::{
     args,
     calendar::{self, Calendar},
-    duration::spoken,
+    duration::humanize,
     exit::{self, Failure},
     timestamp, variables,
 };
@@ -61,23 +61,7 @@ impl Schedule {
             let length = whole_seconds("--once-per", length)?;
             ("--once-per", Period::of(length).offset(offset).due(time), length)
         } else {
-            if options.due.is_some() {
-                report.hazard(if options.at_least.is_some() {
-                    "warning: --due is ignored, because --at-least counts by the clock: use \
-                     --schedule or --once-per to run once for each scheduled time"
-                } else {
-                    "warning: --due is ignored without --schedule or --once-per"
-                });
-            }
-            if options
-                .at_least
-                .is_some_and(|it| it.as_secs().is_multiple_of(MONTH) && it.as_secs() > 0)
-            {
-                report.advice(
-                    "warning: --at-least counts a month as 30.44 days, so it skips a monthly job \
-                     after every shorter month: use --schedule, as in --schedule '0 3 1 * *'",
-                );
-            }
+            warn_without_period(options.due, options.at_least, report);
             return Ok(options.at_least.map(|interval| Self {
                 option: "--at-least",
                 period: Period::at_least(interval),
@@ -113,7 +97,7 @@ impl Schedule {
         })
     }
 
-    /// Asks the record, and returns the reason to skip the run, if any.
+    /// Checks the record, and returns the reason to skip the run, if any.
     pub(super) async fn check(&self, due: &Due) -> Result<Option<Skip>, Failure> {
         let skip = match due.check().await {
             Ok(Some(skip)) => skip,
@@ -144,9 +128,14 @@ impl Schedule {
 
     /// Returns the command's variables. A minimum interval has no period that runs could agree on.
     pub(super) fn variables(&self, due: &Due) -> Vec<(String, OsString)> {
+        if self.time.is_none() {
+            return Vec::new();
+        }
         let bounds = [(variables::PERIOD_START, due.start()), (variables::PERIOD_END, due.end())];
-        let bounds = bounds.into_iter().filter(|_| self.time.is_some());
-        bounds.map(|(name, time)| (name.to_owned(), timestamp::in_seconds(time).into())).collect()
+        bounds
+            .into_iter()
+            .map(|(name, time)| (name.to_owned(), timestamp::in_seconds(time).into()))
+            .collect()
     }
 }
 
@@ -156,6 +145,24 @@ pub(super) fn unchecked(error: &StoreError) -> Failure {
     let text = format!("cannot tell whether the job is due, so it was not started: {error}");
     Failure::new(if is_usage { exit::USAGE } else { exit::UNAVAILABLE }, text)
         .caused_by(error.kind(), error.code())
+}
+
+/// Warns about `--due` and `--at-least` in a run that has neither `--schedule` nor `--once-per`.
+fn warn_without_period(due: Option<SystemTime>, at_least: Option<Duration>, report: &Report) {
+    if due.is_some() {
+        report.hazard(if at_least.is_some() {
+            "warning: --due is ignored, because --at-least counts by the clock: use \
+             --schedule or --once-per to run once for each scheduled time"
+        } else {
+            "warning: --due is ignored without --schedule or --once-per"
+        });
+    }
+    if at_least.is_some_and(|it| it.as_secs().is_multiple_of(MONTH) && it.as_secs() > 0) {
+        report.advice(
+            "warning: --at-least counts a month as 30.44 days, so it skips a monthly job \
+             after every shorter month: use --schedule, as in --schedule '0 3 1 * *'",
+        );
+    }
 }
 
 /// Warns if `due` is decades away, or more than a period's `length` ahead.
@@ -184,7 +191,7 @@ fn record_ahead(name: &LockName, ahead: Duration) -> Failure {
     Failure::unavailable(format_args!(
         "\"{name}\" is recorded as done for the next {}, which is more than two periods: a machine's \
          clock is wrong, a --due was in the future, or the period was shortened; {REPAIR}",
-        spoken(ahead)
+        humanize(ahead)
     ))
 }
 

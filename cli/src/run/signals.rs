@@ -1,3 +1,5 @@
+//! Catches the signals that `tenure run` forwards to its command.
+
 use std::{
     future::poll_fn,
     io,
@@ -9,7 +11,7 @@ use std::{
 use nix::libc;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-const PASSED_ON: [i32; 9] = [
+const FORWARDED: [i32; 9] = [
     libc::SIGHUP,
     libc::SIGINT,
     libc::SIGQUIT,
@@ -28,34 +30,36 @@ pub(super) const TERMINATING: [i32; 4] = [libc::SIGHUP, libc::SIGINT, libc::SIGQ
 #[derive(Debug)]
 pub(super) struct Signals {
     streams: Vec<(i32, Signal)>,
-    farewell: Option<i32>,
+    /// The last INT or TERM that was received.
+    stop_signal: Option<i32>,
 }
 
 impl Signals {
-    /// Catches them from now on, but for those that `tenure` was told to ignore (`nohup`): the
-    /// command inherits that.
+    /// Starts catching the signals. Those that `tenure` was started with ignored, as by `nohup`,
+    /// stay ignored, and the command inherits that.
     pub(super) fn catch() -> io::Result<Self> {
-        let streams = PASSED_ON
+        let streams = FORWARDED
             .into_iter()
             .filter(|&number| !is_ignored(number))
             .map(|number| Ok((number, signal(SignalKind::from_raw(number))?)))
             .collect::<io::Result<_>>()?;
-        Ok(Self { streams, farewell: None })
+        Ok(Self { streams, stop_signal: None })
     }
 
-    /// The next signal's number. Cancel-safe.
+    /// Waits for the next signal, and returns its number. Cancel-safe.
     pub(super) async fn next(&mut self) -> i32 {
         let signal = poll_fn(|context| self.poll_next(context)).await;
         if matches!(signal, libc::SIGINT | libc::SIGTERM) {
-            self.farewell = Some(signal);
+            self.stop_signal = Some(signal);
         }
         signal
     }
 
-    /// INT or TERM, if one came: it is meant for the command, but says that no other is wanted. The
-    /// others that can end a command mean something else to many: HUP to read the settings anew.
-    pub(super) const fn farewell(&self) -> Option<i32> {
-        self.farewell
+    /// Returns INT or TERM, if one was received. It is meant for the command, but also means that
+    /// no further command should start. Other signals that can end a command often have another
+    /// purpose: HUP, for example, reloads settings.
+    pub(super) const fn stop_signal(&self) -> Option<i32> {
+        self.stop_signal
     }
 
     fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<i32> {

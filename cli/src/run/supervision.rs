@@ -1,3 +1,5 @@
+//! Follows the lease while the command runs, and keeps the watchdog's deadlines up to date.
+
 use std::{future::pending, time::Duration};
 
 use nix::{
@@ -19,12 +21,12 @@ use super::{
 };
 use crate::exit::{self, Failure};
 
-/// How it ended with a command.
+/// How a command ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Ending {
-    /// By itself, with this code.
+    /// It exited by itself, with this code.
     Exited(u8),
-    /// By a ^C that was meant for whoever started `tenure`, too.
+    /// It was ended by a Ctrl-C that was also meant for the caller of `tenure`.
     Interrupted,
     /// It was stopped, because its lease could not be kept.
     Lost,
@@ -43,59 +45,66 @@ pub(crate) enum Work {
     Failed,
 }
 
-/// Feeds the watchdog until the command is gone. `trouble` is what the store says in place of a renewal.
+/// Sends the watchdog deadlines and signals until the command is gone. `last_failure` holds the
+/// error of the last failed request.
 pub(super) async fn supervise(
     guard: &dyn Grant,
     basis: Basis,
     plan: Plan,
     mut keeper: Keeper,
     signals: &mut Signals,
-    trouble: &watch::Receiver<Failure>,
+    last_failure: &watch::Receiver<Failure>,
     report: &Report,
 ) -> Result<(Ending, Work), Failure> {
-    // Reports why the command is being stopped, unless that is known, and returns the new standing.
-    let stopping = |standing: Standing, limits: Limits, remaining| {
-        if standing.is_final() {
-            return standing;
+    // Reports why the command is being stopped, unless that has been done. Returns the new state.
+    let stopping = |state: LeaseState, limits: Limits, remaining| {
+        if state.is_final() {
+            return state;
         }
-        if let Some((length, _)) = plan.at_most.filter(|(_, it)| it.due() == Some(limits.term_at)) {
+        let reached_time_limit =
+            plan.at_most.filter(|(_, limit)| limit.due() == Some(limits.term_at));
+        if let Some((length, _)) = reached_time_limit {
             report.timed_out(length);
-            return Standing::TimedOut;
+            return LeaseState::TimedOut;
         }
-        let error = (standing == Standing::AtRisk).then(|| trouble.borrow().clone());
+        let error = (state == LeaseState::AtRisk).then(|| last_failure.borrow().clone());
         report.stopping(remaining, error.as_ref());
-        Standing::Ending
+        LeaseState::Ending
     };
+
     let mut status = guard.status();
     let mut limits = plan.limits(basis);
-    let mut standing = Standing::Held;
-    let mut failures = trouble.clone();
+    let mut state = LeaseState::Held;
+    let mut failures = last_failure.clone();
     // The kinds of failure that have been reported since the last good renewal.
     let mut causes = Vec::new();
-    let (mut interrupted, mut done) = (false, false);
+    let mut interrupted = false;
+    let mut done = false;
     // Only the watchdog sees the command's signals and its end in their true order.
     let mut job = JobProgress::default();
-    // Then losing the lease while the leftovers are stopped does not change the outcome.
+    // If this is set, losing the lease while the leftovers are stopped does not change the outcome.
     let mut exited_by_itself = false;
+
     keeper.order(Order::Stop(limits));
     loop {
         tokio::select! {
             biased;
-            note = keeper.note() => match note {
+            note = keeper.next_note() => match note {
                 Some(Note::Stopping) => {
                     job.handle(JobInput::Stop);
-                    standing = stopping(standing, limits, guard.remaining().unwrap_or_default());
+                    state = stopping(state, limits, guard.remaining().unwrap_or_default());
                 }
-                // Only now the shell can see that its job was suspended. Where there is none, the command goes on.
+                // The shell sees its job as suspended only once this process stops too. Without a
+                // shell, the command is continued at once.
                 Some(note @ (Note::Suspended | Note::SuspendedItself)) => {
                     suspend(if note == Note::Suspended { Pid::from_raw(0) } else { getpid() });
                     keeper.order(Order::Signal(libc::SIGCONT));
                 }
                 Some(Note::WantsTerminal) => {
-                    let _goes_on = raise(Signal::SIGSTOP);
+                    let _best_effort = raise(Signal::SIGSTOP);
                 }
                 Some(Note::Leftovers) => {
-                    exited_by_itself = plan.leftovers == Leftovers::Stop && !standing.is_final();
+                    exited_by_itself = plan.leftovers == Leftovers::Stop && !state.is_final();
                     report.leftovers(plan.leftovers);
                 }
                 Some(Note::Interrupted) => interrupted = true,
@@ -107,13 +116,13 @@ pub(super) async fn supervise(
                 }
                 None => break,
             },
-            // The watchdog hears of it before people do: to tell them may take a while.
-            Some(now) = status.changed() => match now {
+            // Each change is sent to the watchdog first, because reporting it may block.
+            Some(new_status) = status.changed() => match new_status {
                 Status::Held { basis } => {
                     limits = plan.limits(basis);
                     keeper.order(Order::Stop(limits));
-                    if standing == Standing::AtRisk {
-                        standing = Standing::Held;
+                    if state == LeaseState::AtRisk {
+                        state = LeaseState::Held;
                         report.recovered(guard.remaining());
                     }
                 }
@@ -123,19 +132,19 @@ pub(super) async fn supervise(
                         limits = plan.limits(basis);
                         keeper.order(Order::Stop(limits));
                     }
-                    if standing == Standing::Held {
-                        standing = Standing::AtRisk;
+                    if state == LeaseState::Held {
+                        state = LeaseState::AtRisk;
                         let error = failures.borrow_and_update().clone();
                         causes = vec![error.kind];
                         report.at_risk(guard.remaining(), &error);
                     }
                 }
                 Status::Stopping { until } => {
-                    // Only now a session has a deadline.
+                    // A session lock has no deadline until this point.
                     limits = plan.limits(Basis::Term { until });
                     keeper.order(Order::Stop(limits));
                     let remaining = until.saturating_since(SystemClock::default().now());
-                    standing = stopping(standing, limits, remaining);
+                    state = stopping(state, limits, remaining);
                 }
                 Status::Lost { reason } => {
                     let mut at_once = plan.at_once(SystemClock::default().now());
@@ -147,15 +156,15 @@ pub(super) async fn supervise(
                     limits.term_at = at_once.term_at;
                     limits.kill_at = limits.kill_at.min(at_once.kill_at);
                     keeper.order(Order::Stop(limits));
-                    if standing != Standing::TimedOut {
-                        standing = Standing::Ending;
+                    if state != LeaseState::TimedOut {
+                        state = LeaseState::Ending;
                     }
                     report.lost(plan.reported(reason));
                 }
                 Status::Released | _ => {}
             },
             // A broken connection may be followed by a refused login, which is what needs repair.
-            Ok(()) = failures.changed(), if standing == Standing::AtRisk => {
+            Ok(()) = failures.changed(), if state == LeaseState::AtRisk => {
                 let error = failures.borrow_and_update().clone();
                 if !causes.contains(&error.kind) {
                     causes.push(error.kind);
@@ -166,15 +175,16 @@ pub(super) async fn supervise(
             () = plan.overdue(limits) => {
                 keeper.kill();
                 if plan.time_limit() == limits {
-                    standing = stopping(standing, limits, Duration::ZERO);
+                    state = stopping(state, limits, Duration::ZERO);
                 }
             }
         }
     }
+
     let end = keeper.finish(done).map_err(Failure::system)?;
-    let ending = match (standing, end) {
-        (Standing::TimedOut, _) => Ending::TimedOut,
-        (Standing::Ending, _) if !exited_by_itself => Ending::Lost,
+    let ending = match (state, end) {
+        (LeaseState::TimedOut, _) => Ending::TimedOut,
+        (LeaseState::Ending, _) if !exited_by_itself => Ending::Lost,
         (_, End::Exited(_)) if interrupted => Ending::Interrupted,
         (_, End::Exited(code)) => Ending::Exited(code),
         (_, End::WatchdogDied) => {
@@ -189,8 +199,9 @@ pub(super) async fn supervise(
     Ok((ending, work))
 }
 
+/// The state of the lease, as far as it has been reported to the user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Standing {
+enum LeaseState {
     Held,
     AtRisk,
     /// Lost, or about to be: the command is being stopped.
@@ -199,13 +210,13 @@ enum Standing {
     TimedOut,
 }
 
-impl Standing {
+impl LeaseState {
     const fn is_final(self) -> bool {
         matches!(self, Self::Ending | Self::TimedOut)
     }
 }
 
-/// When a command is to be stopped, as its lease stands.
+/// The settings that decide when a command is stopped.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Plan {
     pub(super) grace: Duration,
@@ -217,7 +228,7 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// A file lock's session ends only when its file is gone, so that is what the user is told.
+    /// Returns the reason to show the user. A file lock's session ends only when its file is gone.
     pub(super) fn reported(self, reason: LossReason) -> LossReason {
         if self.on_file_store && reason == LossReason::SessionLost {
             LossReason::Gone
@@ -248,12 +259,12 @@ impl Plan {
         self.at_most.and_then(limits).unwrap_or(Limits::NONE)
     }
 
-    /// TERM now, and KILL after no more than the grace.
+    /// Returns limits that send TERM now, and KILL after the grace period.
     fn at_once(self, now: Instant) -> Limits {
         Limits { term_at: now, kill_at: now.checked_add(self.grace).unwrap_or(Instant::NEVER) }
     }
 
-    /// Resolves when the watchdog should have killed the command, and was late by half the margin.
+    /// Resolves when the watchdog is late in killing the command, by half the margin.
     async fn overdue(self, limits: Limits) {
         if limits.kill_at == Instant::NEVER {
             return pending().await;
@@ -263,12 +274,12 @@ impl Plan {
     }
 }
 
-/// TERM when the grace period begins, and KILL early enough to be over by `deadline`.
+/// Returns limits that send TERM when the grace period begins, and KILL in time for `deadline`.
 fn ending_by(deadline: Instant, grace: Duration) -> Limits {
     Limits { term_at: before(deadline, grace), kill_at: before(deadline, margin(grace)) }
 }
 
-/// How long before the deadline everything is killed.
+/// Returns how long before the deadline the job is killed.
 fn margin(grace: Duration) -> Duration {
     (grace / 4).min(Duration::from_millis(200))
 }

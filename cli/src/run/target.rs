@@ -19,15 +19,17 @@ use crate::{
 /// The shortest default grace period.
 const MIN_GRACE: Duration = Duration::from_millis(100);
 
+/// A lock, with the mode in which it is requested.
 pub(super) struct Target {
     pub(super) name: OsString,
     pub(super) access: Access,
     pub(super) lock: Lock,
+    /// The file that keeps the lock's highest token from run to run, if that is tracked.
     pub(super) seen: Option<SeenToken>,
 }
 
 impl Target {
-    /// `observe` adds the callbacks.
+    /// Builds the lock from the command line's options. `observe` adds the callbacks.
     pub(super) fn new(
         (name, mut access): (OsString, Access),
         request: &Request,
@@ -38,9 +40,14 @@ impl Target {
         let lock_name = store::lock_name(&name)?;
         let lease = &request.lease;
         let builder = |ttl| {
-            let builder = Lock::builder(Arc::clone(store), lock_name.as_bytes()).ttl(ttl);
-            let builder = lease.grace.into_iter().fold(builder, LockBuilder::grace);
-            lease.timeouts.attempt_timeout.into_iter().fold(builder, LockBuilder::attempt_timeout)
+            let mut builder = Lock::builder(Arc::clone(store), lock_name.as_bytes()).ttl(ttl);
+            if let Some(grace) = lease.grace {
+                builder = builder.grace(grace);
+            }
+            if let Some(attempt_timeout) = lease.timeouts.attempt_timeout {
+                builder = builder.attempt_timeout(attempt_timeout);
+            }
+            builder
         };
         let mut lock = observe(builder(lease.ttl)).identify(lease.label.as_deref());
         if address.is_folder() {
@@ -51,15 +58,17 @@ impl Target {
             in_terms_of_options(&error, lease, |ttl| builder(ttl).build().is_ok())
         })?;
 
-        if let Access::Permit { slots_only, .. } = &mut access {
-            // The option only allows it, where the store has no shared locks.
-            *slots_only &= store.shared().is_none();
+        // `--slots-only` takes effect only if the store has no shared locks.
+        if let Access::Permit { slots_only, .. } = &mut access
+            && store.shared().is_some()
+        {
+            *slots_only = false;
         }
 
         // The counters of a folder in memory restart at every boot, and each slot has its own.
         let volatile = address.is_folder() && store.guarantees().fencing != Fencing::Durable;
         let tracked = !volatile && !matches!(access, Access::Permit { .. });
-        let identity = address.identity().filter(|_| tracked);
+        let identity = if tracked { address.identity() } else { None };
         let seen = identity.and_then(|identity| SeenToken::of(&identity, &lock_name));
         if let Some(token) = seen.as_ref().and_then(SeenToken::recall) {
             lock.remember(token);
@@ -69,14 +78,17 @@ impl Target {
 
     /// Reads who holds the lock. Returns no holder if the store does not answer.
     pub(super) async fn holders(&self) -> Holders {
-        let (store, name) = (self.lock.store(), self.lock.name());
+        let store = self.lock.store();
+        let name = self.lock.name();
         let read = async {
             let mut holders = Holders::read(&**store, name).await.ok()?;
             if let Access::Permit { limit, .. } = self.access {
                 holders.add_permits(store, name, limit.try_into().ok()?).await.ok()?;
             }
-            // A writer is not held off by another, and may find itself there.
-            holders.waiting_writer.take_if(|_| self.access == Access::Exclusive);
+            // A waiting writer does not block another writer, and may be the caller itself.
+            if self.access == Access::Exclusive {
+                holders.waiting_writer = None;
+            }
             Some(holders)
         };
         timeout(self.lock.config().attempt_timeout(), read).await.ok().flatten().unwrap_or_default()
@@ -137,13 +149,17 @@ fn in_terms_of_options(
         .into_iter()
         .filter_map(|(name, value)| Some((name, format!("{name} {}", typed(value?)))))
         .unzip();
-    let (names, given) = (names.join(" or "), given.join(" and "));
+    let names = names.join(" or ");
+    let given = given.join(" and ");
     Failure::usage(match shortest_ttl(lease.ttl, works).map(typed) {
-        Some(least) if given.is_empty() => format!(
-            "--ttl must be at least {least}, to leave time for renewing the lock and stopping the command"
+        Some(shortest) if given.is_empty() => format!(
+            "--ttl must be at least {shortest}, to leave time for renewing the lock and stopping \
+             the command"
         ),
-        Some(least) => {
-            format!("--ttl must be at least {least} with {given}: raise --ttl, or shorten {names}")
+        Some(shortest) => {
+            format!(
+                "--ttl must be at least {shortest} with {given}: raise --ttl, or shorten {names}"
+            )
         }
         None if given.is_empty() => error.to_string(),
         None => format!("{names} is too long for any --ttl that this store allows"),
@@ -153,7 +169,9 @@ fn in_terms_of_options(
 /// Returns the shortest round TTL above `too_short` that `works`.
 fn shortest_ttl(too_short: Duration, works: impl Fn(Duration) -> bool) -> Option<Duration> {
     let works = |millis| works(Duration::from_millis(millis));
-    let (mut low, mut high) = (millis(too_short), millis(LeaseConfig::MAX_TTL));
+    // Binary search, in milliseconds.
+    let mut low = millis(too_short);
+    let mut high = millis(LeaseConfig::MAX_TTL);
     if !works(high) {
         return None;
     }
@@ -170,7 +188,8 @@ mod tests {
     use super::*;
 
     fn grace_ms(limit: u64, grace: Option<u64>) -> Option<u128> {
-        let (limit, grace) = (Duration::from_millis(limit), grace.map(Duration::from_millis));
+        let limit = Duration::from_millis(limit);
+        let grace = grace.map(Duration::from_millis);
         time_limit(limit, grace, &LeaseConfig::default()).ok().map(|it| it.grace().as_millis())
     }
 

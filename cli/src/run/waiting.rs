@@ -22,7 +22,7 @@ use tokio::{
 };
 
 use super::{
-    ancestors::{Obstacle, Place},
+    ancestors::{Obstacle, StoreIdentity},
     report::{Report, waiting_line},
     signals::{Signals, TERMINATING},
     target::Target,
@@ -59,14 +59,15 @@ pub(super) async fn connect(
     let Some(limit) = wait.filter(|limit| !limit.is_zero()) else {
         return Ok((address.open().await?, wait));
     };
+
     let gave_up = |failure: Failure| Failure {
         text: format!("{}; gave up after --wait {}", failure.text, typed(limit)),
         ..failure
     };
-    let first = limit.max(SHORTEST_CONNECT).max(attempt_timeout.unwrap_or_default());
-    let mut error = match timeout(first, address.connect()).await {
+    let first_timeout = limit.max(SHORTEST_CONNECT).max(attempt_timeout.unwrap_or_default());
+    let mut error = match timeout(first_timeout, address.connect()).await {
         Ok(Ok(store)) => {
-            // A slow connect counts, but leaves time to ask for the lock.
+            // A slow connect counts against the wait, but leaves time to request the lock.
             let taken = SystemClock::default().now().saturating_since(started);
             let left = limit.saturating_sub(taken.saturating_sub(SHORT_WAIT));
             return Ok((store, Some(left.max(limit.min(SHORTEST_CONNECT)))));
@@ -77,11 +78,15 @@ pub(super) async fn connect(
             return Err(gave_up(failure.caused_by(ErrorKind::Unreachable, None)));
         }
     };
+
     let left = || limit.saturating_sub(SystemClock::default().now().saturating_since(started));
-    let (mut pause, mut reported) = (FIRST_PAUSE, BTreeSet::new());
+    let mut pause = FIRST_PAUSE;
+    let mut reported = BTreeSet::new();
     while error.is_temporary() {
         let failure = Failure::from(error);
-        limits::reached(&failure).map_or(Ok(()), Err)?;
+        if let Some(limit_reached) = limits::reached(&failure) {
+            return Err(limit_reached);
+        }
         if !left().is_zero() && reported.insert(failure.text.clone()) {
             report.no_answer(&failure);
         }
@@ -101,17 +106,18 @@ pub(super) async fn connect(
 
 /// Calls `attempt` with what is left of `wait`, and again while the store refuses a login that has
 /// worked before: a new password may reach the server before it reaches its file.
-pub(super) async fn outlasting_refused_logins<G>(
+pub(super) async fn retry_refused_logins<G>(
     wait: Option<Duration>,
     attempt: impl AsyncFn(Option<Duration>) -> Result<G, AcquireError>,
 ) -> Result<G, AcquireError> {
     let started = Instant::now();
-    let (mut left, mut refused_since) = (wait, None);
+    let mut left = wait;
+    let mut refused_since = None;
     loop {
-        let asked = Instant::now();
+        let attempt_started = Instant::now();
         let result = attempt(left).await;
         let is_refused = matches!(&result, Err(error) if error.kind() == ErrorKind::Authentication);
-        if asked.elapsed() > REFUSED_LOGINS {
+        if attempt_started.elapsed() > REFUSED_LOGINS {
             refused_since = None;
         }
         let has_time = wait
@@ -148,15 +154,18 @@ pub(super) async fn acquire(
 
 /// Reports who holds each lock that the store refuses, and again if a key that may be application data
 /// gets in the way. Returns only if the wait can never end.
-pub(super) async fn narrate(
+pub(super) async fn report_holders(
     targets: &[Target],
     contended: &mut watch::Receiver<usize>,
-    place: &Place,
+    store_identity: &StoreIdentity,
     report: &Report,
 ) {
-    let live = report.is_conversational() && stderr().is_terminal() && !in_background();
-    let (mut line, mut checked) = (StatusLine::default(), BTreeSet::new());
-    let (mut warned, mut pause) = (BTreeSet::new(), Duration::from_secs(1));
+    let has_status_line = report.is_interactive() && stderr().is_terminal() && !in_background();
+    let mut line = StatusLine::default();
+    // The indices of the targets whose holders have been read.
+    let mut checked = BTreeSet::new();
+    let mut warned = BTreeSet::new();
+    let mut pause = Duration::from_secs(1);
     let mut recheck = pin!(sleep(pause));
     loop {
         let is_due = tokio::select! {
@@ -167,46 +176,55 @@ pub(super) async fn narrate(
             },
         };
         let index = *contended.borrow_and_update();
-        let (target, is_new) = (&targets[index], checked.insert(index));
+        let target = &targets[index];
+        let is_new = checked.insert(index);
         if !is_new && !is_due {
             continue;
         }
+
         let holders = target.holders().await;
         recheck.set(sleep(pause));
-        if !live {
+        if !has_status_line {
             pause = LONGEST_RECHECK.min(pause * 2);
         }
-        let obstacle = place.obstacle(target, &holders, !is_new);
-        if let Some(obstacle) = obstacle.filter(|it| is_new || !matches!(it, Obstacle::Possible(_)))
-        {
-            line = StatusLine::default();
-            report.obstacle(&target.name, &holders, obstacle);
-            if !matches!(obstacle, Obstacle::Possible(_)) {
+
+        if let Some(obstacle) = store_identity.obstacle(target, &holders, !is_new) {
+            let is_deadlock = !matches!(obstacle, Obstacle::Possible(_));
+            if is_new || is_deadlock {
+                line = StatusLine::default();
+                report.obstacle(&target.name, &holders, obstacle);
+            }
+            if is_deadlock {
                 return;
             }
         }
-        let is_odd = holders.warnings.first().is_some_and(|text| warned.insert(text.clone()));
+
+        let has_new_warning =
+            holders.warnings.first().is_some_and(|text| warned.insert(text.clone()));
         // The status line would cut a warning short.
-        if is_odd || (is_new && !live) {
+        if has_new_warning || (is_new && !has_status_line) {
             line = StatusLine::default();
             report.waiting(&target.name, &holders);
-        } else if live && !in_background() {
+        } else if has_status_line && !in_background() {
             line.show(&visible(waiting_line(&target.name, &holders).as_bytes()));
         }
     }
 }
 
-/// Somebody else writes to the terminal now, and would have it overwritten.
+/// Returns whether another job is in the foreground, whose output a status line would overwrite.
 fn in_background() -> bool {
     tcgetpgrp(stderr()).is_ok_and(|group| group != getpgrp())
 }
 
 /// Reports each distinct failure of the store once. Returns only if this process has reached a resource
 /// limit.
-pub(super) async fn complain(trouble: &mut watch::Receiver<Failure>, report: &Report) -> Failure {
+pub(super) async fn report_failures(
+    last_failure: &mut watch::Receiver<Failure>,
+    report: &Report,
+) -> Failure {
     let mut reported = BTreeSet::new();
-    while trouble.changed().await.is_ok() {
-        let failure = trouble.borrow_and_update().clone();
+    while last_failure.changed().await.is_ok() {
+        let failure = last_failure.borrow_and_update().clone();
         if reported.insert(failure.text.clone()) {
             if stderr().is_terminal() {
                 erase_line();
@@ -222,14 +240,14 @@ pub(super) async fn complain(trouble: &mut watch::Receiver<Failure>, report: &Re
 
 /// Calls `report` once for each kind of failure of the store after this call.
 pub(super) fn each_failure(
-    trouble: &mut watch::Receiver<Failure>,
+    last_failure: &mut watch::Receiver<Failure>,
     report: impl Fn(&Failure),
 ) -> impl Future<Output = Infallible> {
-    trouble.mark_unchanged();
+    last_failure.mark_unchanged();
     async move {
         let mut reported = BTreeSet::new();
-        while trouble.changed().await.is_ok() {
-            let failure = trouble.borrow_and_update().clone();
+        while last_failure.changed().await.is_ok() {
+            let failure = last_failure.borrow_and_update().clone();
             if reported.insert((failure.kind.as_str(), failure.server_code.clone())) {
                 report(&failure);
             }
@@ -248,7 +266,7 @@ pub(super) async fn fatal_twice(signals: &mut Signals, notice: impl FnOnce()) {
     fatal(signals).await;
 }
 
-/// The next signal that ends the waiting.
+/// Waits for a signal that ends a wait, and returns it. Suspends this process on TSTP.
 pub(super) async fn fatal(signals: &mut Signals) -> i32 {
     loop {
         match signals.next().await {
@@ -261,7 +279,7 @@ pub(super) async fn fatal(signals: &mut Signals) -> i32 {
     }
 }
 
-/// One line of a terminal, written over and over, and erased in the end.
+/// A line on the terminal that is updated in place, and erased when it is dropped.
 #[derive(Debug, Default)]
 struct StatusLine {
     shown: bool,

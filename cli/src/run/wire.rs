@@ -1,10 +1,10 @@
-//! What `tenure run` and its watchdog say to each other over a socket pair.
+//! The messages between `tenure run` and its watchdog, which are sent over a socket pair.
 
 use nix::unistd::Pid;
 use tenure::Instant;
 
-/// When the command must be stopped. Both are readings of `SystemClock`; [`Instant::NEVER`] where
-/// the lease has no term.
+/// When the command gets TERM, and when KILL. Both are readings of `SystemClock`, or
+/// [`Instant::NEVER`] if the lease has no TTL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Limits {
     pub(super) term_at: Instant,
@@ -22,20 +22,21 @@ pub(crate) enum Leftovers {
     Await,
     /// They get TERM at once, and KILL after the grace.
     Stop,
-    /// They run on without the lock.
+    /// They keep running without the lock.
     Detach,
 }
 
-/// From `tenure run` to the watchdog.
+/// A message from `tenure run` to the watchdog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {
-    /// Stop the command then. The first order of all, and one after each renewal.
+    /// Stop the command at these times. This is the first order, and follows each renewal.
     Stop(Limits),
     /// Pass a signal on to the command's process group.
     Signal(i32),
 }
 
 impl Order {
+    /// The encoded size: a tag byte and two little-endian `u64` values.
     pub(super) const SIZE: usize = 17;
 
     pub(super) fn encode(self) -> [u8; Self::SIZE] {
@@ -49,7 +50,7 @@ impl Order {
         bytes
     }
 
-    /// `None` if `bytes` were not made by [`encode`](Self::encode).
+    /// Returns `None` if `bytes` were not made by [`encode`](Self::encode).
     pub(super) fn decode(bytes: [u8; Self::SIZE]) -> Option<Self> {
         let [tag, rest @ ..] = bytes;
         let (first, second) = rest.split_at(8);
@@ -78,23 +79,23 @@ pub(super) fn decode_leader(bytes: &[u8]) -> Option<Pid> {
     (id > 1).then(|| Pid::from_raw(id))
 }
 
-/// From the watchdog to `tenure run`, after its first message: one byte each.
+/// A one-byte message from the watchdog to `tenure run`, after the command's process ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Note {
-    /// The command was told to stop, because its time is over.
+    /// The command was sent TERM, because its time is up.
     Stopping = b'T',
-    /// The command was suspended by ^Z, which nobody else has heard of: the terminal was the command's.
+    /// The command was suspended by Ctrl-Z. It had the terminal, so only its group got the signal.
     Suspended = b'Z',
     /// The command has suspended itself.
     SuspendedItself = b'S',
-    /// The command wants the terminal, which only a shell can bring.
+    /// The command needs the terminal, so the shell must bring the job to the foreground.
     WantsTerminal = b'W',
     /// The command has ended; something that it started has not.
     Leftovers = b'L',
-    /// The command was ended by ^C, which nobody else has heard of: the terminal was the command's.
+    /// The command was ended by Ctrl-C. It had the terminal, so only its group got the signal.
     Interrupted = b'I',
-    /// The command got such a ^C, and may have handled it.
+    /// The command got such a Ctrl-C, and may have handled it.
     CtrlC = b'C',
     /// The command was sent a termination signal before it had ended.
     Signalled = b'G',
@@ -124,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn orders_survive_the_wire() {
+    fn orders_round_trip() {
         let limits =
             Limits { term_at: Instant::from_micros(1 << 40), kill_at: Instant::from_micros(7) };
         for order in [Order::Stop(Limits::NONE), Order::Stop(limits), Order::Signal(64)] {

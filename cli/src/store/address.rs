@@ -1,3 +1,5 @@
+//! Which store a command uses, how it connects to it, and how it names it.
+
 use std::{
     env,
     ffi::OsStr,
@@ -18,7 +20,8 @@ pub(crate) const VARIABLE: &str = "TENURE_STORE";
 pub(crate) const WITHHELD: &str = "withheld://";
 
 /// The options of a URL that choose among a server's stores. None is a secret.
-const CHOOSING: [&str; 7] = ["db", "dbname", "host", "hostaddr", "options", "port", "socket"];
+const SELECTING_OPTIONS: [&str; 7] =
+    ["db", "dbname", "host", "hostaddr", "options", "port", "socket"];
 
 /// Aliases that the first release kept in its output and in the names of its state files.
 const KEPT_SCHEMES: [&str; 6] =
@@ -81,7 +84,9 @@ impl Address {
             ));
         }
         let folder = clean.folder();
-        folder.iter().try_for_each(|folder| secrets::check_folder(folder.as_os_str()))?;
+        if let Some(folder) = &folder {
+            secrets::check_folder(folder.as_os_str())?;
+        }
         let written = text.split_once("://").map(|(scheme, _)| scheme);
         let kept_scheme = KEPT_SCHEMES.into_iter().find(|scheme| Some(*scheme) == written);
         Ok(Self { clean, folder, kept_scheme })
@@ -98,7 +103,8 @@ impl Address {
         self.connected(tenure::connect(self.expose())).await
     }
 
-    /// Like [`open`](Self::open), for a question. It creates nothing on this machine.
+    /// Like [`open`](Self::open), for a command that only reads. It creates nothing on this
+    /// machine.
     pub(crate) async fn open_existing(&self) -> Result<Arc<dyn Store>, Failure> {
         Ok(self.connect_existing().await?)
     }
@@ -107,7 +113,7 @@ impl Address {
     pub(crate) async fn connect_existing(&self) -> Result<Arc<dyn Store>, ConnectError> {
         let is_denied = |path: PathBuf| {
             home::nearest_existing(&path)
-                .is_some_and(|above| access(above, AccessFlags::W_OK).is_err())
+                .is_some_and(|ancestor| access(ancestor, AccessFlags::W_OK).is_err())
         };
         // A store that this user can neither see nor create is not reported as empty.
         if self.missing_path().is_some_and(is_denied) {
@@ -168,12 +174,12 @@ impl Address {
         self.folder.is_some()
     }
 
-    /// Whether the store is a folder or a file of this machine.
+    /// Returns whether the store is a folder or a file of this machine.
     pub(crate) fn is_local(&self) -> bool {
         self.is_folder() || self.clean.sqlite_file().is_some()
     }
 
-    /// Whether this is the store that is used when none is named.
+    /// Returns whether this is the store that is used when none is named.
     pub(crate) fn is_default(&self) -> bool {
         self.is_folder() && self.folder == default_folder()
     }
@@ -188,10 +194,14 @@ impl Address {
         }
         let (_, rest) = self.expose().split_once("://")?;
         let (place, options) = rest.split_once('?').unwrap_or((rest, ""));
-        // The login goes first, because a password may contain a `#`.
+        // The login is removed first, because a password may contain a `#`.
         let place = place.rsplit('@').next()?.split('#').next()?.trim_end_matches('/');
-        let start = format!("{}://{place}", self.scheme());
-        Some(options.split('&').filter_map(choice).fold(start, |all, option| all + "&" + &option))
+        let mut identity = format!("{}://{place}", self.scheme());
+        for option in options.split('&').filter_map(selecting_option) {
+            identity.push('&');
+            identity.push_str(&option);
+        }
+        Some(identity)
     }
 
     fn scheme(&self) -> &str {
@@ -209,9 +219,9 @@ impl fmt::Display for Address {
 }
 
 /// Returns `option` as it is written in an identity, if it chooses among a server's stores.
-fn choice(option: &str) -> Option<String> {
+fn selecting_option(option: &str) -> Option<String> {
     let (name, value) = option.split_once('=')?;
-    if CHOOSING.contains(&name) {
+    if SELECTING_OPTIONS.contains(&name) {
         return Some(option.to_owned());
     }
     // Redis takes these options in several spellings.
@@ -260,8 +270,8 @@ mod tests {
     }
 
     #[test]
-    fn stores_of_one_server_are_told_apart_without_a_secret() {
-        for (url, told) in [
+    fn identity_distinguishes_stores_and_has_no_secret() {
+        for (url, expected) in [
             ("unix:///run/redis.sock?db=1&pass=secret", "unix:///run/redis.sock&db=1"),
             (
                 "postgres://u:secret@h/d?sslmode=require&options=-csearch_path%3Da&password=secret",
@@ -284,7 +294,7 @@ mod tests {
             ("postgres://u:sec#ret@h/d", "postgres://h/d"),
         ] {
             let address = Address::parse(OsStr::new(url)).ok();
-            assert_eq!(address.and_then(|address| address.identity()).as_deref(), Some(told));
+            assert_eq!(address.and_then(|address| address.identity()).as_deref(), Some(expected));
         }
     }
 

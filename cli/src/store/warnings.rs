@@ -1,5 +1,5 @@
-//! The self-check's warnings, and when they are shown. A run from cron shows none, because each
-//! would be a mail.
+//! The self-check's warnings, and when they are shown. A run from cron shows none, because cron
+//! would send each as an email.
 
 use std::io::{IsTerminal as _, stderr};
 
@@ -8,8 +8,8 @@ use tenure::Store;
 use super::Address;
 use crate::{output::say, verbose};
 
-/// Prints what a command without JSON events says about its store. With `json`, that is only the
-/// options that have no effect.
+/// Prints the store's warnings, for a command without JSON events. With `json`, it prints only
+/// those about options that have no effect.
 pub(crate) fn show(store: &dyn Store, address: &Address, json: bool) {
     for text in ignored_options(store) {
         say(text);
@@ -22,9 +22,9 @@ pub(crate) fn show(store: &dyn Store, address: &Address, json: bool) {
 }
 
 /// Returns whether to show the warnings about the server, given that a person or a program
-/// `is_watching`. Nobody has chosen the default store, so its warnings must be asked for.
+/// `is_watching`. The user has not chosen the default store, so its warnings need `--verbose`.
 pub(crate) fn are_wanted(address: &Address, is_watching: bool) -> bool {
-    verbose::is_enabled() || is_watching && !address.is_default()
+    verbose::is_enabled() || (is_watching && !address.is_default())
 }
 
 /// Returns a warning for each setting that weakens the guarantees.

@@ -17,7 +17,7 @@ fn status_and_the_waiting_message_name_the_holder() {
     assert!(stdout(&status).starts_with(&named), "{}", stdout(&status));
     let store = format!("default file store {}/tenure/locks", home.folder.path().display());
     assert!(stderr(&status).contains(&store), "{}", stderr(&status));
-    home.start(["run", "n", "true"]).tells(&named);
+    home.start(["run", "n", "true"]).expect_stderr(&named);
 
     let object = &home.objects(&["status", "--json", "n"])[0];
     assert_eq!(object["holders"][0]["label"], "nightly backup");
@@ -62,7 +62,8 @@ fn list_has_a_row_for_each_holder() {
 
 #[test]
 fn control_characters_in_names_and_labels_are_escaped() {
-    let (home, text) = (Home::new(), "a\x1b[2J\r\nb\u{9b}\u{7f}\u{202e}");
+    let home = Home::new();
+    let text = "a\x1b[2J\r\nb\u{9b}\u{7f}\u{202e}";
     let _holder = home.hold(&["--label", text, text]);
     for arguments in [
         ["status", text].as_slice(),
@@ -84,9 +85,11 @@ fn control_characters_in_names_and_labels_are_escaped() {
 fn every_event_has_the_common_fields() {
     const COMMON: &str = "event:s name:s time:s store:s host:s pid:n waited_ms:n held_ms:n?";
     let home = Home::new();
-    let told = stderr(&home.output(["run", "--json", "-v", "/n", "sleep", "0.1"]));
-    told.lines().for_each(|line| assert_fields(line, COMMON));
-    let events = objects(&told);
+    let log = stderr(&home.output(["run", "--json", "-v", "/n", "sleep", "0.1"]));
+    for line in log.lines() {
+        assert_fields(line, COMMON);
+    }
+    let events = objects(&log);
     let event = |name: &str| events.iter().find(|event| event["event"] == name).expect(name);
     assert!(event("released")["held_ms"].as_u64() >= Some(100));
     assert!(event("warning")["held_ms"].is_null() && event("log")["text"].is_string());

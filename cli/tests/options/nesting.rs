@@ -21,7 +21,7 @@ fn an_endless_wait_fails_and_says_why() {
         "tenure run --limit 2 n tenure run --limit 2 n tenure run --limit 2 n echo RAN",
     ] {
         let mut run = Running::of(&mut home.shell(line));
-        run.tells("the wait would never end");
+        run.expect_stderr("the wait would never end");
         assert_eq!((run.rest(), run.code()), (vec![], 75), "{line}");
     }
 }
@@ -35,7 +35,7 @@ fn an_inherited_flock_makes_the_wait_endless() {
     let home = Home::new();
     let line = "tenure run n true; flock tenure/locks/n.lock tenure run n echo RAN";
     let mut run = Running::of(&mut home.shell(line));
-    run.tells("the wait would never end");
+    run.expect_stderr("the wait would never end");
     assert_eq!((run.rest(), run.code()), (vec![], 75));
 }
 
@@ -47,7 +47,7 @@ fn an_inherited_flock_makes_the_wait_endless() {
 fn a_waiter_in_the_background_would_keep_the_lock_too() {
     let home = Home::new();
     let mut run = Running::of(&mut home.shell("tenure run n -c 'tenure run n echo RAN &'"));
-    run.tells("the wait would never end");
+    run.expect_stderr("the wait would never end");
     assert_eq!((run.rest(), run.code()), (vec![], 0));
 }
 
@@ -71,7 +71,7 @@ fn the_same_name_and_token_in_another_store_are_waited_for() {
     let mut holder = home.hold(&["--store-file", &other, "n"]);
     let line = "tenure run n tenure run --store-file other n echo RAN";
     let mut run = Running::of(&mut home.shell(line));
-    run.tells("waiting for");
+    run.expect_stderr("waiting for");
     holder.stop();
     assert_eq!(run.rest(), ["RAN"]);
 }

@@ -75,9 +75,9 @@ fn a_reset_is_refused_while_the_lock_is_held() {
         let home = Home::new();
         let holder = home.hold(&[mode, "job"]);
         let refused = home.output(["period", "reset", "job", "--until", "@1600000000"]);
-        let said = stderr(&refused);
-        assert_eq!(refused.status.code(), Some(75), "{said}");
-        assert!(said.contains(&format!("pid {} on ", holder.pid())), "{said}");
+        let message = stderr(&refused);
+        assert_eq!(refused.status.code(), Some(75), "{message}");
+        assert!(message.contains(&format!("pid {} on ", holder.pid())), "{message}");
         assert_eq!(succeeds(&home, "tenure period show job"), "no record\n");
     }
 }

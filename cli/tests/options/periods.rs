@@ -67,7 +67,9 @@ fn a_standby_runs_the_job_if_the_holder_is_killed_and_the_next_one_skips() {
     let holder = home.hold(&options);
     let mut standbys =
         [(); 2].map(|()| home.start([&["run"], &options[..], &["echo", "ran"]].concat()));
-    standbys.iter_mut().for_each(|standby| drop(standby.tells("waiting for")));
+    for standby in &mut standbys {
+        standby.expect_stderr("waiting for");
+    }
     holder.signal(Signal::SIGKILL);
     assert_eq!(standbys.each_mut().map(|standby| standby.rest()).concat(), ["ran"]);
     assert_eq!(standbys.map(|mut standby| standby.code()), [0, 0]);
@@ -107,14 +109,14 @@ fn an_unexpected_skip_is_a_warning_with_the_times_and_the_remedy() {
             stderr(&output)
         };
         assert_eq!([(); 2].map(|()| run("-q --due 2020-03-09T03:00Z")), ["", ""]);
-        let told = run("-q --due 2020-03-01T03:00Z");
+        let log = run("-q --due 2020-03-01T03:00Z");
         for part in [
             "from 2020-03-01T00:00:00Z to 2020-03-02T00:00:00Z",
             "until 2020-03-10T00:00:00Z",
             "check the clocks first; then `tenure period show",
             "`tenure period reset",
         ] {
-            assert!(told.contains(part) && !told.contains("already"), "{part}: {told}");
+            assert!(log.contains(part) && !log.contains("already"), "{part}: {log}");
         }
         for (day, unexpected) in [(1, true), (9, false)] {
             let events = objects(&run(&format!("--json --due 2020-03-0{day}T03:00Z")));
@@ -136,7 +138,7 @@ fn an_edited_schedule_runs_when_the_record_has_passed() {
 const DAILY: [&str; 7] = ["run", "-q", "--once-per", "1d", "--due", "@1600000000", "job"];
 
 /// A job that prints the process ids of its watchdog and of itself, and exits 0 on any signal.
-const OBLIGING: &str = "ulimit -c 0; trap 'exit 0' HUP INT QUIT TERM USR1; echo $PPID; echo $$
+const GRACEFUL: &str = "ulimit -c 0; trap 'exit 0' HUP INT QUIT TERM USR1; echo $PPID; echo $$
     while :; do sleep 0.05; done";
 
 fn send(pid: &str, signal: Signal) {
@@ -149,11 +151,11 @@ fn a_job_that_exits_0_after_a_termination_signal_is_not_recorded() {
     for signal in
         [Signal::SIGHUP, Signal::SIGINT, Signal::SIGQUIT, Signal::SIGTERM, Signal::SIGUSR1]
     {
-        let mut run = home.start([&DAILY[..], &["sh", "-c", OBLIGING]].concat());
+        let mut run = home.start([&DAILY[..], &["sh", "-c", GRACEFUL]].concat());
         run.line();
         run.signal(signal);
-        let told = run.rest_told().concat();
-        assert_eq!(told.contains("is not recorded"), signal != Signal::SIGUSR1, "{signal}: {told}");
+        let log = run.rest_of_stderr().concat();
+        assert_eq!(log.contains("is not recorded"), signal != Signal::SIGUSR1, "{signal}: {log}");
         assert_eq!(run.code(), 0);
     }
     assert!(!ran(&home, "--once-per 1d --due @1600000000", 0));
@@ -164,8 +166,9 @@ fn a_job_that_exits_0_after_a_termination_signal_is_not_recorded() {
 fn a_signal_counts_only_if_it_came_before_the_job_ended() {
     for to_every_process in [true, false] {
         let home = Home::new();
-        let mut run = home.start([&DAILY[..], &["sh", "-c", OBLIGING]].concat());
-        let (watchdog, job) = (run.line(), run.line());
+        let mut run = home.start([&DAILY[..], &["sh", "-c", GRACEFUL]].concat());
+        let watchdog = run.line();
+        let job = run.line();
         run.signal(Signal::SIGSTOP);
         if to_every_process {
             send(&watchdog, Signal::SIGTERM);
@@ -258,14 +261,15 @@ fn a_short_wait_also_limits_the_check() {
     guard.lock().unwrap();
     let line = "run --once-per 1d --ttl 1h --wait 0.9s job true";
     let mut run = home.start(line.split(' '));
-    run.tells("so it was not started: the store did not answer in time");
+    run.expect_stderr("so it was not started: the store did not answer in time");
     assert_eq!(run.code(), 69);
 }
 
 #[test]
 fn a_minimum_interval_in_months_is_a_warning() {
     let home = Home::new();
-    let told = |interval| stderr(&home.output(["run", "--at-least", interval, interval, "true"]));
-    assert!(told("1month").contains("use --schedule"));
-    assert_eq!(told("20d"), "");
+    let warnings =
+        |interval| stderr(&home.output(["run", "--at-least", interval, interval, "true"]));
+    assert!(warnings("1month").contains("use --schedule"));
+    assert_eq!(warnings("20d"), "");
 }

@@ -5,7 +5,7 @@ use crate::support::{Home, objects, stderr, stdout};
 const NEW_YORK: &str = "TZ=America/New_York";
 const POD: &str = "KUBERNETES_SERVICE_HOST=unused";
 
-/// Runs the job at the first time, and returns what is said about its skipped start at the second.
+/// Runs the job at the first time, and returns the message about its skipped start at the second.
 fn skip(environment: &str, options: &str, times: [&str; 2]) -> String {
     let home = Home::new();
     let [first, second] = times.map(|time| {
@@ -21,8 +21,10 @@ fn skip(environment: &str, options: &str, times: [&str; 2]) -> String {
 
 #[test]
 fn a_skipped_start_that_another_reading_would_run_names_the_remedy() {
-    let (office, afternoon) = ("'0 9-17 * * 1-5'", ["01-08T17:00", "01-08T18:00"]);
-    let (days, odd) = ("'0 3 */2 * sat'", "--schedule '0 3 1-31/2 * sat'");
+    let office = "'0 9-17 * * 1-5'";
+    let afternoon = ["01-08T17:00", "01-08T18:00"];
+    let days = "'0 3 */2 * sat'";
+    let odd = "--schedule '0 3 1-31/2 * sat'";
     for (environment, options, times, remedy) in [
         (NEW_YORK, office, afternoon, "--tz America/New_York"),
         ("CRON_TZ=America/New_York", office, afternoon, "--tz America/New_York"),
@@ -34,10 +36,10 @@ fn a_skipped_start_that_another_reading_would_run_names_the_remedy() {
         (NEW_YORK, days, ["06-01T07:00", "06-03T07:00"], "on every machine; also, Kubernetes"),
         ("", "'0 3 1 * */2' --tz UTC", ["06-01T03:00", "06-02T03:00"], "'0 3 1 * 0-6/2'"),
     ] {
-        let told = skip(environment, options, times);
+        let message = skip(environment, options, times);
         assert!(
-            told.contains("warning") && told.contains(remedy),
-            "{environment} {options}: {told}"
+            message.contains("warning") && message.contains(remedy),
+            "{environment} {options}: {message}"
         );
     }
     let events = objects(&skip(NEW_YORK, &format!("{office} --json"), afternoon));

@@ -30,7 +30,7 @@ fn a_waiting_writer_keeps_new_readers_out() {
     let home = Home::new();
     let mut reader = home.hold(&["-s", "n"]);
     let mut writer = home.start(["run", "n", "echo", "wrote"]);
-    writer.tells("held by 1 reader: pid");
+    writer.expect_stderr("held by 1 reader: pid");
     let mut attempts = (0..500).map(|_| home.output(["run", "-n", "-s", "n", "true"]));
     let refused = attempts.find(|output| !output.status.success()).unwrap();
     assert!(stderr(&refused).contains("has a writer waiting"), "{}", stderr(&refused));
@@ -65,7 +65,7 @@ fn limit_admits_that_many_and_excludes_an_exclusive_run() {
     }
 
     let mut third = home.start_holder(&["--limit", "2", "n"]);
-    third.tells("held by 2 permits");
+    third.expect_stderr("held by 2 permits");
     holders[0].stop();
     assert!(third.line().starts_with(&format!("{}:2:", &slots[0][..1])));
 }
@@ -75,8 +75,8 @@ fn a_newcomer_does_not_overtake_waiters() {
     let home = Home::new();
     let mut holder = home.hold(&["--limit", "1", "n"]);
     let mut waiter = home.start(["run", "--limit", "1", "n", "echo", "first"]);
-    let has_turn = || stdout(&home.output(["status", "n~queue~1"])).starts_with("held");
-    assert!((0..5_000).any(|_| has_turn()));
+    let is_first_in_line = || stdout(&home.output(["status", "n~queue~1"])).starts_with("held");
+    assert!((0..5_000).any(|_| is_first_in_line()));
     waiter.signal(Signal::SIGSTOP);
     holder.stop();
     let newcomer = home.output(["run", "--limit", "1", "-w", "3", "n", "true"]);
@@ -118,7 +118,7 @@ fn losing_one_of_several_locks_stops_the_command() {
     let home = Home::new();
     let mut run = home.hold(&["--also", "b", "a"]);
     std::fs::remove_file(home.folder.path().join("tenure/locks/b.lock")).unwrap();
-    run.tells(r#"the lease of "a" or "b" was lost"#);
+    run.expect_stderr(r#"the lease of "a" or "b" was lost"#);
     assert_eq!(run.code(), 70);
     assert!(!is_refused(&home, "a"));
 }

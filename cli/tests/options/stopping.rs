@@ -66,10 +66,11 @@ fn at_most_starts_at_the_last_grant() {
         let mut holder = home.hold(&["n"]);
         let options = ["run", "--json", "--at-most", "1s"];
         let mut waiter = home.start([&options, names, &["sleep", "100"]].concat());
-        waiter.tells("waiting");
+        waiter.expect_stderr("waiting");
         assert_eq!(home.output(["run", "-w", "1.2", "n", "true"]).status.code(), Some(75));
         holder.stop();
-        let event: serde_json::Value = serde_json::from_str(&waiter.tells("timed_out")).unwrap();
+        let event: serde_json::Value =
+            serde_json::from_str(&waiter.expect_stderr("timed_out")).unwrap();
         assert!(event["waited_ms"].as_u64() >= Some(1_200), "{event}");
         assert!(event["held_ms"].as_u64() >= Some(500), "{event}");
         assert_eq!(waiter.code(), 124);

@@ -16,18 +16,34 @@ fn each_command_line_gives_its_result() {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
+/// Runs each row, and describes those that fail. In a cell, `*` is any output, and `-` is none.
 fn check(rows: &[&str]) -> Vec<String> {
     let home = Home::new();
     let _holder = home.hold(&["held"]);
     let failure = |row: &&str| {
         let cells: Vec<&str> = row.split('\t').collect();
-        let [line, code, printed, told] = cells[..] else { panic!("expected four cells: {row}") };
+        let [line, code, expected_out, expected_err] = cells[..] else {
+            panic!("expected four cells: {row}")
+        };
         let output = home.shell(line).output().unwrap();
-        let (out, err) = (stdout(&output), stderr(&output));
+        let out = stdout(&output);
+        let err = stderr(&output);
+        let out_matches = match expected_out {
+            "*" => true,
+            "-" => out.trim_end().is_empty(),
+            text => out.trim_end() == text,
+        };
+        let err_matches = match expected_err {
+            "*" => true,
+            "-" => err.is_empty(),
+            text => err.contains(text),
+        };
+        let has_forbidden_text =
+            ["S3CRET", "\x1b", "\r", "as a value, use"].iter().any(|it| err.contains(it));
         let is_right = output.status.code() == code.parse().ok()
-            && (printed == "*" || out.trim_end() == if printed == "-" { "" } else { printed })
-            && (told == "*" || if told == "-" { err.is_empty() } else { err.contains(told) })
-            && !["S3CRET", "\x1b", "\r", "as a value, use"].iter().any(|it| err.contains(it));
+            && out_matches
+            && err_matches
+            && !has_forbidden_text;
         (!is_right).then(|| format!("{row}\n  gave {}, {out:?}, {err:?}", output.status))
     };
     rows.iter().filter_map(failure).collect()

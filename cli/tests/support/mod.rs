@@ -1,5 +1,5 @@
-//! What the tests of the command share: a state folder of their own, and processes that are watched
-//! by what they say. The crate `tenure-cli-tests` includes this file too.
+//! Shared helpers for the command's tests: a private state folder, and running processes whose
+//! output is read line by line. The crate `tenure-cli-tests` includes this file too.
 
 #![allow(
     dead_code,
@@ -43,9 +43,11 @@ pub const FIND_TENURE: &str = if cfg!(target_os = "linux") {
     "tenure=$(ps -o ppid= -p $PPID)"
 };
 
-/// The command under test: `TENURE`, or `tenure` in the target folder.
+/// Returns the command under test: `TENURE`, or `tenure` in the target folder.
 pub fn program() -> PathBuf {
-    if let (Some(own), None) = (option_env!("CARGO_BIN_EXE_tenure"), env::var_os("TENURE")) {
+    if let Some(own) = option_env!("CARGO_BIN_EXE_tenure")
+        && env::var_os("TENURE").is_none()
+    {
         return own.into();
     }
     // A test runs from `target/PROFILE/deps`.
@@ -59,7 +61,7 @@ pub fn program() -> PathBuf {
     path
 }
 
-/// A state folder that nobody else uses.
+/// A temporary state folder for one test.
 pub struct Home {
     pub folder: TempDir,
 }
@@ -69,7 +71,7 @@ impl Home {
         Self { folder: tempfile::tempdir().unwrap() }
     }
 
-    /// `tenure` with these arguments.
+    /// Returns a command that runs `tenure` with these arguments.
     pub fn tenure<S: AsRef<OsStr>>(&self, arguments: impl IntoIterator<Item = S>) -> Command {
         let mut command = Command::new(program());
         command
@@ -80,7 +82,8 @@ impl Home {
         command
     }
 
-    /// A shell command line, with this folder as its home and working folder and `tenure` on its path.
+    /// Returns a command that runs `line` in a shell, with this folder as its home and working
+    /// folder, and `tenure` on its path.
     pub fn shell(&self, line: &str) -> Command {
         let folder = self.folder.path();
         if std::fs::create_dir(folder.join("bin")).is_ok() {
@@ -114,22 +117,25 @@ impl Home {
     /// Deletes the default store's folder, in which a new holder may still be creating files.
     pub fn delete_locks(&self) {
         let delete = || std::fs::remove_dir_all(self.folder.path().join("tenure/locks"));
-        if (0..10).all(|_| delete().is_err()) {
-            delete().unwrap();
+        for _ in 0..10 {
+            if delete().is_ok() {
+                return;
+            }
         }
+        delete().unwrap();
     }
 
-    /// Runs it to its end, and parses each line of its standard output.
+    /// Runs `tenure` to completion, and parses each line of its standard output as JSON.
     pub fn objects(&self, arguments: &[&str]) -> Vec<serde_json::Value> {
         objects(&stdout(&self.output(arguments)))
     }
 
-    /// Runs it to its end.
+    /// Runs `tenure` to completion.
     pub fn output<S: AsRef<OsStr>>(&self, arguments: impl IntoIterator<Item = S>) -> Output {
         self.tenure(arguments).output().unwrap()
     }
 
-    /// Starts it, with both outputs to be read.
+    /// Starts `tenure`, and captures its standard output and standard error.
     pub fn start<S: AsRef<OsStr>>(&self, arguments: impl IntoIterator<Item = S>) -> Running {
         Running::of(&mut self.tenure(arguments))
     }
@@ -166,38 +172,38 @@ pub const SCHEMES: [&str; 27] = [
     "azure-table+http",
 ];
 
-/// A `tenure` that runs. Killed when dropped, which ends its command too.
+/// A running `tenure`. Dropping it kills the process, which ends its command too.
 pub struct Running {
     pub child: Child,
-    stdout: Heard,
-    stderr: Heard,
+    stdout: Lines,
+    stderr: Lines,
 }
 
 impl Running {
     pub fn of(command: &mut Command) -> Self {
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        let stdout = Heard::from(child.stdout.take().unwrap());
-        let stderr = Heard::from(child.stderr.take().unwrap());
+        let stdout = Lines::from(child.stdout.take().unwrap());
+        let stderr = Lines::from(child.stderr.take().unwrap());
         Self { child, stdout, stderr }
     }
 
-    /// The command's next line.
+    /// Returns the next line of standard output, and fails if there is none.
     pub fn line(&mut self) -> String {
-        self.next_line().expect("the command should go on")
+        self.next_line().expect("the command should print another line")
     }
 
-    /// The command's next line, if it has not ended.
+    /// Returns the next line of standard output, or `None` at its end.
     pub fn next_line(&mut self) -> Option<String> {
         self.stdout.next()
     }
 
-    /// The rest of the command's lines, to the end.
+    /// Reads standard output to its end.
     pub fn rest(&mut self) -> Vec<String> {
         self.stdout.by_ref().collect()
     }
 
-    /// The next line of standard error that contains `text`.
-    pub fn tells(&mut self, text: &str) -> String {
+    /// Waits for a line of standard error that contains `text`, and returns it.
+    pub fn expect_stderr(&mut self, text: &str) -> String {
         let mut seen = Vec::new();
         for line in self.stderr.by_ref() {
             if line.contains(text) {
@@ -205,17 +211,22 @@ impl Running {
             }
             seen.push(line);
         }
-        panic!("it never told {text:?}, but {seen:#?}");
+        panic!("standard error ended without {text:?}: {seen:#?}");
+    }
+
+    /// An alias of [`expect_stderr`](Self::expect_stderr).
+    pub fn tells(&mut self, text: &str) -> String {
+        self.expect_stderr(text)
     }
 
     /// Waits for the JSON event `event`, and checks its fields with [`assert_fields`].
     pub fn expect_event(&mut self, event: &str, fields: &str) {
-        let line = self.tells(&format!(r#""event":"{event}""#));
+        let line = self.expect_stderr(&format!(r#""event":"{event}""#));
         assert_fields(&line, &format!("name:s {fields}"));
     }
 
-    /// All that is left of standard error, to the end.
-    pub fn rest_told(&mut self) -> Vec<String> {
+    /// Reads standard error to its end.
+    pub fn rest_of_stderr(&mut self) -> Vec<String> {
         self.stderr.by_ref().collect()
     }
 
@@ -242,10 +253,10 @@ impl Running {
     }
 }
 
-/// The lines of a pipe. A silence that no machine is slow enough for fails the test.
-struct Heard(Receiver<String>);
+/// The lines of a pipe. A minute without a line fails the test.
+struct Lines(Receiver<String>);
 
-impl Heard {
+impl Lines {
     fn from(pipe: impl Read + Send + 'static) -> Self {
         let (sender, receiver) = channel();
         thread::spawn(move || {
@@ -259,14 +270,14 @@ impl Heard {
     }
 }
 
-impl Iterator for Heard {
+impl Iterator for Lines {
     type Item = String;
 
     fn next(&mut self) -> Option<String> {
         match self.0.recv_timeout(Duration::from_secs(60)) {
             Ok(line) => Some(line),
             Err(RecvTimeoutError::Disconnected) => None,
-            Err(RecvTimeoutError::Timeout) => panic!("nothing was heard for a minute"),
+            Err(RecvTimeoutError::Timeout) => panic!("no output for a minute"),
         }
     }
 }
@@ -291,19 +302,19 @@ pub fn objects(lines: &str) -> Vec<serde_json::Value> {
     lines.lines().map(|line| serde_json::from_str(line).expect(line)).collect()
 }
 
-/// Whether a process of that number is there, dead or alive.
+/// Returns whether the process exists, even as a zombie.
 pub fn exists(pid: &str) -> bool {
     kill(Pid::from_raw(pid.parse().unwrap()), None).is_ok()
 }
 
-/// Returns when the process of that number runs no more. Whoever inherited it may not have noticed.
+/// Waits until the process has ended. Its parent may not have reaped it yet.
 pub fn until_gone(pid: &str) {
     while is_running(pid) {
         thread::sleep(Duration::from_millis(1));
     }
 }
 
-/// Whether a process of that number is there, and is no zombie.
+/// Returns whether the process exists and is not a zombie.
 pub fn is_running(pid: &str) -> bool {
     let state = if cfg!(target_os = "linux") {
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
@@ -314,7 +325,7 @@ pub fn is_running(pid: &str) -> bool {
     state.trim().chars().next().is_some_and(|state| state != 'Z')
 }
 
-/// A reading of the clock that leases are timed by, in milliseconds.
+/// Reads the clock that times leases, in milliseconds.
 pub fn boottime_ms() -> u64 {
     #[cfg(target_os = "linux")]
     let time = nix::time::ClockId::CLOCK_BOOTTIME.now().unwrap();
@@ -343,7 +354,7 @@ pub fn check_leftovers_are_stopped(store: &[&str]) {
     let mut next = elect(&format!("for p in {pids}; do kill -0 $p && echo alive; done; echo led"));
     assert_eq!(next.line(), "led");
     assert_eq!((first.rest(), first.code()), (vec!["TERM".to_owned()], 7));
-    first.tells("is being stopped");
+    first.expect_stderr("is being stopped");
 }
 
 /// Fails unless `line` is a JSON object with these fields. Each is written `name:type`, where the

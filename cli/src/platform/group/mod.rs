@@ -1,7 +1,7 @@
 //! A job is the command's process group. A process that leaves the group is not followed.
 //!
 //! The system does not reuse a group's ID while the group has a member. A group is seen to be empty
-//! only after the command has been reaped, so its ID is free until the next look, a fraction of a
+//! only after the command has been reaped, so its ID is free until the next poll, a fraction of a
 //! second later. Process IDs would have to wrap around in that time for a signal to go astray.
 
 mod sentinel;
@@ -22,10 +22,10 @@ use nix::{
 
 use sentinel::Sentinel;
 
-/// Nothing announces that a process group has become empty.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// How often to check whether the process group is empty. No event reports that.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The watchdog's hold on the job's processes. Dropping it kills them.
+/// The watchdog's handle to the job's processes. Dropping it kills them.
 pub(crate) struct Job(Sentinel);
 
 impl Job {
@@ -56,8 +56,8 @@ impl Job {
     }
 
     /// Returns how soon [`has_leftovers`](Self::has_leftovers) must be asked again without a signal.
-    pub(crate) const fn look_interval(&self) -> Option<Duration> {
-        Some(LOOK_EVERY)
+    pub(crate) const fn poll_interval(&self) -> Option<Duration> {
+        Some(POLL_INTERVAL)
     }
 
     /// Kills what is left of the job once the command has been reaped, and waits until it is gone.

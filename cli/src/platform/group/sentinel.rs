@@ -26,7 +26,7 @@ pub(super) struct Sentinel {
 }
 
 impl Sentinel {
-    /// Starts it with copies of the descriptors `held`.
+    /// Starts the sentinel with copies of the descriptors `held`.
     pub(super) fn start(held: &[RawFd]) -> io::Result<Self> {
         let (input, pipe) = io::pipe()?;
         let mut shell = Command::new(SHELL);
@@ -55,12 +55,12 @@ impl Sentinel {
         unsafe { command.pre_exec(move || writeln!(&*pipe, "{}", process::id())) };
     }
 
-    /// Returns the descriptor whose closing tells it to kill.
+    /// Returns the descriptor whose closing makes the sentinel kill the job.
     pub(super) fn pipe(&self) -> RawFd {
         self.pipe.as_raw_fd()
     }
 
-    /// Ends it before it can kill anything.
+    /// Ends the sentinel before it can kill anything.
     pub(super) fn dismiss(mut self) {
         let _already_gone = self.shell.kill().and_then(|()| self.shell.wait());
     }

@@ -1,8 +1,8 @@
-//! The processes below this one. A process that is a child subreaper inherits whatever its
-//! descendants leave behind, so nothing that a command has started can hide from it.
+//! Finds, reaps and kills this process's descendants. A child subreaper inherits the orphans of
+//! all its descendants, so no process that a command has started can escape it.
 //!
-//! A process id stays taken until its parent has waited for it; since only this process waits for its
-//! children, none of the ids here can be somebody else's by the time a signal is sent.
+//! A process ID is not reused until the parent has waited for it. Only this process waits for its
+//! children, so no ID here can belong to another process by the time a signal is sent.
 
 use std::{collections::BTreeSet, fs, io};
 
@@ -15,14 +15,15 @@ use nix::{
     unistd::{Pid, getpid},
 };
 
-/// This process's children, those included that have ended and were not waited for.
+/// Returns this process's children, including those that have ended but were not reaped.
 pub(super) fn children() -> io::Result<BTreeSet<Pid>> {
-    // The search below reads a file for every process of the machine.
-    let look = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
-    if waitid(Id::All, look | WaitPidFlag::__WALL) == Err(Errno::ECHILD) {
+    // Check for any child first, because the search below reads a file for every process.
+    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    if waitid(Id::All, peek | WaitPidFlag::__WALL) == Err(Errno::ECHILD) {
         return Ok(BTreeSet::new());
     }
-    let mut children = listed()?;
+
+    let mut children = listed_children()?;
     let parent = getpid();
     children.extend(fs::read_dir("/proc")?.filter_map(|entry| {
         let pid = read_pid(entry.ok()?.file_name().to_str()?)?;
@@ -31,9 +32,9 @@ pub(super) fn children() -> io::Result<BTreeSet<Pid>> {
     Ok(children)
 }
 
-/// The kernel's own list. It has those of other users too, which `/proc` may hide (`hidepid`), but may miss
-/// some while others end; and not every kernel has it.
-fn listed() -> io::Result<BTreeSet<Pid>> {
+/// Reads the kernel's list of children. It includes those of other users, which `/proc` may hide
+/// (`hidepid`). But it may miss some while others exit, and not every kernel has it.
+fn listed_children() -> io::Result<BTreeSet<Pid>> {
     let mut children = BTreeSet::new();
     for thread in fs::read_dir("/proc/self/task")? {
         let list = fs::read_to_string(thread?.path().join("children")).unwrap_or_default();
@@ -46,17 +47,18 @@ fn read_pid(digits: &str) -> Option<Pid> {
     digits.parse().ok().map(Pid::from_raw)
 }
 
-/// Waits for the children that have ended, but not for `spared`. Whether any other is left.
+/// Reaps the children that have ended, except `spared`. Returns whether any other child is left.
 ///
 /// The process must have only one thread, and must not ignore SIGCHLD.
 pub(super) fn reap_except(spared: Pid) -> io::Result<bool> {
     // The kernel's list skips a child only if another leaves it during the read, and none does until
     // this thread waits for it.
-    if listed()? == BTreeSet::from([spared]) {
+    if listed_children()? == BTreeSet::from([spared]) {
         return Ok(false);
     }
     loop {
-        let (mut reaped, mut left) = (false, false);
+        let mut reaped = false;
+        let mut left = false;
         for child in children()?.into_iter().filter(|&child| child != spared) {
             match waitpid(child, Some(WaitPidFlag::WNOHANG)) {
                 Ok(status) if status.pid().is_none() => left = true,
@@ -65,26 +67,26 @@ pub(super) fn reap_except(spared: Pid) -> io::Result<bool> {
                 Err(_) => {}
             }
         }
-        // Whoever has ended may have left children behind meanwhile, which are ours then: look again.
+        // A reaped child may have left orphans, which are now our children: check again.
         if left || !reaped {
             return Ok(left);
         }
     }
 }
 
-/// Kills everything below this process, and returns when it is gone. Children `spared` may live.
+/// Kills all descendants except the children in `spared`, and waits until they are gone.
 pub(super) fn kill_all(spared: &BTreeSet<Pid>) -> io::Result<()> {
     loop {
-        let mut doomed = children()?;
-        doomed.retain(|child| !spared.contains(child));
-        if doomed.is_empty() {
+        let mut targets = children()?;
+        targets.retain(|child| !spared.contains(child));
+        if targets.is_empty() {
             return Ok(());
         }
-        for child in doomed {
+        for child in targets {
             // EPERM: a process of another user. It is waited for all the same.
             let _cannot_be_killed = kill(child, Signal::SIGKILL);
         }
-        // Whichever dies first may leave children behind, which are ours then: look again.
+        // The first to die may leave orphans, which become our children: check again.
         match waitpid(None, None) {
             Ok(_) | Err(Errno::EINTR | Errno::ECHILD | Errno::EINVAL) => {}
             Err(error) => return Err(error.into()),

@@ -30,11 +30,12 @@ pub(crate) unsafe fn serve_as_init() -> nix::Result<Option<u8>> {
     // SAFETY: there is no other thread, so the child may do anything.
     match unsafe { fork() }? {
         ForkResult::Child => mask.thread_set_mask().map(|()| None),
-        ForkResult::Parent { child } => attend(child).map(Some),
+        ForkResult::Parent { child } => supervise(child).map(Some),
     }
 }
 
-fn attend(child: Pid) -> nix::Result<u8> {
+/// Reaps orphans and forwards signals until `child` has ended. Returns its exit code.
+fn supervise(child: Pid) -> nix::Result<u8> {
     let signals = SignalFd::with_flags(&SigSet::all(), SfdFlags::SFD_CLOEXEC)?;
     loop {
         if let Some(code) = reap(child) {

@@ -28,7 +28,7 @@ pub(crate) fn limitation() -> Option<&'static str> {
     )
 }
 
-/// The watchdog's hold on the job's processes.
+/// The watchdog's handle to the job's processes.
 pub(crate) struct Job {
     fallback: Option<group::Job>,
 }
@@ -79,8 +79,8 @@ impl Job {
     }
 
     /// Returns how soon [`has_leftovers`](Self::has_leftovers) must be asked again without a signal.
-    pub(crate) fn look_interval(&self) -> Option<Duration> {
-        self.fallback.as_ref()?.look_interval()
+    pub(crate) fn poll_interval(&self) -> Option<Duration> {
+        self.fallback.as_ref()?.poll_interval()
     }
 
     /// Kills what is left of the job once the command has been reaped, and waits until it is gone.

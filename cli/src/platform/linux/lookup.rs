@@ -63,7 +63,9 @@ pub(crate) fn is_the_command() -> bool {
 /// any.
 pub(crate) fn inherited_flock(file: &Path, or_shared: bool) -> Option<i32> {
     fs::read_dir("/proc/self/fd").ok()?.flatten().find_map(|entry| {
-        fs::read_link(entry.path()).ok().filter(|path| path == file)?;
+        if fs::read_link(entry.path()).ok()? != file {
+            return None;
+        }
         let descriptor = entry.file_name().to_str()?.parse().ok()?;
         let info = fs::read_to_string(format!("/proc/self/fdinfo/{descriptor}")).ok()?;
         let field = |name| info.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);

@@ -15,7 +15,7 @@ use nix::{
 };
 use tenure::Instant;
 
-/// What wakes the watchdog besides its parent.
+/// The events that wake the watchdog besides its parent: SIGCHLD and a timer.
 pub(crate) struct Wakeup {
     children: SignalFd,
     timer: TimerFd,
@@ -30,13 +30,13 @@ impl Wakeup {
         Ok(Self { children, timer })
     }
 
-    /// Returns at `until`, or when a child or the parent has something to say.
+    /// Blocks until `until`, until a child changes state, or until `parent` is readable.
     pub(crate) fn wait(&self, until: Instant, parent: BorrowedFd<'_>) -> nix::Result<()> {
-        // Setting it also forgets that it went off before.
+        // Setting or clearing the timer also discards an earlier expiry.
         if until == Instant::NEVER {
             self.timer.unset()?;
         } else {
-            // Zero would switch it off.
+            // Zero would disarm the timer.
             let at = Duration::from_micros(until.as_micros().max(1));
             let at = Expiration::OneShot(TimeSpec::from_duration(at));
             self.timer.set(at, TimerSetTimeFlags::TFD_TIMER_ABSTIME)?;

@@ -17,11 +17,11 @@ const LONGEST_WAIT: Duration = Duration::from_millis(100);
 
 static CHILD_CHANGED: AtomicBool = AtomicBool::new(false);
 
-/// What wakes the watchdog besides its parent.
+/// The event that wakes the watchdog besides its parent: SIGCHLD.
 pub(crate) struct Wakeup(());
 
 impl Wakeup {
-    /// SIGCHLD must be blocked.
+    /// Installs a handler for SIGCHLD, which must be blocked.
     pub(crate) fn new() -> nix::Result<Self> {
         extern "C" fn note(_: c_int) {
             CHILD_CHANGED.store(true, Ordering::Relaxed);
@@ -32,7 +32,7 @@ impl Wakeup {
         Ok(Self(()))
     }
 
-    /// Returns by `until`, or when a child or the parent has something to say.
+    /// Blocks at most until `until`, until a child changes state, or until `parent` is readable.
     pub(crate) fn wait(&self, until: Instant, parent: BorrowedFd<'_>) -> nix::Result<()> {
         let left = until.saturating_since(SystemClock::default().now()).min(LONGEST_WAIT);
         let millis = u8::try_from(left.as_micros().div_ceil(1_000)).unwrap_or(u8::MAX);

@@ -32,7 +32,8 @@ pub(super) fn stop_signal(leader: Pid) -> Option<Signal> {
 
 /// Returns `si_code` and `si_status`, which are zero if nothing has changed.
 fn change(child: Pid, flags: i32) -> nix::Result<(i32, i32)> {
-    let (id, flags) = (child.as_raw().cast_unsigned(), flags | libc::WNOHANG);
+    let id = child.as_raw().cast_unsigned();
+    let flags = flags | libc::WNOHANG;
     let mut info = MaybeUninit::<libc::siginfo_t>::zeroed();
     // SAFETY: the pointer is valid for one write, zeros are a valid value, and `waitid` fills in the
     // fields of SIGCHLD.

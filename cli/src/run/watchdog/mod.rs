@@ -1,12 +1,12 @@
-//! The watchdog: the process that starts the command, and that stops it when its time is over.
+//! The watchdog: the process that starts the command, and stops it by its deadline.
 //!
-//! It is small and has one thread, so that it does its work whatever happens to `tenure run`: that
-//! feeds it the time to stop at, and may itself be killed, be stopped or hang. It is a process group
-//! of its own, with every signal blocked. It keeps the file store's lock open, and ends only after the
-//! command and, without `--close`, everything that the command has started.
+//! It is small and single-threaded, so that it keeps working whatever happens to `tenure run`,
+//! which sends it the deadlines and may itself be killed, be stopped or hang. It runs in its own
+//! process group, with every signal blocked. It keeps the file store's lock open, and exits only
+//! after the command has and, without `--close`, everything that the command has started.
 //!
 //! If it is stopped at the same moment as `tenure run`, nothing stops the command in time; when it
-//! continues, it kills the job. If both are killed, [`Job::enrol`] says what dies with them.
+//! continues, it kills the job. If both are killed, [`Job::enrol`] describes what dies with them.
 
 mod leader;
 mod parent;
@@ -45,7 +45,8 @@ use leader::End;
 use parent::{Gone, Parent};
 use witness::Witness;
 
-/// Runs the watchdog until the command and all its descendants are gone. The command's exit code.
+/// Runs the watchdog until the command and all its descendants are gone. Returns the command's
+/// exit code.
 pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
     // SAFETY: `tenure run` made these descriptors for this process, which has opened nothing yet.
     let adopt = |fd| unsafe { adopt(fd) };
@@ -74,16 +75,20 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
     let child = match command::spawn(&args.command, enrol, terminal.clone(), mask) {
         Ok(child) => child,
         Err(failure) => {
-            witness.map(Witness::dismiss);
+            if let Some(witness) = witness {
+                witness.dismiss();
+            }
             job.dismiss();
-            parent.tell_leader(None);
-            parent.tell(Note::Done);
+            parent.send_leader(None);
+            parent.send(Note::Done);
             return Err(failure);
         }
     };
+
     let leader = Pid::from_raw(child.id().cast_signed());
-    parent.tell_leader(Some(leader));
+    parent.send_leader(Some(leader));
     quiet_standard_streams();
+
     let mut watched = Watched {
         job,
         child,
@@ -99,7 +104,7 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
         signalled: false,
         witness,
     };
-    let code = watched.attend(&mut parent, &wakeup);
+    let code = watched.supervise(&mut parent, &wakeup);
     if code.is_err() {
         let _last_resort = watched.kill();
     }
@@ -107,6 +112,8 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
     code.map_err(Failure::system)
 }
 
+/// Takes ownership of an inherited descriptor, and marks it close-on-exec.
+///
 /// # Safety
 ///
 /// Nothing else in this process may own `fd`.
@@ -115,7 +122,7 @@ unsafe fn adopt(fd: RawFd) -> Result<OwnedFd, Failure> {
     if fd <= libc::STDERR_FILENO {
         return Err(usage());
     }
-    // SAFETY: passed on to the caller; that the descriptor is open is checked next.
+    // SAFETY: the caller guarantees sole ownership. The next call checks that it is open.
     let owned = unsafe { OwnedFd::from_raw_fd(fd) };
     // The command must not inherit it.
     match fcntl(&owned, FcntlArg::F_SETFD(FdFlag::FD_CLOEXEC)) {
@@ -127,16 +134,17 @@ unsafe fn adopt(fd: RawFd) -> Result<OwnedFd, Failure> {
     }
 }
 
+/// The running command, and the watchdog's state for it.
 struct Watched {
     job: Job,
     child: Child,
-    /// The command, and its process group.
+    /// The ID of the command's process, which is also that of its process group.
     leader: Pid,
     terminal: Option<Arc<Terminal>>,
     limits: Limits,
-    /// The grace for what the command leaves behind; `None` if that may run on.
+    /// The grace period for processes that the command leaves behind, or `None` to let them run.
     stop_leftovers: Option<Duration>,
-    /// What the command leaves behind is left alone, unless it is already being stopped.
+    /// Whether to ignore such leftover processes, unless they are already being stopped.
     close: bool,
     state: State,
     /// The command itself has ended, and may have been reaped.
@@ -147,7 +155,7 @@ struct Watched {
     got_ctrl_c: bool,
     /// A termination signal has reached the command.
     signalled: bool,
-    /// It ends with the command, and is not one of its leftovers.
+    /// Ends with the command, and does not count as one of its leftovers.
     witness: Option<Witness>,
 }
 
@@ -156,56 +164,60 @@ enum State {
     Running,
     /// The command itself has ended.
     Ended,
-    /// Something was told to stop.
+    /// The job has been sent TERM.
     Stopping,
 }
 
 impl Watched {
-    fn attend(&mut self, parent: &mut Parent, wakeup: &Wakeup) -> std::io::Result<u8> {
+    /// Enforces the limits and applies the parent's orders until the job is gone. Returns the
+    /// command's exit code.
+    fn supervise(&mut self, parent: &mut Parent, wakeup: &Wakeup) -> std::io::Result<u8> {
         loop {
             let now = SystemClock::default().now();
             if now >= self.limits.term_at.min(self.limits.kill_at) && self.state != State::Stopping
             {
-                parent.tell(Note::Stopping);
+                parent.send(Note::Stopping);
                 self.terminate();
             }
             if now >= self.limits.kill_at {
                 break;
             }
-            let next = match self.state {
+
+            let next_limit = match self.state {
                 State::Stopping => self.limits.kill_at,
                 State::Running | State::Ended => self.limits.term_at.min(self.limits.kill_at),
             };
-            let look = self.job.look_interval().and_then(|interval| now.checked_add(interval));
-            wakeup.wait(next.min(look.unwrap_or(Instant::NEVER)), parent.as_fd())?;
+            let next_poll = self.job.poll_interval().and_then(|interval| now.checked_add(interval));
+            wakeup.wait(next_limit.min(next_poll.unwrap_or(Instant::NEVER)), parent.as_fd())?;
 
             while let Some(order) = parent.next_order() {
                 match order {
-                    Ok(order) => self.obey(order),
+                    Ok(order) => self.apply(order),
                     Err(Gone) => return self.kill(),
                 }
             }
             if self.reap(parent)? {
-                self.tell_interrupt(parent);
+                self.report_interrupt(parent);
                 if self.signalled || witness::all_were_signalled() {
-                    parent.tell(Note::Signalled);
+                    parent.send(Note::Signalled);
                 }
-                parent.tell(Note::Done);
+                parent.send(Note::Done);
                 return self.finish();
             }
         }
+
         let code = self.kill()?;
-        self.tell_interrupt(parent);
-        parent.tell(Note::Done);
+        self.report_interrupt(parent);
+        parent.send(Note::Done);
         Ok(code)
     }
 
-    fn tell_interrupt(&self, parent: &mut Parent) {
+    fn report_interrupt(&self, parent: &mut Parent) {
         if self.got_ctrl_c {
-            parent.tell(Note::CtrlC);
+            parent.send(Note::CtrlC);
         }
         if self.interrupted {
-            parent.tell(Note::Interrupted);
+            parent.send(Note::Interrupted);
         }
     }
 
@@ -213,20 +225,22 @@ impl Watched {
         if let Some(witness) = self.witness.take() {
             let noticed = witness.dismiss();
             self.got_ctrl_c = noticed.interrupt;
-            self.signalled |= noticed.termination;
+            if noticed.termination {
+                self.signalled = true;
+            }
         }
     }
 
     fn terminate(&mut self) {
         self.state = State::Stopping;
         self.signal(Signal::SIGTERM);
-        // A stopped process handles TERM only after it goes on.
+        // A stopped process handles TERM only after it is continued.
         self.signal(Signal::SIGCONT);
     }
 
-    fn obey(&mut self, order: Order) {
+    fn apply(&mut self, order: Order) {
         match order {
-            // What was told to stop gets no more time than it was promised.
+            // A job that has been sent TERM never gets a later deadline.
             Order::Stop(limits) if self.state == State::Stopping => {
                 self.limits.kill_at = self.limits.kill_at.min(limits.kill_at);
             }
@@ -238,7 +252,9 @@ impl Watched {
                 self.signal(Signal::SIGCONT);
             }
             Order::Signal(signal) => {
-                self.signalled |= TERMINATING.contains(&signal);
+                if TERMINATING.contains(&signal) {
+                    self.signalled = true;
+                }
                 if let Ok(signal) = Signal::try_from(signal) {
                     self.signal(signal);
                 }
@@ -250,8 +266,8 @@ impl Watched {
         self.job.signal(self.leader, signal, self.state != State::Running);
     }
 
-    /// Looks at the processes that have changed. Whether all are gone but the command itself, which
-    /// has ended.
+    /// Handles the processes that have changed state. Returns whether the command has ended and
+    /// left nothing to wait for.
     fn reap(&mut self, parent: &mut Parent) -> std::io::Result<bool> {
         if !self.ended
             && let Some(end) = leader::end(self.leader)?
@@ -263,27 +279,29 @@ impl Watched {
         if ended {
             self.dismiss_witness();
         } else {
-            self.notice_suspension(parent);
+            self.handle_suspension(parent);
         }
-        let left = self.job.has_leftovers(&mut self.child, ended)?;
+
+        let has_leftovers = self.job.has_leftovers(&mut self.child, ended)?;
         if ended && self.close && self.state == State::Running {
             return Ok(true);
         }
-        if left && self.state == State::Running {
+        if has_leftovers && self.state == State::Running {
             self.state = State::Ended;
             self.take_terminal_back();
-            parent.tell(Note::Leftovers);
+            parent.send(Note::Leftovers);
             if let Some(grace) = self.stop_leftovers {
                 let end = SystemClock::default().now().checked_add(grace);
                 self.limits.kill_at = self.limits.kill_at.min(end.unwrap_or(Instant::NEVER));
                 self.terminate();
             }
         }
-        Ok(ended && !left)
+        Ok(ended && !has_leftovers)
     }
 
-    /// The shell that started `tenure run` must see it stop when the command is stopped by ^Z.
-    fn notice_suspension(&self, parent: &mut Parent) {
+    /// Tells the parent if job control has stopped the command. The shell that started
+    /// `tenure run` must see that process stop too, for example after Ctrl-Z.
+    fn handle_suspension(&self, parent: &mut Parent) {
         let from_terminal = [Signal::SIGTSTP, Signal::SIGTTIN, Signal::SIGTTOU];
         if let Some(signal) = leader::stop_signal(self.leader)
             && from_terminal.contains(&signal)
@@ -300,13 +318,13 @@ impl Watched {
                 Note::SuspendedItself
             };
             self.take_terminal_back();
-            parent.tell(note);
+            parent.send(note);
         }
     }
 
-    /// The terminal is the command's, and so nobody else has heard of a ^C or ^Z.
+    /// Returns whether the command is in the foreground, where only it gets Ctrl-C and Ctrl-Z.
     fn has_terminal(&self) -> bool {
-        self.terminal.as_ref().is_some_and(|terminal| terminal.is_with(self.leader))
+        self.terminal.as_ref().is_some_and(|terminal| terminal.is_foreground(self.leader))
     }
 
     fn kill(&mut self) -> std::io::Result<u8> {
@@ -330,6 +348,7 @@ impl Watched {
     }
 }
 
+/// Converts an exit status to an exit code, as a shell does.
 fn code_of(status: ExitStatus) -> u8 {
     match (status.code(), status.signal()) {
         (Some(code), _) => u8::try_from(code).unwrap_or(u8::MAX),

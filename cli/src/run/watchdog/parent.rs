@@ -13,10 +13,10 @@ use crate::{
     run::wire::{self, Limits, Note, Order},
 };
 
-/// `tenure run` is not there any more.
+/// The error for a parent, `tenure run`, that has exited.
 pub(super) struct Gone;
 
-/// `tenure run`, as seen from here.
+/// The watchdog's connection to `tenure run`.
 pub(super) struct Parent {
     control: UnixStream,
     received: Vec<u8>,
@@ -27,6 +27,7 @@ impl Parent {
         Self { control, received: Vec::new() }
     }
 
+    /// Blocks until the first order arrives, and then makes the socket non-blocking.
     pub(super) fn first_limits(&mut self) -> Result<Limits, Failure> {
         let mut bytes = [0; Order::SIZE];
         self.control
@@ -41,7 +42,7 @@ impl Parent {
         }
     }
 
-    /// `None` if there is nothing more for now. An order that makes no sense counts as [`Gone`].
+    /// Returns the next order, or `None` if none has arrived. An invalid one counts as [`Gone`].
     pub(super) fn next_order(&mut self) -> Option<Result<Order, Gone>> {
         loop {
             if let Some((order, _)) = self.received.split_first_chunk::<{ Order::SIZE }>() {
@@ -61,18 +62,18 @@ impl Parent {
     }
 
     /// Sends the command's process ID, which comes before the first note.
-    pub(super) fn tell_leader(&mut self, leader: Option<Pid>) {
+    pub(super) fn send_leader(&mut self, leader: Option<Pid>) {
         let _gone = self.control.write_all(&wire::encode_leader(leader));
     }
 
-    pub(super) fn tell(&mut self, note: Note) {
-        // If it cannot be told, it is gone, which is noticed when its orders are read.
+    pub(super) fn send(&mut self, note: Note) {
+        // A failed write means that the parent is gone, which `next_order` detects.
         let _gone = self.control.write_all(&[note as u8]);
     }
 }
 
 impl AsFd for Parent {
-    /// Readable when there is an order, or [`Gone`].
+    /// Returns the socket, which becomes readable when an order arrives or the parent exits.
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.control.as_fd()
     }

@@ -57,12 +57,12 @@ pub(super) struct Witness {
 pub(super) struct Noticed {
     /// A Ctrl-C, from the terminal or passed on by a nested run.
     pub(super) interrupt: bool,
-    /// That, or any HUP, INT or QUIT.
+    /// A Ctrl-C, or any HUP, INT or QUIT.
     pub(super) termination: bool,
 }
 
 impl Witness {
-    /// Starts one, if the resource limits allow it. It closes its copies of the descriptors `held`.
+    /// Starts a witness, if resource limits allow. It closes its copies of the descriptors `held`.
     pub(super) fn start(held: &[RawFd]) -> Option<Self> {
         let (orders_reader, orders) = io::pipe().ok()?;
         let (reports, reports_writer) = io::pipe().ok()?;
@@ -121,6 +121,7 @@ fn wait_for_exit(process: Pid) -> Option<i32> {
     }
 }
 
+/// The witness's exit code if it has received a termination signal.
 const SIGNALLED: i32 = 1;
 
 /// In the witness, the descriptor to which its signal handler reports.
@@ -176,7 +177,7 @@ fn catch_interrupts() -> nix::Result<()> {
 }
 
 /// Returns whether the sender of a signal is the terminal, and not a process on it. `timeout`, for
-/// example, signals its own process group, and means no script by that.
+/// example, signals its own process group, which must not interrupt the calling script.
 fn is_terminal(sender: Pid) -> bool {
     // Linux names no sender. Another system may name the terminal emulator.
     sender.as_raw() == 0 || getsid(Some(sender)).is_ok_and(|session| Ok(session) != getsid(None))

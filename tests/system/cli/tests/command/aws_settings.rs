@@ -21,18 +21,23 @@ fn answer(mut stream: &TcpStream) -> io::Result<u64> {
     let lines = BufReader::new(stream).lines().map_while(Result::ok);
     let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
     let after = |text| head.iter().find_map(|line| Some(line.split_once(text)?.1));
-    let (status, body) = after("Credential=").map_or_else(
-        || (200, key_json("ROLE")),
-        |scope| {
+    let (status, body) = match after("Credential=") {
+        None => (200, key_json("ROLE")),
+        Some(scope) => {
+            // The scope is KEY/DATE/REGION/SERVICE/….
             let scope: Vec<_> = scope.split('/').collect();
+            let key = scope[0];
+            let region = scope[2];
             if scope[3] == "sts" {
-                return (200, assumed_role(scope[0], scope[2]));
+                (200, assumed_role(key, region))
+            } else {
+                let token = after("x-amz-security-token: ").map(str::len);
+                let text = format!("{key} in {region} with {token:?}");
+                (400, format!("<Error><Code>Seen</Code><Message>{text}</Message></Error>"))
             }
-            let token = after("x-amz-security-token: ").map(str::len);
-            let text = format!("{} in {} with {token:?}", scope[0], scope[2]);
-            (400, format!("<Error><Code>Seen</Code><Message>{text}</Message></Error>"))
-        },
-    );
+        }
+    };
+
     let length = body.len();
     write!(
         stream,
@@ -61,9 +66,15 @@ fn key_json(id: &str) -> String {
 /// Runs `tenure status` after the shell words `before`, and looks for `expected` in its error.
 #[track_caller]
 fn check(before: &str, config: &str, credentials: &str, expected: &str) {
-    let (home, listener) = (Home::new(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let home = Home::new();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let server = format!("http://{}", listener.local_addr().unwrap());
-    thread::spawn(move || listener.incoming().flatten().for_each(|stream| drop(answer(&stream))));
+    thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let _client_is_gone = answer(&stream);
+        }
+    });
+
     let folder = home.folder.path().join(".aws");
     fs::create_dir(&folder).unwrap();
     fs::write(folder.join("config"), config).unwrap();
@@ -71,10 +82,10 @@ fn check(before: &str, config: &str, credentials: &str, expected: &str) {
     let mut shell = home.shell(&format!("{before} tenure status job"));
     shell.env("TENURE_STORE", "s3://bucket").env("AWS_EC2_METADATA_DISABLED", "true");
     shell.env("AWS_ENDPOINT_URL", &server).env("AWS_CONTAINER_CREDENTIALS_FULL_URI", &server);
-    let said = stderr(&shell.output().unwrap());
+    let error = stderr(&shell.output().unwrap());
     assert!(
-        said.contains(expected) && !said.contains("hunter2"),
-        "{before}\n{config}\n{credentials}\n{said}"
+        error.contains(expected) && !error.contains("hunter2"),
+        "{before}\n{config}\n{credentials}\n{error}"
     );
 }
 
@@ -143,8 +154,8 @@ fn the_setting_that_ignores_endpoints_gets_a_warning() {
 
 #[test]
 fn a_role_without_a_region_is_assumed_in_that_of_the_address() {
-    let (config, keys) =
-        (format!("[default]\n{ROLE}source_profile = dev\n"), format!("[dev]\n{KEYS}"));
+    let config = format!("[default]\n{ROLE}source_profile = dev\n");
+    let keys = format!("[dev]\n{KEYS}");
     let url = "TENURE_STORE=s3://b?region=eu-west-1";
     check(url, &config, &keys, "ASSUMED_BY_DEV_IN_eu_west_1 in eu-west-1 with Some(3)");
     check("", &config, &keys, "ASSUMED_BY_DEV_IN_us_east_1 in us-east-1");

@@ -17,7 +17,8 @@ pub(crate) fn issue(folder: &Path) {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
-        let (certificate, key) = (params.signed_by(&key, &ca).unwrap().pem(), key.serialize_pem());
+        let certificate = params.signed_by(&key, &ca).unwrap().pem();
+        let key = key.serialize_pem();
         write(&format!("{name}.pem"), &certificate);
         write(&format!("{name}.key"), &key);
         write(&format!("{name}.both"), &format!("{key}{certificate}"));

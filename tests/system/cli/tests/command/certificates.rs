@@ -41,16 +41,19 @@ const SQL_SERVER: &str =
     "TENURE_STORE='sqlserver://u:pw0@HOST/d?encrypt=strict&serverCertificate=server.pem'";
 
 /// A folder with certificates, and a TLS server that closes each connection at its first request.
-struct Site {
+struct Fixture {
     home: Home,
     host: String,
+    /// For each connection, whether the client has sent a request.
     requests: mpsc::Receiver<bool>,
 }
 
-impl Site {
+impl Fixture {
     fn new() -> Self {
-        let (home, listener) = (Home::new(), TcpListener::bind("127.0.0.1:0").unwrap());
-        let (folder, host) = (home.folder.path(), listener.local_addr().unwrap().to_string());
+        let home = Home::new();
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let folder = home.folder.path();
+        let host = listener.local_addr().unwrap().to_string();
         issue(folder);
         let chain = vec![CertificateDer::from_pem_file(folder.join("server.pem")).unwrap()];
         let key = PrivateKeyDer::from_pem_file(folder.join("server.key")).unwrap();
@@ -59,11 +62,14 @@ impl Site {
         let config = Arc::new(config.with_single_cert(chain, key).unwrap());
         let (seen, requests) = mpsc::channel();
         thread::spawn(move || {
-            listener.incoming().flatten().try_for_each(|socket| {
+            for socket in listener.incoming().flatten() {
                 let connection = ServerConnection::new(Arc::clone(&config)).unwrap();
                 let mut stream = StreamOwned::new(connection, socket);
-                seen.send(stream.read_exact(&mut [0]).is_ok())
-            })
+                let has_request = stream.read_exact(&mut [0]).is_ok();
+                if seen.send(has_request).is_err() {
+                    break;
+                }
+            }
         });
         Self { home, host, requests }
     }
@@ -77,7 +83,9 @@ impl Site {
         write_kubeconfig(&path, &cluster, user).unwrap();
         let line = format!("cd {folder}; {} tenure status n", store.replace("HOST", &self.host));
         let output = self.home.shell(&line).output().unwrap();
-        if self.requests.try_iter().max() == Some(true) { Ok(()) } else { Err(stderr(&output)) }
+        // This drains the channel, so that the next call sees only its own connections.
+        let connections: Vec<bool> = self.requests.try_iter().collect();
+        if connections.contains(&true) { Ok(()) } else { Err(stderr(&output)) }
     }
 
     /// Replaces `file` by the output of each command, and expects an error with its cause.
@@ -111,7 +119,7 @@ fn an_unusable_key_is_named_with_its_cause_and_never_quoted() {
         ("cat app.pem", "no private key"),
         ("cat server.key", "does not match"),
     ];
-    Site::new().refuses(&WITH_IDENTITY, "app.key", &cases);
+    Fixture::new().refuses(&WITH_IDENTITY, "app.key", &cases);
 }
 
 #[test]
@@ -123,32 +131,34 @@ fn an_unusable_certificate_file_is_not_blamed_on_the_server() {
         ("echo $(cat app.key)", "lost its line ends"),
         ("head -n 3 ca.pem", "incomplete"),
     ];
-    let site = Site::new();
-    site.refuses(&[&WITH_IDENTITY[..], &AZURE].concat(), "ca.pem", &cases);
-    site.refuses(&WITH_IDENTITY, "app.pem", &cases);
-    site.refuses(&[SQL_SERVER], "server.pem", &cases);
+    let fixture = Fixture::new();
+    fixture.refuses(&[&WITH_IDENTITY[..], &AZURE].concat(), "ca.pem", &cases);
+    fixture.refuses(&WITH_IDENTITY, "app.pem", &cases);
+    fixture.refuses(&[SQL_SERVER], "server.pem", &cases);
 }
 
 #[test]
 fn kubernetes_azure_and_sql_server_accept_each_form() {
-    let site = Site::new();
-    let forms = in_each_form(&site.home);
-    site.connect("trusted", &SQL_SERVER.replace("server.pem", "app.pem")).unwrap_err();
+    let fixture = Fixture::new();
+    let forms = in_each_form(&fixture.home);
+    fixture.connect("trusted", &SQL_SERVER.replace("server.pem", "app.pem")).unwrap_err();
     for form in forms {
         for store in [KUBERNETES, SQL_SERVER].into_iter().chain(AZURE) {
-            assert_eq!(site.connect(form, store), Ok(()), "{form}: {store}");
+            assert_eq!(fixture.connect(form, store), Ok(()), "{form}: {store}");
         }
     }
-    site.connect("marked", &AZURE[0].replace("FILE=ca.pem", "DIR=.")).unwrap();
+    fixture.connect("marked", &AZURE[0].replace("FILE=ca.pem", "DIR=.")).unwrap();
 }
 
 #[test]
 fn the_reader_refuses_nothing_that_a_client_can_do_without() {
-    let site = Site::new();
-    site.connect(".", "TENURE_STORE='rediss://HOST?ssl_cert_reqs=none&cacert=/dev/null'").unwrap();
-    site.connect(".", &format!("TMPDIR=missing {SQL_SERVER}")).unwrap();
-    succeed(&mut site.home.shell("text=$(cat ca.pem); echo $text >ca.pem"));
-    site.connect(".", KUBERNETES).unwrap();
+    let fixture = Fixture::new();
+    fixture
+        .connect(".", "TENURE_STORE='rediss://HOST?ssl_cert_reqs=none&cacert=/dev/null'")
+        .unwrap();
+    fixture.connect(".", &format!("TMPDIR=missing {SQL_SERVER}")).unwrap();
+    succeed(&mut fixture.home.shell("text=$(cat ca.pem); echo $text >ca.pem"));
+    fixture.connect(".", KUBERNETES).unwrap();
 }
 
 #[test]

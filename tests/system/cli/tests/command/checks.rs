@@ -2,14 +2,15 @@
 
 use crate::support::{Home, leaks, stderr, stdout};
 
-/// Whether data can live there, with a check of the store's own.
+/// Whether the store offers fences.
 #[derive(PartialEq)]
 pub(crate) enum Fence {
-    Its,
-    None,
+    Supported,
+    Unsupported,
 }
 
-pub(crate) fn serves(url: &str, fence: Fence) {
+/// Checks that `run`, `status`, `doctor` and `fence` work on the store at `url`.
+pub(crate) fn check_commands(url: &str, fence: Fence) {
     let home = Home::new();
     let ran =
         home.output(["run", "--store", url, "a lock", "--", "sh", "-c", "echo $TENURE_TOKEN"]);
@@ -43,43 +44,49 @@ pub(crate) fn serves(url: &str, fence: Fence) {
 
     // Two stores of one server may share their fences.
     let resource = url.split(':').next().unwrap();
-    let raise =
+    let run_fence =
         |verb: &str, token: &str| home.output(["fence", verb, "--store", url, resource, token]);
-    if fence == Fence::None {
-        assert_eq!(raise("admit", "33").status.code(), Some(64));
+    if fence == Fence::Unsupported {
+        assert_eq!(run_fence("admit", "33").status.code(), Some(64));
         return;
     }
-    assert_eq!(raise("admit", "33").status.code(), Some(0), "{}", stderr(&raise("admit", "33")));
-    assert_eq!(raise("install", "34").status.code(), Some(0));
-    let stale = raise("admit", "33");
+    assert_eq!(
+        run_fence("admit", "33").status.code(),
+        Some(0),
+        "{}",
+        stderr(&run_fence("admit", "33"))
+    );
+    assert_eq!(run_fence("install", "34").status.code(), Some(0));
+    let stale = run_fence("admit", "33");
     assert_eq!((stale.status.code(), stdout(&stale)), (Some(77), String::new()));
     assert!(stderr(&stale).contains("stale token 33: 34 is installed"), "{}", stderr(&stale));
-    assert_eq!(raise("install", "33").status.code(), Some(77));
-    assert_eq!(raise("admit", "0").status.code(), Some(64));
+    assert_eq!(run_fence("install", "33").status.code(), Some(77));
+    assert_eq!(run_fence("admit", "0").status.code(), Some(64));
 }
 
-/// Without its tables it is refused, with the command that makes them, and that can be repeated.
-pub(crate) fn is_prepared(url: &str) {
+/// Checks that a run is refused until `tenure store init` has created the tables, and that `init`
+/// can be repeated.
+pub(crate) fn check_init(url: &str) {
     let home = Home::new();
     let ran = home.output(["run", "--store", url, "a lock", "--", "true"]);
     assert!(matches!(ran.status.code(), Some(64 | 69)), "{url}: {}", stderr(&ran));
     assert!(stderr(&ran).contains("tenure store init"), "{}", stderr(&ran));
     for _ in 0..2 {
-        let made = home.output(["store", "init", url]);
-        assert_eq!(made.status.code(), Some(0), "{url}: {}", stderr(&made));
-        assert!(stdout(&made).starts_with("scope:"), "{url}: {}", stderr(&made));
+        let init = home.output(["store", "init", url]);
+        assert_eq!(init.status.code(), Some(0), "{url}: {}", stderr(&init));
+        assert!(stdout(&init).starts_with("scope:"), "{url}: {}", stderr(&init));
     }
 }
 
 /// Sends wrong passwords to the server at `url`. A server without logins may accept them.
 fn hides_passwords(url: &str) {
     let (scheme, rest) = url.split_once("://").unwrap();
-    let place = rest.rsplit('@').next().unwrap();
+    let host_and_path = rest.rsplit('@').next().unwrap();
     let home = Home::new();
-    for (turn, password) in leaks::passwords().iter().skip(url.len() % 3).step_by(3).enumerate() {
-        let url = format!("{scheme}://u!:{password}@{place}");
+    for (index, password) in leaks::passwords().iter().skip(url.len() % 3).step_by(3).enumerate() {
+        let url = format!("{scheme}://u!:{password}@{host_and_path}");
         // Not `run` and `elect`, which may wait: they report a failed login in the same way.
         let commands = leaks::with_store(&url);
-        leaks::run(&home, &commands[2 + turn % (commands.len() - 2)], None);
+        leaks::run(&home, &commands[2 + index % (commands.len() - 2)], None);
     }
 }

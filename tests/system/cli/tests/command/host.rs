@@ -16,7 +16,7 @@ use crate::{
     support::{Running, program, stderr, stdout},
 };
 
-/// A folder with the command, and `home`, which belongs to a user that no other test has.
+/// A folder with the command and a `home`, which belongs to a user ID that no other test uses.
 struct Machine {
     folder: TempDir,
     user: u32,
@@ -36,11 +36,15 @@ impl Machine {
         machine
     }
 
-    /// A shell line of root's, with the user's `HOME`, as under `sudo -E`. `$AS_USER` changes the user.
+    /// Returns a command that runs `line` as root with the user's `HOME`, as under `sudo -E`.
+    /// `$AS_USER` switches to the user.
     fn shell(&self, line: &str) -> Command {
-        let (folder, user) = (self.folder.path().display(), self.user);
+        let folder = self.folder.path().display();
+        let user = self.user;
         let mut command = Command::new(if geteuid().is_root() { "env" } else { "sudo" });
-        command.args((!geteuid().is_root()).then_some(["-n", "env"]).into_iter().flatten());
+        if !geteuid().is_root() {
+            command.args(["-n", "env"]);
+        }
         command.args([
             "-i".to_owned(),
             format!("PATH={folder}:/usr/bin:/bin"),
@@ -69,6 +73,7 @@ impl Machine {
         run
     }
 
+    /// Lists the files in `home`, with their owners, sizes and times.
     fn home(&self) -> String {
         self.expect("find home -printf '%p %U %s %T@\\n' | sort", 0)
     }
@@ -81,7 +86,7 @@ impl Drop for Machine {
 }
 
 #[test]
-fn a_question_creates_nothing() {
+fn read_only_commands_create_nothing() {
     let machine = Machine::new();
     machine.expect("$AS_USER touch home/app.db", 0);
     let before = machine.home();
@@ -106,7 +111,8 @@ fn a_question_creates_nothing() {
 
 #[test]
 fn root_leaves_nothing_in_the_home_of_another_user() {
-    let (machine, server) = (Machine::new(), Server::start(&[]));
+    let machine = Machine::new();
+    let server = Server::start(&[]);
     machine.expect("mkdir elsewhere && $AS_USER ln -s ../elsewhere home/out && ln -s home in", 0);
     let before = machine.home();
     machine.expect(&format!("tenure run --store {} job true", server.url()), 0);
@@ -193,7 +199,8 @@ fn two_users_are_told_how_to_share_a_lock() {
 
 #[test]
 fn a_resource_limit_gives_an_exit_code_and_leaves_no_lock() {
-    let (machine, server) = (Machine::new(), Server::start(&[]));
+    let machine = Machine::new();
+    let server = Server::start(&[]);
     let limits =
         (1..=7).map(|n| format!("nproc={n}")).chain((5..=19).map(|n| format!("nofile={n}")));
     let by_name = server.url().replace("127.0.0.1", "localhost");
@@ -202,10 +209,11 @@ fn a_resource_limit_gives_an_exit_code_and_leaves_no_lock() {
         for limit in limits.clone() {
             let line = format!("$AS_USER prlimit --{limit} tenure run --store {store} job true");
             let mut run = Running::of(&mut machine.shell(&line));
-            let (told, code) = (run.rest_told().concat(), run.code());
+            let errors = run.rest_of_stderr().concat();
+            let code = run.code();
             assert!(
-                [0, 69, 71, 126].contains(&code) && !told.contains("panicked"),
-                "{line}: {told}"
+                [0, 69, 71, 126].contains(&code) && !errors.contains("panicked"),
+                "{line}: {errors}"
             );
             machine.expect(&format!("$AS_USER tenure status --store {store} job"), 0);
             codes.push(code);
@@ -214,7 +222,7 @@ fn a_resource_limit_gives_an_exit_code_and_leaves_no_lock() {
     }
     let line = "$AS_USER prlimit --fsize=0 tenure run --store sqlite:home/locks.db job true";
     let mut run = Running::of(&mut machine.shell(line));
-    run.tells("ulimit -f");
+    run.expect_stderr("ulimit -f");
     assert_eq!(run.code(), 71);
     // The file that remembers the token cannot be written. The command gets the signal as usual.
     let line =

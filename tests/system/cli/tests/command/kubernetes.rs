@@ -8,7 +8,7 @@ use std::{
 use tenure_servers::kubernetes::{self, Scheduler};
 
 use crate::{
-    checks::{Fence, serves},
+    checks::{Fence, check_commands},
     support::{Home, stdout},
 };
 
@@ -28,16 +28,18 @@ fn until_it_leads(scheduler: &Scheduler) {
 
 #[test]
 fn elect_and_the_scheduler_never_lead_at_once_and_follow_each_other() {
-    let ([_etcd, api], home) = (kubernetes::start().unwrap(), Home::new());
+    let [_etcd, api] = kubernetes::start().unwrap();
+    let home = Home::new();
     let url = kubernetes::url(api.port(), home.folder.path());
-    serves(&url, Fence::Its);
-    let (ttl, leading) = (format!("{TTL}s"), home.folder.path().join("leading"));
+    check_commands(&url, Fence::Supported);
+    let ttl = format!("{TTL}s");
+    let leading = home.folder.path().join("leading");
     let elect = || {
         let work =
             ["sh", "-c", "touch $0; echo $TENURE_TOKEN; sleep 1000", leading.to_str().unwrap()];
         home.start([&["elect", "--store", &url, "--ttl", &ttl, LEASE, "--"], &work[..]].concat())
     };
-    // No event says that a candidate has not taken over.
+    // No event shows that a candidate has not become the leader, so the test has to wait.
     let outlast_the_ttl = || sleep(Duration::from_secs(2 * TTL));
 
     let mut first = elect();

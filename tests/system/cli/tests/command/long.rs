@@ -36,7 +36,7 @@ const FATES: [&str; 7] = [
     "failure killed success",
 ];
 
-/// Meets the next fate, or logs `extra` if the period should be over.
+/// A job that acts out the next entry of its fates, or logs `extra` if the period should be over.
 const JOB: &str = r#"
     log=$1; shift; touch "$log"; shift $(wc -l < "$log"); fate=${1:-extra}
     sleep 0.3; echo $fate >> "$log"
@@ -62,7 +62,8 @@ fn five_machines_succeed_once_in_each_of_twenty_periods() {
 /// supplies. The schedule pauses until a period's runs have ended, so a slow machine only takes longer.
 fn periods(store: &str) {
     let deployment = find(store).unwrap().start().unwrap();
-    let (url, machines) = (deployment.url(), SKEWS_MS.map(|_| Home::new()));
+    let url = deployment.url();
+    let machines = SKEWS_MS.map(|_| Home::new());
     assert!(machines[0].output(["store", "init", &url]).status.success());
     for (period, fates) in (0..20).zip(FATES.iter().cycle()) {
         let log = machines[0].folder.path().join(format!("period-{period}"));
@@ -91,7 +92,8 @@ fn periods(store: &str) {
 #[test]
 #[ignore = "part of the long suite"]
 fn list_reads_100_000_locks_in_bounded_memory() {
-    let (server, home) = (Server::start(&["--appendfsync", "no"]), Home::new());
+    let server = Server::start(&["--appendfsync", "no"]);
+    let home = Home::new();
     let url = server.url();
     let _original = home.hold(&["--store", &url, "--ttl", "1h", "original"]);
     let copy = "for i = 1, 100000 do redis.call('COPY', 'original', 'copy-' .. i) end";
@@ -107,7 +109,8 @@ fn list_reads_100_000_locks_in_bounded_memory() {
             let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
             peak.trim_end_matches("kB").trim().parse::<u64>().unwrap()
         };
-        let (early, late) = (peak_after(5_000), peak_after(90_000));
+        let early = peak_after(5_000);
+        let late = peak_after(90_000);
         println!("{format:?}: {early} kB after 5,000 locks, {late} kB after 95,000");
         assert!(late < early + 4_000 && late < 64_000, "from {early} kB to {late} kB");
         assert_eq!(lines.count(), 5_000 + headings);
@@ -128,7 +131,7 @@ fn process_1_reaps_orphans_and_forwards_signals() {
             "rm -f fifo; mkfifo fifo; exec unshare -rpf --mount-proc --kill-child sh -c '{script}'"
         );
         let mut container = Running::of(&mut home.shell(&line));
-        container.tells(started);
+        container.expect_stderr(started);
         fs::write(home.folder.path().join("fifo"), "\n").unwrap();
         while container.line() != "made" {}
 

@@ -6,7 +6,8 @@ use crate::support::{Home, stderr};
 
 #[test]
 fn a_refused_login_names_the_file_that_was_used_or_skipped() {
-    let (server, home) = (mariadb::start(&[]).unwrap(), Home::new());
+    let server = mariadb::start(&[]).unwrap();
+    let home = Home::new();
     let url = format!("mysql://app@127.0.0.1:{}/app", server.port());
     for (text, mode, expected) in [
         ("[client]\nPassword=hunter2", 600, "the password is from ~/.my.cnf, line 2"),
@@ -15,8 +16,8 @@ fn a_refused_login_names_the_file_that_was_used_or_skipped() {
         ("password=hunter2", 600, "skipped ~/.my.cnf, line 1: expected a group"),
     ] {
         let line = format!("echo '{text}' >.my.cnf; chmod {mode} .my.cnf; tenure status job");
-        let said = stderr(&home.shell(&line).env("TENURE_STORE", &url).output().unwrap());
-        let said = said.replace(home.folder.path().to_str().unwrap(), "~");
-        assert!(said.contains(expected) && !said.contains("hunter2"), "{said}");
+        let message = stderr(&home.shell(&line).env("TENURE_STORE", &url).output().unwrap());
+        let message = message.replace(home.folder.path().to_str().unwrap(), "~");
+        assert!(message.contains(expected) && !message.contains("hunter2"), "{message}");
     }
 }

@@ -21,7 +21,7 @@ fn waits_for_promotion(urls: &[String], cause: &str, promote: impl FnOnce()) {
             assert!(stderr(&refused).contains(cause), "{}", stderr(&refused));
         }
         let mut run = home.start(["run", "--json", "--store", url, "-w", "1h", "n", "echo", "ran"]);
-        assert!(run.tells("no_answer").contains(cause));
+        assert!(run.expect_stderr("no_answer").contains(cause));
         run
     });
     let waiters: Vec<_> = waiters.collect();
@@ -37,7 +37,9 @@ fn wait_covers_a_postgres_standby() {
     succeed(&mut Home::new().tenure(["store", "init", &url("postgres", &[primary.port()])]));
     let standby = postgres::standby_of(&primary).unwrap();
     let urls = ["postgres", "postgres+advisory"].map(|scheme| url(scheme, &[standby.port()]));
-    waits_for_promotion(&urls, "standby", || drop(psql(&standby, "SELECT pg_promote()")));
+    waits_for_promotion(&urls, "standby", || {
+        psql(&standby, "SELECT pg_promote()");
+    });
 }
 
 #[test]
@@ -48,13 +50,18 @@ fn wait_covers_a_read_only_mysql_and_a_replica() {
         succeed(&mut Home::new().tenure(["store", "init", url]));
     }
     mysql(&server, "SET GLOBAL read_only = ON");
-    waits_for_promotion(&urls, "read_only", || drop(mysql(&server, "SET GLOBAL read_only = OFF")));
+    waits_for_promotion(&urls, "read_only", || {
+        mysql(&server, "SET GLOBAL read_only = OFF");
+    });
+
     // Replication is never started.
     mysql(
         &server,
         "CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = 1, MASTER_USER = 'none'",
     );
-    waits_for_promotion(&urls, "replica", || drop(mysql(&server, "RESET SLAVE ALL")));
+    waits_for_promotion(&urls, "replica", || {
+        mysql(&server, "RESET SLAVE ALL");
+    });
 }
 
 #[test]
@@ -80,9 +87,9 @@ fn wait_covers_an_etcd_learner() {
     });
 }
 
-/// Checks that `url` serves while `first`, its first host, hangs: a new client, and a holder that
-/// connected before.
-fn passes_over(url: &str, first: &Server) {
+/// Checks that `url` keeps working while `first`, its first host, hangs: for a new client, and for
+/// a holder that connected before.
+fn skips_hung_host(url: &str, first: &Server) {
     let home = Home::new();
     succeed(&mut home.tenure(["store", "init", url]));
     let script = "echo up; until [ -e \"$XDG_STATE_HOME/end\" ]; do sleep 0.1; done";
@@ -94,7 +101,7 @@ fn passes_over(url: &str, first: &Server) {
     let waited = home.output(["run", "--store", url, "-w", "33s", "b", "true"]);
     assert_eq!(waited.status.code(), Some(75), "{}", stderr(&waited));
     std::fs::write(home.folder.path().join("end"), "").unwrap();
-    assert_eq!(holder.code(), 0, "{:?}", holder.rest_told());
+    assert_eq!(holder.code(), 0, "{:?}", holder.rest_of_stderr());
 }
 
 fn ports<'a>(servers: impl IntoIterator<Item = &'a Server>) -> Vec<u16> {
@@ -108,22 +115,23 @@ fn a_hung_etcd_member_is_passed_over() {
         let status = succeed(etcd::etcdctl(member.port()).args(["endpoint", "status"]));
         status.split(", ").nth(4) == Some("true")
     });
-    passes_over(&url("etcd", &ports(&members)), &members[0]);
+    skips_hung_host(&url("etcd", &ports(&members)), &members[0]);
 }
 
 #[test]
 fn a_hung_zookeeper_server_is_passed_over() {
     let mut servers = zookeeper::ensemble(&["maxSessionTimeout=30000"]).unwrap();
     servers.sort_by_cached_key(zookeeper::leads);
-    passes_over(&url("zookeeper", &ports(&servers)), &servers[0]);
+    skips_hung_host(&url("zookeeper", &ports(&servers)), &servers[0]);
 }
 
 #[test]
 fn a_hung_postgres_host_is_passed_over_and_named() {
     let primary = postgres::start(&[]).unwrap();
     let standby = postgres::standby_of(&primary).unwrap();
-    let (both, home) = (url("postgres", &ports([&standby, &primary])), Home::new());
-    passes_over(&both, &standby);
+    let both = url("postgres", &ports([&standby, &primary]));
+    let home = Home::new();
+    skips_hung_host(&both, &standby);
     let with_ips = format!("{both}?hostaddr=127.0.0.1,127.0.0.1");
     succeed(&mut home.tenure(["run", "--store", &with_ips, "-n", "a", "true"]));
 
@@ -139,18 +147,18 @@ fn a_hung_sentinel_is_passed_over() {
     let group = redis_sentinel::Group::start(&[], Duration::from_secs(600)).unwrap();
     let other = redis::start_sentinel(&group.servers[0]).unwrap();
     let sentinels = url("redis+sentinel", &ports([&other, &group.sentinel]));
-    passes_over(&format!("{sentinels}/watched"), &other);
+    skips_hung_host(&format!("{sentinels}/watched"), &other);
 }
 
 #[test]
 fn a_hung_cluster_seed_is_passed_over() {
     let nodes = redis_cluster::start(3, &[]).unwrap();
     let replica = redis_cluster::start_replica(&nodes[0]).unwrap();
-    passes_over(&url("redis", &ports([&replica, &nodes[0]])), &replica);
+    skips_hung_host(&url("redis", &ports([&replica, &nodes[0]])), &replica);
 }
 
 #[test]
 fn a_hung_redlock_server_is_passed_over() {
     let servers = [(); 3].map(|()| redis::start(&[]).unwrap());
-    passes_over(&url("redlock", &ports(&servers)), &servers[0]);
+    skips_hung_host(&url("redlock", &ports(&servers)), &servers[0]);
 }

@@ -11,7 +11,8 @@ use crate::{
 fn a_holder_is_found_and_its_grant_broken() {
     for store in ["redis", "postgres", "etcd"] {
         let deployment = find(store).unwrap().start().unwrap();
-        let (home, url) = (Home::new(), deployment.url());
+        let home = Home::new();
+        let url = deployment.url();
         let tenure = |line: &str| home.shell(line).env("TENURE_STORE", &url).output().unwrap();
         let token =
             || home.objects(&["status", "--json", "--store", &url, "n"])[0]["token"].clone();
@@ -41,7 +42,8 @@ fn a_holder_is_found_and_its_grant_broken() {
 fn a_lock_that_was_broken_before_the_release_gives_a_warning() {
     for store in ["redis", "etcd"] {
         let deployment = find(store).unwrap().start().unwrap();
-        let (home, url) = (Home::new(), deployment.url());
+        let home = Home::new();
+        let url = deployment.url();
         let job = format!("tenure break n --store {url} --token $TENURE_TOKEN 2>&1; exit 3");
         let line = format!("tenure run --store {url} --ttl 1h n -- sh -c '{job}'");
         let output = home.shell(&line).output().unwrap();
@@ -54,15 +56,16 @@ fn a_lock_that_was_broken_before_the_release_gives_a_warning() {
 #[test]
 fn break_frees_exactly_one_permit() {
     let deployment = find("postgres").unwrap().start().unwrap();
-    let (home, url) = (Home::new(), deployment.url());
+    let home = Home::new();
+    let url = deployment.url();
     let tenure = |line: &str| home.shell(line).env("TENURE_STORE", &url).output().unwrap();
     assert!(tenure("tenure store init").status.success());
     let _holders =
         [(); 2].map(|()| home.hold(&["--store", &url, "--ttl", "1h", "--limit", "2", "n"]));
     assert_eq!(tenure("tenure break n --token 1").status.code(), Some(64));
     let secret = format!("{url}{}password=s3cr3t", if url.contains('?') { '&' } else { '?' });
-    let said = stderr(&tenure(&format!("tenure break --store '{secret}' n --token 1")));
-    assert!(said.contains("--token 1 --slot 1 n") && !said.contains("s3cr3t"), "{said}");
+    let message = stderr(&tenure(&format!("tenure break --store '{secret}' n --token 1")));
+    assert!(message.contains("--token 1 --slot 1 n") && !message.contains("s3cr3t"), "{message}");
     assert_eq!(tenure("tenure break n --token 2").status.code(), Some(77));
     assert!(tenure("tenure break n --token 1 --slot 1").status.success());
     let status = stdout(&tenure("tenure status n"));
@@ -75,7 +78,8 @@ fn break_frees_exactly_one_permit() {
 #[test]
 fn break_does_not_take_a_permits_shared_hold_for_a_reader() {
     let deployment = find("postgres").unwrap().start().unwrap();
-    let (home, url) = (Home::new(), deployment.url());
+    let home = Home::new();
+    let url = deployment.url();
     let tenure = |line: &str| home.shell(line).env("TENURE_STORE", &url).output().unwrap();
     assert!(
         tenure("tenure store init && psql -c 'DROP TABLE tenure_v1_holder' $TENURE_STORE")
@@ -96,7 +100,8 @@ fn break_does_not_take_a_permits_shared_hold_for_a_reader() {
 fn a_permit_needs_its_slot_where_tokens_are_counted_for_each_name() {
     for store in ["postgres", "redis-cluster", "sqlite"] {
         let deployment = find(store).unwrap().start().unwrap();
-        let (home, url) = (Home::new(), deployment.url());
+        let home = Home::new();
+        let url = deployment.url();
         let tenure = |line: &str| home.shell(line).output().unwrap();
         assert!(tenure(&format!("tenure store init '{url}'")).status.success());
         let _holder =
@@ -108,8 +113,8 @@ fn a_permit_needs_its_slot_where_tokens_are_counted_for_each_name() {
             let refused = tenure(&line);
             assert_eq!(refused.status.code(), Some(64), "{store}: {}", stderr(&refused));
         }
-        let said = stderr(&tenure(&format!("tenure break --store '{url}' \"it's\" --token 1")));
-        let command = &said[said.find("tenure break").unwrap()..];
+        let message = stderr(&tenure(&format!("tenure break --store '{url}' \"it's\" --token 1")));
+        let command = &message[message.find("tenure break").unwrap()..];
         let freed = tenure(command);
         assert!(stdout(&freed).starts_with("freed"), "{command}: {}", stderr(&freed));
     }
@@ -119,7 +124,8 @@ fn a_permit_needs_its_slot_where_tokens_are_counted_for_each_name() {
 fn a_permit_needs_no_slot_where_all_names_share_a_counter() {
     for store in ["redis", "etcd"] {
         let deployment = find(store).unwrap().start().unwrap();
-        let (home, url) = (Home::new(), deployment.url());
+        let home = Home::new();
+        let url = deployment.url();
         let _holder = home.hold(&["--store", &url, "--ttl", "1h", "--limit", "2", "n"]);
         let token = home.objects(&["status", "--json", "--store", &url, "n"])[0]["token"].take();
         let freed = home.output(["break", "--store", &url, "n", "--token", &token.to_string()]);
@@ -130,7 +136,8 @@ fn a_permit_needs_no_slot_where_all_names_share_a_counter() {
 #[test]
 fn a_store_without_a_feature_says_so() {
     let deployment = find("redlock").unwrap().start().unwrap();
-    let (home, url) = (Home::new(), deployment.url());
+    let home = Home::new();
+    let url = deployment.url();
     let tenure = |line: &str| home.shell(line).env("TENURE_STORE", &url).output().unwrap();
     for (line, cause) in [
         ("tenure run -s n true", "--shared cannot be used"),
@@ -151,10 +158,11 @@ fn a_store_without_a_feature_says_so() {
 
 #[test]
 fn a_nested_run_recognises_its_store_under_another_address() {
-    let (server, home) = (Server::start(&[]), Home::new());
+    let server = Server::start(&[]);
+    let home = Home::new();
     let url = server.url();
     let line = format!("tenure run --store {url} n tenure run --store {url}/0 n echo ran");
     let mut run = Running::of(&mut home.shell(&line));
-    run.tells("the wait would never end");
+    run.expect_stderr("the wait would never end");
     assert_eq!(run.code(), 75);
 }

@@ -20,7 +20,8 @@ const NEW: &str = "1600000000";
 /// command's output and the final record.
 #[expect(clippy::disallowed_methods, reason = "this test does not fork")]
 async fn reset(meanwhile: &'static str, reply: Option<&'static [u8]>) -> (Output, String) {
-    let (home, server) = (Home::new(), Arc::new(Server::start(&[])));
+    let home = Home::new();
+    let server = Arc::new(Server::start(&[]));
     assert!(
         home.output(["fence", "install", "--store", &server.url(), "n~done", OLD]).status.success()
     );
@@ -28,7 +29,10 @@ async fn reset(meanwhile: &'static str, reply: Option<&'static [u8]>) -> (Output
     let once = Mutex::new(Some(Arc::clone(&server)));
     proxy.intercept(move |request| {
         let is_write = String::from_utf8_lossy(request).contains(&format!("\n{NEW}\r"));
-        let server = once.lock().unwrap().take_if(|_| is_write)?;
+        if !is_write {
+            return None;
+        }
+        let server = once.lock().unwrap().take()?;
         let script = "return redis.call('SET',redis.call('KEYS','*~done')[1],ARGV[1])";
         assert_eq!(server.ask(&format!("EVAL {script:?} 0 {meanwhile}")), "+OK");
         reply.map(<[u8]>::to_vec)

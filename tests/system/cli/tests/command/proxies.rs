@@ -11,7 +11,8 @@ use crate::{sql_clients::succeed, support::Home};
 fn jobs_run_through_pgpool_and_leave_no_backend_behind() {
     let primary = postgres::start(&[]).unwrap();
     let standby = postgres::standby_of(&primary).unwrap();
-    let (first, second) = ((&primary, 0), (&standby, 1));
+    let first = (&primary, 0);
+    let second = (&standby, 1);
     for backends in [[first, second], [second, first]] {
         let pool = pgpool::start(&backends, "").unwrap();
         for scheme in ["postgres", "postgres+advisory"] {
@@ -34,15 +35,22 @@ fn jobs_run_through_the_grpc_proxy() {
 
 /// One job with two locks outlasts its TTL, while six workers take turns on a third lock.
 fn run_jobs(url: &str) {
-    let (home, folder) = (Home::new(), tempfile::tempdir().unwrap());
+    let home = Home::new();
+    let folder = tempfile::tempdir().unwrap();
     let options = ["run", "--store", url, "--ttl", "12s", "--wait", "60s"];
-    let run = |job: &[&str]| drop(succeed(home.tenure(options).args(job)));
+    let run = |job: &[&str]| {
+        succeed(home.tenure(options).args(job));
+    };
     let marker = folder.path().join("running");
     let exclusive = r#"mkdir "$0" && sleep 0.02 && rmdir "$0""#;
-    let turn = ["turns", "--", "sh", "-c", exclusive, marker.to_str().unwrap()];
+    let contended_job = ["turns", "--", "sh", "-c", exclusive, marker.to_str().unwrap()];
     thread::scope(|scope| {
         for _ in 0..6 {
-            scope.spawn(|| (0..15).for_each(|_| run(&turn)));
+            scope.spawn(|| {
+                for _ in 0..15 {
+                    run(&contended_job);
+                }
+            });
         }
         run(&["--also", "second", "first", "--", "sleep", "14"]);
     });

@@ -19,6 +19,7 @@ fn recipe(language: &str, server: &Server) -> String {
     block.replace("redis://redis.example", &server.url()).replace("/usr/local/bin/", "bin/")
 }
 
+/// Creates a home folder in which `bin/PROGRAM` runs `script`.
 fn machine(program: &str, script: &str) -> Home {
     let home = Home::new();
     assert!(home.shell("true").status().unwrap().success());
@@ -54,7 +55,7 @@ fn the_crontab_waits_out_a_failover_at_the_scheduled_minute() {
     let home = machine("backup.sh", "echo ran");
     server.kill();
     let mut run = Running::of(home.shell(&command).env("TENURE_STORE", server.url()));
-    run.tells("still waiting");
+    run.expect_stderr("still waiting");
     server.restart().unwrap();
     assert_eq!((run.line(), run.code()), ("ran".to_owned(), 0));
 }
@@ -71,7 +72,7 @@ fn the_systemd_unit_hands_over_when_it_is_stopped() {
     let mut first = start(&homes[0]);
     assert_eq!(first.line(), "leading");
     let mut second = start(&homes[1]);
-    second.tells("waiting for");
+    second.expect_stderr("waiting for");
     first.stop();
     assert_eq!(setting("SuccessExitStatus="), "143");
     assert_eq!(second.line(), "leading");
@@ -89,7 +90,7 @@ fn the_entry_point_waits_for_its_store() {
     server.kill();
     let command = format!("exec {} {}", words("ENTRYPOINT "), words("CMD "));
     let mut container = Running::of(home.shell(&command).env("TENURE_STORE", server.url()));
-    container.tells("still waiting");
+    container.expect_stderr("still waiting");
     server.restart().unwrap();
     assert_eq!(container.line(), "working");
     container.stop();

@@ -30,10 +30,11 @@ fn runs_permits_and_periods(home: &Home, url: &str) {
         ("tenure run job -- tenure status --store $TENURE_STORE job", "and --no-wait within 1 min"),
     ] {
         let output = output(home, url, line);
-        let (printed, said) = (stdout(&output), stderr(&output));
-        assert!(printed.contains(expected), "{line}: {printed}{said}");
-        assert!(!said.contains("warning") && !said.contains("denied"), "{line}: {said}");
-        assert_eq!(output.status.code(), Some(if expected == "ran" { 0 } else { 75 }), "{said}");
+        let printed = stdout(&output);
+        let errors = stderr(&output);
+        assert!(printed.contains(expected), "{line}: {printed}{errors}");
+        assert!(!errors.contains("warning") && !errors.contains("denied"), "{line}: {errors}");
+        assert_eq!(output.status.code(), Some(if expected == "ran" { 0 } else { 75 }), "{errors}");
     }
 }
 
@@ -44,12 +45,12 @@ fn outlasts_a_restart(home: &Home, url: &str, server: &mut Server) {
     assert_eq!(holder.line(), "held");
     let wait = "exec tenure run --json --wait 1h restart echo ran";
     let mut early = start(home, url, wait);
-    early.tells("waiting");
+    early.expect_stderr("waiting");
     server.kill();
     let mut late = start(home, url, wait);
-    late.tells("no_answer");
+    late.expect_stderr("no_answer");
     server.restart().unwrap();
-    late.tells("waiting");
+    late.expect_stderr("waiting");
     fs::write(home.folder.path().join("done"), "").unwrap();
     assert_eq!(holder.code(), 0);
     for waiter in [&mut early, &mut late] {
@@ -59,7 +60,8 @@ fn outlasts_a_restart(home: &Home, url: &str, server: &mut Server) {
 
 #[test]
 fn the_documented_policy_covers_permits_periods_and_a_restart() {
-    let (mut minio, home) = (s3::start_minio().unwrap(), Home::new());
+    let mut minio = s3::start_minio().unwrap();
+    let home = Home::new();
     let root = s3::url(minio.port(), "locks");
     assert!(output(&home, &root, "tenure store init $TENURE_STORE").status.success());
     let policy = s3::documented_policy("locks").unwrap();
@@ -70,7 +72,8 @@ fn the_documented_policy_covers_permits_periods_and_a_restart() {
 
 #[test]
 fn the_documented_role_covers_permits_periods_and_a_restart() {
-    let ([_etcd, mut api], home) = (kubernetes::start().unwrap(), Home::new());
+    let [_etcd, mut api] = kubernetes::start().unwrap();
+    let home = Home::new();
     let url = kubernetes::url(api.port(), home.folder.path());
     runs_permits_and_periods(&home, &url);
 
@@ -85,7 +88,8 @@ fn the_documented_role_covers_permits_periods_and_a_restart() {
          {{{rule}, verbs: [get, update], resourceNames: [{names}]}}]"
     );
     kubernetes::grant(api.port(), "guest", &role).unwrap();
-    let (path, cluster) = (home.folder.path().join("guest"), kubernetes::cluster(api.port()));
+    let path = home.folder.path().join("guest");
+    let cluster = kubernetes::cluster(api.port());
     kubernetes::write_kubeconfig(&path, &cluster, &format!("token: {GUEST}")).unwrap();
     let limited = format!("k8s://?kubeconfig={}", path.display());
     let permit = "tenure run --limit 2 --slots-only job -- env TENURE_STORE=$TENURE_STORE";
@@ -105,7 +109,8 @@ fn the_documented_role_covers_permits_periods_and_a_restart() {
 
 #[test]
 fn an_endpoint_in_the_services_section_of_a_profile_gets_a_warning() {
-    let (minio, home) = (s3::start_minio().unwrap(), Home::new());
+    let minio = s3::start_minio().unwrap();
+    let home = Home::new();
     let explicit = s3::url(minio.port(), "locks");
     let (url, used) = explicit.split_once("&endpoint=").unwrap();
     let other = used.replace("127.0.0.1", "localhost");
@@ -130,12 +135,12 @@ fn an_endpoint_in_the_services_section_of_a_profile_gets_a_warning() {
         (&explicit, "tenure status job", 0, false),
     ] {
         let output = output(&home, url, &format!("AWS_CONFIG_FILE=config {line}"));
-        let said = stderr(&output);
-        assert_eq!(output.status.code(), Some(code), "{line}: {said}");
+        let errors = stderr(&output);
+        assert_eq!(output.status.code(), Some(code), "{line}: {errors}");
         assert_eq!(
-            said.contains("`services`") && said.contains("`endpoint`"),
+            errors.contains("`services`") && errors.contains("`endpoint`"),
             warns,
-            "{line}: {said}"
+            "{line}: {errors}"
         );
     }
 }

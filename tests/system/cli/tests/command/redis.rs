@@ -1,4 +1,4 @@
-//! `tenure run` on Redis: what happens to the command when the server, or tenure itself, is not there.
+//! `tenure run` on Redis: what happens to the command when the server or `tenure` itself fails.
 
 use std::{thread::sleep, time::Duration};
 
@@ -13,38 +13,41 @@ use crate::{
     support::{Home, Running, boottime_ms, stderr, stdout, until_gone},
 };
 
-/// Beats until it is killed, and so does a grandchild in a session of its own; TERM is told, and not
-/// obeyed. Standard output ends when the last of them is gone. Descriptor 9 never has anything to
-/// read: waiting for it costs less than a process that sleeps.
-const BEATING: &str = "\
+/// A script that prints heartbeats until it is killed, as does a grandchild in its own session. It
+/// reports TERM, but keeps running. Standard output ends when the last process is gone.
+///
+/// Descriptor 9 never has anything to read: a timed read of it is cheaper than running `sleep`.
+const HEARTBEAT_SCRIPT: &str = "\
     beat() { while :; do read now _ </proc/uptime; echo beat $now; read -t 0.02 -u 9; done; }; \
     export -f beat; exec 9<> <(:); \
     trap 'read now _ </proc/uptime; echo TERM $now' TERM; \
     setsid bash -c \"trap '' TERM; beat\" & beat";
 
-/// [`BEATING`] with the grandchild in the command's process group.
-fn beating_in_one_group() -> String {
-    BEATING.replace("setsid ", "")
+/// Returns [`HEARTBEAT_SCRIPT`] with the grandchild in the command's process group.
+fn heartbeat_script_in_one_group() -> String {
+    HEARTBEAT_SCRIPT.replace("setsid ", "")
 }
 
-/// How long a busy machine's shell may take to notice TERM and to tell the time, in milliseconds.
+/// How long a shell on a busy machine may take to handle TERM and print the time, in milliseconds.
 const SLOW_SHELL: u64 = 500;
 
+/// Returns the arguments for `tenure run` on `server`.
 fn run<'a>(server: &Server, options: &[&'a str], command: &[&'a str]) -> Vec<String> {
     let words = ["run".to_owned(), "--store".to_owned(), server.url()];
     let rest = options.iter().chain(&["--"]).chain(command).map(ToString::to_string);
     words.into_iter().chain(rest).collect()
 }
 
-/// The time in "beat 12.34" or "TERM 12.34", in milliseconds of the clock that leases are timed by.
+/// Parses the time in "beat 12.34" or "TERM 12.34", as milliseconds of the clock that times leases.
 fn time_of(line: &str) -> u64 {
     let seconds = line.split_once(' ').and_then(|(_, seconds)| seconds.parse::<f64>().ok());
     (seconds.expect("a line should be a word and a time") * 1_000.0) as u64
 }
 
-/// Reads until all that beats is gone: when TERM came, and when the last beat did.
-fn listen(run: &mut Running) -> (Option<u64>, u64) {
-    let (mut term, mut last) = (None, 0);
+/// Reads heartbeats until the job is gone. Returns the times of the first TERM and the last line.
+fn read_heartbeats(run: &mut Running) -> (Option<u64>, u64) {
+    let mut term = None;
+    let mut last = 0;
     let give_up = boottime_ms() + 20_000;
     while let Some(line) = run.next_line() {
         let time = time_of(&line);
@@ -58,7 +61,7 @@ fn listen(run: &mut Running) -> (Option<u64>, u64) {
 }
 
 #[test]
-fn a_command_may_take_longer_than_the_term() {
+fn command_may_run_longer_than_the_ttl() {
     let server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "12s", "job"];
@@ -68,55 +71,55 @@ fn a_command_may_take_longer_than_the_term() {
 
 #[test]
 fn a_silent_server_ends_the_command_by_the_deadline() {
-    check_silent_server(BEATING);
+    check_silent_server(HEARTBEAT_SCRIPT);
 }
 
 #[test]
 fn a_silent_server_ends_a_process_group_by_the_deadline() {
-    check_silent_server(&beating_in_one_group());
+    check_silent_server(&heartbeat_script_in_one_group());
 }
 
-fn check_silent_server(beating: &str) {
+fn check_silent_server(heartbeats: &str) {
     let server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "4s", "--grace", "1s", "--json", "job"];
-    let mut holder = home.start(run(&server, &options, &["bash", "-c", beating]));
+    let mut holder = home.start(run(&server, &options, &["bash", "-c", heartbeats]));
     holder.line();
     let silent = boottime_ms();
     server.freeze();
-    let (term, last) = listen(&mut holder);
-    // Whatever was acknowledged was sent before the server fell silent, so the deadline is not later
-    // than 4 s after that.
+    let (term, last) = read_heartbeats(&mut holder);
+    // Every acknowledged request was sent before the server froze, so the deadline is at most 4 s
+    // after that.
     let term = term.expect("TERM should come before KILL");
     assert!(term <= silent + 3_000 + SLOW_SHELL, "TERM came after {} ms", term - silent);
     assert!(last <= silent + 4_000, "it still ran after {} ms", last - silent);
     assert!(last > term, "there was no grace after TERM");
     assert_eq!(holder.code(), 70);
-    let told = holder.rest_told().join("\n");
+    let text = holder.rest_of_stderr().join("\n");
     for event in ["acquired", "at_risk", "stopping"] {
-        assert!(told.contains(&format!(r#""event":"{event}""#)), "{event} is not in {told}");
+        assert!(text.contains(&format!(r#""event":"{event}""#)), "{event} is not in {text}");
     }
 }
 
 #[test]
 fn a_stopped_tenure_does_not_outlive_its_lease() {
-    check_stopped_tenure(BEATING);
+    check_stopped_tenure(HEARTBEAT_SCRIPT);
 }
 
 #[test]
 fn a_stopped_tenures_process_group_does_not_outlive_its_lease() {
-    check_stopped_tenure(&beating_in_one_group());
+    check_stopped_tenure(&heartbeat_script_in_one_group());
 }
 
-fn check_stopped_tenure(beating: &str) {
+fn check_stopped_tenure(heartbeats: &str) {
     let server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "4s", "--grace", "1s", "job"];
-    let mut holder = home.start(run(&server, &options, &["bash", "-c", beating]));
+    let mut holder = home.start(run(&server, &options, &["bash", "-c", heartbeats]));
     holder.line();
     let stopped = boottime_ms();
     holder.signal(Signal::SIGSTOP);
-    let (term, last) = listen(&mut holder);
+    let (term, last) = read_heartbeats(&mut holder);
     let term = term.expect("TERM should come before KILL");
     assert!(term <= stopped + 3_000 + SLOW_SHELL, "TERM came after {} ms", term - stopped);
     assert!(last <= stopped + 4_000, "it still ran after {} ms", last - stopped);
@@ -126,31 +129,31 @@ fn check_stopped_tenure(beating: &str) {
 
 #[test]
 fn a_stopped_watchdog_is_replaced_by_tenure_itself() {
-    check_stopped_watchdog(BEATING);
+    check_stopped_watchdog(HEARTBEAT_SCRIPT);
 }
 
 #[test]
 fn a_stopped_watchdogs_process_group_is_killed_by_the_deadline() {
-    check_stopped_watchdog(&beating_in_one_group());
+    check_stopped_watchdog(&heartbeat_script_in_one_group());
 }
 
-fn check_stopped_watchdog(beating: &str) {
+fn check_stopped_watchdog(heartbeats: &str) {
     let server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "4s", "--grace", "1s", "job"];
-    let script = format!("echo $PPID; {beating}");
+    let script = format!("echo $PPID; {heartbeats}");
     let mut holder = home.start(run(&server, &options, &["bash", "-c", &script]));
     let watchdog = Pid::from_raw(holder.line().parse().unwrap());
     let silent = boottime_ms();
     kill(watchdog, Signal::SIGSTOP).unwrap();
     server.freeze();
-    let (_, last) = listen(&mut holder);
+    let (_, last) = read_heartbeats(&mut holder);
     assert!(last <= silent + 4_000, "it still ran after {} ms", last - silent);
     assert_eq!(holder.code(), 70);
 }
 
 #[test]
-fn a_command_that_listens_ends_in_the_grace() {
+fn command_that_handles_term_ends_in_the_grace_period() {
     let server = Server::start(&[]);
     let home = Home::new();
     let script = "trap 'echo bye; exit 0' TERM; echo held; while :; do sleep 0.01; done";
@@ -160,15 +163,15 @@ fn a_command_that_listens_ends_in_the_grace() {
     // From here on each renewal is refused.
     assert_eq!(server.ask("ACL SETUSER default -evalsha -eval"), "+OK");
     for event in ["a renewal failed", "stopping the command"] {
-        let told = holder.tells(event);
-        assert!(told.contains("NOPERM"), "{told}");
+        let text = holder.expect_stderr(event);
+        assert!(text.contains("NOPERM"), "{text}");
     }
     assert_eq!(holder.line(), "bye");
-    assert_eq!(holder.code(), 70, "it was stopped, whatever it says itself");
+    assert_eq!(holder.code(), 70, "it was stopped, whatever its own exit code");
 }
 
 #[test]
-fn a_killed_holders_lease_ends_with_its_term() {
+fn killed_holders_lease_expires_after_its_ttl() {
     let server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "12s", "job"];
@@ -176,15 +179,17 @@ fn a_killed_holders_lease_ends_with_its_term() {
     let mut holder = home.start(run(&server, &options, &["bash", "-c", script]));
     let pids = [holder.line(), holder.line()];
     let mut next = home.start(run(&server, &options, &["sh", "-c", "echo $TENURE_TOKEN"]));
-    assert!(next.tells("waiting for \"job\": held by pid").contains("(token 1)"));
+    assert!(next.expect_stderr("waiting for \"job\": held by pid").contains("(token 1)"));
     holder.signal(Signal::SIGKILL);
-    assert_eq!(holder.rest(), [""; 0], "the command ends with tenure, not with the term");
-    pids.iter().for_each(|pid| until_gone(pid));
+    assert_eq!(holder.rest(), [""; 0], "the command ends with tenure, not after the TTL");
+    for pid in &pids {
+        until_gone(pid);
+    }
     assert_eq!(next.line(), "2");
 }
 
 #[test]
-fn a_flushed_script_and_a_restart_lose_nothing() {
+fn lease_survives_a_script_flush_and_a_restart() {
     let mut server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "12s", "--json", "job"];
@@ -194,6 +199,8 @@ fn a_flushed_script_and_a_restart_lose_nothing() {
     server.kill();
     sleep(Duration::from_secs(3));
     server.restart().unwrap();
+
+    // Wait for a renewal, which raises the key's TTL.
     let mut left = server.time_to_live("job");
     loop {
         let now = server.time_to_live("job");
@@ -204,13 +211,14 @@ fn a_flushed_script_and_a_restart_lose_nothing() {
         left = now;
         sleep(Duration::from_millis(20));
     }
+
     holder.signal(Signal::SIGTERM);
     assert_eq!(holder.code(), 143);
     assert_eq!(server.time_to_live("job"), -2, "and it was released");
 }
 
 #[test]
-fn a_server_that_forgot_everything_is_told_to_the_next_holder() {
+fn data_loss_is_reported_to_the_next_holder() {
     let server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "12s", "--json", "job"];
@@ -219,21 +227,21 @@ fn a_server_that_forgot_everything_is_told_to_the_next_holder() {
     let mut holder = home.start(run(&server, &options, &["sh", "-c", "echo held; sleep 1000"]));
     holder.line();
     assert_eq!(server.ask("FLUSHALL"), "+OK");
-    let lost: Value = serde_json::from_str(&holder.tells(r#""event":"lost""#)).unwrap();
+    let lost: Value = serde_json::from_str(&holder.expect_stderr(r#""event":"lost""#)).unwrap();
     assert_eq!(lost["reason"], "gone");
     assert_eq!(holder.code(), 70);
 
     let next = home.output(run(&server, &options, &["true"]));
-    let told = stderr(&next);
-    let told = told.lines().find(|line| line.contains("token_went_back")).expect(&told);
-    let told: Value = serde_json::from_str(told).unwrap();
-    assert_eq!((&told["seen"], &told["got"]), (&2.into(), &1.into()));
+    let events = stderr(&next);
+    let event = events.lines().find(|line| line.contains("token_went_back")).expect(&events);
+    let event: Value = serde_json::from_str(event).unwrap();
+    assert_eq!((&event["seen"], &event["got"]), (&2.into(), &1.into()));
     assert_eq!(next.status.code(), Some(0));
     let warned = home.output(run(&server, &["-q", "job"], &["true"]));
     assert_eq!(stderr(&warned).lines().count(), 1, "{}", stderr(&warned));
     assert!(stderr(&warned).contains("warning"), "{}", stderr(&warned));
 
-    let file = told["file"].as_str().unwrap();
+    let file = event["file"].as_str().unwrap();
     assert!(stderr(&warned).contains(file), "{}", stderr(&warned));
     std::fs::remove_file(file).unwrap();
     let accepted = home.output(run(&server, &["-q", "job"], &["true"]));
@@ -241,7 +249,7 @@ fn a_server_that_forgot_everything_is_told_to_the_next_holder() {
 }
 
 #[test]
-fn a_state_folder_that_cannot_be_written_stops_nothing() {
+fn unwritable_state_folder_does_not_prevent_a_run() {
     let server = Server::start(&[]);
     let home = Home::new();
     let output = home
@@ -267,7 +275,7 @@ fn a_plain_client_and_tenure_exclude_each_other() {
 }
 
 #[test]
-fn a_password_reaches_nobody() {
+fn password_is_not_leaked() {
     let server = Server::start(&["--requirepass", "s3cret"]);
     let home = Home::new();
     let show = "tr '\\0' '\\n' </proc/$PPID/environ; tr '\\0' '\\n' </proc/$PPID/cmdline; env; \
@@ -291,11 +299,11 @@ fn a_password_reaches_nobody() {
 }
 
 #[test]
-fn doctor_and_status_look_at_the_server() {
+fn doctor_and_status_query_the_server() {
     let server = Server::start(&[]);
     let home = Home::new();
-    let told = stdout(&home.output(["doctor", &server.url()]));
-    assert!(told.contains("expiry:   a lock expires after its TTL"), "{told}");
+    let text = stdout(&home.output(["doctor", &server.url()]));
+    assert!(text.contains("expiry:   a lock expires after its TTL"), "{text}");
     let mut holder = home.start(run(&server, &["job"], &["sh", "-c", "echo held; sleep 1000"]));
     holder.line();
     let held = home.output(["status", "--json", "--store", &server.url(), "job"]);
@@ -306,14 +314,14 @@ fn doctor_and_status_look_at_the_server() {
 }
 
 #[test]
-fn a_server_that_takes_no_writes_is_told_of_while_waiting() {
+fn refused_writes_are_reported_while_waiting() {
     let server = Server::start(&["--min-replicas-to-write", "1"]);
     let home = Home::new();
     let mut waiting = home.start(run(&server, &["--quiet", "job"], &["echo", "done"]));
-    waiting.tells("waiting for \"job\"");
+    waiting.expect_stderr("waiting for \"job\"");
     server.ask("CONFIG SET min-replicas-to-write 0");
     assert_eq!(waiting.line(), "done");
-    assert_eq!(waiting.rest_told(), [""; 0], "once is enough");
+    assert_eq!(waiting.rest_of_stderr(), [""; 0], "it is reported only once");
 }
 
 #[test]
@@ -358,7 +366,8 @@ fn json_fields_are_unchanged() {
 
 #[test]
 fn run_warns_of_an_ignored_url_option_and_refuses_one_after_a_hash() {
-    let (home, server) = (Home::new(), Server::start(&[]));
+    let home = Home::new();
+    let server = Server::start(&[]);
     let run = |suffix: &str| {
         let store = format!("{}{suffix}", server.url());
         home.output(["run", "--store", &store, "job", "--", "echo", "ran"])

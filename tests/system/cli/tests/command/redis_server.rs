@@ -1,4 +1,4 @@
-//! A Redis server of a test's own.
+//! A private Redis server for one test.
 
 use std::{
     io::{BufRead as _, BufReader, Write as _},
@@ -8,7 +8,7 @@ use std::{
 
 use tenure_servers::redis;
 
-/// One that forgets nothing, over a restart neither.
+/// A server that syncs every write to disk, so that its data survives a restart.
 pub(crate) struct Server(tenure_servers::Server);
 
 impl Server {
@@ -21,7 +21,7 @@ impl Server {
         format!("redis://127.0.0.1:{}", self.port())
     }
 
-    /// The first line of the answer to a command without spaces in its arguments.
+    /// Sends an inline command, whose arguments have no spaces. Returns the reply's first line.
     pub(crate) fn ask(&self, command: &str) -> String {
         let mut connection = TcpStream::connect(("127.0.0.1", self.port())).unwrap();
         write!(connection, "{command}\r\n").unwrap();
@@ -30,7 +30,7 @@ impl Server {
         line.trim_end().to_owned()
     }
 
-    /// What is left of a key's life, in milliseconds.
+    /// Returns a key's remaining TTL in milliseconds, or -2 if the key does not exist.
     pub(crate) fn time_to_live(&self, key: &str) -> i64 {
         self.ask(&format!("PTTL {key}")).trim_start_matches(':').parse().unwrap()
     }

@@ -31,8 +31,8 @@ impl Host {
         self.path(name)
     }
 
-    /// Runs a job under each URL across `disturb`, which must end their connections. Each must
-    /// keep its lock and release it. `start` is shell text before the command.
+    /// Runs a job under each URL, and calls `disturb`, which must end their connections. Each job
+    /// must keep its lock and release it. `start` is shell text before the command.
     fn survives(&self, start: &str, urls: &[String], disturb: impl FnOnce()) {
         let _ = fs::remove_file(self.path("end"));
         let job = "'echo up; until [ -e end ]; do sleep 0.1; done'";
@@ -40,16 +40,16 @@ impl Host {
             let line =
                 format!("{start} tenure run --json --store '{url}' --ttl 60s n{number} -c {job}");
             let mut run = Running::of(&mut self.0.shell(&line));
-            assert_eq!(run.next_line().as_deref(), Some("up"), "{:?}", run.rest_told());
+            assert_eq!(run.next_line().as_deref(), Some("up"), "{:?}", run.rest_of_stderr());
             run
         });
         let jobs: Vec<_> = jobs.collect();
         disturb();
         self.write("end", "");
         for mut run in jobs {
-            let told = run.rest_told().join("\n");
-            assert!(told.contains(r#""confirmed":true"#), "{told}");
-            assert_eq!(run.code(), 0, "{told}");
+            let events = run.rest_of_stderr().join("\n");
+            assert!(events.contains(r#""confirmed":true"#), "{events}");
+            assert_eq!(run.code(), 0, "{events}");
         }
     }
 
@@ -85,8 +85,8 @@ impl Host {
 #[test]
 fn postgres_reads_its_password_files_again() {
     let rules = "host all postgres 127.0.0.1/32 trust\nhost all app 127.0.0.1/32 scram-sha-256";
-    let (host, mut server) =
-        (Host::new(), postgres::start_with(&[("pg_hba.conf", rules)], &[]).unwrap());
+    let host = Host::new();
+    let mut server = postgres::start_with(&[("pg_hba.conf", rules)], &[]).unwrap();
     succeed(&mut host.0.tenure(["store", "init", &url("postgres", &[server.port()])]));
     psql(&server, "CREATE USER app SUPERUSER");
     let rotate = |server: &Server, password: &str| {
@@ -111,7 +111,8 @@ fn postgres_reads_its_password_files_again() {
 
 #[test]
 fn mysql_reads_its_password_files_again() {
-    let (host, mut server) = (Host::new(), mariadb::start(&["--skip-name-resolve"]).unwrap());
+    let host = Host::new();
+    let mut server = mariadb::start(&["--skip-name-resolve"]).unwrap();
     succeed(&mut host.0.tenure(["store", "init", &url("mysql", &[server.port()])]));
     mysql(&server, "CREATE USER app; GRANT ALL ON *.* TO app");
     let rotate = |server: &Server, password: &str| {
@@ -137,13 +138,16 @@ fn set_redis_password(server: &Server, password: &str) {
 
 #[test]
 fn redis_sentinels_and_redlock_read_their_password_files_again() {
-    let (host, servers) = (Host::new(), [(); 4].map(|()| redis::start(&[]).unwrap()));
+    let host = Host::new();
+    let servers = [(); 4].map(|()| redis::start(&[]).unwrap());
     let sentinel = redis::start_sentinel(&servers[0]).unwrap();
     let rotate = |password: &str| {
         host.write("password", password);
         host.write("sentinel", &password.repeat(2));
         set_redis_password(&sentinel, &password.repeat(2));
-        servers.iter().for_each(|server| set_redis_password(server, password));
+        for server in &servers {
+            set_redis_password(server, password);
+        }
     };
     let [one, quorum @ ..] = servers.each_ref().map(Server::port);
     let own = "sentinel_username=app&sentinel_password_file=sentinel";
@@ -159,12 +163,13 @@ fn redis_sentinels_and_redlock_read_their_password_files_again() {
 
 #[test]
 fn a_password_from_a_pipe_serves_every_connection() {
-    let (host, mut server) = (Host::new(), redis::start(&["--requirepass", "x"]).unwrap());
+    let host = Host::new();
+    let mut server = redis::start(&["--requirepass", "x"]).unwrap();
     let url = format!("{}?password_file=/dev/stdin", url("redis", &[server.port()]));
     server.kill();
     let line = format!("echo x | tenure run --json --store '{url}' -w 1h n echo ran");
     let mut run = Running::of(&mut host.0.shell(&line));
-    run.tells("no_answer");
+    run.expect_stderr("no_answer");
     server.restart().unwrap();
     assert_eq!((run.line(), run.code()), ("ran".to_owned(), 0));
 
@@ -177,7 +182,8 @@ fn a_password_from_a_pipe_serves_every_connection() {
 
 #[test]
 fn etcd_reads_its_password_file_for_each_token() {
-    let (host, server) = (Host::new(), etcd::start(&["--bcrypt-cost", "4"]).unwrap());
+    let host = Host::new();
+    let server = etcd::start(&["--bcrypt-cost", "4"]).unwrap();
     let etcdctl = |line: &str| succeed(etcd::etcdctl(server.port()).args(line.split(' ')));
     for line in ["user add root:first", "user grant-role root root", "auth enable"] {
         etcdctl(line);
@@ -279,7 +285,8 @@ fn zookeeper_reads_its_certificates_again_within_a_session() {
 
 #[test]
 fn s3_reads_its_certificates_again() {
-    let (host, mut server) = (Host::new(), s3::start_minio().unwrap());
+    let host = Host::new();
+    let mut server = s3::start_minio().unwrap();
     let install = |server: &Server| {
         let folder = server.folder().join(".minio/certs");
         fs::create_dir_all(&folder).unwrap();

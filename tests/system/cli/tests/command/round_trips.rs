@@ -112,7 +112,8 @@ fn pem() -> String {
 
 fn postgres_with_tls() -> Server {
     let logins = "host all postgres 127.0.0.1/32 trust\nhostssl all app all scram-sha-256\n";
-    let (pem, users) = (pem(), "\"app\" \"secret\"\n");
+    let pem = pem();
+    let users = "\"app\" \"secret\"\n";
     let files = [
         ("server.crt", &*pem),
         ("server.key", &pem),

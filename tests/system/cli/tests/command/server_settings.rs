@@ -1,4 +1,5 @@
-//! Every kind of lock under a server's unusual settings, and with the least rights of its page.
+//! Every kind of lock under unusual server settings, and with the minimal permissions that the
+//! store's page lists.
 
 use std::{fs, thread};
 
@@ -10,7 +11,7 @@ use crate::{
 };
 
 /// Uses an exclusive lock, readers, permits, a period and a fence, all named `name`.
-fn serves_everything(url: &str, name: &str, shares: bool) {
+fn check_all_features(url: &str, name: &str, shares: bool) {
     let home = Home::new();
     let run = |options: &[&str], code: i32| {
         let output =
@@ -23,7 +24,7 @@ fn serves_everything(url: &str, name: &str, shares: bool) {
         let mut holder = home.start_holder(
             &[&["--json", "--store", url, "--label", "a'\\b"], options, &[name]].concat(),
         );
-        assert!(holder.next_line().is_some(), "{url} {options:?}: {:?}", holder.rest_told());
+        assert!(holder.next_line().is_some(), "{url} {options:?}: {:?}", holder.rest_of_stderr());
         holder
     };
     let permit = if shares { &["--limit", "2"][..] } else { &["--limit", "2", "--slots-only"] };
@@ -82,9 +83,9 @@ fn postgres_settings_do_not_matter() {
     let pooler = postgres::pool(server.port(), &[("pool_mode", "transaction")]).unwrap();
     let direct = url("postgres", &[server.port()]);
     succeed(&mut Home::new().tenure(["store", "init", &direct]));
-    serves_everything(&direct, "direct", true);
-    serves_everything(&url("postgres+advisory", &[server.port()]), "advisory", true);
-    serves_everything(&url("postgres", &[pooler.port()]), "pooled", true);
+    check_all_features(&direct, "direct", true);
+    check_all_features(&url("postgres+advisory", &[server.port()]), "advisory", true);
+    check_all_features(&url("postgres", &[pooler.port()]), "pooled", true);
 }
 
 #[test]
@@ -95,14 +96,14 @@ fn postgres_readers_work_with_the_function_of_an_earlier_release() {
     assert!(!schema.contains('\\') && earlier != schema);
     psql(&server, &earlier);
     let pooler = postgres::pool(server.port(), &[("pool_mode", "transaction")]).unwrap();
-    serves_everything(&url("postgres", &[server.port()]), "direct", true);
-    serves_everything(&url("postgres", &[pooler.port()]), "pooled", true);
+    check_all_features(&url("postgres", &[server.port()]), "direct", true);
+    check_all_features(&url("postgres", &[pooler.port()]), "pooled", true);
 }
 
 #[test]
 fn mysql_settings_do_not_matter() {
     let modes = "ANSI_QUOTES,NO_BACKSLASH_ESCAPES,PIPES_AS_CONCAT,ONLY_FULL_GROUP_BY";
-    let own = [modes, "ORACLE,EMPTY_STRING_IS_NULL"].map(|mode| format!("--sql-mode={mode}"));
+    let options = [modes, "ORACLE,EMPTY_STRING_IS_NULL"].map(|mode| format!("--sql-mode={mode}"));
     let check = |mode: &str| {
         let server =
             mariadb::start(&[mode, "--autocommit=0", "--default-time-zone=+12:45"]).unwrap();
@@ -115,22 +116,27 @@ fn mysql_settings_do_not_matter() {
         for (scheme, shares) in [("mysql", true), ("mysql+getlock", false)] {
             let url = url(scheme, &[server.port()]);
             succeed(&mut Home::new().tenure(["store", "init", &url]));
-            serves_everything(&url, scheme, shares);
+            check_all_features(&url, scheme, shares);
         }
     };
-    thread::scope(|scope| own.iter().for_each(|mode| drop(scope.spawn(|| check(mode)))));
+    thread::scope(|scope| {
+        for mode in &options {
+            scope.spawn(|| check(mode));
+        }
+    });
 }
 
 #[test]
 fn doctor_warns_while_a_synchronous_standby_is_away() {
-    let (home, primary) = (Home::new(), postgres::start(&[]).unwrap());
+    let home = Home::new();
+    let primary = postgres::start(&[]).unwrap();
     let admin = url("postgres", &[primary.port()]);
     succeed(&mut home.tenure(["store", "init", &admin]));
     psql(&primary, "CREATE USER app; GRANT ALL ON ALL TABLES IN SCHEMA public TO app");
     let _standby = postgres::standby_of(&primary).unwrap();
-    let settles =
+    let wait_for =
         |sql: &str, wanted: &str| assert!((0..6000).any(|_| psql(&primary, sql) == wanted));
-    settles("SELECT state FROM pg_stat_replication", "streaming");
+    wait_for("SELECT state FROM pg_stat_replication", "streaming");
     for (names, state, is_away) in [
         ("walreceiver", "sync", false),
         ("other", "async", true),
@@ -139,8 +145,8 @@ fn doctor_warns_while_a_synchronous_standby_is_away() {
     ] {
         psql(&primary, &format!("ALTER SYSTEM SET synchronous_standby_names = '{names}'"));
         psql(&primary, "SELECT pg_reload_conf()");
-        settles("SELECT sync_state FROM pg_stat_replication", state);
-        settles("SHOW synchronous_standby_names", names);
+        wait_for("SELECT sync_state FROM pg_stat_replication", state);
+        wait_for("SHOW synchronous_standby_names", names);
         for url in [admin.clone(), admin.replace("postgres@", "app@")] {
             let report = succeed(&mut home.tenure(["doctor", "--store", &url]));
             assert_eq!(report.contains("standby is away"), is_away, "{names} {url}: {report}");
@@ -157,7 +163,7 @@ fn recipe(page: &str, text: &str) -> String {
 }
 
 /// Checks that a permit and a period of `name` are refused, and that the errors have these `words`.
-fn refusals_name(url: &str, name: &str, words: [&str; 2]) {
+fn check_refusals(url: &str, name: &str, words: [&str; 2]) {
     let options = [&["--limit", "1", "--slots-only"][..], &["--once-per", "1d"]];
     for (options, word) in options.into_iter().zip(words) {
         let output =
@@ -173,10 +179,10 @@ fn the_least_rights_on_postgres_serve_everything() {
     succeed(&mut Home::new().tenure(["store", "init", &url("postgres", &[server.port()])]));
     psql(&server, &format!("CREATE USER locker; {}", recipe("docs/stores/postgres.md", "GRANT")));
     let locker = |scheme| url(scheme, &[server.port()]).replace("postgres@", "locker@");
-    serves_everything(&locker("postgres"), "lease", true);
-    serves_everything(&locker("postgres+advisory"), "advisory", true);
+    check_all_features(&locker("postgres"), "lease", true);
+    check_all_features(&locker("postgres+advisory"), "advisory", true);
     psql(&server, "REVOKE ALL ON tenure_v1_lease, tenure_v1_fence FROM locker");
-    refusals_name(&locker("postgres"), "n", ["for table tenure_v1_lease", "for table tenure_v1_"]);
+    check_refusals(&locker("postgres"), "n", ["for table tenure_v1_lease", "for table tenure_v1_"]);
 }
 
 #[test]
@@ -188,19 +194,21 @@ fn the_least_rights_on_mysql_serve_everything() {
     }
     mysql(&server, &recipe("docs/stores/mysql.md", "GRANT"));
     let [lease, get_lock] = urls.map(|url| url.replace("root@", "locker:password@"));
-    serves_everything(&lease, "lease", true);
-    serves_everything(&get_lock, "session", false);
+    check_all_features(&lease, "lease", true);
+    check_all_features(&get_lock, "session", false);
 }
 
 #[test]
 fn the_least_rights_on_redis_serve_everything() {
     let server = redis::start(&[]).unwrap();
     let acl = |line: &str| redis::cli(&server, &line.split(' ').collect::<Vec<_>>()).unwrap();
-    recipe("docs/stores/redis.md", "ACL SETUSER").lines().for_each(|line| drop(acl(line)));
+    for line in recipe("docs/stores/redis.md", "ACL SETUSER").lines() {
+        acl(line);
+    }
     let url = format!("redis://app:password@127.0.0.1:{}", server.port());
-    serves_everything(&url, "lock:jobs", true);
+    check_all_features(&url, "lock:jobs", true);
     acl("ACL SETUSER app resetkeys ~jobs ~__tenure:1:token");
-    refusals_name(&url, "jobs", ["\"jobs~slot~0\"", "jobs~done\""]);
+    check_refusals(&url, "jobs", ["\"jobs~slot~0\"", "jobs~done\""]);
 }
 
 #[test]
@@ -220,9 +228,9 @@ fn the_least_rights_on_etcd_serve_everything() {
         etcdctl(line);
     }
     let url = format!("etcd://app:password@127.0.0.1:{}", server.port());
-    serves_everything(&url, "jobs", true);
+    check_all_features(&url, "jobs", true);
     succeed(&mut Home::new().tenure(["doctor", &url]));
-    refusals_name(&url, "plain", ["\"plain~slot~0/", "\"plain~done:fence:1\""]);
+    check_refusals(&url, "plain", ["\"plain~slot~0/", "\"plain~done:fence:1\""]);
 }
 
 #[test]
@@ -236,8 +244,8 @@ fn the_least_rights_on_zookeeper_serve_everything() {
     let script = format!("create /locks\n{lines}getAcl /locks\nquit");
     let line = format!("echo '{script}' | {client} -server 127.0.0.1:{}", server.port());
     assert!(succeed(&mut home.shell(&line)).contains(": cdra"));
-    serves_everything(&format!("{app}/locks"), "jobs", true);
+    check_all_features(&format!("{app}/locks"), "jobs", true);
     let _slot = home.hold(&["--store", &app, "jobs~slot~0"]);
     succeed(&mut home.tenure(["fence", "install", "--store", &app, "jobs~done", "1"]));
-    refusals_name(&open, "jobs", ["\"/jobs~slot~0", "jobs~done"]);
+    check_refusals(&open, "jobs", ["\"/jobs~slot~0", "jobs~done"]);
 }

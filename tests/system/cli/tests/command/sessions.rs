@@ -18,8 +18,9 @@ fn initialised(home: &Home, scheme: &str, server: &Server) -> String {
     url
 }
 
-/// The server's replies stop arriving, long before the first renewal. `limit` is the setting that
-/// gives the job its ten minutes if the server hears nothing either.
+/// Holds back the server's replies long before the first renewal, and checks that the lock stays
+/// held while the job stops. `limit` is the setting that gives the job its ten minutes if the
+/// server receives nothing either.
 #[expect(clippy::disallowed_methods, reason = "this test does not fork")]
 async fn keeps_the_lock_while_it_stops(scheme: &'static str, server: Server, limit: &'static str) {
     let proxy = Proxy::start(server.port()).await.unwrap();
@@ -30,13 +31,14 @@ async fn keeps_the_lock_while_it_stops(scheme: &'static str, server: Server, lim
     });
     let test = move || {
         let home = Home::new();
-        let (direct, store) = (initialised(&home, scheme, &server), url(scheme, &[proxy.port()]));
+        let direct = initialised(&home, scheme, &server);
+        let store = url(scheme, &[proxy.port()]);
         let options = ["run", "--ttl", "1h", "--grace", "10m", "--store", &store, "n", "-c"];
-        let job = "trap 'echo told' TERM; echo up; while :; do sleep 0.1; done";
+        let job = "trap 'echo TERM' TERM; echo up; while :; do sleep 0.1; done";
         let mut run = home.start(options.iter().chain(&[job]));
         assert_eq!(run.line(), "up");
         proxy.hold(true);
-        assert_eq!(run.line(), "told");
+        assert_eq!(run.line(), "TERM");
         proxy.hold(false);
         let next = home.output(["run", "-w", "2s", "--store", &direct, "n", "true"]);
         assert_eq!(next.status.code(), Some(75), "{}", stderr(&next));
@@ -59,20 +61,21 @@ async fn a_get_lock_outlasts_the_grace_period() {
 
 /// Checks that the longest grace period on `store` is `seconds`.
 fn shortens_the_grace_period(home: &Home, store: &str, seconds: u64) {
-    let told = |grace: u64| {
+    let warnings = |grace: u64| {
         let line = format!("tenure run -q --ttl 1h --grace {grace} n true");
         let output = home.shell(&line).env("TENURE_STORE", store).output().unwrap();
         assert!(output.status.success(), "{}", stderr(&output));
         stderr(&output)
     };
-    assert_eq!(told(seconds), "");
-    let told = told(seconds + 1);
-    assert!(told.contains(&format!("--grace is shortened to {seconds}")), "{told}");
+    assert_eq!(warnings(seconds), "");
+    let warning = warnings(seconds + 1);
+    assert!(warning.contains(&format!("--grace is shortened to {seconds}")), "{warning}");
 }
 
 #[test]
 fn the_grace_period_fits_the_keepalive_of_sql_server() {
-    let (home, server) = (Home::new(), MockServer::start().unwrap());
+    let home = Home::new();
+    let server = MockServer::start().unwrap();
     let store = server.url("sqlserver+applock");
     assert!(home.output(["store", "init", &store]).status.success());
     shortens_the_grace_period(&home, &store, 14);
@@ -80,7 +83,8 @@ fn the_grace_period_fits_the_keepalive_of_sql_server() {
 
 #[test]
 fn the_grace_period_fits_the_keepalive_of_mariadb() {
-    let (home, server) = (Home::new(), mariadb::start(&[]).unwrap());
+    let home = Home::new();
+    let server = mariadb::start(&[]).unwrap();
     if mysql(&server, "SELECT VERSION()").contains("MariaDB") {
         mysql(
             &server,
@@ -92,7 +96,8 @@ fn the_grace_period_fits_the_keepalive_of_mariadb() {
 
 #[test]
 fn advisory_locks_behind_a_pooler_get_a_warning() {
-    let (home, server) = (Home::new(), postgres::start(&[]).unwrap());
+    let home = Home::new();
+    let server = postgres::start(&[]).unwrap();
     let pooler = postgres::pool(server.port(), &[("pool_mode", "session")]).unwrap();
     for (scheme, at, warns) in [
         ("postgres+advisory", &server, false),

@@ -29,7 +29,7 @@ fn signals_are_passed_on() {
 }
 
 #[test]
-fn a_parent_that_ignores_its_children_hides_no_exit_code() {
+fn exit_code_is_kept_when_sigchld_is_ignored() {
     let home = Home::new();
     let mut command = Command::new("env");
     command.arg("--ignore-signal=CHLD").arg(program()).args(["run", "n", "--"]);

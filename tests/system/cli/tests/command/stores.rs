@@ -5,7 +5,7 @@ use std::thread;
 use tenure_catalogue::{Entry, STORES};
 
 use crate::{
-    checks::{Fence, is_prepared, serves},
+    checks::{Fence, check_commands, check_init},
     support::{Home, stderr},
 };
 
@@ -23,17 +23,18 @@ fn every_store_is_initialised_and_serves() {
         let deployment = entry.start().unwrap();
         let url = deployment.url();
         if entry.needs_init {
-            is_prepared(&url);
+            check_init(&url);
         } else {
             let ready = Home::new().output(["store", "init", &url]);
             assert!(ready.status.success(), "{url}: {}", stderr(&ready));
         }
-        serves(&url, if entry.traits.fenced { Fence::Its } else { Fence::None });
+        let fence = if entry.traits.fenced { Fence::Supported } else { Fence::Unsupported };
+        check_commands(&url, fence);
     };
     let entries: Vec<_> = STORES.iter().filter(|entry| is_distinct(entry)).collect();
-    for some in entries.chunks(4) {
+    for batch in entries.chunks(4) {
         thread::scope(|scope| {
-            for entry in some {
+            for entry in batch {
                 let thread = thread::Builder::new().name(entry.name.to_owned());
                 thread.spawn_scoped(scope, || check(entry)).unwrap();
             }

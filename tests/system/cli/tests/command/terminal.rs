@@ -16,7 +16,11 @@ use tenure_servers::kubernetes::{self, LOCKER};
 
 use crate::support::{FIND_TENURE, Home, Running, program};
 
-/// `script` has a terminal made, on which bash runs the lines. `$TENURE` is the program.
+const CTRL_C: &[u8] = b"\x03";
+const CTRL_Z: &[u8] = b"\x1a";
+const CTRL_BACKSLASH: &[u8] = b"\x1c";
+
+/// Runs `lines` in bash, on a terminal that `script` creates. `$TENURE` is the program.
 pub(crate) fn on_a_terminal(home: &Home, lines: &str) -> Running {
     let mut command = Command::new("script");
     let shell = "exec bash -c \"$LINES_TO_RUN\"";
@@ -26,13 +30,18 @@ pub(crate) fn on_a_terminal(home: &Home, lines: &str) -> Running {
     Running::of(command.stdin(Stdio::piped()))
 }
 
+/// Types `keys` at the terminal.
+fn type_keys(terminal: &Running, keys: &[u8]) {
+    terminal.child.stdin.as_ref().unwrap().write_all(keys).unwrap();
+}
+
 #[test]
-fn an_interrupted_command_interrupts_the_script_that_wanted_it() {
+fn ctrl_c_also_interrupts_the_calling_script() {
     let home = Home::new();
     let lines = "$TENURE run n -- sh -c 'echo up; exec sleep 1000'; echo next";
     let mut terminal = on_a_terminal(&home, lines);
     assert_eq!(terminal.line().trim_end(), "up");
-    terminal.child.stdin.as_ref().unwrap().write_all(b"\x03").unwrap();
+    type_keys(&terminal, CTRL_C);
     let rest = terminal.rest();
     assert!(!rest.iter().any(|line| line.contains("next")), "{rest:?}");
 }
@@ -40,12 +49,12 @@ fn an_interrupted_command_interrupts_the_script_that_wanted_it() {
 /// A script that prints, when it is interrupted, the exit code of its step and the lock's state.
 const REPORTING: &str = r#"trap 'echo interrupted $? $($TENURE status n 2>/dev/null); exit' INT"#;
 
-/// Runs `step` in such a script, presses Ctrl-C when it says `up`, and returns the last line.
+/// Runs `step` in such a script, presses Ctrl-C when it prints `up`, and returns the last line.
 fn after_ctrl_c(step: &str) -> String {
     let home = Home::new();
     let mut terminal = on_a_terminal(&home, &format!("{REPORTING}; {step}; echo next"));
     while terminal.line().trim_end() != "up" {}
-    terminal.child.stdin.as_ref().unwrap().write_all(b"\x03").unwrap();
+    type_keys(&terminal, CTRL_C);
     terminal.rest().pop().unwrap()
 }
 
@@ -93,16 +102,16 @@ fn an_interrupt_that_the_job_sends_to_its_own_group_does_not_reach_the_script() 
 }
 
 #[test]
-fn a_suspended_command_suspends_the_script_that_wanted_it() {
+fn ctrl_z_also_suspends_the_calling_script() {
     let command = r#"$TENURE run n -- sh -c "echo up; read word; echo heard \$word"; echo next"#;
     for around in ["", "$TENURE run outer -- "] {
         let home = Home::new();
         let lines = format!("set -m; sh -c '{around}{command}'; echo stopped; fg >/dev/null");
         let mut terminal = on_a_terminal(&home, &lines);
         assert_eq!(terminal.line().trim_end(), "up");
-        terminal.child.stdin.as_ref().unwrap().write_all(b"\x1a").unwrap();
+        type_keys(&terminal, CTRL_Z);
         while !terminal.line().trim_end().ends_with("stopped") {}
-        terminal.child.stdin.as_ref().unwrap().write_all(b"hello\n").unwrap();
+        type_keys(&terminal, b"hello\n");
         let rest = terminal.rest();
         assert!(rest.iter().any(|line| line.trim_end() == "heard hello"), "{around}: {rest:?}");
         assert!(rest.iter().any(|line| line.trim_end() == "next"), "{around}: {rest:?}");
@@ -110,13 +119,13 @@ fn a_suspended_command_suspends_the_script_that_wanted_it() {
 }
 
 #[test]
-fn who_waits_in_the_background_writes_over_nothing() {
+fn background_waiter_draws_no_status_line() {
     let home = Home::new();
     let mut holder = home.start(["run", "n", "--", "sh", "-c", "echo held; sleep 1000"]);
     assert_eq!(holder.line(), "held");
     let mut terminal = on_a_terminal(&home, "set -m; $TENURE run n -- echo ran & wait");
-    let told = terminal.line();
-    assert!(told.contains("waiting") && !told.contains('\x1b'), "{told:?}");
+    let output = terminal.line();
+    assert!(output.contains("waiting") && !output.contains('\x1b'), "{output:?}");
     drop(holder);
     let rest = terminal.rest();
     assert!(rest.iter().any(|line| line.trim_end() == "ran"), "{rest:?}");
@@ -124,23 +133,23 @@ fn who_waits_in_the_background_writes_over_nothing() {
 }
 
 #[test]
-fn nothing_is_suspended_that_no_shell_could_continue() {
+fn ctrl_z_has_no_effect_without_job_control() {
     let home = Home::new();
     let mut holder = home.start(["run", "n", "--", "sh", "-c", "echo held; sleep 1000"]);
     assert_eq!(holder.line(), "held");
     let lines = "$TENURE run --json n -- sh -c 'echo started; read word; echo heard $word'";
     let mut terminal = on_a_terminal(&home, lines);
     while !terminal.line().contains("waiting") {}
-    terminal.child.stdin.as_ref().unwrap().write_all(b"\x1a").unwrap();
+    type_keys(&terminal, CTRL_Z);
     drop(holder);
     while !terminal.line().contains("started") {}
-    terminal.child.stdin.as_ref().unwrap().write_all(b"\x1ahello\n").unwrap();
+    type_keys(&terminal, &[CTRL_Z, b"hello\n"].concat());
     let rest = terminal.rest();
     assert!(rest.iter().any(|line| line.contains("heard hello")), "{rest:?}");
 }
 
 #[test]
-fn a_word_to_the_commands_terminal_suspends_nobody() {
+fn writing_to_the_terminal_with_tostop_does_not_suspend_tenure() {
     let home = Home::new();
     let lines = "set -m; stty tostop; \
         $TENURE run --ttl 60s n -- sh -c 'echo up; exec sleep 1000'; echo code $?";
@@ -152,16 +161,16 @@ fn a_word_to_the_commands_terminal_suspends_nobody() {
 }
 
 #[test]
-fn a_command_in_a_pipeline_can_ask_at_the_terminal() {
+fn command_in_a_pipeline_can_read_the_terminal() {
     for lines in [
         "$TENURE run n -- sh -c 'read word; echo heard $word' | cat",
         "echo | $TENURE run n -- sh -c 'read word </dev/tty; echo heard $word'",
     ] {
         let home = Home::new();
         let mut terminal = on_a_terminal(&home, lines);
-        terminal.child.stdin.as_ref().unwrap().write_all(b"hello\n").unwrap();
-        let told = terminal.rest();
-        assert!(told.iter().any(|line| line.contains("heard hello")), "{lines}: {told:?}");
+        type_keys(&terminal, b"hello\n");
+        let output = terminal.rest();
+        assert!(output.iter().any(|line| line.contains("heard hello")), "{lines}: {output:?}");
     }
 }
 
@@ -173,10 +182,10 @@ fn a_scheduled_job_that_handles_a_key_and_exits_0_is_not_recorded() {
         let run = "$TENURE run --once-per 1d --due @1600000000 n -- sh -c";
         on_a_terminal(&home, &format!("ulimit -c 0; {run} '{job}'; echo code $?"))
     };
-    for key in [b"\x03", b"\x1c"] {
+    for key in [CTRL_C, CTRL_BACKSLASH] {
         let mut terminal = run(job);
         while terminal.line().trim_end() != "up" {}
-        terminal.child.stdin.as_ref().unwrap().write_all(key).unwrap();
+        type_keys(&terminal, key);
         let rest = terminal.rest().concat();
         assert!(rest.contains("not recorded") && rest.contains("code 0"), "{rest}");
     }
@@ -207,7 +216,8 @@ fn a_scheduled_job_that_is_stopped_does_not_hide_the_watchdogs_death() {
 
 #[test]
 fn a_kubeconfigs_plugin_gets_the_input_only_on_a_terminal_and_at_connect() {
-    let ([_etcd, api], home) = (kubernetes::start().unwrap(), Home::new());
+    let [_etcd, api] = kubernetes::start().unwrap();
+    let home = Home::new();
     let file = |name: &str| home.folder.path().join(name);
     // The token has expired, so the first renewal runs the plugin again.
     let plugin = format!(
@@ -229,7 +239,8 @@ fn a_kubeconfigs_plugin_gets_the_input_only_on_a_terminal_and_at_connect() {
         let run = r#"run() { $TENURE run --store k8s://?kubeconfig=config --ttl 12s n "$@"; }"#;
         let lines = format!("cd $XDG_STATE_HOME; : >runs; {run}; {line}");
         let mut terminal = on_a_terminal(&home, &lines);
-        let (shown, runs) = (terminal.rest(), fs::read_to_string(file("runs")).unwrap());
+        let shown = terminal.rest();
+        let runs = fs::read_to_string(file("runs")).unwrap();
         assert!(terminal.code() == 0 && runs.starts_with(expected), "{line}: {runs}{shown:?}");
     }
 }

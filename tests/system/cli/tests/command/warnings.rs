@@ -26,15 +26,15 @@ fn evicting_server() -> Server {
 }
 
 /// Returns the standard error of a shell line that has no terminal.
-fn told(server: &Server, line: &str) -> String {
+fn stderr_of(server: &Server, line: &str) -> String {
     stderr(&Home::new().shell(line).env("TENURE_STORE", server.url()).output().unwrap())
 }
 
 #[test]
 fn without_a_terminal_only_init_and_verbose_commands_warn() {
     let server = evicting_server();
-    let count = |line: &str| told(&server, line).matches(POLICY).count();
-    assert_eq!(told(&server, "tenure run n true"), "");
+    let count = |line: &str| stderr_of(&server, line).matches(POLICY).count();
+    assert_eq!(stderr_of(&server, "tenure run n true"), "");
     for command in COMMANDS {
         assert_eq!(count(&format!("tenure {command}")), 0, "{command}");
         assert_eq!(count(&format!("tenure -v {command}")), 1, "{command}");
@@ -46,7 +46,8 @@ fn without_a_terminal_only_init_and_verbose_commands_warn() {
 
 #[test]
 fn on_a_terminal_each_command_warns_once_unless_it_is_quiet_or_prints_json() {
-    let (home, server) = (Home::new(), evicting_server());
+    let home = Home::new();
+    let server = evicting_server();
     let count = |command: &str| {
         let line = format!("TENURE_STORE={} $TENURE {command}", server.url());
         on_a_terminal(&home, &line).rest().concat().matches(POLICY).count()
@@ -62,7 +63,7 @@ fn on_a_terminal_each_command_warns_once_unless_it_is_quiet_or_prints_json() {
 fn with_json_a_warning_is_one_event() {
     let server = evicting_server();
     for command in ["run --json n true", "run -v --json n true", "acquire --json --ttl 1h n"] {
-        let mut events = objects(&told(&server, &format!("tenure {command}")));
+        let mut events = objects(&stderr_of(&server, &format!("tenure {command}")));
         events.retain(|event| event.to_string().contains(POLICY));
         let [event] = &events[..] else { panic!("{command}: {events:?}") };
         assert_eq!(event["event"], "warning");

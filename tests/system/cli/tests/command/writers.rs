@@ -14,20 +14,22 @@ use crate::{
 fn on_each_store(test: impl Fn(&Home, &str)) {
     for store in ["file", "redis", "redis-queue", "postgres", "etcd", "zookeeper"] {
         let deployment = find(store).unwrap().start().unwrap();
-        let (home, url) = (Home::new(), deployment.url());
+        let home = Home::new();
+        let url = deployment.url();
         assert!(home.output(["store", "init", &url]).status.success(), "{store}");
         test(&home, &url);
     }
 }
 
+/// Polls `is_true` for about a minute, and then fails with the message `what`.
 fn until(what: &str, mut is_true: impl FnMut() -> bool) {
-    let came = (0..1_200).any(|_| {
-        is_true() || {
-            sleep(Duration::from_millis(50));
-            false
+    for _ in 0..1_200 {
+        if is_true() {
+            return;
         }
-    });
-    assert!(came, "{what}");
+        sleep(Duration::from_millis(50));
+    }
+    panic!("{what}");
 }
 
 fn waiting_pid(home: &Home, url: &str) -> Option<i64> {
@@ -53,14 +55,15 @@ fn a_waiting_writer_is_shown_and_fails_a_nested_reader() {
         assert!(refused.contains(&named), "{url}: {refused}");
 
         std::fs::write(home.folder.path().join("go"), "").unwrap();
-        reader.tells("the wait might never end");
+        reader.expect_stderr("the wait might never end");
         assert_eq!((reader.rest(), writer.rest()), (vec!["75".into()], vec!["wrote".into()]));
     });
 }
 
 #[test]
 fn a_paused_writer_is_not_starved() {
-    let (server, home) = (Server::start(&[]), Home::new());
+    let server = Server::start(&[]);
+    let home = Home::new();
     let url = server.url();
     let mut reader = home.hold(&["--store", &url, "--ttl", "1h", "--shared", "n"]);
     let mut writer = home.start(["run", "--store", &url, "--ttl", "12s", "n", "echo", "wrote"]);
@@ -75,14 +78,15 @@ fn a_paused_writer_is_not_starved() {
 
 #[test]
 fn a_dead_waiter_in_the_fair_queue_holds_off_readers_only_for_its_own_ttl() {
-    let (server, home) = (Server::start(&[]), Home::new());
+    let server = Server::start(&[]);
+    let home = Home::new();
     let url = format!("{}?queue=fair", server.url());
     let _reader = home.hold(&["--store", &url, "--ttl", "1h", "--shared", "n"]);
     let mut dead = home.start(["run", "--store", &url, "--ttl", "3s", "n", "true"]);
-    dead.tells("waiting for");
+    dead.expect_stderr("waiting for");
     // This one extends the life of the list.
     let mut gone = home.start(["run", "--store", &url, "--ttl", "1h", "n", "true"]);
-    gone.tells("waiting for");
+    gone.expect_stderr("waiting for");
     dead.signal(Signal::SIGKILL);
     gone.stop();
     let next = home.output(["run", "--store", &url, "--shared", "-w", "60s", "n", "true"]);

@@ -1,4 +1,4 @@
-//! Addresses as people have them, against real servers: each spelling takes the same lock as the
+//! Addresses in their common spellings, against real servers: each takes the same lock as the
 //! clean form, or is refused with the cause.
 
 mod table;
@@ -26,7 +26,8 @@ fn postgres_addresses() {
     let files = [("server.crt", &*cert), ("server.key", &key), ("pg_hba.conf", rules)];
     let server =
         postgres::start_with(&files, &[("ssl", "on"), ("unix_socket_directories", ".")]).unwrap();
-    let (port, socket) = (server.port(), server.folder().join("data").display().to_string());
+    let port = server.port();
+    let socket = server.folder().join("data").display().to_string();
     let psql = |database: &str, statements: &[String]| {
         let mut psql = Command::new("psql");
         psql.args([
@@ -64,7 +65,8 @@ fn mysql_addresses() {
     let tls = [("cert", "server.pem"), ("key", "server.key")];
     let tls = tls.map(|(option, file)| format!("--ssl-{option}={}", table.path(file)));
     let server = mariadb::start(&[&tls[0], &tls[1], "--skip-name-resolve"]).unwrap();
-    let (port, socket) = (server.port(), server.folder().join("socket").display().to_string());
+    let port = server.port();
+    let socket = server.folder().join("socket").display().to_string();
     let mut setup = "CREATE DATABASE app; CREATE DATABASE `empty`;".to_owned();
     let logins = users().map(|(user, password)| (user, format!("IDENTIFIED BY '{password}'")));
     let others =
@@ -89,8 +91,9 @@ fn mysql_without_tls_addresses() {
 #[test]
 fn redis_addresses() {
     let table = Table::new();
-    let (socket, cert, key) =
-        (table.path("r.sock"), table.path("server.pem"), table.path("server.key"));
+    let socket = table.path("r.sock");
+    let cert = table.path("server.pem");
+    let key = table.path("server.key");
     let open = redis::start(&["--unixsocket", &socket]).unwrap();
     let sentinel = redis::start_sentinel(&open).unwrap();
     let tls = ["--tls-cert-file", &cert, "--tls-key-file", &key, "--tls-auth-clients", "no"];
@@ -133,7 +136,8 @@ fn redlock_addresses() {
 
 #[test]
 fn etcd_addresses() {
-    let (table, server) = (Table::new(), etcd::start(&["--bcrypt-cost=4"]).unwrap());
+    let table = Table::new();
+    let server = etcd::start(&["--bcrypt-cost=4"]).unwrap();
     let placeholders: [(&str, &dyn ToString); 2] =
         [("at", &format!("127.0.0.1:{}", server.port())), ("port", &server.port())];
     table.check("etcd", &placeholders);

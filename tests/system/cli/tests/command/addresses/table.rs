@@ -54,8 +54,8 @@ impl Table {
     }
 
     pub(super) fn init(&self, url: &str) {
-        let made = self.home.output(["store", "init", url]);
-        assert!(made.status.success(), "{}", stderr(&made));
+        let init = self.home.output(["store", "init", url]);
+        assert!(init.status.success(), "{}", stderr(&init));
     }
 
     /// Holds a lock through the section's first address, and tries each row.
@@ -101,7 +101,8 @@ impl Table {
     #[expect(clippy::unwrap_in_result, reason = "a malformed row must fail the test")]
     fn try_row(&self, row: &str, fill: impl Fn(&str) -> String) -> Option<String> {
         let mut columns = row.split('\t').map(fill);
-        let (address, expected) = (columns.next().unwrap(), columns.next().unwrap());
+        let address = columns.next().unwrap();
+        let expected = columns.next().unwrap();
         let mut command = self.home.tenure(["run", "-n", "n", "--", "true"]);
         command.current_dir(self.path("")).env("HOME", self.path("")).env("TENURE_STORE", address);
         for variable in columns {
@@ -115,8 +116,11 @@ impl Table {
             "other" => 0,
             code => code.parse().unwrap(),
         };
-        let said = stdout(&output) + &stderr(&output);
-        let right = output.status.code() == Some(code) && said.contains(words);
-        (!right || said.contains(PASSWORD)).then(|| format!("{row}\n    {}: {said}", output.status))
+        let text = stdout(&output) + &stderr(&output);
+        let is_expected = output.status.code() == Some(code) && text.contains(words);
+        if is_expected && !text.contains(PASSWORD) {
+            return None;
+        }
+        Some(format!("{row}\n    {}: {text}", output.status))
     }
 }
