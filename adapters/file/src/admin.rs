@@ -1,3 +1,5 @@
+//! Operators' requests: recording the holder, a lock's status, and listing.
+
 use std::{collections::BTreeSet, future, sync::Arc};
 
 use tenure_core::{Nonce, Token};
@@ -29,15 +31,21 @@ impl Admin for FileStore {
         info: &'a HolderInfo,
     ) -> AdminFuture<'a, ()> {
         let inner = Arc::clone(&self.inner);
-        let (key, holder) = (Key { lock: lock.clone(), nonce }, inner.holder(Some(info.clone())));
+        let key = Key { lock: lock.clone(), nonce };
+        let holder = inner.holder(Some(info.clone()));
         Box::pin(self.workers.others.run(move || {
-            let holding = inner.holdings.get(&key).filter(|holding| holding.token == token);
-            Ok(holding.map_or(Ok(()), |holding| holding.describe(&key.lock, holder))?)
+            if let Some(holding) = inner.holdings.get(&key)
+                && holding.token == token
+            {
+                holding.describe(&key.lock, holder)?;
+            }
+            Ok(())
         }))
     }
 
     fn status<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, LockStatus> {
-        let (inner, lock) = (Arc::clone(&self.inner), lock.clone());
+        let inner = Arc::clone(&self.inner);
+        let lock = lock.clone();
         Box::pin(self.workers.others.run(move || {
             let holders = inner.holders(&lock)?;
             Ok(lock_status(lock, holders))
@@ -46,7 +54,8 @@ impl Admin for FileStore {
 
     fn list<'a>(&'a self, prefix: &'a [u8], cursor: Option<&'a [u8]>) -> AdminFuture<'a, Page> {
         let inner = Arc::clone(&self.inner);
-        let (prefix, after) = (prefix.to_vec(), cursor.unwrap_or_default().to_vec());
+        let prefix = prefix.to_vec();
+        let after = cursor.unwrap_or_default().to_vec();
         Box::pin(self.workers.others.run(move || match inner.open_to_read()? {
             Some(folder) => Ok(page(&folder, &prefix, &after, PAGE)?),
             None => Ok(Page::new(Vec::new(), None)),
@@ -63,7 +72,8 @@ impl Admin for FileStore {
 
 /// Returns the held locks among the first `size` lock files whose stems sort after `after`.
 fn page(folder: &Folder, prefix: &[u8], after: &[u8], size: usize) -> Result<Page, Failure> {
-    let (mut names, mut more) = (BTreeSet::new(), false);
+    let mut names = BTreeSet::new();
+    let mut has_more = false;
     for file_name in folder.file_names()? {
         let Some(name) = FileName::of_lock_file(&file_name?) else { continue };
         let stem = name.stem().as_bytes();
@@ -72,9 +82,10 @@ fn page(folder: &Folder, prefix: &[u8], after: &[u8], size: usize) -> Result<Pag
         }
         if names.len() > size {
             names.pop_last();
-            more = true;
+            has_more = true;
         }
     }
+
     let mut locks = Vec::new();
     for name in &names {
         match held(folder, name) {
@@ -84,16 +95,19 @@ fn page(folder: &Folder, prefix: &[u8], after: &[u8], size: usize) -> Result<Pag
             Err(failure) => return Err(failure),
         }
     }
-    Ok(Page::new(locks, names.last().filter(|_| more).map(|name| name.stem().into())))
+
+    let next = if has_more { names.last().map(|name| name.stem().into()) } else { None };
+    Ok(Page::new(locks, next))
 }
 
-/// A lock whose file does not record its name, such as one of `flock(1)`, is named after the file.
+/// Returns the lock's status if it is held. A lock whose file does not record its name, such as one
+/// of `flock(1)`, is named after the file.
 fn held(folder: &Folder, name: &FileName) -> Result<Option<LockStatus>, Failure> {
     let holders = status::read(folder, name)?;
     if matches!(&holders, Holders::Readers(readers) if readers.is_empty()) {
         return Ok(None);
     }
-    let recorded = LockFile::look(folder, name)?.and_then(|file| file.recorded_name(name));
+    let recorded = LockFile::open_to_read(folder, name)?.and_then(|file| file.recorded_name(name));
     Ok(recorded.or_else(|| LockName::new(name.stem()).ok()).map(|lock| lock_status(lock, holders)))
 }
 
@@ -119,12 +133,15 @@ mod tests {
         let temp = crate::test_folder::new();
         let create = |name: &str| File::create(temp.path().join(name)).unwrap();
         let held = ["a1", "a2", "a4", "a5", "a6", "b"].map(|name| create(&format!("{name}.lock")));
-        held.iter().for_each(|file| file.lock().unwrap());
+        for file in &held {
+            file.lock().unwrap();
+        }
         create("a3.lock");
         fs::create_dir(temp.path().join("a7.lock")).unwrap();
 
         let folder = Folder::open(temp.path()).unwrap();
-        let (mut pages, mut after) = (Vec::new(), Some(Vec::new()));
+        let mut pages = Vec::new();
+        let mut after = Some(Vec::new());
         while let Some(cursor) = after {
             let page = page(&folder, b"a", &cursor, 3).unwrap();
             pages.push(page.locks.iter().map(|lock| lock.name.to_string()).collect::<String>());

@@ -7,7 +7,7 @@ use tenure_store::{
 };
 
 use crate::{
-    failure::{Doing, attempt},
+    failure::{Operation, attempt},
     folder::{Folder, absolute},
     medium::Medium,
     monitor::Monitor,
@@ -75,16 +75,20 @@ impl FileStoreBuilder {
             Folder::create(&path)?;
             Some(Folder::open_fit(&path)?)
         };
+
+        // A read-only store's folder may not exist yet, so examine its nearest existing ancestor.
         let existing = path.ancestors().find(|path| path.exists()).unwrap_or(&path);
         let medium = match folder {
             Some(folder) => folder.medium()?,
-            None => attempt(Doing::Look, existing, || Medium::of_folder(existing))?,
+            None => attempt(Operation::Stat, existing, || Medium::of_folder(existing))?,
         };
         let guarantees = self.guarantees(&path, medium)?;
+
         let host = platform::host_name();
-        let mut resolved = attempt(Doing::Look, existing, || existing.canonicalize())?;
+        let mut resolved = attempt(Operation::Stat, existing, || existing.canonicalize())?;
         resolved.extend(path.iter().skip(existing.iter().count()));
         let scope = format!("folder {} on {host}", resolved.display());
+
         let holdings = Arc::default();
         let monitor = Monitor::new(path.clone(), Arc::clone(&holdings));
         let seen = SeenTokens::default();
@@ -138,7 +142,7 @@ mod tests {
     #[test]
     fn a_folder_that_cannot_be_made_is_unreachable() {
         let parent = crate::test_folder::new();
-        fault::inject(Doing::Create, Cause::ReadOnly);
+        fault::inject(Operation::Create, Cause::ReadOnly);
         let error = FileStore::open(parent.path().join("locks")).unwrap_err();
         assert!(matches!(error, ConnectError::Unreachable(_)), "{error:?}");
         assert!(error.to_string().contains("read-only"), "{error}");
@@ -158,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn counters_in_memory_are_not_called_durable() {
+    fn counters_in_memory_are_not_reported_as_durable() {
         let path = Path::new("/dev/shm/locks");
         let builder = FileStore::builder();
         let on_disk = builder.guarantees(path, Medium::Local).unwrap();

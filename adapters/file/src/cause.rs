@@ -28,8 +28,8 @@ pub(crate) enum Cause {
 }
 
 impl Cause {
-    /// Returns whether it may go away without a person, so that a waiter may go on waiting.
-    pub(crate) fn may_pass(self) -> bool {
+    /// Returns whether the cause may go away by itself, so that a waiter can keep waiting.
+    pub(crate) fn is_temporary(self) -> bool {
         self.kind() == ErrorKind::Overloaded
     }
 

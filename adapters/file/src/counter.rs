@@ -1,3 +1,5 @@
+//! The durable counters from which fencing tokens are drawn.
+
 use std::{
     fs::File,
     io::{Read, Write},
@@ -8,7 +10,7 @@ use tenure_core::Token;
 use tenure_store::LockName;
 
 use crate::{
-    failure::{Doing, Failure, attempt},
+    failure::{Failure, Operation, attempt},
     file_name::{FileName, temporary},
     folder::Folder,
     guard::Guard,
@@ -36,7 +38,7 @@ pub(crate) fn next(
     let value = match (current(folder, name)?, last) {
         (None, LastGrant::Never) => 0,
         // A pruner was interrupted after it had removed the counter.
-        (None, LastGrant::Known(record)) if Some(record.token) <= floor => 0,
+        (None, LastGrant::Known(record)) if floor.is_some_and(|floor| record.token <= floor) => 0,
         (None, LastGrant::Unreadable) => {
             return Err(Failure::needs_repair(format!(
                 "{} has content that Tenure did not write, and no token counter; it may be another \
@@ -52,7 +54,9 @@ pub(crate) fn next(
         }
         (Some(current), _) => current.get(),
     };
-    let Some(token) = Token::new(value.max(seen.max(floor).map_or(0, Token::get)) + 1) else {
+
+    let highest_elsewhere = seen.max(floor).map_or(0, Token::get);
+    let Some(token) = Token::new(value.max(highest_elsewhere) + 1) else {
         return Err(Failure::needs_repair(format!(
             "{} has reached the highest token there is; use a lock of another name",
             path.display()
@@ -65,7 +69,9 @@ pub(crate) fn next(
 /// Raises a missing or lower counter to `token`, unless another holder has the lock.
 pub(crate) fn restore(folder: &Folder, lock: &LockName, token: Token) -> Result<(), Failure> {
     let name = FileName::of(lock);
-    let is_behind = || current(folder, &name).map(|current| current < Some(token));
+    let is_behind = || -> Result<bool, Failure> {
+        Ok(current(folder, &name)?.is_none_or(|current| current < token))
+    };
     if !is_behind()? {
         return Ok(());
     }
@@ -99,11 +105,11 @@ pub(crate) fn floor(folder: &Folder) -> Result<Option<Token>, Failure> {
 
 /// Sets the floor durably. The caller must exclude other pruners.
 pub(crate) fn set_floor(folder: &Folder, floor: Token) -> Result<(), Failure> {
-    let _guard = cfg!(windows).then(|| Guard::lock(folder, FLOOR_RENAME)).transpose()?;
+    let _guard = if cfg!(windows) { Some(Guard::lock(folder, FLOOR_RENAME)?) } else { None };
     write(folder, FLOOR, floor)
 }
 
-/// `subject` tells a person whose tokens the file counts.
+/// Reads a counter. `subject` says in an error message whose tokens the file counts.
 fn read(folder: &Folder, file_name: &str, subject: &str) -> Result<Option<Token>, Failure> {
     let Some(file) = folder.open_existing(file_name, OpenMode::Read)? else { return Ok(None) };
     let path = &folder.path_of(file_name);
@@ -126,32 +132,32 @@ fn write(folder: &Folder, file_name: &str, token: Token) -> Result<(), Failure> 
     let new = temporary(file_name);
     let path = folder.path_of(&new);
     let mut file = folder.open_file(&new, OpenMode::Truncate)?;
-    attempt(Doing::Write, &path, || file.write_all(encode(token).as_bytes()))?;
-    attempt(Doing::Sync, &path, || file.sync_all())?;
+    attempt(Operation::Write, &path, || file.write_all(encode(token).as_bytes()))?;
+    attempt(Operation::Sync, &path, || file.sync_all())?;
     folder.replace(&file, &new, file_name)
 }
 
-/// What a counter's file holds, as far as it can be one.
+/// Reads up to `MAX_LEN` bytes of a counter's file.
 pub(crate) fn read_short(file: File, path: &Path) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
-    attempt(Doing::Read, path, || file.take(MAX_LEN).read_to_end(&mut bytes))?;
+    attempt(Operation::Read, path, || file.take(MAX_LEN).read_to_end(&mut bytes))?;
     Ok(bytes)
 }
 
-/// Longer than any counter, so that one that is too long shows.
+/// Longer than any valid counter, so that an overlong file fails to decode.
 const MAX_LEN: u64 = 32;
 
-/// Decimal digits and a newline, without which a cut number would pass for a smaller one.
+/// Encodes a token as decimal digits and a newline. The newline shows that it was not truncated.
 pub(crate) fn encode(token: Token) -> String {
     format!("{token}\n")
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> Option<Token> {
     let digits = bytes.strip_suffix(b"\n")?;
-    // What `echo TOKEN > FILE` writes there, for a repair.
+    // On Windows, a repair with `echo TOKEN > FILE` writes a space and CRLF.
     #[cfg(windows)]
     let digits = digits.strip_suffix(b"\r").map_or(digits, <[u8]>::trim_ascii_end);
-    // `parse` would take a sign.
+    // `parse` would accept a sign.
     if !digits.iter().all(u8::is_ascii_digit) {
         return None;
     }
@@ -177,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_whole_number_is_a_token() {
+    fn malformed_counters_are_rejected() {
         for bad in [
             &b""[..],
             b"\n",
@@ -225,7 +231,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_cut_counter_is_no_counter(value in 1..=Token::MAX.get(), cut in 0_usize..20) {
+        fn truncated_counter_is_rejected(value in 1..=Token::MAX.get(), cut in 0_usize..20) {
             let text = encode(Token::new(value).unwrap());
             prop_assert_eq!(decode(text.as_bytes()).map(Token::get), Some(value));
             prop_assert!(text.len() < usize::try_from(MAX_LEN).unwrap());

@@ -1,3 +1,5 @@
+//! File system errors, with a remedy for each.
+
 use std::{error::Error, fmt, io, path::Path};
 
 use tenure_store::{ConnectError, ErrorKind, FenceError, StoreError};
@@ -7,7 +9,7 @@ use crate::{
     platform::{CAUSES, SEVERAL_USERS},
 };
 
-/// Why the file system kept a lock from being given. Nothing is held when it is told.
+/// A file system error that prevented a grant. No lock is held when it is returned.
 #[derive(Debug)]
 pub(crate) struct Failure {
     text: String,
@@ -17,12 +19,12 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
-    /// A person must act before the lock can be given; `text` says how.
+    /// Creates a permanent failure that an operator must repair, as `text` describes.
     pub(crate) const fn needs_repair(text: String) -> Self {
         Self { text, permanent: true, kind: ErrorKind::Other, errno: None }
     }
 
-    /// Another user could take the folder's locks away; `text` says how to prevent that.
+    /// Creates the failure for a folder whose locks another user could take away.
     pub(crate) const fn unsafe_folder(text: String) -> Self {
         Self { text, permanent: true, kind: ErrorKind::UnsafeSettings, errno: None }
     }
@@ -31,38 +33,38 @@ impl Failure {
         self.permanent
     }
 
-    /// It may go better the next time.
-    pub(crate) const fn for_now(text: String) -> Self {
+    /// Creates a failure that may go away on a retry.
+    pub(crate) const fn temporary(text: String) -> Self {
         Self { text, permanent: false, kind: ErrorKind::Other, errno: None }
     }
 
-    fn io(doing: Doing, path: &Path, error: &io::Error) -> Self {
+    fn io(operation: Operation, path: &Path, error: &io::Error) -> Self {
         let errno = error.raw_os_error();
         let cause = cause(errno);
-        let text = format!("cannot {doing} {}: {error}; {}", path.display(), cause.remedy());
-        Self { text, permanent: !cause.may_pass(), kind: cause.kind(), errno }
+        let text = format!("cannot {operation} {}: {error}; {}", path.display(), cause.remedy());
+        Self { text, permanent: !cause.is_temporary(), kind: cause.kind(), errno }
     }
 }
 
-/// Does what may fail for the file system's sake.
+/// Runs a file system call, and describes its error by the operation and the path.
 pub(crate) fn attempt<T, E: Into<io::Error>>(
-    doing: Doing,
+    operation: Operation,
     path: &Path,
     call: impl FnOnce() -> Result<T, E>,
 ) -> Result<T, Failure> {
     #[cfg(test)]
-    if let Some(error) = fault::due(doing) {
-        return Err(Failure::io(doing, path, &error));
+    if let Some(error) = fault::take(operation) {
+        return Err(Failure::io(operation, path, &error));
     }
-    call().map_err(|error| Failure::io(doing, path, &error.into()))
+    call().map_err(|error| Failure::io(operation, path, &error.into()))
 }
 
-/// What was attempted.
+/// A file system operation, for error messages and fault injection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Doing {
+pub(crate) enum Operation {
     Create,
     Open,
-    Look,
+    Stat,
     Lock,
     Read,
     Write,
@@ -72,16 +74,16 @@ pub(crate) enum Doing {
     SyncFolder,
 }
 
-impl fmt::Display for Doing {
+impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Create => "create",
             Self::Open => "open",
-            Self::Look => "look at",
+            Self::Stat => "inspect",
             Self::Lock => "lock",
             Self::Read => "read",
             Self::Write => "write",
-            Self::Sync | Self::SyncFolder => "make durable",
+            Self::Sync | Self::SyncFolder => "sync",
             Self::Replace => "replace",
             Self::Remove => "remove",
         })
@@ -103,7 +105,7 @@ impl Error for Failure {}
 
 impl From<Failure> for StoreError {
     fn from(failure: Failure) -> Self {
-        let (kind, errno) = (failure.kind, failure.errno);
+        let Failure { kind, errno, .. } = failure;
         let error =
             if failure.permanent { Self::refused(failure) } else { Self::refused_for_now(failure) };
         match errno {
@@ -113,7 +115,7 @@ impl From<Failure> for StoreError {
     }
 }
 
-/// For a failure to open the store's folder.
+/// Converts a failure to open the store's folder.
 impl From<Failure> for ConnectError {
     fn from(mut failure: Failure) -> Self {
         if failure.kind == ErrorKind::UnsafeSettings {
@@ -132,34 +134,36 @@ impl From<Failure> for FenceError {
     }
 }
 
-/// Makes the file system fail, for the thread of one test.
+/// Injects file system errors into the current test's thread.
 #[cfg(test)]
 pub(crate) mod fault {
     use std::{cell::Cell, io};
 
-    use super::{CAUSES, Cause, Doing};
+    use super::{CAUSES, Cause, Operation};
 
     thread_local! {
-        static NEXT: Cell<Option<(Doing, i32)>> = const { Cell::new(None) };
+        static NEXT: Cell<Option<(Operation, i32)>> = const { Cell::new(None) };
     }
 
-    /// The next time that this is done, it fails.
-    pub(crate) fn inject(doing: Doing, cause: Cause) {
+    /// Makes the next such operation fail with `cause`.
+    pub(crate) fn inject(operation: Operation, cause: Cause) {
         let (errno, _) = CAUSES.iter().find(|(_, known)| *known == cause).unwrap();
-        NEXT.set(Some((doing, *errno)));
+        NEXT.set(Some((operation, *errno)));
     }
 
-    /// Whether an injected fault has not happened yet.
+    /// Returns whether an injected fault has not occurred yet.
     pub(crate) fn is_pending() -> bool {
         NEXT.get().is_some()
     }
 
-    pub(super) fn due(doing: Doing) -> Option<io::Error> {
-        let (at, errno) = NEXT.get()?;
-        (at == doing).then(|| {
-            NEXT.set(None);
-            io::Error::from_raw_os_error(errno)
-        })
+    /// Consumes and returns the injected error, if it is for this operation.
+    pub(super) fn take(operation: Operation) -> Option<io::Error> {
+        let (target, errno) = NEXT.get()?;
+        if target != operation {
+            return None;
+        }
+        NEXT.set(None);
+        Some(io::Error::from_raw_os_error(errno))
     }
 }
 
@@ -171,14 +175,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn error_has_a_kind_and_the_number_of_the_system() {
+    fn error_has_a_kind_and_the_errno() {
         for (errno, kind) in [
             (Errno::ACCESS, ErrorKind::Permission),
             (Errno::NOSPC, ErrorKind::Overloaded),
             (Errno::NOTDIR, ErrorKind::InvalidAddress),
             (Errno::IO, ErrorKind::Unreachable),
         ] {
-            let failure = attempt(Doing::Open, Path::new("x"), || Err::<(), _>(errno)).unwrap_err();
+            let failure =
+                attempt(Operation::Open, Path::new("x"), || Err::<(), _>(errno)).unwrap_err();
             let error = StoreError::from(failure);
             assert_eq!(
                 (error.kind(), error.code()),
@@ -188,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn each_error_says_what_to_do_and_whether_waiting_helps() {
+    fn errors_have_a_remedy_and_a_retry_class() {
         for (errno, permanent, remedy) in [
             (Errno::NOSPC, false, "free some space there"),
             (Errno::DQUOT, false, "raise the quota"),
@@ -201,7 +206,7 @@ mod tests {
             (Errno::NXIO, true, "use another folder"),
         ] {
             let failed = || Err::<(), _>(errno);
-            let failure = attempt(Doing::Write, Path::new("/srv/x.token"), failed).unwrap_err();
+            let failure = attempt(Operation::Write, Path::new("/srv/x.token"), failed).unwrap_err();
             let text = failure.to_string();
             assert!(text.starts_with("cannot write /srv/x.token: "), "{text}");
             assert!(text.contains(remedy), "{text}");

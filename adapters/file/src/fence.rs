@@ -1,3 +1,5 @@
+//! Fenced writes to a file that is replaced by rename.
+
 use std::{
     fs::{self, File},
     io::{self, Read as _, Write},
@@ -11,7 +13,7 @@ use tenure_store::{ConnectError, FenceError, StoreError};
 
 use crate::{
     counter::{decode, encode, read_short},
-    failure::{Doing, Failure, attempt},
+    failure::{Failure, Operation, attempt},
     folder::Folder,
     guard::Guard,
     medium::Medium,
@@ -55,14 +57,19 @@ impl FileFence {
             let text = format!("{} is not the path of a file with a UTF-8 name", path.display());
             return Err(ConnectError::Invalid(text));
         };
-        if let Some(flaw) = windows_name::flaw(file).filter(|_| cfg!(windows)) {
+        if cfg!(windows)
+            && let Some(flaw) = windows_name::flaw(file)
+        {
             let text = format!("the name of {} {flaw}: use another name", path.display());
             return Err(ConnectError::Invalid(text));
         }
-        let above = path.parent().filter(|above| !above.as_os_str().is_empty());
-        let above = above.unwrap_or_else(|| Path::new("."));
+
+        let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+        let parent = parent.unwrap_or_else(|| Path::new("."));
         let unreachable = |failure: Failure| ConnectError::Unreachable(failure.into());
-        let folder = attempt(Doing::Open, above, || above.canonicalize()).map_err(unreachable)?;
+        let folder =
+            attempt(Operation::Open, parent, || parent.canonicalize()).map_err(unreachable)?;
+
         let medium = Folder::open(&folder).and_then(|folder| folder.medium());
         if let Medium::Network(kind) = medium.map_err(unreachable)? {
             return Err(ConnectError::Unsafe(format!(
@@ -74,8 +81,8 @@ impl FileFence {
         Ok(Self { folder, file: file.to_owned() })
     }
 
-    /// The fence of a resource that has no file of its own.
-    pub(crate) const fn alone(folder: PathBuf, file: String) -> Self {
+    /// Returns the fence of `file` in the store's own folder, which has already been checked.
+    pub(crate) const fn in_folder(folder: PathBuf, file: String) -> Self {
         Self { folder, file }
     }
 
@@ -89,7 +96,7 @@ impl FileFence {
     /// After [`FenceError::Store`], the token may or may not be installed.
     pub fn install(&self, token: Token) -> Result<(), FenceError> {
         let folder = Folder::open(&self.folder)?;
-        self.enter(&folder)?.raise(token)
+        self.lock(&folder)?.raise(token)
     }
 
     /// Calls `write` to fill a new version of the file, then checks `token` and replaces the file
@@ -114,9 +121,9 @@ impl FileFence {
         let folder = Folder::open(&self.folder)?;
         let version = Version::begin(&folder, &self.file, token)?;
         version.fill(write)?;
-        let bar = self.enter(&folder)?;
-        bar.raise(token)?;
-        // Before it can be seen whether the new version is there, it may be.
+        let locked = self.lock(&folder)?;
+        locked.raise(token)?;
+        // The failure may come after the rename, so the new version may be in place.
         version.publish().map_err(|failure| {
             StoreError::from(failure).with_failure(tenure_core::Failure::Unknown).into()
         })
@@ -131,7 +138,7 @@ impl FileFence {
     /// After [`FenceError::Store`], the token may or may not be installed.
     pub fn install_read(&self, token: ReadToken) -> Result<(), FenceError> {
         let folder = Folder::open(&self.folder)?;
-        self.enter(&folder)?.install_read(token)
+        self.lock(&folder)?.install_read(token)
     }
 
     /// Checks a reader's token and opens the file in one atomic step. Returns `None` if the file does
@@ -143,42 +150,42 @@ impl FileFence {
     /// fence or the file cannot be read.
     pub fn read(&self, token: ReadToken) -> Result<Option<File>, FenceError> {
         let folder = Folder::open(&self.folder)?;
-        let bar = self.enter(&folder)?;
-        bar.shared_fence()?.admit_read(token)?;
+        let locked = self.lock(&folder)?;
+        locked.shared_fence()?.admit_read(token)?;
         Ok(folder.open_existing(&self.file, OpenMode::Read)?)
     }
 
     /// Checks a reader's token, for a resource that has no file.
     pub(crate) fn admit_read(&self, token: ReadToken) -> Result<(), FenceError> {
         let folder = Folder::open(&self.folder)?;
-        Ok(self.enter(&folder)?.shared_fence()?.admit_read(token)?)
+        Ok(self.lock(&folder)?.shared_fence()?.admit_read(token)?)
     }
 
     /// Durably sets the fence to `new` if its token is `expected`, and returns whether it was.
     pub(crate) fn reset(&self, expected: Token, new: Token) -> Result<bool, Failure> {
         let folder = Folder::open(&self.folder)?;
-        let bar = self.enter(&folder)?;
-        if bar.highest()? != Some(expected) {
+        let locked = self.lock(&folder)?;
+        if locked.highest()? != Some(expected) {
             return Ok(false);
         }
-        bar.replace("fence", &encode(new)).map(|()| true)
+        locked.replace("fence", &encode(new)).map(|()| true)
     }
 
-    /// Waits for its turn at the bar.
-    fn enter<'a>(&'a self, folder: &'a Folder) -> Result<Bar<'a>, Failure> {
+    /// Waits for the fence's guard.
+    fn lock<'a>(&'a self, folder: &'a Folder) -> Result<LockedFence<'a>, Failure> {
         let _guard = Guard::lock(folder, &format!("{}.fence.guard", self.file))?;
-        Ok(Bar { folder, file: &self.file, _guard })
+        Ok(LockedFence { folder, file: &self.file, _guard })
     }
 }
 
-/// The highest token, to whoever has the guard.
-struct Bar<'a> {
+/// Access to a fence's files while its guard is held.
+struct LockedFence<'a> {
     folder: &'a Folder,
     file: &'a str,
     _guard: Guard,
 }
 
-impl Bar<'_> {
+impl LockedFence<'_> {
     fn raise(&self, token: Token) -> Result<(), FenceError> {
         let highest = self.highest()?;
         highest.map_or_else(Fence::new, Fence::restored).install(token)?;
@@ -189,26 +196,29 @@ impl Bar<'_> {
         Ok(())
     }
 
-    /// Writes the note first. After a crash in between, it does not apply, which refuses more.
+    /// Writes the note before the fence. After a crash in between, the note does not apply, which
+    /// only makes the fence stricter.
     fn install_read(&self, token: ReadToken) -> Result<(), FenceError> {
         let before = self.shared_fence()?;
         let mut fence = before;
         fence.install_read(token)?;
-        let Some(ReadNote { at, written }) = fence.note().filter(|_| fence != before) else {
+        if fence == before {
             return Ok(());
-        };
+        }
+        let Some(ReadNote { at, written }) = fence.note() else { return Ok(()) };
+
         self.replace("fence.read", &(encode(at) + &written.map(encode).unwrap_or_default()))?;
         Ok(self.replace("fence", &encode(at))?)
     }
 
-    /// A damaged note is ignored, which refuses more.
+    /// Reads the fence with its note. A damaged note is ignored, which only makes it stricter.
     fn shared_fence(&self) -> Result<SharedFence, Failure> {
         const LIMIT: u64 = 64;
         let name = format!("{}.fence.read", self.file);
         let mut bytes = Vec::new();
         if let Some(file) = self.folder.open_existing(&name, OpenMode::Read)? {
             let path = self.folder.path_of(&name);
-            attempt(Doing::Read, &path, || file.take(LIMIT).read_to_end(&mut bytes))?;
+            attempt(Operation::Read, &path, || file.take(LIMIT).read_to_end(&mut bytes))?;
         }
         let lines = bytes.split_inclusive(|&byte| byte == b'\n');
         let note = match lines.map(decode).collect::<Option<Vec<_>>>().as_deref() {
@@ -238,71 +248,73 @@ impl Bar<'_> {
 
     /// Durably replaces the fence's file with this extension.
     fn replace(&self, extension: &str, text: &str) -> Result<(), Failure> {
-        let (new, old) = (format!("{}.fence.new", self.file), format!("{}.{extension}", self.file));
+        let new = format!("{}.fence.new", self.file);
+        let old = format!("{}.{extension}", self.file);
         let path = self.folder.path_of(&new);
         let mut file = self.folder.open_file(&new, OpenMode::Truncate)?;
         keep_access(self.folder, &format!("{}.fence", self.file), &file, &path)?;
-        attempt(Doing::Write, &path, || file.write_all(text.as_bytes()))?;
-        attempt(Doing::Sync, &path, || file.sync_all())?;
+        attempt(Operation::Write, &path, || file.write_all(text.as_bytes()))?;
+        attempt(Operation::Sync, &path, || file.sync_all())?;
         self.folder.replace(&file, &new, &old)
     }
 }
 
-/// A new version of the file, which has not taken its place yet. Dropped before, it goes.
+/// A new version of the file that is not published yet. Dropping it removes its temporary file.
 struct Version<'a> {
     folder: &'a Folder,
     name: String,
     path: PathBuf,
-    place: &'a str,
+    /// The name of the file that it will replace.
+    target: &'a str,
     file: File,
 }
 
 impl<'a> Version<'a> {
-    fn begin(folder: &'a Folder, place: &'a str, token: Token) -> Result<Self, Failure> {
+    fn begin(folder: &'a Folder, target: &'a str, token: Token) -> Result<Self, Failure> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        // The token, so that the next holder can see that it was abandoned.
-        let name = format!("{place}.{token}-{}-{number}.new", process::id());
+        // The name includes the token, so that the next holder can tell that it was abandoned.
+        let name = format!("{target}.{token}-{}-{number}.new", process::id());
         let path = folder.path_of(&name);
         let file = folder.open_file(&name, OpenMode::Truncate)?;
-        Ok(Self { folder, name, path, place, file })
+        Ok(Self { folder, name, path, target, file })
     }
 
     fn fill(&self, write: impl FnOnce(&mut File) -> io::Result<()>) -> Result<(), StoreError> {
-        keep_access(self.folder, self.place, &self.file, &self.path)?;
-        let mut file = attempt(Doing::Open, &self.path, || self.file.try_clone())?;
+        keep_access(self.folder, self.target, &self.file, &self.path)?;
+        let mut file = attempt(Operation::Open, &self.path, || self.file.try_clone())?;
         write(&mut file).map_err(StoreError::refused_for_now)?;
-        Ok(attempt(Doing::Sync, &self.path, || file.sync_all())?)
+        Ok(attempt(Operation::Sync, &self.path, || file.sync_all())?)
     }
 
     fn publish(self) -> Result<(), Failure> {
-        self.folder.replace(&self.file, &self.name, self.place)
+        self.folder.replace(&self.file, &self.name, self.target)
     }
 }
 
 impl Drop for Version<'_> {
     fn drop(&mut self) {
-        // Of what was published there is nothing by this name.
+        // After `publish`, no file has this name, so this does nothing.
         let _ = fs::remove_file(&self.path);
     }
 }
 
 /// Gives `file`, which is at `path`, the permissions of the file that it will replace.
 fn keep_access(folder: &Folder, replaced: &str, file: &File, path: &Path) -> Result<(), Failure> {
-    attempt(Doing::Write, path, || platform::keep_access(&folder.path_of(replaced), file, path))
+    attempt(Operation::Write, path, || platform::keep_access(&folder.path_of(replaced), file, path))
 }
 
-/// Removes the versions that holders of tokens below `token` had begun: none can be published any more.
-fn remove_abandoned(folder: &Folder, place: &str, token: Token) {
+/// Removes the unpublished versions of tokens below `token`, which can no longer be published.
+fn remove_abandoned(folder: &Folder, target: &str, token: Token) {
     let Ok(entries) = fs::read_dir(folder.path_of("")) else { return };
     for entry in entries.flatten() {
         let name = entry.file_name();
-        let begun = name.to_str().and_then(|name| {
-            let rest = name.strip_prefix(place)?.strip_prefix('.')?.strip_suffix(".new")?;
+        let writer_token: Option<u64> = name.to_str().and_then(|name| {
+            let rest = name.strip_prefix(target)?.strip_prefix('.')?.strip_suffix(".new")?;
             rest.split_once('-')?.0.parse().ok()
         });
-        if begun.is_some_and(|begun: u64| begun < token.get()) {
-            // It is in nobody's way.
+        if writer_token.is_some_and(|writer_token| writer_token < token.get()) {
+            // A file that cannot be removed does no harm.
             let _ = fs::remove_file(entry.path());
         }
     }

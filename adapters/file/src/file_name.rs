@@ -1,3 +1,5 @@
+//! Maps a lock's name to the names of its files.
+
 use sha2::{Digest, Sha256};
 use tenure_store::LockName;
 
@@ -5,10 +7,10 @@ use crate::windows_name;
 
 /// The names of one lock's files.
 ///
-/// A short name in small letters is its own file name. Any other is a readable part, a `~`, and the
-/// SHA-256 of the whole name: `~` is in no short name, so the two kinds never meet, and nothing
-/// depends on case, so a file system that ignores it keeps them apart too. On Windows, the name of
-/// a device is hashed as well.
+/// A short lower-case name is used as it is. Any other becomes a readable part, a `~`, and the
+/// SHA-256 of the whole name. No short name contains `~`, so the two kinds never collide. File
+/// names have no upper case, so they stay distinct on a case-insensitive file system. On Windows,
+/// the name of a device is hashed as well.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FileName {
     stem: String,
@@ -16,10 +18,10 @@ pub(crate) struct FileName {
 
 impl FileName {
     pub(crate) fn of(name: &LockName) -> Self {
-        Self::on(cfg!(windows), name)
+        Self::for_platform(cfg!(windows), name)
     }
 
-    fn on(windows: bool, name: &LockName) -> Self {
+    fn for_platform(windows: bool, name: &LockName) -> Self {
         let bytes = name.as_bytes();
         if bytes.len() <= LONGEST_READABLE
             && bytes.first().is_some_and(u8::is_ascii_alphanumeric)
@@ -28,6 +30,7 @@ impl FileName {
         {
             return Self { stem: bytes.iter().copied().map(char::from).collect() };
         }
+
         let mut stem: String = bytes
             .iter()
             .take(LONGEST_READABLE)
@@ -55,32 +58,32 @@ impl FileName {
         is_valid.then(|| Self { stem: stem.to_owned() })
     }
 
-    /// What is locked.
+    /// Returns the name of the file that is locked.
     pub(crate) fn lock(&self) -> String {
         format!("{}.lock", self.stem)
     }
 
-    /// The token counter.
+    /// Returns the name of the token counter.
     pub(crate) fn counter(&self) -> String {
         format!("{}.token", self.stem)
     }
 
-    /// The resource of this name, to a [`FileFence`](crate::FileFence).
+    /// Returns the name under which a [`FileFence`](crate::FileFence) guards this resource.
     pub(crate) fn resource(self) -> String {
         self.stem
     }
 
-    /// What its holder shows as the leader. No resource's name has a `~` there.
+    /// Returns the name of the leader's value. No resource's name has a `~` in that position.
     pub(crate) fn leader(&self) -> String {
         format!("{}~leader", self.stem)
     }
 
-    /// What a reader locks while it draws a token.
+    /// Returns the name of the file that a reader locks while it draws a token.
     pub(crate) fn readers_guard(&self) -> String {
         format!("{}~readers", self.stem)
     }
 
-    /// The entry of one reader. Entries are numbered from 0, without gaps.
+    /// Returns the name of one reader's entry. Entries are numbered from 0, without gaps.
     pub(crate) fn reader(&self, number: usize) -> String {
         format!("{}~reader-{number}", self.stem)
     }
@@ -90,7 +93,7 @@ impl FileName {
         &self.stem
     }
 
-    /// The counter's next value, before it replaces the counter.
+    /// Returns the name of the temporary file that holds the counter's next value.
     pub(crate) fn next_counter(&self) -> String {
         temporary(&self.counter())
     }
@@ -101,7 +104,8 @@ pub(crate) fn temporary(counter: &str) -> String {
     format!("{counter}.new")
 }
 
-/// With the hash and the longest suffix far below the 255 bytes that a file name may have.
+/// The length of the readable part. With the hash and the longest suffix, a file name stays far
+/// below the limit of 255 bytes.
 const LONGEST_READABLE: usize = 64;
 
 const fn is_plain(byte: u8) -> bool {
@@ -126,10 +130,10 @@ mod tests {
     }
 
     #[test]
-    fn names_that_differ_in_case_have_files_that_differ_in_more() {
-        for [small, large] in [["a", "A"], ["nightly", "Nightly"], ["x y", "X Y"]] {
-            let [small, large] = [small, large].map(|name| file_name(name.as_bytes()).lock());
-            assert!(!small.eq_ignore_ascii_case(&large), "{small} {large}");
+    fn names_stay_distinct_on_case_insensitive_file_systems() {
+        for [lower, upper] in [["a", "A"], ["nightly", "Nightly"], ["x y", "X Y"]] {
+            let [lower, upper] = [lower, upper].map(|name| file_name(name.as_bytes()).lock());
+            assert!(!lower.eq_ignore_ascii_case(&upper), "{lower} {upper}");
         }
     }
 
@@ -142,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn no_name_leads_out_of_the_folder_or_hides() {
+    fn names_cannot_escape_the_folder_or_be_hidden() {
         for name in
             [&b".."[..], b".", b"/etc/passwd", b"../x", b"a/../b", b".hidden", b"-rf", b"\0"]
         {
@@ -155,14 +159,17 @@ mod tests {
     fn the_name_of_a_device_is_hashed_only_on_windows() {
         for name in ["con", "nul.txt", "com1", "lpt9.a.b", "aux."] {
             let lock = LockName::new(name).unwrap();
-            assert_eq!(FileName::on(false, &lock).stem, name);
-            assert!(FileName::on(true, &lock).stem.contains('~'), "{name}");
+            assert_eq!(FileName::for_platform(false, &lock).stem, name);
+            assert!(FileName::for_platform(true, &lock).stem.contains('~'), "{name}");
         }
-        assert_eq!(FileName::on(true, &LockName::new("console").unwrap()).stem, "console");
+        assert_eq!(
+            FileName::for_platform(true, &LockName::new("console").unwrap()).stem,
+            "console"
+        );
     }
 
     fn files_on_windows(name: &str) -> Vec<String> {
-        let name = FileName::on(true, &LockName::new(name).unwrap());
+        let name = FileName::for_platform(true, &LockName::new(name).unwrap());
         let mut files = vec![name.lock(), name.counter(), name.next_counter(), name.leader()];
         files.extend([name.readers_guard(), name.reader(1)]);
         for fenced in [name.leader(), name.resource()] {
@@ -175,7 +182,8 @@ mod tests {
     const AWKWARD_ON_WINDOWS: &str =
         r"(con|CON|nul|com1|lpt¹|a|A|a{64})(\.| |:a|~1|\.txt|\*|\\){0,2}";
 
-    /// Names that are likely to meet: few letters, both cases, and what the mapping itself writes.
+    /// Generates names that are likely to collide: few letters, both cases, and the suffixes that
+    /// the mapping itself adds.
     fn similar_name() -> impl Strategy<Value = Vec<u8>> {
         let piece = prop_oneof![
             Just(b"a".to_vec()),
@@ -225,7 +233,7 @@ mod tests {
 
         /// A lock must not be able to take the hashed name of another.
         #[test]
-        fn a_file_name_taken_as_a_name_is_another_lock(name in similar_name()) {
+        fn hashed_stem_used_as_a_name_is_another_lock(name in similar_name()) {
             let stem = file_name(&name).stem;
             if stem.as_bytes() != name {
                 prop_assert_ne!(file_name(stem.as_bytes()).stem, stem);

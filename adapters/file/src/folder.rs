@@ -1,3 +1,5 @@
+//! The store's folder, and the identity of the files in it.
+
 use std::{
     fs::File,
     io,
@@ -5,14 +7,14 @@ use std::{
 };
 
 use crate::{
-    failure::{Doing, Failure, attempt},
+    failure::{Failure, Operation, attempt},
     medium::Medium,
     open_mode::OpenMode,
     platform::{self, Directory, Identity},
 };
 
-/// The folder that the locks lie in, open: what is done by one `Folder` is done in one folder, even
-/// if another is put in its place meanwhile.
+/// An open handle to the folder that holds the locks. All operations through one `Folder` act on
+/// the same directory, even if another is moved to its path meanwhile.
 #[derive(Debug)]
 pub(crate) struct Folder {
     path: PathBuf,
@@ -20,35 +22,37 @@ pub(crate) struct Folder {
 }
 
 impl Folder {
-    /// Makes the folder and those above it, durably, where they are missing.
+    /// Durably creates the folder and any missing ancestors.
     pub(crate) fn create(path: &Path) -> Result<(), Failure> {
-        let make = || Directory::create(path);
-        let above = path.parent().unwrap_or(path);
-        let made = match make() {
-            Err(error) if error.kind() == io::ErrorKind::NotFound && above != path => {
-                Self::create(above)?;
-                make()
+        let parent = path.parent().unwrap_or(path);
+        let created = match Directory::create(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound && parent != path => {
+                Self::create(parent)?;
+                Directory::create(path)
             }
-            made => made,
+            created => created,
         };
-        match made {
-            // Whether it is a folder shows when it is opened.
+        match created {
+            // If it is not a folder, opening it fails later.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-            made => {
-                attempt(Doing::Create, path, || made)?;
-                attempt(Doing::SyncFolder, above, || Directory::sync_parent(above))
+            created => {
+                attempt(Operation::Create, path, || created)?;
+                attempt(Operation::SyncFolder, parent, || Directory::sync_parent(parent))
             }
         }
     }
 
     pub(crate) fn open(path: &Path) -> Result<Self, Failure> {
-        Ok(Self::from_open(path, attempt(Doing::Open, path, || Directory::open(path))?))
+        Ok(Self::from_open(path, attempt(Operation::Open, path, || Directory::open(path))?))
     }
 
     /// Like [`open`](Self::open), but fails if the folder is [unfit](Self::unfit).
     pub(crate) fn open_fit(path: &Path) -> Result<Self, Failure> {
         let folder = Self::open(path)?;
-        folder.unfit()?.map_or(Ok(folder), |why| Err(Failure::unsafe_folder(why)))
+        match folder.unfit()? {
+            Some(reason) => Err(Failure::unsafe_folder(reason)),
+            None => Ok(folder),
+        }
     }
 
     pub(crate) fn from_open(path: &Path, directory: Directory) -> Self {
@@ -59,7 +63,7 @@ impl Folder {
     /// who can write to the folder can take its locks away.
     pub(crate) fn unfit(&self) -> Result<Option<String>, Failure> {
         let owner = || platform::foreign_owner(&self.directory, &self.path);
-        match attempt(Doing::Look, &self.path, owner)? {
+        match attempt(Operation::Stat, &self.path, owner)? {
             None => self.writable_by_others(),
             why => Ok(why),
         }
@@ -67,11 +71,13 @@ impl Folder {
 
     /// Like [`unfit`](Self::unfit), for any owner.
     pub(crate) fn writable_by_others(&self) -> Result<Option<String>, Failure> {
-        attempt(Doing::Look, &self.path, || platform::foreign_writer(&self.directory, &self.path))
+        attempt(Operation::Stat, &self.path, || {
+            platform::foreign_writer(&self.directory, &self.path)
+        })
     }
 
     pub(crate) fn medium(&self) -> Result<Medium, Failure> {
-        attempt(Doing::Look, &self.path, || platform::medium(&self.directory))
+        attempt(Operation::Stat, &self.path, || platform::medium(&self.directory))
     }
 
     pub(crate) fn path_of(&self, name: &str) -> PathBuf {
@@ -82,14 +88,14 @@ impl Folder {
     pub(crate) fn open_file(&self, name: &str, mode: OpenMode) -> Result<File, Failure> {
         self.open_existing(name, mode)?.ok_or_else(|| {
             let path = self.path_of(name);
-            Failure::for_now(format!(
+            Failure::temporary(format!(
                 "{} was removed while it was opened; try again",
                 path.display()
             ))
         })
     }
 
-    /// The same; `None` if there is no such file.
+    /// Like [`open_file`](Self::open_file), but returns `None` if there is no such file.
     pub(crate) fn open_existing(
         &self,
         name: &str,
@@ -97,9 +103,9 @@ impl Folder {
     ) -> Result<Option<File>, Failure> {
         let path = self.path_of(name);
         let opened =
-            attempt(Doing::Open, &path, || if_present(self.directory.open_file(name, mode)))?;
+            attempt(Operation::Open, &path, || if_present(self.directory.open_file(name, mode)))?;
         let Some(file) = opened else { return Ok(None) };
-        if attempt(Doing::Look, &path, || file.metadata())?.is_file() {
+        if attempt(Operation::Stat, &path, || file.metadata())?.is_file() {
             Ok(Some(file))
         } else {
             let path = path.display();
@@ -111,21 +117,21 @@ impl Folder {
     pub(crate) fn file_names(
         &self,
     ) -> Result<impl Iterator<Item = Result<String, Failure>>, Failure> {
-        let names = attempt(Doing::Read, &self.path, || self.directory.file_names())?;
-        Ok(names.map(|name| attempt(Doing::Read, &self.path, || name)))
+        let names = attempt(Operation::Read, &self.path, || self.directory.file_names())?;
+        Ok(names.map(|name| attempt(Operation::Read, &self.path, || name)))
     }
 
     /// Removes a file if it exists. The removal need not survive a power cut.
     pub(crate) fn remove(&self, name: &str) -> Result<(), Failure> {
         let remove = || if_present(self.directory.remove(name));
-        attempt(Doing::Remove, &self.path_of(name), remove).map(drop)
+        attempt(Operation::Remove, &self.path_of(name), remove).map(drop)
     }
 
-    /// Durably puts `file`, whose name is `new`, in the place of `old`.
+    /// Durably renames `file` from `new` to `old`, replacing that file.
     pub(crate) fn replace(&self, file: &File, new: &str, old: &str) -> Result<(), Failure> {
         let path = self.path_of(old);
-        attempt(Doing::Replace, &path, || self.directory.replace(file, new, old))?;
-        attempt(Doing::SyncFolder, &self.path, || self.directory.sync())
+        attempt(Operation::Replace, &path, || self.directory.replace(file, new, old))?;
+        attempt(Operation::SyncFolder, &self.path, || self.directory.sync())
     }
 }
 
@@ -148,14 +154,14 @@ pub(crate) fn if_present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
-/// The folder's path, the same for the process's whole life, and without the trailing slash that
-/// would have a symbolic link followed.
+/// Makes `path` absolute, so that a change of the working directory cannot affect it. It also drops
+/// a trailing slash, which would cause a symbolic link to be followed.
 pub(crate) fn absolute(path: &Path) -> io::Result<PathBuf> {
     Ok(std::path::absolute(path)?.components().collect())
 }
 
-/// Whether `path` still names `file`.
-pub(crate) fn names(path: &Path, file: &File) -> Result<bool, Failure> {
+/// Returns whether `path` still refers to `file`.
+pub(crate) fn is_at_path(path: &Path, file: &File) -> Result<bool, Failure> {
     FileId::of(path, file)?.is_at_its_path()
 }
 
@@ -168,17 +174,17 @@ pub(crate) struct FileId {
 
 impl FileId {
     pub(crate) fn of(path: &Path, file: &File) -> Result<Self, Failure> {
-        let identity = attempt(Doing::Look, path, || platform::identity(file))?;
+        let identity = attempt(Operation::Stat, path, || platform::identity(file))?;
         Ok(Self { path: path.to_owned(), identity })
     }
 
     pub(crate) fn is_at_its_path(&self) -> Result<bool, Failure> {
         use io::ErrorKind::{NotADirectory, NotFound};
 
-        let there = match platform::identity_at(&self.path) {
+        let current = match platform::identity_at(&self.path) {
             Err(error) if matches!(error.kind(), NotFound | NotADirectory) => return Ok(false),
-            there => attempt(Doing::Look, &self.path, || there)?,
+            result => attempt(Operation::Stat, &self.path, || result)?,
         };
-        Ok(there == self.identity)
+        Ok(current == self.identity)
     }
 }

@@ -1,8 +1,8 @@
 use std::fs::File;
 
 use crate::{
-    failure::{Doing, Failure, attempt},
-    folder::{Folder, names},
+    failure::{Failure, Operation, attempt},
+    folder::{Folder, is_at_path},
     open_mode::OpenMode,
     platform,
 };
@@ -17,9 +17,9 @@ impl Guard {
         let path = folder.path_of(name);
         loop {
             let guard = Self::open(folder, name)?;
-            attempt(Doing::Lock, &path, || platform::lock(&guard.0))?;
+            attempt(Operation::Lock, &path, || platform::lock(&guard.0))?;
             // If it was replaced during the wait, others lock the new one.
-            if names(&path, &guard.0)? {
+            if is_at_path(&path, &guard.0)? {
                 return Ok(guard);
             }
         }
@@ -29,7 +29,7 @@ impl Guard {
     pub(crate) fn try_lock(folder: &Folder, name: &str) -> Result<Option<Self>, Failure> {
         let guard = Self::open(folder, name)?;
         let locked = platform::try_lock(&guard.0).unwrap_or(false)
-            && names(&folder.path_of(name), &guard.0)?;
+            && is_at_path(&folder.path_of(name), &guard.0)?;
         Ok(locked.then_some(guard))
     }
 
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_that_was_forked_meanwhile_does_not_keep_the_guard() {
+    fn forked_process_does_not_keep_the_guard() {
         let temp = crate::test_folder::new();
         let folder = Folder::open(temp.path()).unwrap();
         let _inherited = Guard::lock(&folder, "guard").unwrap().0.try_clone().unwrap();

@@ -1,3 +1,5 @@
+//! Tracks the locks that a store holds, and the acquires that are in progress.
+
 use std::{
     collections::{HashMap, hash_map::Entry},
     mem, process,
@@ -16,8 +18,8 @@ use crate::{
     record::{Holder, Record},
 };
 
-/// What this store holds and what it is taking, by attempt. Never locked during I/O, so that a disk
-/// that hangs under one lock holds up no other.
+/// The locks that this store holds or is acquiring, by attempt. The mutex is never held during
+/// I/O, so that a disk that hangs for one lock does not block the others.
 #[derive(Debug, Default)]
 pub(crate) struct Holdings {
     slots: Mutex<HashMap<Key, Slot>>,
@@ -36,8 +38,8 @@ pub(crate) struct Key {
 pub(crate) struct Holding {
     pub(crate) file: LockFile,
     pub(crate) token: Token,
-    /// The last value that it showed as the leader.
-    pub(crate) shown: Mutex<u32>,
+    /// The edition of the last value that this holder has published as the leader.
+    pub(crate) edition: Mutex<u32>,
     /// The reader's entry, if the lock is shared.
     pub(crate) entry: Option<LockFile>,
     /// Locked while the record is written, which must not happen after the release.
@@ -50,14 +52,23 @@ pub(crate) struct Holding {
 
 impl Holding {
     pub(crate) fn new(file: LockFile, token: Token, entry: Option<LockFile>) -> Self {
-        let (released, lent, process) = (Mutex::new(false), AtomicBool::new(false), process::id());
-        Self { file, token, shown: Mutex::default(), entry, released, lent, process }
+        Self {
+            file,
+            token,
+            edition: Mutex::default(),
+            entry,
+            released: Mutex::new(false),
+            lent: AtomicBool::new(false),
+            process: process::id(),
+        }
     }
 
     /// Returns a descriptor that keeps the lock until it is closed, or the lock is released.
     #[cfg(unix)]
     pub(crate) fn lend_descriptor(&self) -> io::Result<OwnedFd> {
-        self.file.descriptor().inspect(|_| self.lent.store(true, Ordering::Relaxed))
+        let descriptor = self.file.descriptor()?;
+        self.lent.store(true, Ordering::Relaxed);
+        Ok(descriptor)
     }
 
     /// Rewrites the record that names the holder, unless the lock was released.
@@ -115,62 +126,63 @@ pub(crate) struct Grant {
 
 #[derive(Debug)]
 enum Slot {
-    /// `undone`: a request waits to undo it.
-    Taking {
+    Acquiring {
+        /// Whether a release or a disconnect is waiting to undo the attempt.
         undone: bool,
     },
     Held(Arc<Holding>, Arc<Grant>),
 }
 
 impl Holdings {
-    /// Begins the attempt, unless it has begun already.
-    pub(crate) fn begin(self: &Arc<Self>, key: &Key) -> Option<Taking> {
+    /// Begins the attempt. Returns `None` if it has already begun.
+    pub(crate) fn begin(self: &Arc<Self>, key: &Key) -> Option<PendingAcquire> {
         match self.slots().entry(key.clone()) {
             Entry::Occupied(_) => None,
             Entry::Vacant(slot) => {
-                slot.insert(Slot::Taking { undone: false });
-                Some(Taking { holdings: Arc::clone(self), key: key.clone() })
+                slot.insert(Slot::Acquiring { undone: false });
+                Some(PendingAcquire { holdings: Arc::clone(self), key: key.clone() })
             }
         }
     }
 
-    /// Whether another attempt at the same lock is under way.
+    /// Returns whether another attempt at the same lock is in progress.
     pub(crate) fn is_contended(&self, key: &Key) -> bool {
         self.slots().iter().any(|(other, slot)| {
-            matches!(slot, Slot::Taking { .. }) && other.lock == key.lock && other != key
+            matches!(slot, Slot::Acquiring { .. }) && other.lock == key.lock && other != key
         })
     }
 
-    /// Whether to wait for the attempt, to undo it; `false` if somebody does so already.
+    /// Marks the attempt as being undone. Returns `false` if another request is already waiting to
+    /// undo it.
     pub(crate) fn undo(&self, key: &Key) -> bool {
         match self.slots().get_mut(key) {
-            Some(Slot::Taking { undone }) => !mem::replace(undone, true),
+            Some(Slot::Acquiring { undone }) => !mem::replace(undone, true),
             Some(Slot::Held(..)) | None => true,
         }
     }
 
-    /// What the attempt holds. Waits for the outcome of an acquire under way.
+    /// Returns the attempt's holding. If its acquire is in progress, waits for the outcome.
     pub(crate) fn get(&self, key: &Key) -> Option<Arc<Holding>> {
         match self.wait(key).get(key) {
             Some(Slot::Held(holding, _)) => Some(Arc::clone(holding)),
-            Some(Slot::Taking { .. }) | None => None,
+            Some(Slot::Acquiring { .. }) | None => None,
         }
     }
 
-    /// The same, and forgets it.
+    /// Like [`get`](Self::get), but also removes the holding.
     pub(crate) fn remove(&self, key: &Key) -> Option<Arc<Holding>> {
         match self.wait(key).remove(key) {
             Some(Slot::Held(holding, _)) => Some(holding),
-            Some(Slot::Taking { .. }) | None => None,
+            Some(Slot::Acquiring { .. }) | None => None,
         }
     }
 
-    /// What any attempt holds of `lock`.
+    /// Returns any holding of `lock`.
     #[cfg(unix)]
     pub(crate) fn of(&self, lock: &LockName) -> Option<Arc<Holding>> {
         self.slots().iter().find_map(|(key, slot)| match slot {
             Slot::Held(holding, _) if key.lock == *lock => Some(Arc::clone(holding)),
-            Slot::Held(..) | Slot::Taking { .. } => None,
+            Slot::Held(..) | Slot::Acquiring { .. } => None,
         })
     }
 
@@ -179,18 +191,18 @@ impl Holdings {
         let slots = self.slots();
         let grants = slots.values().filter_map(|slot| match slot {
             Slot::Held(_, grant) => Some(Arc::clone(grant)),
-            Slot::Taking { .. } => None,
+            Slot::Acquiring { .. } => None,
         });
         (!slots.is_empty()).then(|| grants.collect())
     }
 
-    /// If `grant` is still held, tells its holder that it is lost, and then drops its holding.
+    /// If `grant` is still held, notifies its holder that it is lost, and then drops its holding.
     pub(crate) fn revoke(&self, grant: &Arc<Grant>) {
         let mut slots = self.slots();
         let held =
             matches!(slots.get(&grant.key), Some(Slot::Held(_, it)) if Arc::ptr_eq(it, grant));
-        let removed = held.then(|| slots.remove(&grant.key));
-        // Closing the file is I/O.
+        let removed = if held { slots.remove(&grant.key) } else { None };
+        // Unlock first, because dropping `removed` closes a file, which is I/O.
         drop(slots);
         if removed.is_some() {
             grant.notices.session_lost(grant.key.nonce);
@@ -204,7 +216,9 @@ impl Holdings {
 
     fn wait(&self, key: &Key) -> MutexGuard<'_, HashMap<Key, Slot>> {
         self.settled
-            .wait_while(self.slots(), |slots| matches!(slots.get(key), Some(Slot::Taking { .. })))
+            .wait_while(self.slots(), |slots| {
+                matches!(slots.get(key), Some(Slot::Acquiring { .. }))
+            })
             .unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -213,15 +227,15 @@ impl Holdings {
     }
 }
 
-/// An acquire under way. Dropped, it leaves nothing.
+/// An acquire in progress. Dropping it removes the attempt, unless it has succeeded.
 #[derive(Debug)]
-pub(crate) struct Taking {
+pub(crate) struct PendingAcquire {
     holdings: Arc<Holdings>,
     key: Key,
 }
 
-impl Taking {
-    /// It succeeded.
+impl PendingAcquire {
+    /// Records that the acquire has succeeded.
     pub(crate) fn hold(self, holding: Holding, grant: Grant) {
         self.holdings
             .slots()
@@ -229,10 +243,10 @@ impl Taking {
     }
 }
 
-impl Drop for Taking {
+impl Drop for PendingAcquire {
     fn drop(&mut self) {
         if let Entry::Occupied(slot) = self.holdings.slots().entry(self.key.clone())
-            && matches!(slot.get(), Slot::Taking { .. })
+            && matches!(slot.get(), Slot::Acquiring { .. })
         {
             slot.remove();
         }

@@ -1,3 +1,5 @@
+//! Publishes and reads the value of an election's leader.
+
 use std::{
     io::{Read as _, Write as _},
     sync::{Arc, PoisonError},
@@ -9,7 +11,7 @@ use tenure_store::{
 };
 
 use crate::{
-    failure::{Doing, Failure, attempt},
+    failure::{Failure, Operation, attempt},
     fence::FileFence,
     file_name::FileName,
     holdings::Key,
@@ -42,18 +44,19 @@ impl Leaders for FileStore {
 impl Inner {
     fn proclaim(&self, key: &Key, leader: Leader, value: &[u8]) -> Result<(), StoreError> {
         let holding = self.holdings.get(key).ok_or_else(StoreError::deposed)?;
-        // Until it is written, so that an earlier one that hangs is not written after it (S32).
-        let mut shown = holding.shown.lock().unwrap_or_else(PoisonError::into_inner);
-        if *shown > leader.edition {
+        // Held until the value is written, so that an earlier write that hangs cannot land after
+        // this one (S32).
+        let mut edition = holding.edition.lock().unwrap_or_else(PoisonError::into_inner);
+        if *edition > leader.edition {
             return Err(StoreError::deposed());
         }
-        let fence = FileFence::alone(self.folder.clone(), FileName::of(&key.lock).leader());
+        let fence = FileFence::in_folder(self.folder.clone(), FileName::of(&key.lock).leader());
         let written = fence.write(holding.token, |file| {
-            file.write_all(heading(leader).as_bytes())?;
+            file.write_all(header(leader).as_bytes())?;
             file.write_all(value)
         });
         match written {
-            Ok(()) => *shown = leader.edition,
+            Ok(()) => *edition = leader.edition,
             Err(FenceError::Store(error)) => return Err(error),
             Err(stale) => return Err(StoreError::refused(stale)),
         }
@@ -69,20 +72,20 @@ impl Inner {
         let Some(mut file) = folder.open_existing(&name, OpenMode::Read)? else { return Ok(None) };
         let path = folder.path_of(&name);
         let mut bytes = Vec::new();
-        attempt(Doing::Read, &path, || file.read_to_end(&mut bytes))?;
-        Ok(decode(&bytes).filter(|shown| shown.leader.token == token))
+        attempt(Operation::Read, &path, || file.read_to_end(&mut bytes))?;
+        Ok(decode(&bytes).filter(|record| record.leader.token == token))
     }
 }
 
-fn heading(Leader { nonce, token, edition }: Leader) -> String {
+fn header(Leader { nonce, token, edition }: Leader) -> String {
     format!("tenure-leader 1 {token} {nonce} {edition}\n")
 }
 
-/// `None` if these bytes are no leader's value.
+/// Decodes a leader's file. Returns `None` if it is malformed.
 fn decode(bytes: &[u8]) -> Option<LeaderRecord> {
     let end = bytes.iter().position(|&byte| byte == b'\n')?;
-    let (heading, value) = bytes.split_at(end);
-    let mut words = std::str::from_utf8(heading).ok()?.strip_prefix("tenure-leader 1 ")?.split(' ');
+    let (header, value) = bytes.split_at(end);
+    let mut words = std::str::from_utf8(header).ok()?.strip_prefix("tenure-leader 1 ")?.split(' ');
     let token = Token::new(words.next()?.parse().ok()?)?;
     let nonce = Nonce::from_hex(words.next()?.as_bytes())?;
     let edition = words.next()?.parse().ok()?;
@@ -98,7 +101,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_shown_is_read(
+        fn leader_record_round_trips(
             token in 1..=Token::MAX.get(),
             nonce in any::<[u8; 16]>(),
             edition in any::<u32>(),
@@ -106,12 +109,12 @@ mod tests {
         ) {
             let token = Token::new(token).unwrap();
             let leader = Leader { nonce: Nonce::from_bytes(nonce), token, edition };
-            let bytes = [heading(leader).as_bytes(), &value].concat();
+            let bytes = [header(leader).as_bytes(), &value].concat();
             prop_assert_eq!(decode(&bytes), Some(LeaderRecord { leader, remaining: None, value }));
         }
 
         #[test]
-        fn any_bytes_decode_or_not(bytes in prop::collection::vec(any::<u8>(), 0..100)) {
+        fn decode_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..100)) {
             let _ = decode(&bytes);
             let _ = decode(&[b"tenure-leader 1 ", &bytes[..]].concat());
         }

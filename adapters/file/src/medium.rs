@@ -4,8 +4,8 @@
 pub enum Medium {
     /// A disk of this machine.
     Local,
-    /// Gone at the next boot.
+    /// A file system in memory, whose contents are lost at the next boot.
     Memory,
-    /// Other machines may have it too.
+    /// The named file system, which other machines may have mounted too.
     Network(&'static str),
 }

@@ -1,4 +1,4 @@
-//! Tells holders when their lock file is deleted or replaced, without waiting for a renewal.
+//! Notifies holders when their lock file is deleted or replaced, without waiting for a renewal.
 //!
 //! It polls: a change notification would miss the rename of a folder higher up, and a mount.
 
@@ -22,7 +22,7 @@ use crate::{
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Lets an `rm -r` finish before a counter is written into the folder that it is removing.
 const SETTLE: Duration = Duration::from_millis(20);
-/// How long holders may go untold while their counters are restored.
+/// How long the notices to holders may be delayed while their counters are restored.
 const RESTORE_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// One thread for each store, which runs only while the store holds a lock.
@@ -76,7 +76,7 @@ impl Monitor {
         grants
     }
 
-    /// Restores the counters first, because a holder may exit as soon as it is told.
+    /// Restores the counters first, because a holder may exit as soon as it is notified.
     fn revoke(self: &Arc<Self>, lost: Vec<Arc<Grant>>) {
         let (done, restored) = mpsc::channel::<()>();
         let monitor = Arc::clone(self);

@@ -11,7 +11,7 @@ use crate::{
     file_name::FileName,
     folder::{FileId, Folder},
     guard::Guard,
-    holdings::{Grant, Holding, Holdings, Key, Taking},
+    holdings::{Grant, Holding, Holdings, Key, PendingAcquire},
     lock_file::{LastGrant, LockFile},
     monitor::Monitor,
     read_only, readers,
@@ -31,7 +31,7 @@ pub(crate) enum Mode {
     Shared,
 }
 
-/// The store without its futures. Everything here may block.
+/// The store's state and its synchronous operations. Every method may block.
 pub(crate) struct Inner {
     pub(crate) folder: PathBuf,
     pub(crate) read_only: bool,
@@ -51,40 +51,48 @@ impl Drop for Inner {
 }
 
 impl Inner {
-    /// `taking` is `None` if this nonce's attempt had begun before: its answer was lost.
+    /// Acquires the lock. `pending` is `None` if this nonce's attempt began earlier, and its reply
+    /// was lost.
     pub(crate) fn acquire(
         &self,
         key: &Key,
         mode: Mode,
-        taking: Option<Taking>,
+        pending: Option<PendingAcquire>,
         notices: Notices,
     ) -> Result<Reply, StoreError> {
-        let taking = match taking {
-            Some(taking) => taking,
+        let pending = match pending {
+            Some(pending) => pending,
             None => loop {
                 match self.holdings.get(key) {
                     Some(holding) if in_force(&holding)? => return Ok(granted(key, &holding)),
                     Some(_) => drop(self.holdings.remove(key)),
                     None => {}
                 }
-                if let Some(taking) = self.holdings.begin(key) {
-                    break taking;
+                if let Some(pending) = self.holdings.begin(key) {
+                    break pending;
                 }
             },
         };
-        Ok(match self.take(&key.lock, mode)? {
-            Taken::Busy { last } => {
+
+        Ok(match self.try_acquire(&key.lock, mode)? {
+            Outcome::Busy { last } => {
                 if let Some(token) = last.token() {
                     self.seen.note(&key.lock, token);
                 }
                 Reply::Busy { retry_after: None, holder: last.token() }
             }
-            Taken::Granted(holding) => {
+            Outcome::Granted(holding) => {
                 self.seen.note(&key.lock, holding.token);
-                let file = self.monitor(&holding).inspect_err(|_| holding.release(&key.lock))?;
+                let file = match self.monitor(&holding) {
+                    Ok(file) => file,
+                    Err(failure) => {
+                        holding.release(&key.lock);
+                        return Err(failure.into());
+                    }
+                };
                 let grant = Grant { key: key.clone(), token: holding.token, file, notices };
                 let reply = granted(key, &holding);
-                taking.hold(holding, grant);
+                pending.hold(holding, grant);
                 reply
             }
         })
@@ -93,7 +101,7 @@ impl Inner {
     /// Starts the monitor, and returns the file that it is to check.
     fn monitor(&self, holding: &Holding) -> Result<FileId, Failure> {
         self.monitor.start().map_err(|error| {
-            Failure::for_now(format!("cannot start the thread that checks lock files: {error}"))
+            Failure::temporary(format!("cannot start the thread that checks lock files: {error}"))
         })?;
         holding.file.id()
     }
@@ -110,13 +118,13 @@ impl Inner {
 
     pub(crate) fn release(&self, key: &Key) -> Reply {
         let Some(holding) = self.holdings.remove(key) else { return Reply::Gone };
-        // The monitor may not have noticed yet. A check that fails proves nothing.
+        // The monitor may not have noticed a deletion yet. A failed check proves nothing.
         let deleted = matches!(holding.file.is_in_force(), Ok(false));
         holding.release(&key.lock);
         if deleted { Reply::Gone } else { Reply::Released }
     }
 
-    /// Unlike a release, this leaves the lock to a descriptor that was given out.
+    /// Drops the holding. Unlike a release, this leaves the lock held by any lent descriptor.
     pub(crate) fn disconnect(&self, key: &Key) -> Reply {
         drop(self.holdings.remove(key));
         Reply::Released
@@ -133,7 +141,7 @@ impl Inner {
         }
     }
 
-    fn take(&self, lock: &LockName, mode: Mode) -> Result<Taken, Failure> {
+    fn try_acquire(&self, lock: &LockName, mode: Mode) -> Result<Outcome, Failure> {
         let folder = self.open_folder()?;
         let name = FileName::of(lock);
         // A pruner may remove the file between the open and the lock. Each removal follows another
@@ -148,13 +156,13 @@ impl Inner {
             };
             if !locked {
                 if file.id()?.is_at_its_path()? {
-                    return Ok(Taken::Busy { last: file.last_grant_of_another() });
+                    return Ok(Outcome::Busy { last: file.last_grant_of_another() });
                 }
             } else if let Some(holding) = self.grant(lock, mode, &folder, &name, file)? {
-                return Ok(Taken::Granted(holding));
+                return Ok(Outcome::Granted(holding));
             }
         }
-        Ok(Taken::Busy { last: LastGrant::Never })
+        Ok(Outcome::Busy { last: LastGrant::Never })
     }
 
     /// Issues a token for `file`, which the caller has locked. Returns `None` if the file has been
@@ -186,12 +194,15 @@ impl Inner {
         name: &FileName,
         file: &LockFile,
     ) -> Result<Option<(Token, Option<LockFile>)>, Failure> {
-        // The counter has one user at a time, and the lock file does not keep readers apart.
-        let guard = (mode == Mode::Shared).then(|| Guard::lock(folder, &name.readers_guard()));
-        let _guard = guard.transpose()?;
+        // The counter allows one user at a time, and a shared lock does not exclude other readers.
+        let _guard = match mode {
+            Mode::Shared => Some(Guard::lock(folder, &name.readers_guard())?),
+            Mode::Exclusive => None,
+        };
         if !file.is_in_force()? {
             return Ok(None);
         }
+
         let token = counter::next(folder, name, &file.last_grant()?, self.seen.get(lock))?;
         let record = Record { token, holder: Some(self.holder(None)) };
         if mode == Mode::Exclusive {
@@ -221,7 +232,7 @@ impl Inner {
     }
 }
 
-enum Taken {
+enum Outcome {
     Granted(Holding),
     Busy { last: LastGrant },
 }
@@ -230,7 +241,7 @@ const fn granted(key: &Key, holding: &Holding) -> Reply {
     Reply::Granted { nonce: key.nonce, token: holding.token, promise: Promise::Session }
 }
 
-/// A check that fails says nothing about the lock, so it must not pass for a refusal.
+/// Checks that the lock is still held. A failed check has an unknown outcome, and is not a refusal.
 fn in_force(holding: &Holding) -> Result<bool, StoreError> {
     holding
         .file
@@ -246,30 +257,30 @@ mod tests {
     use crate::{
         FileStore,
         cause::Cause,
-        failure::{Doing, fault},
+        failure::{Operation, fault},
     };
 
     fn grant(store: &FileStore, lock: &LockName) -> u64 {
-        match store.inner.take(lock, Mode::Exclusive) {
-            Ok(Taken::Granted(holding)) => holding.token.get(),
-            Ok(Taken::Busy { .. }) => panic!("busy"),
+        match store.inner.try_acquire(lock, Mode::Exclusive) {
+            Ok(Outcome::Granted(holding)) => holding.token.get(),
+            Ok(Outcome::Busy { .. }) => panic!("busy"),
             Err(failure) => panic!("{failure}"),
         }
     }
 
-    /// Whatever fails on the way: nothing is granted, nothing stays locked, the error names a path
-    /// and a remedy, and the next token is above the last.
+    /// Whichever step fails, nothing is granted or stays locked, the error names a path and a
+    /// remedy, and the next token is higher than the last.
     #[test]
     fn a_disk_that_fails_grants_nothing() {
         let steps = [
-            Doing::Open,
-            Doing::Look,
-            Doing::Lock,
-            Doing::Read,
-            Doing::Write,
-            Doing::Sync,
-            Doing::Replace,
-            Doing::SyncFolder,
+            Operation::Open,
+            Operation::Stat,
+            Operation::Lock,
+            Operation::Read,
+            Operation::Write,
+            Operation::Sync,
+            Operation::Replace,
+            Operation::SyncFolder,
         ];
         let errors =
             [(Cause::NoSpace, false, "free some space"), (Cause::ReadOnly, true, "read-only")];
@@ -280,7 +291,7 @@ mod tests {
         for step in steps {
             for (cause, permanent, remedy) in errors {
                 fault::inject(step, cause);
-                let Err(failure) = store.inner.take(&lock, Mode::Exclusive) else {
+                let Err(failure) = store.inner.try_acquire(&lock, Mode::Exclusive) else {
                     panic!("{step:?} failed with {cause:?}, and the lock was granted")
                 };
                 assert!(!fault::is_pending());
@@ -297,21 +308,21 @@ mod tests {
         }
     }
 
-    /// The folder's own sync is the last thing that can fail before a token may be told.
+    /// Syncing the folder is the last step that can fail before a token is returned.
     #[test]
-    fn a_token_is_durable_before_it_is_told() {
+    fn token_is_durable_before_it_is_returned() {
         let folder = crate::test_folder::new();
         let store = FileStore::open(folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
         assert_eq!(grant(&store, &lock), 1);
-        fault::inject(Doing::SyncFolder, Cause::DiskFailure);
-        assert!(store.inner.take(&lock, Mode::Exclusive).is_err());
+        fault::inject(Operation::SyncFolder, Cause::DiskFailure);
+        assert!(store.inner.try_acquire(&lock, Mode::Exclusive).is_err());
         assert_eq!(grant(&store, &lock), 3, "2 may be on the disk, or not: it is skipped");
     }
 
     /// A process that opened the old file must not share the counter with one that opens the new file.
     #[test]
-    fn a_lock_file_that_is_replaced_before_it_is_locked_is_not_granted() {
+    fn lock_file_replaced_before_locking_is_not_granted() {
         let store_folder = crate::test_folder::new();
         let store = FileStore::open(store_folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
@@ -326,22 +337,23 @@ mod tests {
 
     #[cfg(unix)]
     #[test]
-    fn a_grant_that_fails_leaves_no_lock_with_a_process_that_is_being_started() {
+    fn failed_grant_unlocks_inherited_descriptors() {
         let store_folder = crate::test_folder::new();
         let store = FileStore::open(store_folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
-        let (name, folder) = (FileName::of(&lock), store.inner.open_folder().unwrap());
+        let name = FileName::of(&lock);
+        let folder = store.inner.open_folder().unwrap();
         let file = LockFile::open(&folder, &name).unwrap();
         let _inherited = file.descriptor().unwrap();
         assert!(file.try_lock().unwrap());
-        fault::inject(Doing::Write, Cause::NoSpace);
+        fault::inject(Operation::Write, Cause::NoSpace);
         assert!(store.inner.grant(&lock, Mode::Exclusive, &folder, &name, file).is_err());
         assert_eq!(grant(&store, &lock), 1);
     }
 
     #[cfg(unix)]
     #[test]
-    fn a_forked_child_keeps_no_lock_that_is_given_up_without_a_release() {
+    fn disconnect_unlocks_descriptors_inherited_by_a_fork() {
         for mode in [Mode::Exclusive, Mode::Shared] {
             let folder = crate::test_folder::new();
             let store = FileStore::open(folder.path()).unwrap();
@@ -359,24 +371,24 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_that_keeps_others_from_reading_is_held() {
+    fn locked_file_that_cannot_be_read_is_held() {
         let folder = crate::test_folder::new();
         let store = FileStore::open(folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
-        let Ok(Taken::Granted(_holding)) = store.inner.take(&lock, Mode::Exclusive) else {
+        let Ok(Outcome::Granted(_holding)) = store.inner.try_acquire(&lock, Mode::Exclusive) else {
             panic!("not granted")
         };
-        fault::inject(Doing::Read, Cause::AccessDenied);
+        fault::inject(Operation::Read, Cause::AccessDenied);
         assert!(matches!(
-            store.inner.take(&lock, Mode::Exclusive),
-            Ok(Taken::Busy { last: LastGrant::Unreadable })
+            store.inner.try_acquire(&lock, Mode::Exclusive),
+            Ok(Outcome::Busy { last: LastGrant::Unreadable })
         ));
-        fault::inject(Doing::Read, Cause::AccessDenied);
+        fault::inject(Operation::Read, Cause::AccessDenied);
         let held = Inspection::Held { token: None, remaining: None, holder: None };
         assert_eq!(store.inner.inspect(&lock).unwrap(), held);
     }
 
-    /// A check that fails must not pass for a loss, nor for a renewal.
+    /// A failed check must count neither as a loss nor as a renewal.
     #[test]
     fn a_renewal_that_cannot_be_checked_is_unknown() {
         let folder = crate::test_folder::new();
@@ -385,10 +397,10 @@ mod tests {
             lock: LockName::new("nightly").unwrap(),
             nonce: tenure_core::Nonce::from_bytes([7; 16]),
         };
-        let taking = store.inner.holdings.begin(&key);
-        let reply = store.inner.acquire(&key, Mode::Exclusive, taking, Notices::new(|_| {}));
+        let pending = store.inner.holdings.begin(&key);
+        let reply = store.inner.acquire(&key, Mode::Exclusive, pending, Notices::new(|_| {}));
         assert!(matches!(reply, Ok(Reply::Granted { .. })));
-        fault::inject(Doing::Read, Cause::DiskFailure);
+        fault::inject(Operation::Read, Cause::DiskFailure);
         let error = store.inner.renew(&key, Duration::from_secs(1)).unwrap_err();
         assert_eq!(error.failure(), Class::Unknown);
     }

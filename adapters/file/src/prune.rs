@@ -71,12 +71,15 @@ fn for_each_free_lock(
 ) -> Result<(), Failure> {
     for file_name in folder.file_names()? {
         let Some(name) = FileName::of_lock_file(&file_name?) else { continue };
-        let Some(file) = unless_damaged(LockFile::look(folder, &name))? else { continue };
+        let Some(file) = unless_damaged(LockFile::open_to_read(folder, &name))? else { continue };
         if !file.try_lock_shared()? {
             continue;
         }
-        let visited = unless_damaged(last_token(folder, &name, &file, floor))
-            .and_then(|token| token.map_or(Ok(()), |token| visit(&name, &file, token)));
+        let visited = match unless_damaged(last_token(folder, &name, &file, floor)) {
+            Ok(Some(token)) => visit(&name, &file, token),
+            Ok(None) => Ok(()),
+            Err(failure) => Err(failure),
+        };
         let unlocked = file.unlock();
         visited.and(unlocked)?;
     }
@@ -98,7 +101,9 @@ fn last_token(
         (Some(counter), LastGrant::Never) => Some(counter),
         (Some(counter), LastGrant::Known(last)) => (last.token <= counter).then_some(counter),
         // An earlier pruner was interrupted between the two files.
-        (None, LastGrant::Known(last)) => (Some(last.token) <= floor).then_some(last.token),
+        (None, LastGrant::Known(last)) => {
+            floor.is_some_and(|floor| last.token <= floor).then_some(last.token)
+        }
         (None, LastGrant::Never) | (_, LastGrant::Unreadable) => None,
     };
     Ok(token.filter(|token| token.get() <= MAX_FLOOR))
@@ -121,8 +126,8 @@ fn remove_unless_shared(
     // Only the lock file knows of a reader whose descriptor another process has inherited. A reader
     // may also have come and gone since the counter was read. The lock is made shared again at once,
     // because an exclusive one without the guard is a writer's.
-    let is_free = (!readers::were_there(folder, name)? || file.is_only_sharer()?)
-        && counter::current(folder, name)? <= Some(floor);
+    let is_free = (!readers::has_entries(folder, name)? || file.is_only_sharer()?)
+        && counter::current(folder, name)?.is_none_or(|current| current <= floor);
     let removed = is_free && remove(folder, name)?;
     folder.remove(&guard_name)?;
     Ok(removed)
@@ -152,7 +157,7 @@ mod tests {
     use super::*;
     use crate::{
         cause::Cause,
-        failure::{Doing, fault},
+        failure::{Operation, fault},
     };
 
     #[test]
@@ -176,9 +181,13 @@ mod tests {
         fs::write(temp.path().join("a.token"), "7\n").unwrap();
         let folder = Folder::open(temp.path()).unwrap();
         // The last step fails twice: after the first time, the floor is visible but not durable.
-        for step in
-            [Doing::Write, Doing::Sync, Doing::Replace, Doing::SyncFolder, Doing::SyncFolder]
-        {
+        for step in [
+            Operation::Write,
+            Operation::Sync,
+            Operation::Replace,
+            Operation::SyncFolder,
+            Operation::SyncFolder,
+        ] {
             fault::inject(step, Cause::DiskFailure);
             prune(&folder).unwrap_err();
             assert!(temp.path().join("a.token").exists(), "{step:?}");

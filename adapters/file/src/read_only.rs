@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use crate::{
-    failure::{Doing, Failure, attempt},
+    failure::{Failure, Operation, attempt},
     folder::{Folder, if_present},
     platform::{self, Directory},
 };
@@ -12,7 +12,9 @@ use crate::{
 /// Opens the folder at the absolute `path`, or returns `None` if there is none.
 pub(crate) fn open(path: &Path) -> Result<Option<Folder>, Failure> {
     let is_root = platform::is_root();
-    let directory = match attempt(Doing::Open, path, || if_present(Directory::open_to_read(path))) {
+    let directory = match attempt(Operation::Open, path, || {
+        if_present(Directory::open_to_read(path))
+    }) {
         Ok(Some(directory)) => directory,
         Ok(None) => return Ok(None),
         // Root reaches a folder of its own by any path on which it could also lock there.

@@ -1,4 +1,4 @@
-//! Says who the readers of a lock are.
+//! Records who the readers of a lock are.
 //!
 //! A reader holds a shared `flock` on the lock file, and that alone excludes writers. But such a lock
 //! cannot be observed without disturbing others, so each reader also locks an entry: a numbered file
@@ -21,7 +21,10 @@ pub(crate) fn enter(
     loop {
         let entry = LockFile::open_named(folder, &name.reader(number))?;
         if entry.try_lock()? {
-            entry.write(record, lock).inspect_err(|_| drop(entry.unlock()))?;
+            if let Err(failure) = entry.write(record, lock) {
+                let _ = entry.unlock();
+                return Err(failure);
+            }
             return Ok(entry);
         }
         number += 1;
@@ -33,7 +36,7 @@ pub(crate) fn entries(
     folder: &Folder,
     name: &FileName,
 ) -> impl Iterator<Item = Result<LockFile, Failure>> {
-    (0..).map_while(|number| LockFile::look_named(folder, &name.reader(number)).transpose())
+    (0..).map_while(|number| LockFile::open_named_to_read(folder, &name.reader(number)).transpose())
 }
 
 /// Returns whether the lock has a reader.
@@ -56,7 +59,7 @@ pub(crate) fn has_writer(
     if !file.is_locked()? {
         return Ok(false);
     }
-    if let Some(guard) = LockFile::look_named(folder, &name.readers_guard())?
+    if let Some(guard) = LockFile::open_named_to_read(folder, &name.readers_guard())?
         && guard.is_locked()?
     {
         return Ok(false);
@@ -66,7 +69,7 @@ pub(crate) fn has_writer(
 }
 
 /// Returns whether the lock has had a reader since it was last pruned.
-pub(crate) fn were_there(folder: &Folder, name: &FileName) -> Result<bool, Failure> {
+pub(crate) fn has_entries(folder: &Folder, name: &FileName) -> Result<bool, Failure> {
     Ok(entries(folder, name).next().transpose()?.is_some())
 }
 
@@ -82,7 +85,7 @@ mod tests {
     use crate::guard::Guard;
 
     #[test]
-    fn a_pruners_test_for_readers_does_not_pass_for_a_writer() {
+    fn pruner_is_not_mistaken_for_a_writer() {
         let temp = crate::test_folder::new();
         let folder = Folder::open(temp.path()).unwrap();
         let name = FileName::of(&LockName::new("a").unwrap());

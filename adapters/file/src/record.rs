@@ -1,24 +1,26 @@
+//! The text format of a lock file.
+
 use std::fmt::{self, Write};
 
 use tenure_core::Token;
 use tenure_store::{HolderInfo, LockName};
 
-/// What the lock file says about the last grant: for people, and to notice a counter that went back.
-/// Whether the lock is held it cannot say; only the operating system can.
+/// A lock file's record of the last grant. It informs operators, and detects a counter that went
+/// back. It does not show whether the lock is held: only the operating system knows that.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Record {
     /// The last grant's token.
     pub(crate) token: Token,
-    /// Who has it; `None` once it was released.
+    /// The holder, or `None` after a release.
     pub(crate) holder: Option<Holder>,
 }
 
-/// The process that asked for the lock. Others may have inherited it since.
+/// The process that acquired the lock. Others may have inherited it since.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Holder {
     pub(crate) pid: u32,
     pub(crate) host: String,
-    /// What it recorded for operators.
+    /// The details that it recorded for operators.
     pub(crate) info: Option<HolderInfo>,
 }
 
@@ -29,21 +31,22 @@ impl fmt::Display for Holder {
 }
 
 impl Record {
-    /// More than any record has.
+    /// An upper bound on a record's length in bytes.
     pub(crate) const MAX_LEN: usize = 4_096;
 
-    const FIRST: &str = "tenure-lock 1\n";
-    /// What comes after it is left over from a longer record.
-    const LAST: &str = "end\n";
+    const FIRST_LINE: &str = "tenure-lock 1\n";
+    /// Any bytes after this line are left over from a longer record.
+    const LAST_LINE: &str = "end\n";
 
     /// The most characters of the name in the record itself.
     const MAX_NAME: usize = 512;
 
-    /// A longer name follows the record in full, where it does not count towards `MAX_LEN`.
+    /// Encodes the record. A name longer than `MAX_NAME` also follows it in full, where it does
+    /// not count towards `MAX_LEN`.
     pub(crate) fn encode(&self, lock: &LockName) -> String {
         let full_name = lock.to_string();
         let name: String = full_name.chars().take(Self::MAX_NAME).collect();
-        let mut text = format!("{}name {name}\ntoken {}\n", Self::FIRST, self.token);
+        let mut text = format!("{}name {name}\ntoken {}\n", Self::FIRST_LINE, self.token);
         if let Some(holder) = &self.holder {
             let host: String =
                 holder.host.chars().filter(char::is_ascii_graphic).take(256).collect();
@@ -52,7 +55,7 @@ impl Record {
                 let _ = writeln!(text, "info {}", info.encode());
             }
         }
-        text.push_str(Self::LAST);
+        text.push_str(Self::LAST_LINE);
         if name != full_name {
             let _ = writeln!(text, "name {full_name}");
         }
@@ -65,10 +68,10 @@ impl Record {
         lines.filter_map(|line| LockName::new(unescape(line.strip_prefix(b"name ")?)?).ok())
     }
 
-    /// `None` if these bytes are no whole record.
+    /// Returns `None` unless `bytes` start with a complete record.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        let bytes = bytes.strip_prefix(Self::FIRST.as_bytes())?;
-        let end = format!("\n{}", Self::LAST);
+        let bytes = bytes.strip_prefix(Self::FIRST_LINE.as_bytes())?;
+        let end = format!("\n{}", Self::LAST_LINE);
         let len = bytes.windows(end.len()).position(|window| window == end.as_bytes())?;
         let text = std::str::from_utf8(bytes.get(..len)?).ok()?;
         let value =
@@ -88,7 +91,8 @@ impl Record {
 
 /// Reverses `escape_ascii`.
 fn unescape(text: &[u8]) -> Option<Vec<u8>> {
-    let (mut bytes, mut plain) = (text.iter().copied(), Vec::new());
+    let mut bytes = text.iter().copied();
+    let mut plain = Vec::new();
     while let Some(byte) = bytes.next() {
         plain.push(if byte == b'\\' {
             match bytes.next()? {
@@ -136,31 +140,34 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(
+        fn record_round_trips(
             name in prop::collection::vec(any::<u8>(), 1..3_000),
             token in 1..=Token::MAX.get(),
             holder in prop::option::of((any::<u32>(), "[!-~]{0,256}")),
         ) {
-            let record = record(token, holder.as_ref().map(|(pid, host)| (*pid, host.as_str())));
-            let (mut record, name) = (record, LockName::new(name).unwrap());
+            let holder = holder.as_ref().map(|(pid, host)| (*pid, host.as_str()));
+            let mut record = record(token, holder);
+            let name = LockName::new(name).unwrap();
             let longest = "%".repeat(HolderInfo::MAX_TEXT);
             let info = HolderInfo::new(longest.clone(), 7, Some(longest), std::time::UNIX_EPOCH);
-            record.holder.iter_mut().for_each(|holder| holder.info = Some(info.clone()));
+            if let Some(holder) = &mut record.holder {
+                holder.info = Some(info);
+            }
             let text = record.encode(&name).into_bytes();
             prop_assert_eq!(Record::names(&text).last(), Some(name));
             prop_assert_eq!(Record::decode(&text[..text.len().min(Record::MAX_LEN)]), Some(record));
         }
 
         #[test]
-        fn a_cut_record_is_no_record(cut in 0_usize..64) {
+        fn truncated_record_is_rejected(cut in 0_usize..64) {
             let text = record(17, Some((123, "build-7"))).encode(&LockName::new("nightly").unwrap());
             prop_assume!(cut < text.len());
             prop_assert_eq!(Record::decode(&text.as_bytes()[..cut]), None);
         }
 
         #[test]
-        fn any_bytes_decode_or_not(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
-            let mut text = Record::FIRST.as_bytes().to_vec();
+        fn decode_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
+            let mut text = Record::FIRST_LINE.as_bytes().to_vec();
             text.extend(bytes);
             let _ = Record::decode(&text);
         }

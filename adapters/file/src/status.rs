@@ -18,11 +18,13 @@ pub(crate) enum Holders {
     Readers(Vec<Grant>),
 }
 
-/// A file that is locked exclusively refuses a shared lock. On any other file this takes one for an
-/// instant, which acquirers do not mistake for a holder.
+/// Reads the holders of a lock by trying a shared lock, which an exclusive holder refuses. On any
+/// other file this takes one for an instant, which acquirers do not mistake for a holder.
 pub(crate) fn read(folder: &Folder, name: &FileName) -> Result<Holders, Failure> {
     let mut grants = Vec::new();
-    let Some(file) = LockFile::look(folder, name)? else { return Ok(Holders::Readers(grants)) };
+    let Some(file) = LockFile::open_to_read(folder, name)? else {
+        return Ok(Holders::Readers(grants));
+    };
     if let Some(writer) = grant(&file)? {
         return Ok(Holders::Writer(writer));
     }

@@ -86,11 +86,13 @@ impl Store for FileStore {
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         let inner = Arc::clone(&self.inner);
-        let (request, mode) = (call.request, self.mode);
+        let request = call.request;
+        let mode = self.mode;
         let key = Key { lock: call.lock.clone(), nonce: request.nonce() };
         Box::pin(async move {
             let reply = match request {
-                // On a disk that hangs each thread that waits is missing to the other locks.
+                // If the disk hangs, each further attempt would tie up a thread that other locks
+                // need.
                 RequestKind::Acquire { .. }
                     if mode == Mode::Exclusive && inner.holdings.is_contended(&key) =>
                 {
@@ -103,10 +105,11 @@ impl Store for FileStore {
                         .with_kind(ErrorKind::Unreachable))
                 }
                 RequestKind::Acquire { .. } => {
-                    // Known from the first poll on, so that a release that overtakes it waits for it.
-                    let taking = inner.holdings.begin(&key);
+                    // Registered at the first poll, so that a release that overtakes it waits.
+                    let pending = inner.holdings.begin(&key);
                     let notices = call.notices.clone();
-                    self.workers.locks.run(move || inner.acquire(&key, mode, taking, notices)).await
+                    let acquire = move || inner.acquire(&key, mode, pending, notices);
+                    self.workers.locks.run(acquire).await
                 }
                 RequestKind::Renew { term, .. } => {
                     self.workers.renewals.run(move || inner.renew(&key, term)).await
@@ -192,16 +195,12 @@ impl FileStore {
         let resource = LockName::new(resource);
         Box::pin(async move {
             let resource = resource.map_err(StoreError::refused)?;
-            self.workers
-                .others
-                .run(move || {
-                    inner.open_folder()?;
-                    check(FileFence::alone(
-                        inner.folder.clone(),
-                        FileName::of(&resource).resource(),
-                    ))
-                })
-                .await
+            let job = move || {
+                inner.open_folder()?;
+                let name = FileName::of(&resource).resource();
+                check(FileFence::in_folder(inner.folder.clone(), name))
+            };
+            self.workers.others.run(job).await
         })
     }
 }
@@ -215,9 +214,9 @@ mod tests {
     use super::*;
     use crate::workers;
 
-    /// However long a disk hangs, two threads wait for it: who takes the lock, and who undoes that.
+    /// However long a disk hangs, only two threads wait for it: one acquires, and one undoes that.
     #[test]
-    fn a_disk_that_hangs_keeps_two_threads() {
+    fn hung_disk_blocks_only_two_threads() {
         let folder = crate::test_folder::new();
         let store = FileStore::open(folder.path()).unwrap();
         let lock = LockName::new("nightly").unwrap();
@@ -246,18 +245,20 @@ mod tests {
     fn a_renewal_does_not_wait_for_other_requests() {
         let folder = crate::test_folder::new();
         let store = FileStore::open(folder.path()).unwrap();
-        let (lock, notices) = (LockName::new("nightly").unwrap(), Notices::new(|_| {}));
+        let lock = LockName::new("nightly").unwrap();
+        let notices = Notices::new(|_| {});
         let ask = |request| {
             let call = Call { lock: &lock, request, time_left: None, notices: &notices };
             block_on(store.execute(call)).unwrap().reply
         };
-        let (nonce, term) = (tenure_core::Nonce::from_bytes([7; 16]), Duration::from_secs(1));
+        let nonce = tenure_core::Nonce::from_bytes([7; 16]);
+        let term = Duration::from_secs(1);
         assert!(matches!(
             ask(RequestKind::Acquire { nonce, term, block: false }),
             Reply::Granted { .. }
         ));
 
-        // More than a pool can have threads. They give up after a minute, so that the test fails.
+        // Block more jobs than the pools can have threads. They time out, so the test cannot hang.
         let gate = Arc::new((std::sync::Mutex::new(false), std::sync::Condvar::new()));
         let pools = [&store.workers.locks, &store.workers.others];
         let hang = |pool: &Arc<workers::Workers>| {

@@ -43,9 +43,11 @@ pub(crate) struct Pools {
 
 impl Default for Pools {
     fn default() -> Self {
-        let (locks, renewals, others) =
-            (Workers::new(12), Workers::new(4), Workers::new(MAX_THREADS));
-        Self { locks, renewals, others }
+        Self {
+            locks: Workers::new(12),
+            renewals: Workers::new(4),
+            others: Workers::new(MAX_THREADS),
+        }
     }
 }
 
@@ -83,7 +85,8 @@ struct State {
 }
 
 impl State {
-    /// The number of threads can double with each `HANG_TIME`, so many jobs that hang are soon passed.
+    /// Returns how many threads the pool may have now. That can double with each `HANG_TIME`, so
+    /// that even many hung jobs soon stop blocking the queue.
     fn limit(&self) -> usize {
         let now = SystemClock::default().now();
         let hung = self.short.partition_point(|began| now.saturating_since(*began) >= HANG_TIME);
@@ -242,16 +245,20 @@ mod tests {
                     all_running.wait();
                 })
             };
-            (0..blocked).for_each(|_| drop(job()));
+            for _ in 0..blocked {
+                drop(job());
+            }
             block_on(job());
         }
     }
 
     #[test]
     fn long_jobs_get_threads_of_their_own_without_hanging_first() {
-        let (workers, all_running) = (Workers::new(USUAL_THREADS), Arc::new(Barrier::new(100)));
+        let workers = Workers::new(USUAL_THREADS);
+        let all_running = Arc::new(Barrier::new(100));
         let job = |_| {
-            let (pool, all_running) = (Arc::clone(&workers), Arc::clone(&all_running));
+            let pool = Arc::clone(&workers);
+            let all_running = Arc::clone(&all_running);
             workers.run(move || {
                 expect_a_long_job();
                 all_running.wait();

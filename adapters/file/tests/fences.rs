@@ -19,7 +19,7 @@ fn token(number: u64) -> Token {
     Token::new(number).unwrap()
 }
 
-/// Offered and highest.
+/// Returns the offered and the highest token of a `Stale` error.
 fn stale(verdict: Result<(), FenceError>) -> (u64, u64) {
     let Err(FenceError::Stale(stale)) = verdict else { panic!("{verdict:?}") };
     (stale.offered.get(), stale.highest.get())
@@ -37,13 +37,13 @@ fn names(folder: &Path) -> Vec<String> {
     names
 }
 
-struct Data {
+struct FencedFile {
     folder: tempfile::TempDir,
     path: PathBuf,
     fence: FileFence,
 }
 
-impl Data {
+impl FencedFile {
     fn new() -> Self {
         let folder = temp_folder();
         let path = folder.path().join("orders.json");
@@ -57,8 +57,8 @@ impl Data {
 }
 
 #[test]
-fn no_older_write_comes_after_a_newer_holder() {
-    let data = Data::new();
+fn older_write_is_refused_after_a_newer_install() {
+    let data = FencedFile::new();
     write(&data.fence, 33, "of 33").unwrap();
     write(&data.fence, 33, "again of 33").unwrap();
     data.fence.install(token(34)).unwrap();
@@ -73,10 +73,10 @@ fn no_older_write_comes_after_a_newer_holder() {
     assert_eq!(fs::read_to_string(data.folder.path().join(beside[1])).unwrap(), "34\n");
 }
 
-/// The check is at the end of the write, and not at its beginning.
+/// The token is checked at the end of the write, not at its beginning.
 #[test]
-fn a_holder_who_is_slow_to_write_is_refused() {
-    let data = Data::new();
+fn write_overtaken_by_a_newer_holder_is_refused() {
+    let data = FencedFile::new();
     write(&data.fence, 33, "of 33").unwrap();
     let slow = data.fence.write(token(33), |file| {
         data.fence.install(token(34)).map_err(io::Error::other)?;
@@ -84,12 +84,12 @@ fn a_holder_who_is_slow_to_write_is_refused() {
     });
     assert_eq!(stale(slow), (33, 34));
     assert_eq!(data.read(), "of 33");
-    assert_eq!(names(data.folder.path()).len(), 3, "what was not published is gone");
+    assert_eq!(names(data.folder.path()).len(), 3, "the unpublished version is removed");
 }
 
 #[test]
 fn a_write_that_fails_changes_nothing() {
-    let data = Data::new();
+    let data = FencedFile::new();
     write(&data.fence, 33, "of 33").unwrap();
     let failed = data.fence.write(token(34), |file| {
         file.write_all(b"half of")?;
@@ -110,7 +110,7 @@ fn permissions_stay_and_links_are_replaced() {
 
     use rustix::process::{Gid, getgroups};
 
-    let data = Data::new();
+    let data = FencedFile::new();
     write(&data.fence, 1, "one").unwrap();
     assert_eq!(fs::metadata(&data.path).unwrap().mode() & 0o777, 0o600);
     let files = [&data.path, &data.folder.path().join("orders.json.fence")];
@@ -121,7 +121,7 @@ fn permissions_stay_and_links_are_replaced() {
         })
     };
     for file in files {
-        // Root may give a file to anybody, and others to a group of theirs.
+        // Root may give a file to any user. Other users may give it only to one of their groups.
         if chown(file, Some(65_534), Some(65_534)).is_err() {
             let group = getgroups().unwrap().pop().map(Gid::as_raw);
             chown(file, None, group).unwrap();
@@ -145,9 +145,9 @@ fn permissions_stay_and_links_are_replaced() {
 }
 
 #[test]
-fn a_fence_that_makes_no_sense_lets_nothing_through() {
+fn corrupt_fence_refuses_every_token() {
     for content in ["", "34", "0\n", "seven\n", "9223372036854775808\n"] {
-        let data = Data::new();
+        let data = FencedFile::new();
         let fence = data.folder.path().join("orders.json.fence");
         fs::write(&fence, content).unwrap();
         let fence = fence.canonicalize().unwrap();
@@ -165,7 +165,7 @@ fn a_fence_that_makes_no_sense_lets_nothing_through() {
 }
 
 #[test]
-fn a_path_that_cannot_be_fenced_says_why() {
+fn invalid_paths_are_refused() {
     for path in ["/", "..", ""] {
         assert!(matches!(FileFence::beside(path), Err(ConnectError::Invalid(_))), "{path}");
     }
@@ -173,12 +173,12 @@ fn a_path_that_cannot_be_fenced_says_why() {
     assert!(matches!(error, ConnectError::Unreachable(_)), "{error:?}");
 }
 
-const FOLDER: &str = "TENURE_FILE_TEST_FENCE";
+const PATH_VARIABLE: &str = "TENURE_FILE_TEST_FENCE";
 
-/// Not a test of its own: writes until it is refused, and is killed in the middle.
+/// The body of a child process, which writes until it is refused or killed.
 #[test]
 fn child_that_writes() {
-    let Ok(path) = env::var(FOLDER) else { return };
+    let Ok(path) = env::var(PATH_VARIABLE) else { return };
     let number: u64 = env::var("TENURE_FILE_TEST_TOKEN").unwrap().parse().unwrap();
     let fence = FileFence::beside(path).unwrap();
     for count in 0.. {
@@ -190,23 +190,23 @@ fn child_that_writes() {
     }
 }
 
-/// Long enough for a torn write to show.
+/// Returns a file's content, which is long enough to reveal a torn write.
 fn version(number: u64, count: u64) -> String {
     format!("{number} {count}\n").repeat(2_000)
 }
 
-fn child(data: &Data, number: u64) -> std::process::Child {
+fn child(data: &FencedFile, number: u64) -> std::process::Child {
     Command::new(env::current_exe().unwrap())
         .args(["--exact", "fences::child_that_writes", "--nocapture"])
-        .env(FOLDER, &data.path)
+        .env(PATH_VARIABLE, &data.path)
         .env("TENURE_FILE_TEST_TOKEN", number.to_string())
         .stdout(Stdio::null())
         .spawn()
         .unwrap()
 }
 
-/// The token of the version that is there, which must be whole.
-fn whole(data: &Data) -> Option<u64> {
+/// Returns the token of the current version, and checks that the version is complete.
+fn current_token(data: &FencedFile) -> Option<u64> {
     if cfg!(windows) {
         // Wine cannot replace a file that is open, so leave the writer some time.
         std::thread::sleep(std::time::Duration::from_millis(20));
@@ -218,32 +218,32 @@ fn whole(data: &Data) -> Option<u64> {
 }
 
 #[test]
-fn of_two_processes_the_older_stops_and_every_version_is_whole() {
-    let data = Data::new();
+fn older_process_is_refused_and_no_version_is_torn() {
+    let data = FencedFile::new();
     let mut older = child(&data, 1);
-    while whole(&data) != Some(1) {}
+    while current_token(&data) != Some(1) {}
     let mut newer = child(&data, 2);
-    // Refused, it ends by itself.
+    // The older writer exits when it is refused.
     assert!(older.wait().unwrap().success());
-    while whole(&data) != Some(2) {}
+    while current_token(&data) != Some(2) {}
     for _ in 0..100 {
-        assert_eq!(whole(&data), Some(2));
+        assert_eq!(current_token(&data), Some(2));
     }
     newer.kill().unwrap();
     newer.wait().unwrap();
 }
 
-/// Killed anywhere in a write: the version that is there is whole, nobody is kept waiting, and what was
-/// begun is swept away by the next holder.
+/// Wherever a writer is killed, the current version is complete, no lock stays held, and the next
+/// holder removes the unpublished versions.
 #[test]
-fn a_writer_that_is_killed_leaves_a_whole_version_and_no_lock() {
-    let data = Data::new();
+fn killed_writer_leaves_a_complete_version_and_no_lock() {
+    let data = FencedFile::new();
     for number in 1..=10 {
         let mut writer = child(&data, number);
-        while whole(&data) != Some(number) {}
+        while current_token(&data) != Some(number) {}
         writer.kill().unwrap();
         writer.wait().unwrap();
-        assert_eq!(whole(&data), Some(number));
+        assert_eq!(current_token(&data), Some(number));
     }
     fs::write(data.folder.path().join("orders.json.10-1-1.new"), "begun").unwrap();
     fs::write(data.folder.path().join("orders.json.11-1-1.new"), "of the new holder").unwrap();
@@ -266,6 +266,6 @@ fn a_resource_without_a_file_has_its_fence_in_the_store() {
     admit("orders", 1).unwrap();
     let Err(FenceError::Store(error)) = install("", 1) else { panic!("a resource has a name") };
     assert!(error.to_string().contains("name"), "{error}");
-    // A lock of the same name is another thing.
+    // A lock of the same name is independent of the fence.
     assert!(acquire(&fixture.store, "orders", 1).is_ok());
 }

@@ -1,4 +1,4 @@
-//! What lies in the folder, and who may touch it.
+//! Tests the files in the store's folder, their permissions, and what happens if they are damaged.
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -24,7 +24,7 @@ fn mode(path: impl AsRef<Path>) -> u32 {
 
 #[cfg(unix)]
 #[test]
-fn folder_and_files_are_their_owners_alone() {
+fn folder_and_files_are_private_to_their_owner() {
     let fixture = Fixture::new();
     let folder = fixture.path("state/tenure");
     let store = FileStore::open(&folder).unwrap();
@@ -48,7 +48,7 @@ fn the_lock_file_stays_the_same_file() {
 }
 
 #[test]
-fn nothing_but_lock_and_counter_is_left() {
+fn release_leaves_only_the_lock_file_and_counter() {
     let fixture = Fixture::new();
     token(acquire(&fixture.store, "nightly", 1), 1);
     release(&fixture.store, "nightly", 1).unwrap();
@@ -60,21 +60,21 @@ fn nothing_but_lock_and_counter_is_left() {
     assert_eq!(names, ["nightly.lock", "nightly.token"]);
     assert_eq!(fs::read_to_string(fixture.path("nightly.token")).unwrap(), "1\n");
     let record = fs::read_to_string(fixture.path("nightly.lock")).unwrap();
-    assert_eq!(record, "tenure-lock 1\nname nightly\ntoken 1\nend\n", "nobody has it");
+    assert_eq!(record, "tenure-lock 1\nname nightly\ntoken 1\nend\n", "no holder is recorded");
 }
 
 #[test]
-fn tokens_go_on_in_the_next_store() {
+fn tokens_continue_after_reopening_the_store() {
     let fixture = Fixture::new();
     assert_eq!(token(acquire(&fixture.store, "nightly", 1), 1), 1);
     drop(fixture.store);
     let store = FileStore::open(fixture.folder.path()).unwrap();
     assert_eq!(token(acquire(&store, "nightly", 1), 1), 2);
-    assert_eq!(token(acquire(&store, "weekly", 2), 2), 1, "each lock counts for itself");
+    assert_eq!(token(acquire(&store, "weekly", 2), 2), 1, "each lock has its own counter");
 }
 
 #[test]
-fn a_counter_that_makes_no_sense_is_never_started_over() {
+fn corrupt_counter_is_never_reset() {
     for content in ["", "0\n", "7", "seven\n", "\0\0", "-1\n", "9223372036854775808\n"] {
         let fixture = Fixture::new();
         let counter = fixture.path("nightly.token");
@@ -85,14 +85,14 @@ fn a_counter_that_makes_no_sense_is_never_started_over() {
         assert!(text.contains(&format!("echo TOKEN > {}", counter.display())), "{text}");
         assert_eq!(fs::read_to_string(&counter).unwrap(), content, "it is left as it was");
 
-        // What the error says to do helps, and the failed attempt left the lock free.
+        // The suggested repair works, and the failed attempt has left the lock free.
         fs::write(&counter, "41\n").unwrap();
         assert_eq!(token(acquire(&fixture.store, "nightly", 2), 2), 42);
     }
 }
 
 #[test]
-fn a_counter_that_went_back_or_away_is_noticed() {
+fn lowered_or_deleted_counter_is_detected() {
     let fixture = Fixture::new();
     let counter = fixture.path("nightly.token");
     for number in 1..=3 {
@@ -111,7 +111,7 @@ fn a_counter_that_went_back_or_away_is_noticed() {
 }
 
 #[test]
-fn the_highest_token_is_the_last() {
+fn acquire_is_refused_after_the_maximum_token() {
     let fixture = Fixture::new();
     let last = Token::MAX.get();
     fs::write(fixture.path("nightly.token"), format!("{}\n", last - 1)).unwrap();
@@ -123,7 +123,7 @@ fn the_highest_token_is_the_last() {
 }
 
 #[test]
-fn a_crash_between_write_and_rename_is_forgotten() {
+fn leftover_temporary_counter_is_ignored() {
     let fixture = Fixture::new();
     token(acquire(&fixture.store, "nightly", 1), 1);
     release(&fixture.store, "nightly", 1).unwrap();
@@ -132,7 +132,7 @@ fn a_crash_between_write_and_rename_is_forgotten() {
 }
 
 #[test]
-fn a_lock_record_that_makes_no_sense_is_written_anew() {
+fn corrupt_lock_record_is_rewritten() {
     let fixture = Fixture::new();
     assert_eq!(token(acquire(&fixture.store, "nightly", 1), 1), 1);
     release(&fixture.store, "nightly", 1).unwrap();
@@ -172,7 +172,7 @@ fn only_regular_files_are_locked() {
         fs::create_dir(fixture.path(file)).unwrap();
         assert_eq!(acquire(&fixture.store, "nightly", 1).unwrap_err().failure(), REFUSED);
         fs::remove_dir(fixture.path(file)).unwrap();
-        // A pipe that nobody writes to would hang whoever opens it.
+        // A blocking open of a pipe without a writer would hang.
         assert!(Command::new("mkfifo").arg(fixture.path(file)).status().unwrap().success());
         assert_eq!(acquire(&fixture.store, "nightly", 1).unwrap_err().failure(), REFUSED);
         fs::remove_file(fixture.path(file)).unwrap();
@@ -200,8 +200,8 @@ fn a_folder_that_others_can_write_to_is_refused() {
 
 #[cfg(unix)]
 #[test]
-fn a_folder_of_somebody_else_is_refused() {
-    // One that is not ours, whoever we are: root's, or one given away by root.
+fn another_users_folder_is_refused() {
+    // As root, give a folder to another user. As any other user, take one of root's.
     let fixture = Fixture::new();
     let given_away = fixture.path("given-away");
     fs::create_dir(&given_away).unwrap();
@@ -221,7 +221,8 @@ fn a_read_only_store_creates_nothing_and_sees_a_folder_that_appears_later() {
     use tenure_store::{Inspection, LockName, Store as _};
 
     let fixture = Fixture::new();
-    let (folder, name) = (fixture.path("later/locks"), LockName::new("nightly").unwrap());
+    let folder = fixture.path("later/locks");
+    let name = LockName::new("nightly").unwrap();
     let store = FileStore::builder().read_only(true).open(&folder).unwrap();
     assert_eq!(block_on(store.inspect(&name)).unwrap(), Inspection::Free);
     assert!(!fixture.path("later").exists());

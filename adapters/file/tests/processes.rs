@@ -1,4 +1,5 @@
-//! What only another process can show: exclusion, death, a stop, an inherited descriptor, a full disk.
+//! Tests that need other processes: exclusion, a killed or stopped holder, an inherited descriptor,
+//! and a failing write.
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -18,7 +19,7 @@ use tenure_store::Inspection;
 
 const FOLDER: &str = "TENURE_FILE_TEST_FOLDER";
 
-/// A process that has the lock "nightly" until its standard input ends.
+/// A process that holds the lock "nightly" until its standard input ends.
 struct Holder {
     child: Child,
     stdin: Option<ChildStdin>,
@@ -58,19 +59,19 @@ impl Holder {
     }
 }
 
-/// This test binary again, running one of its tests.
+/// Returns a command that runs one test of this test binary.
 fn this_test(test: &str) -> Command {
     let mut command = Command::new(env::current_exe().unwrap());
     command.args(["--exact", &format!("processes::{test}"), "--nocapture"]);
     command
 }
 
-/// Not a test of its own: what [`Holder`] runs.
+/// The body of the child process that [`Holder`] starts.
 #[test]
 fn child_that_holds() {
     let Ok(folder) = env::var(FOLDER) else { return };
     let store = FileStore::open(folder).unwrap();
-    // The harness has begun a line.
+    // The test harness has started a line, so begin a new one.
     println!("\ntoken {}", token(acquire(&store, "nightly", 1), 1));
     std::io::stdout().flush().unwrap();
     std::io::stdin().read_to_end(&mut Vec::new()).unwrap();
@@ -95,8 +96,8 @@ fn processes_exclude_each_other() {
     assert_eq!(token(acquire(&fixture.store, "nightly", 2), 2), holder.token + 1);
 }
 
-/// Not a test of its own: takes the lock again and again, and counts in a file that only the lock
-/// protects.
+/// The body of a child process. It acquires the lock repeatedly, and increments a number in a file
+/// that only the lock protects.
 #[test]
 fn child_that_counts() {
     let Ok(folder) = env::var("TENURE_FILE_TEST_COUNT") else { return };
@@ -119,7 +120,7 @@ fn child_that_counts() {
 const ROUNDS: u8 = 8;
 
 #[test]
-fn processes_that_race_lose_no_count_and_share_no_token() {
+fn racing_processes_lose_no_update_and_share_no_token() {
     const PROCESSES: u64 = 3;
     let fixture = Fixture::new();
     let children: Vec<Child> = (0..PROCESSES)
@@ -139,9 +140,9 @@ fn processes_that_race_lose_no_count_and_share_no_token() {
     assert_eq!(next, PROCESSES * u64::from(ROUNDS) + 1);
 }
 
-/// The lock is free when the dead process has been waited for, and tokens go on.
+/// The lock is free once the dead process has been reaped, and tokens keep rising.
 #[test]
-fn a_killed_holder_frees_at_once() {
+fn killed_holder_frees_the_lock_at_once() {
     let fixture = Fixture::new();
     let mut last = 0;
     for number in 2..5 {
@@ -159,7 +160,7 @@ fn a_killed_holder_frees_at_once() {
 
 #[cfg(unix)]
 #[test]
-fn a_stopped_holder_keeps_it() {
+fn stopped_holder_keeps_the_lock() {
     let fixture = Fixture::new();
     let holder = Holder::start(&fixture);
     kill_process(holder.pid(), Signal::STOP).unwrap();
@@ -171,21 +172,22 @@ fn a_stopped_holder_keeps_it() {
     token(acquire(&fixture.store, "nightly", 2), 2);
 }
 
-/// What `tenure run` rests on: the lock outlives its holder in whoever was handed its descriptor.
+/// `tenure run` relies on this: the lock outlives its holder in any process that has its
+/// descriptor.
 #[cfg(unix)]
 #[test]
 fn a_descriptor_in_another_process_holds_the_lock() {
     let Fixture { store, folder } = Fixture::new();
     token(acquire(&store, "nightly", 1), 1);
     let descriptor = store.descriptor(&name("nightly")).unwrap();
-    let mut heir =
+    let mut inheritor =
         Command::new("cat").stdin(Stdio::piped()).stdout(Stdio::from(descriptor)).spawn().unwrap();
     drop(store);
 
     let store = FileStore::open(folder.path()).unwrap();
     assert_busy(acquire(&store, "nightly", 2));
-    drop(heir.stdin.take());
-    assert!(heir.wait().unwrap().success());
+    drop(inheritor.stdin.take());
+    assert!(inheritor.wait().unwrap().success());
     // Another test's child may have a copy too, between its fork and its exec.
     while !matches!(acquire(&store, "nightly", 2), Ok(Reply::Granted { .. })) {}
 }
@@ -206,9 +208,9 @@ fn flock_1_on_the_lock_file_excludes_and_is_excluded() {
     let holds = ["sh", "-c", "echo held; exec cat"];
     let mut holder =
         flock().args(holds).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-    let mut said = String::new();
-    BufReader::new(holder.stdout.take().unwrap()).read_line(&mut said).unwrap();
-    assert_eq!(said, "held\n");
+    let mut line = String::new();
+    BufReader::new(holder.stdout.take().unwrap()).read_line(&mut line).unwrap();
+    assert_eq!(line, "held\n");
     assert_busy(acquire(&fixture.store, "nightly", 2));
     let held = Inspection::Held { token: None, remaining: None, holder: None };
     assert_eq!(inspect(&fixture.store, "nightly"), held);
@@ -217,7 +219,7 @@ fn flock_1_on_the_lock_file_excludes_and_is_excluded() {
     assert_eq!(token(acquire(&fixture.store, "nightly", 2), 2), 2);
 }
 
-/// Not a test of its own: run with no room for a single byte.
+/// The body of a child process whose file size limit is zero.
 #[cfg(unix)]
 #[test]
 fn child_without_room() {
@@ -233,11 +235,10 @@ fn child_without_room() {
     assert_reply(release(&store, "nightly", 1), Reply::Gone);
 }
 
-/// A real failing write, by the limit on a file's size; every other failure is injected, next to the
-/// store's code.
+/// Causes a real write error with the file size limit. The unit tests inject every other failure.
 #[cfg(unix)]
 #[test]
-fn without_room_nothing_is_granted() {
+fn failed_write_grants_nothing() {
     let fixture = Fixture::new();
     let test = this_test("child_without_room");
     let outcome = Command::new("sh")

@@ -28,7 +28,7 @@ fn use_once(folder: &Path, lock: &str) -> u64 {
     token
 }
 
-/// The folder's files, apart from those of the floor.
+/// Returns the folder's files, apart from those of the floor.
 fn files(folder: &Path) -> Vec<String> {
     let names = fs::read_dir(folder).unwrap().map(|file| file.unwrap().file_name());
     let mut names: Vec<_> = names.map(|name| name.into_string().unwrap()).collect();
@@ -119,11 +119,13 @@ fn lock_stays_while_a_deposed_leader_writes_its_value() {
 const FOLDER: &str = "TENURE_FILE_TEST_PRUNED";
 const ROUNDS: u64 = 60;
 
-/// Not a test of its own: waits for a lock repeatedly, and checks exclusion and the token's order.
+/// The body of a child process. It waits for a lock repeatedly, and checks exclusion and the order
+/// of tokens.
 #[test]
 fn child_that_contends() {
     let Ok(folder) = env::var(FOLDER) else { return };
-    let (inside, last) = (Path::new(&folder).join("inside"), Path::new(&folder).join("last"));
+    let inside = Path::new(&folder).join("inside");
+    let last = Path::new(&folder).join("last");
     for _ in 0..ROUNDS {
         let (store, granted) = loop {
             // A new store each time, which remembers no tokens.

@@ -39,13 +39,14 @@ fn a_release_finds_a_deleted_lock_file_gone() {
     let store = FileStore::open(fixture.path("")).unwrap();
     let _notices = hold(&store, "nightly", 1);
     remove_open(&fixture.path("nightly.lock"));
-    let (request, notices) = (RequestKind::Release { nonce: nonce(1) }, Notices::new(|_| {}));
+    let request = RequestKind::Release { nonce: nonce(1) };
+    let notices = Notices::new(|_| {});
     let call = Call { lock: &name("nightly"), request, time_left: None, notices: &notices };
     assert_eq!(block_on(store.execute(call)).unwrap().reply, Reply::Gone);
 }
 
 #[test]
-fn the_holder_is_told_without_a_renewal() {
+fn holder_is_notified_without_a_renewal() {
     let changes: [fn(&Path); 7] = [
         |folder| remove_open(&folder.join("nightly.lock")),
         |folder| fs::rename(folder.join("nightly.lock"), folder.join("moved")).unwrap(),
@@ -79,13 +80,14 @@ fn the_holder_is_told_without_a_renewal() {
 }
 
 #[test]
-fn only_the_affected_holder_is_told_also_after_an_idle_time() {
+fn restarted_monitor_notifies_only_the_affected_holder() {
     let fixture = Fixture::new();
     hold(&fixture.store, "nightly", 1);
     release(&fixture.store, "nightly", 1).unwrap();
     // Lets the monitor's thread end.
     thread::sleep(Duration::from_millis(300));
-    let (weekly, nightly) = (hold(&fixture.store, "weekly", 2), hold(&fixture.store, "nightly", 3));
+    let weekly = hold(&fixture.store, "weekly", 2);
+    let nightly = hold(&fixture.store, "nightly", 3);
     remove_open(&fixture.path("nightly.lock"));
     nightly.recv_timeout(TIMEOUT).unwrap();
     assert_reply(renew(&fixture.store, "weekly", 2), Reply::Renewed { term: TERM });
@@ -103,7 +105,10 @@ fn the_holder_restores_a_counter_that_was_deleted_with_the_lock_file() {
         if renews {
             assert_reply(renew(&fixture.store, "nightly", 1), Reply::Gone);
         }
-        for _ in (0..1_000).take_while(|_| !counter.exists()) {
+        for _ in 0..1_000 {
+            if counter.exists() {
+                break;
+            }
             thread::sleep(TIMEOUT / 1_000);
         }
         assert_eq!(fs::read_to_string(&counter).unwrap(), "42\n");

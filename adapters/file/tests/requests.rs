@@ -1,4 +1,4 @@
-//! Each request of a machine, in one process.
+//! Tests each kind of request, within one process.
 
 use std::{
     fs,
@@ -14,7 +14,7 @@ use tenure_file::FileStore;
 use tenure_store::{Call, Failover, Fairness, Inspection, Notices, Store as _, Tenancy};
 
 #[test]
-fn it_is_polled_and_bound_to_a_session() {
+fn store_is_polled_and_has_session_locks() {
     let Fixture { store, folder: _folder } = Fixture::new();
     assert_eq!(store.profile().waiting, Waiting::Poll);
     let guarantees = store.guarantees();
@@ -38,7 +38,7 @@ fn holders_in_one_process_exclude_each_other() {
 }
 
 #[test]
-fn the_same_nonce_has_the_same_token() {
+fn repeated_acquire_returns_the_same_token() {
     let Fixture { store, folder: _folder } = Fixture::new();
     let first = token(acquire(&store, "nightly", 1), 1);
     assert_eq!(token(acquire(&store, "nightly", 1), 1), first);
@@ -81,7 +81,7 @@ fn a_lock_file_that_was_replaced_or_removed_is_gone() {
 
 #[cfg(unix)]
 #[test]
-fn a_folder_that_was_replaced_is_gone_with_its_locks() {
+fn moving_the_folder_loses_its_locks() {
     let fixture = Fixture::new();
     let folder = fixture.path("locks");
     let store = FileStore::open(&folder).unwrap();
@@ -122,7 +122,7 @@ fn disconnect_closes_and_release_also_unlocks_what_was_inherited() {
 }
 
 #[test]
-fn the_last_clone_takes_its_locks_along() {
+fn dropping_the_last_clone_releases_its_locks() {
     let Fixture { store, folder } = Fixture::new();
     let clone = store.clone();
     token(acquire(&store, "nightly", 1), 1);
@@ -132,8 +132,8 @@ fn the_last_clone_takes_its_locks_along() {
     token(acquire(&FileStore::open(folder.path()).unwrap(), "nightly", 2), 2);
 }
 
-/// The future is dropped as soon as the work was handed to another thread. Whether the release
-/// overtakes it or not, in the end nothing is held.
+/// The future is dropped as soon as the work has passed to another thread. Whether or not the
+/// release overtakes it, nothing is held in the end.
 #[test]
 fn a_dropped_acquire_is_undone_by_its_nonce() {
     let Fixture { store, folder: _folder } = Fixture::new();
@@ -167,7 +167,7 @@ fn a_dropped_acquire_is_found_by_its_nonce() {
 }
 
 #[test]
-fn a_dropped_release_is_block_on() {
+fn dropped_release_still_completes() {
     let Fixture { store, folder: _folder } = Fixture::new();
     let lock = name("nightly");
     let notices = Notices::new(|_| {});
@@ -193,7 +193,7 @@ fn nothing_happens_before_the_first_poll() {
 }
 
 #[test]
-fn what_it_cannot_do_is_refused_for_good() {
+fn unsupported_requests_are_refused_permanently() {
     let Fixture { store, folder: _folder } = Fixture::new();
     let nonce = nonce(1);
     for request in [
@@ -209,11 +209,11 @@ fn what_it_cannot_do_is_refused_for_good() {
 }
 
 #[test]
-fn a_look_tells_who_has_it() {
+fn inspect_reports_the_holder() {
     let fixture = Fixture::new();
     let store = &fixture.store;
     assert_eq!(inspect(store, "nightly"), Inspection::Free);
-    assert!(!fixture.path("nightly.lock").exists(), "a look leaves nothing behind");
+    assert!(!fixture.path("nightly.lock").exists(), "inspecting creates no file");
 
     let granted = token(acquire(store, "nightly", 1), 1);
     let Inspection::Held { token, remaining: None, holder: Some(holder) } =
@@ -227,7 +227,7 @@ fn a_look_tells_who_has_it() {
     release(store, "nightly", 1).unwrap();
     assert_eq!(inspect(store, "nightly"), Inspection::Free);
 
-    // A holder that dies does not say so; a lock file that makes no sense still can be held.
+    // A holder that dies leaves its record behind, and a corrupt lock file can still be held.
     crate::support::token(acquire(store, "nightly", 2), 2);
     disconnect(store, "nightly", 2).unwrap();
     assert_eq!(inspect(store, "nightly"), Inspection::Free);
@@ -238,15 +238,15 @@ fn a_look_tells_who_has_it() {
 }
 
 #[test]
-fn a_value_is_shown_by_whoever_has_the_lock_and_by_nobody_after() {
+fn only_the_current_holder_can_publish_a_value() {
     let Fixture { store, folder } = Fixture::new();
-    let elsewhere = FileStore::open(folder.path()).unwrap();
+    let other_store = FileStore::open(folder.path()).unwrap();
     let lock = name("nightly");
-    let shown = || {
-        let shown = block_on(elsewhere.leaders().unwrap().look(&lock)).unwrap();
-        shown.map(|shown| (shown.leader, shown.value))
+    let published = || {
+        let record = block_on(other_store.leaders().unwrap().look(&lock)).unwrap();
+        record.map(|record| (record.leader, record.value))
     };
-    let show = |store: &FileStore, leader, value: &str| {
+    let publish = |store: &FileStore, leader, value: &str| {
         block_on(store.leaders().unwrap().proclaim(&lock, leader, value.as_bytes()))
     };
     let leader = |attempt, token, edition| tenure_core::Leader {
@@ -256,18 +256,18 @@ fn a_value_is_shown_by_whoever_has_the_lock_and_by_nobody_after() {
     };
 
     let first = leader(1, token(acquire(&store, "nightly", 1), 1), 2);
-    assert_eq!(shown(), None);
-    show(&store, first, "one\ntwo").unwrap();
-    assert_eq!(shown(), Some((first, b"one\ntwo".to_vec())));
+    assert_eq!(published(), None);
+    publish(&store, first, "one\ntwo").unwrap();
+    assert_eq!(published(), Some((first, b"one\ntwo".to_vec())));
     let older = tenure_core::Leader { edition: 1, ..first };
-    assert!(show(&store, older, "older").is_err());
-    assert!(show(&elsewhere, first, "not its own").is_err());
+    assert!(publish(&store, older, "older").is_err());
+    assert!(publish(&other_store, first, "not its own").is_err());
 
     assert_reply(release(&store, "nightly", 1), Reply::Released);
-    assert_eq!(shown(), None);
-    assert!(show(&store, first, "late").is_err());
-    let second = leader(2, token(acquire(&elsewhere, "nightly", 2), 2), 1);
-    assert_eq!(shown(), None);
-    show(&elsewhere, second, "next").unwrap();
-    assert_eq!(shown(), Some((second, b"next".to_vec())));
+    assert_eq!(published(), None);
+    assert!(publish(&store, first, "late").is_err());
+    let second = leader(2, token(acquire(&other_store, "nightly", 2), 2), 1);
+    assert_eq!(published(), None);
+    publish(&other_store, second, "next").unwrap();
+    assert_eq!(published(), Some((second, b"next".to_vec())));
 }

@@ -20,7 +20,8 @@ use tenure_store::{
 
 fn read(store: &FileStore, lock: &str, number: u8) -> Result<Reply, StoreError> {
     let request = RequestKind::Acquire { nonce: nonce(number), term: TERM, block: false };
-    let (lock, notices) = (name(lock), Notices::new(|_| {}));
+    let lock = name(lock);
+    let notices = Notices::new(|_| {});
     let call = Call { lock: &lock, request, time_left: None, notices: &notices };
     block_on(store.shared().unwrap().execute(call)).map(|answer| answer.reply)
 }
@@ -132,7 +133,8 @@ fn a_listing_has_the_names_of_hashed_files() {
 #[test]
 fn a_late_record_does_not_replace_the_next_holders() {
     let fixture = Fixture::new();
-    let (store, lock) = (&fixture.store, name("a"));
+    let store = &fixture.store;
+    let lock = name("a");
     let info = |host: &str| HolderInfo::new(host.into(), 7, None, UNIX_EPOCH);
     let record = |number, host| {
         let token = Token::new(u64::from(number)).unwrap();

@@ -1,4 +1,4 @@
-//! A store in a folder of its own, and the requests of a machine in short.
+//! A store in a temporary folder, and shorthands for its requests.
 
 #![allow(dead_code, reason = "each test file uses its part")]
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
@@ -91,7 +91,7 @@ pub(crate) fn inspect(store: &FileStore, lock: &str) -> Inspection {
     futures_lite::future::block_on(store.inspect(&lock)).unwrap()
 }
 
-/// The token of a grant to `number`; anything else fails the test.
+/// Returns the token of a grant to `nonce(number)`. Any other reply fails the test.
 #[track_caller]
 pub(crate) fn token(reply: Result<Reply, StoreError>, number: u8) -> u64 {
     match reply {

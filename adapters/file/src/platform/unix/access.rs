@@ -23,9 +23,10 @@ pub(crate) fn is_root() -> bool {
     geteuid().is_root()
 }
 
-/// If the folder at `path` belongs to another user, says so and what to do about it.
+/// Returns a message with a remedy if the folder at `path` belongs to another user.
 pub(crate) fn foreign_owner(folder: &Directory, path: &Path) -> io::Result<Option<String>> {
-    let (owner, user) = (fstat(&folder.0)?.st_uid, geteuid().as_raw());
+    let owner = fstat(&folder.0)?.st_uid;
+    let user = geteuid().as_raw();
     Ok((owner != user).then(|| {
         format!(
             "{} belongs to user {owner}, who could take any lock in it away; run as that user \
@@ -36,10 +37,11 @@ pub(crate) fn foreign_owner(folder: &Directory, path: &Path) -> io::Result<Optio
     }))
 }
 
-/// If others than its owner may write to the folder at `path`, says so and what to do about it.
+/// Returns a message with a remedy if users other than its owner may write to the folder.
 pub(crate) fn foreign_writer(folder: &Directory, path: &Path) -> io::Result<Option<String>> {
     let path = path.display();
-    let (user, mode) = (geteuid().as_raw(), Mode::from_raw_mode(fstat(&folder.0)?.st_mode));
+    let user = geteuid().as_raw();
+    let mode = Mode::from_raw_mode(fstat(&folder.0)?.st_mode);
     Ok(mode.intersects(Mode::WGRP | Mode::WOTH).then(|| {
         // Never `chmod`: other programs may depend on a folder such as /run/lock.
         let advice = if mode.contains(Mode::SVTX) {
@@ -60,14 +62,19 @@ pub(crate) fn keep_access(replaced: &Path, file: &File, _: &Path) -> io::Result<
     let Some(old) = old.ok().filter(fs::Metadata::is_file) else { return Ok(()) };
     let has_group = fchown(file, None, Some(old.gid())).is_ok();
     file.set_permissions(fs::Permissions::from_mode(kept_mode(old.mode(), has_group)))?;
-    // Last: who gives a file away may not be allowed to change its mode.
+    // The owner is changed last, because this process may not change the mode afterwards.
     let _ = fchown(file, Some(old.uid()), None);
     Ok(())
 }
 
 /// If the group was not kept, the new group may do only what both the old one and other users may.
 const fn kept_mode(mode: u32, has_group: bool) -> u32 {
-    if has_group { mode } else { mode & !0o070 | mode & (mode << 3) & 0o070 }
+    const GROUP_BITS: u32 = 0o070;
+    if has_group {
+        return mode;
+    }
+    let others_as_group = (mode << 3) & GROUP_BITS;
+    (mode & !GROUP_BITS) | (mode & others_as_group)
 }
 
 #[cfg(test)]
@@ -75,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_that_replaces_another_may_do_what_everybody_may() {
+    fn new_group_gets_no_more_than_other_users() {
         for (before, after) in [(0o640, 0o600), (0o664, 0o644), (0o604, 0o604)] {
             assert_eq!([true, false].map(|kept| kept_mode(before, kept)), [before, after]);
         }

@@ -51,8 +51,8 @@ impl Directory {
             return Self::open(path);
         }
         let fd = match (path.parent(), path.file_name()) {
-            (Some(above), Some(name)) => {
-                openat(walk(CWD, above, &mut 0)?, name, FLAGS, Mode::empty())?
+            (Some(parent), Some(name)) => {
+                openat(walk(CWD, parent, &mut 0)?, name, FLAGS, Mode::empty())?
             }
             _ => walk(CWD, path, &mut 0)?,
         };
@@ -67,10 +67,11 @@ impl Directory {
             OpenMode::Create => OFlags::RDWR | OFlags::CREATE,
             OpenMode::Truncate => OFlags::RDWR | OFlags::CREATE | OFlags::TRUNC,
         };
-        // A pipe that somebody put there must not hang the opening.
+        // Without NONBLOCK, opening a named pipe in the file's place would hang.
         let flags = flags | OFlags::NOFOLLOW | OFlags::CLOEXEC | OFlags::NONBLOCK;
         let open = || openat(&self.0, name, flags, Mode::RUSR | Mode::WUSR);
-        Ok(if flags.contains(OFlags::CREATE) { retry_creation(open) } else { open() }?.into())
+        let fd = if flags.contains(OFlags::CREATE) { retry_creation(open)? } else { open()? };
+        Ok(fd.into())
     }
 
     pub(crate) fn file_names(&self) -> io::Result<impl Iterator<Item = io::Result<String>>> {
@@ -105,21 +106,21 @@ fn retry_creation<T>(mut open: impl FnMut() -> Result<T, Errno>) -> Result<T, Er
 fn walk(start: BorrowedFd<'_>, path: &Path, links: &mut u32) -> Result<OwnedFd, Errno> {
     let mut folder = None::<OwnedFd>;
     for name in path {
-        let above = folder.as_ref().map_or(start, AsFd::as_fd);
-        let stat = statat(above, name, AtFlags::SYMLINK_NOFOLLOW)?;
+        let parent = folder.as_ref().map_or(start, AsFd::as_fd);
+        let stat = statat(parent, name, AtFlags::SYMLINK_NOFOLLOW)?;
         folder = Some(if FileType::from_raw_mode(stat.st_mode) == FileType::Symlink {
             *links += 1;
             // The owner of the folder could replace root's link between two calls.
             if stat.st_uid != 0
-                || statat(above, ".", AtFlags::empty())?.st_uid != 0
+                || statat(parent, ".", AtFlags::empty())?.st_uid != 0
                 || *links > MAX_LINKS
             {
                 return Err(Errno::LOOP);
             }
-            let target = readlinkat(above, name, Vec::new())?;
-            walk(above, Path::new(OsStr::from_bytes(target.as_bytes())), links)?
+            let target = readlinkat(parent, name, Vec::new())?;
+            walk(parent, Path::new(OsStr::from_bytes(target.as_bytes())), links)?
         } else {
-            openat(above, name, FLAGS, Mode::empty())?
+            openat(parent, name, FLAGS, Mode::empty())?
         });
     }
     folder.ok_or(Errno::NOENT)
@@ -130,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_passing_enoent_is_retried() {
+    fn only_a_transient_enoent_is_retried() {
         for (error, times, succeeds) in
             [(Errno::NOENT, 2, true), (Errno::NOENT, 100, false), (Errno::ACCESS, 1, false)]
         {

@@ -1,4 +1,4 @@
-//! Tells which kind of file system a folder is on.
+//! Detects which kind of file system a folder is on.
 
 use std::{io, path::Path};
 
@@ -31,21 +31,22 @@ fn of(stat: &StatFs) -> Medium {
     }
 }
 
-/// Elsewhere it cannot be told.
+/// On other systems, the kind cannot be detected.
 #[cfg(not(any(target_os = "linux", target_os = "android", target_vendor = "apple")))]
 fn of(_: &StatFs) -> Medium {
     Medium::Local
 }
 
-/// The numbers of Linux's `statfs(2)` and `include/uapi/linux/magic.h`; those of file systems
-/// that are not in the kernel are also in coreutils' `src/stat.c`.
+/// Classifies a magic number from Linux's `statfs(2)` and `include/uapi/linux/magic.h`. Those of
+/// file systems outside the kernel are also in coreutils' `src/stat.c`.
 #[cfg(any(target_os = "linux", target_os = "android"))]
 const fn of_magic(magic: u32) -> Medium {
     match magic {
+        // tmpfs and ramfs.
         0x0102_1994 | 0x8584_58f6 => Medium::Memory,
         0x0000_6969 => Medium::Network("NFS"),
         0x0000_517b | 0xff53_4d42 | 0xfe53_4d42 => Medium::Network("SMB"),
-        // Some are local; which, the kernel does not know.
+        // Some FUSE file systems are local, but the kernel cannot tell which.
         0x6573_5546 => Medium::Network("FUSE"),
         0x0102_1997 => Medium::Network("9P"),
         0x00c3_6400 => Medium::Network("Ceph"),
@@ -63,7 +64,7 @@ const fn of_magic(magic: u32) -> Medium {
         0xbeef_dead => Medium::Network("StorNext"),
         0x6163_6673 => Medium::Network("ACFS"),
         0x0131_11a8 => Medium::Network("IBRIX"),
-        // The same as for FUSE.
+        // Like FUSE, it may be local or shared.
         0xa501_fcf5 => Medium::Network("VxFS"),
         0x786f_4256 => Medium::Network("a VirtualBox shared folder"),
         0xbacb_acbc => Medium::Network("a VMware shared folder"),
@@ -77,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn network_file_systems_are_told_from_disks_and_memory() {
+    fn magic_numbers_are_classified() {
         assert_eq!(of_magic(0xef53), Medium::Local, "ext4");
         assert_eq!(of_magic(0x5846_5342), Medium::Local, "XFS");
         assert_eq!(of_magic(0x9123_683e), Medium::Local, "Btrfs");
@@ -90,9 +91,9 @@ mod tests {
         assert_eq!(of_magic(0xbacb_acbc), Medium::Network("a VMware shared folder"));
     }
 
-    /// The numbers above are worth nothing if `of` reads another field.
+    /// Checks that `f_type` is the field that holds the magic number, using that of procfs.
     #[test]
-    fn the_kernel_tells_the_number() {
+    fn statfs_reports_the_magic_number() {
         let stat = statfs("/proc").unwrap();
         assert_eq!(stat.f_type as u32, 0x9fa0);
     }
