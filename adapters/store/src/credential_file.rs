@@ -7,7 +7,7 @@ use std::{
     sync::{Mutex, OnceLock, PoisonError},
 };
 
-/// Ends the reading of a device that has no end.
+/// The most bytes that are read, in case the file is an endless device.
 const MAX_LEN: u64 = 16 << 20;
 
 /// What each pipe has delivered, by device and inode. A retry of `connect`, and a forked child, parse
@@ -61,12 +61,13 @@ impl CredentialFile {
         self.path.exists()
     }
 
-    /// The program may close a descriptor, and its number then leads to an unrelated file.
+    /// Returns whether the path names a file descriptor. The program may close that, and its number
+    /// then leads to an unrelated file.
     fn is_descriptor(&self) -> bool {
         let path = &self.path;
-        path.starts_with("/dev/stdin")
-            || (path.starts_with("/dev") || path.starts_with("/proc"))
-                && path.parent().is_some_and(|folder| folder.ends_with("fd"))
+        let is_system_path = path.starts_with("/dev") || path.starts_with("/proc");
+        let is_in_fd_folder = path.parent().is_some_and(|folder| folder.ends_with("fd"));
+        path.starts_with("/dev/stdin") || (is_system_path && is_in_fd_folder)
     }
 }
 

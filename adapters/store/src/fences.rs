@@ -37,7 +37,7 @@ pub trait Fences: Send + Sync {
     ///
     /// The same as [`install`](Self::install).
     fn admit<'a>(&'a self, resource: &'a [u8], token: Token) -> Admitting<'a> {
-        // What is admitted is installed as well, so the two are the same.
+        // An admitted token is also installed, so the two are the same.
         self.install(resource, token)
     }
 
@@ -108,22 +108,22 @@ pub type Admitting<'a> = Pin<Box<dyn Future<Output = Result<(), FenceError>> + S
 ///
 /// The error of the last attempt.
 pub async fn until_committed<A, S>(
-    ask: impl Fn() -> A,
+    attempt: impl Fn() -> A,
     sleep: impl Fn(Duration) -> S,
 ) -> Result<(), FenceError>
 where
     A: Future<Output = Result<(), FenceError>>,
     S: Future<Output = ()>,
 {
-    const PATIENCE: Duration = Duration::from_secs(5);
+    const RETRY_FOR: Duration = Duration::from_secs(5);
     const PAUSE: Duration = Duration::from_millis(50);
-    let begun = SystemClock.now();
+    let started = SystemClock.now();
     loop {
-        let answer = ask().await;
-        let later = matches!(&answer, Err(FenceError::Store(error))
+        let result = attempt().await;
+        let is_temporary = matches!(&result, Err(FenceError::Store(error))
             if matches!(error.failure(), Failure::Refused { permanent: false, .. }));
-        if !later || SystemClock.now().saturating_since(begun) >= PATIENCE {
-            return answer;
+        if !is_temporary || SystemClock.now().saturating_since(started) >= RETRY_FOR {
+            return result;
         }
         sleep(PAUSE).await;
     }

@@ -113,26 +113,26 @@ impl Requirements {
 }
 
 impl From<Fencing> for Requirements {
-    fn from(least: Fencing) -> Self {
-        Self { fencing: Some(least), ..Self::default() }
+    fn from(weakest: Fencing) -> Self {
+        Self { fencing: Some(weakest), ..Self::default() }
     }
 }
 
 impl From<Tenancy> for Requirements {
-    fn from(least: Tenancy) -> Self {
-        Self { tenancy: Some(least), ..Self::default() }
+    fn from(weakest: Tenancy) -> Self {
+        Self { tenancy: Some(weakest), ..Self::default() }
     }
 }
 
 impl From<Failover> for Requirements {
-    fn from(least: Failover) -> Self {
-        Self { failover: Some(least), ..Self::default() }
+    fn from(weakest: Failover) -> Self {
+        Self { failover: Some(weakest), ..Self::default() }
     }
 }
 
 impl From<Fairness> for Requirements {
-    fn from(least: Fairness) -> Self {
-        Self { fairness: Some(least), ..Self::default() }
+    fn from(weakest: Fairness) -> Self {
+        Self { fairness: Some(weakest), ..Self::default() }
     }
 }
 

@@ -42,7 +42,9 @@ impl HolderInfo {
         let since = self.since.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let since = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
         let label = self.label.as_deref().map(|label| format!("&label={}", escape(label)));
-        let (host, pid, label) = (escape(&self.host), self.pid, label.unwrap_or_default());
+        let label = label.unwrap_or_default();
+        let host = escape(&self.host);
+        let pid = self.pid;
         let detached = if self.detached { "&ticket=1" } else { "" };
         format!("{PREFIX}host={host}&pid={pid}&since={since}{label}{detached}")
     }

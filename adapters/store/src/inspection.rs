@@ -42,7 +42,7 @@ pub struct Grant {
     pub info: Option<HolderInfo>,
     /// How much longer than `remaining` a dead holder can keep out a client that does not wait, and
     /// be shown as the holder. It is zero unless waiters measure the TTL, and [`Duration::MAX`] if
-    /// only a waiter can take over.
+    /// only a waiter can reclaim the lock.
     pub lingers: Duration,
 }
 

@@ -21,7 +21,8 @@ impl Rotating<Secret> {
     ///
     /// As for [`read_secret_file`].
     pub fn from_file(option: &'static str, path: &str) -> Result<Self, ConnectError> {
-        let (source, path) = (CredentialFile::new(path), path.to_owned());
+        let source = CredentialFile::new(path);
+        let path = path.to_owned();
         Self::new(move || read(option, &path, &source), |secret| Ok(secret.clone()))
     }
 }
@@ -36,6 +37,7 @@ fn read(option: &str, path: &str, source: &CredentialFile) -> Result<Secret, Con
         && !mentions_secret(path)
         && !path.contains(char::is_control);
     let file = if is_path { path } else { "the file" };
+
     let mut text = String::new();
     let read = source.read().and_then(|all| all.take(MAX_LEN as u64 + 1).read_to_string(&mut text));
     let (line, rest) = text.split_once('\n').unwrap_or((&text, ""));

@@ -15,7 +15,7 @@ use crate::{Clock as _, SystemClock};
 #[must_use = "keep it until the request is answered or abandoned"]
 pub struct Unanswered<G: FnOnce()> {
     sent: Instant,
-    patience: Duration,
+    threshold: Duration,
     give_up: Option<G>,
 }
 
@@ -23,10 +23,10 @@ impl<G: FnOnce()> Unanswered<G> {
     /// Creates the guard for a request that is being sent with the timeout `time_left`. `give_up`
     /// must ensure that the connection is not used again.
     pub fn new(time_left: Duration, give_up: G) -> Self {
-        /// However soon a machine gives up: less says nothing of a connection.
-        const LEAST: Duration = Duration::from_millis(50);
-        let patience = time_left.mul_f32(0.9).max(LEAST);
-        Self { sent: SystemClock.now(), patience, give_up: Some(give_up) }
+        /// A shorter wait shows nothing about the connection, however short the timeout is.
+        const MIN_THRESHOLD: Duration = Duration::from_millis(50);
+        let threshold = time_left.mul_f32(0.9).max(MIN_THRESHOLD);
+        Self { sent: SystemClock.now(), threshold, give_up: Some(give_up) }
     }
 
     /// Disarms the guard, because the reply has arrived.
@@ -38,7 +38,7 @@ impl<G: FnOnce()> Unanswered<G> {
 impl<G: FnOnce()> Drop for Unanswered<G> {
     fn drop(&mut self) {
         if let Some(give_up) = self.give_up.take()
-            && SystemClock.now().saturating_since(self.sent) >= self.patience
+            && SystemClock.now().saturating_since(self.sent) >= self.threshold
         {
             give_up();
         }

@@ -30,7 +30,9 @@ impl Attempts {
         }
         let acquires =
             if let RequestKind::Acquire { nonce, .. } = request { Some(nonce) } else { None };
-        self.nonces().extend(acquires);
+        if let Some(nonce) = acquires {
+            self.nonces().insert(nonce);
+        }
         Attempt { attempts: self, acquires }
     }
 
@@ -85,9 +87,10 @@ mod tests {
     }
 
     #[test]
-    fn a_release_ends_the_acquire_of_its_nonce_and_no_other() {
+    fn release_cancels_only_the_acquire_with_its_nonce() {
         let attempts = Attempts::default();
-        let (one, other) = (attempts.begin(acquire(1)), attempts.begin(acquire(2)));
+        let one = attempts.begin(acquire(1));
+        let other = attempts.begin(acquire(2));
         let release = attempts.begin(RequestKind::Release { nonce: Nonce::from_bytes([1; 16]) });
         assert!(one.ensure_active().is_err());
         assert!(other.ensure_active().is_ok() && release.ensure_active().is_ok());

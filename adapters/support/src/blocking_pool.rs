@@ -73,15 +73,18 @@ impl Pool {
     ) -> JoinHandle<T> {
         let mut state = locked(&self.state);
         if state.unfinished >= state.threads && state.threads < self.max_threads {
-            let (pool, builder) = (Arc::clone(self), thread::Builder::new());
-            let started = builder.name("tenure-blocking".into()).spawn(move || pool.serve());
-            state.threads += usize::from(started.is_ok());
+            let pool = Arc::clone(self);
+            let builder = thread::Builder::new().name("tenure-blocking".into());
+            if builder.spawn(move || pool.serve()).is_ok() {
+                state.threads += 1;
+            }
         }
         if state.threads == 0 {
             drop(state);
             // A client library may have left a thread there. If not, tokio panics.
             return self.runtime.spawn_blocking(work);
         }
+
         let (sender, receiver) = oneshot::channel();
         let job = move || drop(sender.send(catch_unwind(AssertUnwindSafe(work))));
         state.queue.push_back(Box::new(job));
@@ -94,7 +97,8 @@ impl Pool {
         })
     }
 
-    /// Idle threads stay: once the process limit is used up, a renewal could start no other.
+    /// Runs jobs forever. Idle threads stay, because at the process limit a renewal could not start
+    /// another.
     fn serve(&self) {
         let _context = self.runtime.enter();
         let mut state = locked(&self.state);
@@ -135,7 +139,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_detached_job_runs_beside_a_blocked_one() {
-        let (pool, (sender, receiver)) = (Pool::new(Handle::current(), 2), mpsc::channel());
+        let pool = Pool::new(Handle::current(), 2);
+        let (sender, receiver) = mpsc::channel();
         let blocked = pool.spawn(move || receiver.recv());
         drop(pool.spawn(move || sender.send(7)));
         assert_eq!(result(blocked).await.unwrap(), Ok(7));
@@ -158,8 +163,10 @@ mod tests {
 
     #[tokio::test]
     async fn at_the_limit_a_job_waits_for_a_thread_that_survives_a_panic() {
-        let (pool, (sender, receiver)) = (Pool::new(Handle::current(), 1), mpsc::channel::<()>());
-        let (panics, queued) = (pool.spawn(move || receiver.recv().unwrap()), pool.spawn(|| 7));
+        let pool = Pool::new(Handle::current(), 1);
+        let (sender, receiver) = mpsc::channel::<()>();
+        let panics = pool.spawn(move || receiver.recv().unwrap());
+        let queued = pool.spawn(|| 7);
         assert_eq!(locked(&pool.state).threads, 1);
         drop(sender);
         assert!(result(panics).await.unwrap_err().is_panic());

@@ -11,6 +11,7 @@ use crate::{mutex::locked, timeouts};
 /// request that needed it has timed out. Dropping the gate ends that task.
 #[derive(Debug, Default)]
 pub struct ConnectGate {
+    /// Held while a connection is being opened.
     turn: Arc<Mutex<()>>,
     runtime: Option<Handle>,
     latest: std::sync::Mutex<Option<AbortHandle>>,
@@ -73,6 +74,8 @@ impl ConnectGate {
 
 impl Drop for ConnectGate {
     fn drop(&mut self) {
-        locked(&self.latest).iter().for_each(AbortHandle::abort);
+        if let Some(task) = &*locked(&self.latest) {
+            task.abort();
+        }
     }
 }

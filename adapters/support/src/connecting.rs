@@ -84,7 +84,8 @@ pub fn time_for_others(started: Instant, at_least: Duration) -> Duration {
 pub async fn hedged<T, E, F: Future<Output = Result<T, E>>>(
     attempt: impl Fn() -> F,
 ) -> Result<T, E> {
-    let (mut first, mut others) = (Box::pin(attempt()), FuturesUnordered::new());
+    let mut first = Box::pin(attempt());
+    let mut others = FuturesUnordered::new();
     let mut next = pin!(sleep(HEDGE_INTERVAL));
     poll_fn(move |cx| {
         if let Poll::Ready(outcome) = first.as_mut().poll(cx) {

@@ -1,4 +1,4 @@
-//! Keeps a `fork` by another thread of the program out of a piece of work.
+//! Prevents another thread of the program from forking during a piece of work.
 //!
 //! There is no mutex here, because a fork could leave it locked.
 
@@ -71,7 +71,7 @@ fn register() {
         let _ = FORKS.fetch_update(SeqCst, SeqCst, |forks| forks.checked_sub(1));
     }
 
-    /// What other threads had begun does not go on in the child.
+    /// Resets the counts, because the other threads and their work do not exist in the child.
     extern "C" fn in_child() {
         FORKS.store(0, SeqCst);
         DELAYS.store(0, SeqCst);

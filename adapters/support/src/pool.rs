@@ -63,7 +63,10 @@ impl<C: PoolConnector> Pool<C> {
         let open = || Arc::clone(&self.shared).open();
         let limit = timeouts::before_sending(time_left);
         let opened = self.gate.get_or_open(self.connector(), limit, with_room, open).await;
-        opened.or_else(|error| self.least_busy().map(|(connection, _)| connection).ok_or(error))
+        match opened {
+            Ok(connection) => Ok(connection),
+            Err(error) => self.least_busy().map(|(connection, _)| connection).ok_or(error),
+        }
     }
 
     /// Returns the least busy healthy connection, and the number of healthy connections.

@@ -35,7 +35,8 @@ pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
 pub fn configure(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     // Keeps an idle connection known to a NAT, and detects a dead peer.
-    let (idle, interval) = (Duration::from_secs(15), Duration::from_secs(5));
+    let idle = Duration::from_secs(15);
+    let interval = Duration::from_secs(5);
     let socket = SockRef::from(stream);
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(idle).with_interval(interval))?;
     #[cfg(any(target_os = "android", target_os = "linux"))]

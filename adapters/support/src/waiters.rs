@@ -28,7 +28,7 @@ struct Waiter<T> {
     notices: Notices,
     /// It received a wake-up that the others did not.
     woken: bool,
-    /// Higher than that of every waiter that was there when it came.
+    /// The order of arrival: higher than that of every waiter that was already registered.
     arrival: u64,
     /// It may have reserved the next grant, so every release wakes it.
     reserves: bool,
@@ -100,8 +100,8 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
         K: Borrow<Q>,
     {
         let reserver = locked(&self.0).get(key).and_then(|waiting| {
-            let out_of_turn = waiting.iter().skip(1).find(|waiter| waiter.reserves)?;
-            Some(out_of_turn.notices.clone())
+            let reserver = waiting.iter().skip(1).find(|waiter| waiter.reserves)?;
+            Some(reserver.notices.clone())
         });
         if let Some(reserver) = reserver {
             reserver.hint();
@@ -112,7 +112,9 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
             waiting.rotate_left(1);
             Some(waiting.last()?.notices.clone())
         });
-        woken.iter().for_each(Notices::hint);
+        if let Some(woken) = woken {
+            woken.hint();
+        }
     }
 
     /// Lets the waiter `id` reserve if it is the oldest of `key`. If all could, each release would have
@@ -236,7 +238,7 @@ mod tests {
     const NONCES: [Nonce; 3] =
         [Nonce::from_bytes([1; 16]), Nonce::from_bytes([2; 16]), Nonce::from_bytes([3; 16])];
 
-    /// Three notifiers, and a function that returns how often each was woken.
+    /// Returns three notifiers, and a function that returns how often each was woken.
     fn counted() -> ([Notices; 3], impl Fn() -> [usize; 3]) {
         let counts = [(); 3].map(|()| Arc::new(AtomicUsize::new(0)));
         let notices = counts.clone().map(|count| {
@@ -249,7 +251,8 @@ mod tests {
 
     #[test]
     fn the_waiters_of_a_lock_are_woken_one_at_a_time() {
-        let (waiters, (notices, woken)) = (Waiters::<String>::default(), counted());
+        let waiters = Waiters::<String>::default();
+        let (notices, woken) = counted();
         for (key, index) in [("a", 0), ("a", 1), ("a", 0), ("b", 2)] {
             waiters.add(key, NONCES[index], &notices[index]).keep();
         }
@@ -270,7 +273,8 @@ mod tests {
 
     #[test]
     fn a_dropped_guard_removes_its_waiter() {
-        let (waiters, (notices, _)) = (Waiters::<u8>::default(), counted());
+        let waiters = Waiters::<u8>::default();
+        let (notices, _) = counted();
         let guard = waiters.add(&7, NONCES[0], &notices[0]);
         assert!(!waiters.is_empty());
         drop(guard);
@@ -279,7 +283,8 @@ mod tests {
 
     #[test]
     fn a_waiter_that_is_added_again_keeps_its_state() {
-        let (waiters, (notices, woken)) = (Waiters::<u8, Option<u32>>::default(), counted());
+        let waiters = Waiters::<u8, Option<u32>>::default();
+        let (notices, woken) = counted();
         waiters.add(&7, NONCES[0], &notices[0]).keep();
         assert_eq!(waiters.take_if(&7, |state| *state), None);
         waiters.wake_with(&7, |state| *state = Some(42));

@@ -60,8 +60,12 @@ impl Connector for Server {
     type Connection = Connection;
 
     async fn connect(&self) -> Result<Connection, StoreError> {
-        let (busy, discarded) = Default::default();
-        Ok(Connection { server: self.clone(), busy, discarded, runtime: Handle::current() })
+        Ok(Connection {
+            server: self.clone(),
+            busy: tokio::sync::Mutex::default(),
+            discarded: AtomicBool::default(),
+            runtime: Handle::current(),
+        })
     }
 
     fn is_healthy(connection: &Connection) -> bool {
@@ -71,7 +75,7 @@ impl Connector for Server {
 
 impl Connection {
     async fn run(&self, kind: RequestKind, rows: usize) -> Reply {
-        let _turn = self.busy.lock().await;
+        let _guard = self.busy.lock().await;
         locked(&self.server.log).push((kind, rows));
         if self.server.silent.swap(false, Ordering::Relaxed) {
             pending::<()>().await;
@@ -122,7 +126,8 @@ async fn send(
     lock: usize,
     request: RequestKind,
 ) -> Result<Reply, StoreError> {
-    let (lock, notices) = (&LockName::new(lock.to_string()).unwrap(), &Notices::new(|_| {}));
+    let lock = &LockName::new(lock.to_string()).unwrap();
+    let notices = &Notices::new(|_| {});
     scheduler.execute(Call { lock, request, time_left: Some(TIME_LEFT), notices }).await
 }
 
@@ -192,7 +197,8 @@ async fn renewals_go_first_and_requests_share_statements() {
     let requests = [ACQUIRE; 14].into_iter().chain([RELEASE; 5]).chain([RENEW; 7]);
     let sent = requests.enumerate().map(|(lock, request)| send(&scheduler, lock, request));
     assert!(join_all(sent).await.iter().all(Result::is_ok));
-    let (alone, log) = ((ACQUIRE, 1), locked(&server.log));
+    let alone = (ACQUIRE, 1);
+    let log = locked(&server.log);
     assert_eq!(*log, [alone, alone, (RENEW, 7), (RELEASE, 5), alone, alone, (ACQUIRE, 10)]);
 }
 

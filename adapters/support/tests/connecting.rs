@@ -89,7 +89,8 @@ async fn dropping_the_store_ends_its_connect() {
 #[tokio::test(start_paused = true)]
 async fn a_second_attempt_replaces_a_silent_one_but_does_not_end_a_slow_one() {
     let run = async |attempts: [(u32, Result<u8, u8>); 3]| {
-        let (start, count) = (Instant::now(), AtomicU32::new(0));
+        let start = Instant::now();
+        let count = AtomicU32::new(0);
         let outcome = connecting::hedged(|| async {
             let (seconds, outcome) = attempts[count.fetch_add(1, SeqCst).min(2) as usize];
             sleep(seconds * SECOND).await;

@@ -14,6 +14,10 @@ const EMULATOR_ACCOUNT: &str = "devstoreaccount1";
 const EMULATOR_KEY: &str =
     "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw==";
 
+/// The emulator's ports.
+const EMULATOR_BLOB_PORT: u16 = 10_000;
+const EMULATOR_TABLE_PORT: u16 = 10_002;
+
 pub(super) fn matches(pairs: &Pairs) -> bool {
     pairs.has(
         "accountendpoint accountname accountkey blobendpoint tableendpoint sharedaccesssignature \
@@ -54,27 +58,32 @@ fn cosmos(endpoint: &str, pairs: &mut Pairs) -> Result<Parts, ConnectError> {
     };
     parts.path = format!("/{}/{}", encode_name(&database), encode_name(&container));
     parts.password = pairs.take("accountkey").as_deref().map(encode);
+    // This key is accepted and ignored.
     pairs.take("apikind");
     Ok(parts)
 }
 
 fn storage(pairs: &mut Pairs, expected: Option<&Scheme>) -> Result<Parts, ConnectError> {
-    let (container, table) = (pairs.take("container containername"), pairs.take("table tablename"));
+    let container = pairs.take("container containername");
+    let table = pairs.take("table tablename");
     let (service, port, name) = match (container, table) {
         (Some(_), Some(_)) => return invalid("name either a Container or a Table, not both"),
-        (Some(container), None) => ("blob", 10000, Some(container)),
-        (None, Some(table)) => ("table", 10002, Some(table)),
+        (Some(container), None) => ("blob", EMULATOR_BLOB_PORT, Some(container)),
+        (None, Some(table)) => ("table", EMULATOR_TABLE_PORT, Some(table)),
         (None, None) if expected.is_some_and(|own| own.family == Family::Cosmos) => {
-            ("table", 10002, None)
+            ("table", EMULATOR_TABLE_PORT, None)
         }
-        (None, None) => ("blob", 10000, None),
+        (None, None) => ("blob", EMULATOR_BLOB_PORT, None),
     };
-    let (mut account, mut key) = (pairs.take("accountname"), pairs.take("accountkey"));
+
+    let mut account = pairs.take("accountname");
+    let mut key = pairs.take("accountkey");
     let protocol = pairs.take("defaultendpointsprotocol").unwrap_or_else(|| "https".to_owned());
     let suffix = pairs.take("endpointsuffix").unwrap_or_else(|| "core.windows.net".to_owned());
     let mut endpoint = pairs.take(&format!("{service}endpoint"));
     if pairs.take("usedevelopmentstorage").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
-        (account, key) = (Some(EMULATOR_ACCOUNT.to_owned()), Some(EMULATOR_KEY.to_owned()));
+        account = Some(EMULATOR_ACCOUNT.to_owned());
+        key = Some(EMULATOR_KEY.to_owned());
         endpoint.get_or_insert_with(|| format!("http://127.0.0.1:{port}/{EMULATOR_ACCOUNT}"));
     }
     let endpoint = match (endpoint, &account) {
@@ -90,14 +99,17 @@ fn storage(pairs: &mut Pairs, expected: Option<&Scheme>) -> Result<Parts, Connec
              (azure-blob+http://ACCOUNT:KEY@HOST:PORT/ACCOUNT/CONTAINER for an emulator)",
         );
     };
+
     let mut parts = of_endpoint(&format!("azure-{service}"), &endpoint)?;
     parts.path = format!("{}/{}", parts.path, encode_name(&name));
     if key.is_some() || pairs.has("passwordfile") {
-        (parts.user, parts.password) = (account.as_deref().map(encode), key.as_deref().map(encode));
+        parts.user = account.as_deref().map(encode);
+        parts.password = key.as_deref().map(encode);
     }
     if let Some(signature) = pairs.take("sharedaccesssignature") {
         parts.add_query(signature.trim_start_matches('?'));
     }
+    // The endpoints that were not used are accepted and ignored.
     pairs.take(
         "blobendpoint tableendpoint queueendpoint fileendpoint blobsecondaryendpoint \
          tablesecondaryendpoint queuesecondaryendpoint filesecondaryendpoint",

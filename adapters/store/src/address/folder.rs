@@ -80,12 +80,12 @@ fn of_path(path: &str) -> Result<String, ConnectError> {
 /// Reads what follows `file:` by the rules of the WHATWG URL standard.
 fn of_url(rest: &str) -> Result<String, ConnectError> {
     let rest = rest.replace(['\t', '\r', '\n'], "").replace('\\', "/");
-    let (place, extra) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));
-    let (host, path) = match place.strip_prefix("//") {
+    let (location, extra) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));
+    let (host, path) = match location.strip_prefix("//") {
         // `file://C:/locks` has no host.
-        Some(place) if cfg!(windows) && windows_path::is_path(place) => ("", place),
-        Some(place) => place.split_at(place.find('/').unwrap_or(place.len())),
-        None => ("", place),
+        Some(location) if cfg!(windows) && windows_path::is_path(location) => ("", location),
+        Some(location) => location.split_at(location.find('/').unwrap_or(location.len())),
+        None => ("", location),
     };
     if !(host.is_empty() || host.eq_ignore_ascii_case("localhost")) {
         return invalid("a file store is on this machine: write file:///FOLDER");
@@ -98,6 +98,7 @@ fn of_url(rest: &str) -> Result<String, ConnectError> {
              as %23 if they are part of the folder's name"
         ));
     }
+
     let mut segments: Vec<Vec<u8>> = Vec::new();
     let mut ends_with_dots = false;
     for segment in path.trim_start_matches('/').split('/') {
@@ -111,13 +112,18 @@ fn of_url(rest: &str) -> Result<String, ConnectError> {
             segments.push(segment);
         }
     }
-    segments.extend(ends_with_dots.then(Vec::new));
+    if ends_with_dots {
+        // A final `.` or `..` leaves a trailing slash.
+        segments.push(Vec::new());
+    }
+
     let path = segments.join(&b'/');
     let slashes = path.iter().take_while(|byte| **byte == b'/').count();
     Ok(encode(&[b"/", path.split_at(slashes).1].concat()))
 }
 
-/// Hides `.` and `..` from the URL rules: after a symbolic link, only the system can resolve them.
+/// Returns the `file:` URL of `path`. It hides `.` and `..` from the URL rules, because after a
+/// symbolic link only the system can resolve them.
 fn encode(path: &[u8]) -> String {
     let path = percent_encode(path, RESERVED_IN_PATH).to_string();
     let mut url = "file://".to_owned();

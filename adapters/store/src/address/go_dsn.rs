@@ -5,6 +5,7 @@ use super::{
     scheme::{Family, Scheme},
 };
 
+/// Parses a data source name. Returns `None` if `text` has another form.
 pub(super) fn parse(text: &str, expected: Option<&Scheme>) -> Option<Parts> {
     const NETWORKS: [&str; 6] = ["tcp(", "tcp4(", "tcp6(", "unix(", "(", "/"];
     let has_network = |rest: &str| NETWORKS.iter().any(|network| rest.starts_with(network));
@@ -14,21 +15,28 @@ pub(super) fn parse(text: &str, expected: Option<&Scheme>) -> Option<Parts> {
         None if has_network(text) && !text.starts_with('/') => (None, text),
         None => return None,
     };
+
     // Without the network's name, the `@` may be inside the password of another form.
     let is_unnamed = rest.starts_with(['/', '(']);
     let database = rest.split('?').next().unwrap_or(rest);
-    if database.contains('@') || is_unnamed && login.is_some_and(|login| login.contains(['=', '/']))
-    {
+    let is_other_form = is_unnamed && login.is_some_and(|login| login.contains(['=', '/']));
+    if database.contains('@') || is_other_form {
         return None;
     }
+
     let scheme = expected.filter(|own| own.family == Family::MySql).unwrap_or(&Scheme::MYSQL);
     let mut parts = Parts::new(*scheme);
     if let Some(login) = login {
         let (user, password) = login.split_once(':').unzip();
-        // The `@` belongs to the password in a connection string.
-        let user = Some(user.unwrap_or(login)).filter(|user| !user.contains(['=', ',', ';']))?;
-        (parts.user, parts.password) = (Some(encode(user)), password.map(encode));
+        let user = user.unwrap_or(login);
+        // This is a connection string, and the `@` belongs to its password.
+        if user.contains(['=', ',', ';']) {
+            return None;
+        }
+        parts.user = Some(encode(user));
+        parts.password = password.map(encode);
     }
+
     let (network, server, rest) = match rest.strip_prefix('/') {
         Some(rest) => ("tcp", "", rest),
         None => {
@@ -40,11 +48,12 @@ pub(super) fn parse(text: &str, expected: Option<&Scheme>) -> Option<Parts> {
     if network == "unix" {
         "localhost".clone_into(&mut parts.hosts);
         parts.add_option("socket", server);
-    } else if server.is_empty() || server.starts_with(':') && !server.starts_with("::") {
+    } else if server.is_empty() || (server.starts_with(':') && !server.starts_with("::")) {
         parts.hosts = host_and_port(&format!("127.0.0.1{server}"), None);
     } else {
         parts.hosts = host_and_port(server, None);
     }
+
     let (database, query) = rest.split_once('?').unwrap_or((rest, ""));
     parts.path = format!("/{database}");
     parts.add_query(query);

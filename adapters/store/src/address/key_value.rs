@@ -11,7 +11,7 @@ use crate::{ConnectError, url::mentions_secret};
 
 const SERVER: &str = "host server servername datasource address addr networkaddress";
 
-/// Returns `None` if `text` has no key that any store knows.
+/// Converts a connection string to a URL. Returns `None` if it has no key that any store knows.
 pub(super) fn normalise(
     text: &str,
     expected: Option<&Scheme>,
@@ -47,18 +47,18 @@ pub(super) fn of_jdbc_properties(
     rest: &str,
     jdbc: bool,
 ) -> Result<Option<Parts>, ConnectError> {
-    let Some((place, properties)) = rest.split_once(';') else { return Ok(None) };
+    let Some((location, properties)) = rest.split_once(';') else { return Ok(None) };
     let first = fold(properties.split('=').next().unwrap_or_default());
     let is_known = rules::find(Family::SqlServer, &first).is_some();
     // In `user:password@host/db`, the login ends before the last `/` and no `;` follows it.
-    let may_be_login = place.contains(':')
+    let may_be_login = location.contains(':')
         && properties.rsplit_once('@').is_some_and(|(before, after)| {
             !before.contains(';') && after.contains('/') && !after.contains(';')
         });
-    if place.contains(['@', '?']) || !(jdbc || is_known && !may_be_login) {
+    if location.contains(['@', '?']) || !(jdbc || (is_known && !may_be_login)) {
         return Ok(None);
     }
-    let (server, database) = place.split_once('/').unwrap_or((place, ""));
+    let (server, database) = location.split_once('/').unwrap_or((location, ""));
     let mut pairs = Pairs::with_semicolons(properties, true)?;
     for (key, value) in [("server", server), ("database", database)] {
         if !value.is_empty() {
@@ -68,11 +68,15 @@ pub(super) fn of_jdbc_properties(
     to_parts(scheme, pairs).map(Some)
 }
 
-/// Tells the three databases apart by what only one of their clients accepts, and then by custom.
+/// Identifies the database, first by what only one of the three clients accepts, and then by
+/// convention.
 fn recognise(pairs: &Pairs) -> Result<Scheme, ConnectError> {
     let value = |keys| pairs.get(keys).map(fold).unwrap_or_default();
-    let (driver, server, port) = (value("driver provider"), value(SERVER), value("port"));
-    let (has_host, has_port) = (pairs.has("host"), !port.is_empty());
+    let driver = value("driver provider");
+    let server = value(SERVER);
+    let port = value("port");
+    let has_host = pairs.has("host");
+    let has_port = !port.is_empty();
     let clues = [
         (driver.contains("postgres") || driver.contains("psql"), Scheme::POSTGRES),
         (driver.contains("mysql") || driver.contains("maria"), Scheme::MYSQL),
@@ -149,7 +153,7 @@ fn check_separators(pairs: &Pairs) -> Result<(), ConnectError> {
         key if lists(rules::PASSWORD, &key) => false,
         key => {
             mentions_secret(&value.replace(' ', ""))
-                || lists(SERVER, &key) && value.contains(['=', '@'])
+                || (lists(SERVER, &key) && value.contains(['=', '@']))
         }
     };
     if pairs.0.iter().any(has_swallowed) {
@@ -179,7 +183,7 @@ fn sql_server_host(server: &str, port: Option<&str>, named: bool) -> Result<Stri
     let (server, own_port) = server.split_once(',').map_or((server, None), |(s, p)| (s, Some(p)));
     let (host, instance) = server.split_once('\\').map_or((server, None), |(h, i)| (h, Some(i)));
     let port = own_port.or_else(|| Some(instance?.split_once(':')?.1)).or(port);
-    if port.is_none() && (instance.is_some() || named && !host.contains(':')) {
+    if port.is_none() && (instance.is_some() || (named && !host.contains(':'))) {
         return invalid(
             "a named instance of SQL Server is reached by its TCP port: write Server=HOST,PORT or \
              sqlserver://USER:PASSWORD@HOST:PORT/DB",

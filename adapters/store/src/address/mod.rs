@@ -1,4 +1,4 @@
-//! Turns an address as people have it into the one URL that a store's adapter parses.
+//! Converts an address in any common spelling to the one URL that a store's adapter parses.
 
 mod azure;
 mod folder;
@@ -171,7 +171,7 @@ fn within_limit(text: &str) -> Result<&str, ConnectError> {
     Ok(text)
 }
 
-/// Returns `None` for text of no known form.
+/// Converts `text` to a URL. Returns `None` for text of no known form.
 fn normalise(text: &str, expected: Option<&Scheme>) -> Result<Option<String>, ConnectError> {
     if let Some(url) = folder::normalise(text)? {
         return Ok(Some(url));
@@ -216,7 +216,9 @@ fn unrecognised(text: &str) -> ConnectError {
          azure-table://HOST/TABLE?SIGNATURE or cosmos://:KEY@HOST/DATABASE/CONTAINER (as \
          azure-blob+http:// and so on without TLS); for Redis write redis://HOST:PORT"
             .to_owned()
-    } else if let Some(scheme) = Scheme::parse(start).filter(|_| rest.starts_with(":/")) {
+    } else if rest.starts_with(":/")
+        && let Some(scheme) = Scheme::parse(start)
+    {
         format!("the scheme must be followed by a colon and two slashes: write {}://…", scheme.name)
     } else if text.contains('$') || text.contains("{{") {
         format!(

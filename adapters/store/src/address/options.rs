@@ -56,14 +56,18 @@ pub(super) fn translate(mut parts: Parts, jdbc: bool) -> Result<String, ConnectE
                 parts.path = format!("/{}", database.unwrap_or_default());
             }
             Rule::Port => {
-                let split = parts.hosts.rsplit_once(':').filter(|_| !parts.hosts.ends_with(']'));
-                let (host, port) = split.unwrap_or((&parts.hosts, ""));
+                let (host, port) = match parts.hosts.rsplit_once(':') {
+                    // The colons of a bracketed IPv6 address do not start a port.
+                    Some(split) if !parts.hosts.ends_with(']') => split,
+                    _ => (parts.hosts.as_str(), ""),
+                };
                 let mut port = Some(port.to_owned());
                 set(&mut port, reencode(&raw), &name, "port")?;
                 parts.hosts = format!("{host}:{}", port.unwrap_or_default());
             }
         }
     }
+
     if matches!(family, Family::Postgres | Family::MySql | Family::SqlServer) {
         refuse_misplaced_password(&parts)?;
     }
@@ -92,7 +96,7 @@ fn refuse_misplaced_password(parts: &Parts) -> Result<(), ConnectError> {
 #[derive(Default)]
 struct TlsRequests {
     modes: Vec<(String, TlsMode)>,
-    /// Where the first of them stood among the options.
+    /// The index of the first of them among the options.
     position: Option<usize>,
     unverified: bool,
 }
@@ -101,11 +105,15 @@ impl TlsRequests {
     fn add(&mut self, name: String, mode: Option<TlsMode>, position: usize) {
         self.position.get_or_insert(position);
         self.modes.retain(|(earlier, _)| fold(earlier) != fold(&name));
-        self.modes.extend(mode.map(|mode| (name, mode)));
+        if let Some(mode) = mode {
+            self.modes.push((name, mode));
+        }
     }
 
     fn note_skipped(&mut self, word: &str) {
-        self.unverified |= word.ends_with("nonvalidatingfactory");
+        if word.ends_with("nonvalidatingfactory") {
+            self.unverified = true;
+        }
     }
 
     fn write(self, parts: &mut Parts, jdbc: bool) -> Result<(), ConnectError> {

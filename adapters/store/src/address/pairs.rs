@@ -12,13 +12,18 @@ pub(super) struct Pairs(pub(super) Vec<(String, String)>);
 impl Pairs {
     /// Parses libpq's `host=a password='b c'`. Returns `None` if `text` has another syntax.
     pub(super) fn with_spaces(text: &str) -> Option<Self> {
-        let (mut pairs, mut rest) = (Vec::new(), text.trim_start());
+        let mut pairs = Vec::new();
+        let mut rest = text.trim_start();
         while !rest.is_empty() {
             let (key, after) = rest.split_once('=')?;
-            let key = Some(key.trim_end()).filter(|key| is_key(key) && !key.contains(' '))?;
+            let key = key.trim_end();
+            if !is_key(key) || key.contains(' ') {
+                return None;
+            }
+
             let after = after.trim_start();
             let quoted = after.starts_with('\'');
-            let mut chars = after.split_at(usize::from(quoted)).1.chars();
+            let mut chars = after.strip_prefix('\'').unwrap_or(after).chars();
             let mut value = String::new();
             loop {
                 match chars.next() {
@@ -31,6 +36,8 @@ impl Pairs {
                 }
             }
             rest = chars.as_str().trim_start();
+
+            // An unquoted `;` suggests the other syntax, except in a password beside other pairs.
             let is_alone = pairs.is_empty() && rest.is_empty();
             if !quoted && value.contains(';') && (key != "password" || is_alone) {
                 return None;
@@ -46,7 +53,8 @@ impl Pairs {
         const MALFORMED: &str = "a part of the connection string is not key=value: put a value that \
                                  contains a ; or a space in quotes, and close each quote";
         let is_separator = |c: char| c == ';' || c.is_whitespace();
-        let (mut pairs, mut rest) = (Vec::new(), text.trim_start_matches(is_separator));
+        let mut pairs = Vec::new();
+        let mut rest = text.trim_start_matches(is_separator);
         while !rest.is_empty() {
             let Some((key, after)) = rest.split_once('=').filter(|(key, _)| is_key(key.trim()))
             else {
@@ -98,7 +106,7 @@ fn is_key(text: &str) -> bool {
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" _-.".contains(&byte))
 }
 
-/// Reads up to the closing quote, which stands for itself where it is doubled.
+/// Reads up to the closing quote, and returns the value and the rest. A doubled quote is literal.
 fn unquote(mut text: &str, close: char) -> Option<(String, &str)> {
     let mut value = String::new();
     loop {

@@ -26,25 +26,32 @@ pub(super) struct Parts {
 
 impl Parts {
     pub(super) fn new(scheme: Scheme) -> Self {
-        let (hosts, path) = (String::new(), String::new());
-        Self { scheme, user: None, password: None, hosts, path, options: Vec::new() }
+        Self {
+            scheme,
+            user: None,
+            password: None,
+            hosts: String::new(),
+            path: String::new(),
+            options: Vec::new(),
+        }
     }
 
     /// Splits what follows `scheme://`. Returns `None` if the password may contain a `?`.
     pub(super) fn split(scheme: Scheme, rest: &str) -> Option<Self> {
-        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-        if place.contains(':') && may_continue_password(query) {
+        let (before_query, query) = rest.split_once('?').unwrap_or((rest, ""));
+        if before_query.contains(':') && may_continue_password(query) {
             return None;
         }
         let mut parts = Self::new(scheme);
-        let location = match place.rsplit_once('@').filter(|_| !place.starts_with('/')) {
-            Some((login, location)) => {
+        // An `@` in a bare path, such as a socket's, does not end a login.
+        let location = match before_query.rsplit_once('@') {
+            Some((login, location)) if !before_query.starts_with('/') => {
                 let (user, password) = login.split_once(':').unzip();
                 parts.user = Some(user.unwrap_or(login).to_owned());
                 parts.password = password.map(str::to_owned);
                 location
             }
-            None => place,
+            _ => before_query,
         };
         parts.set_location(location);
         parts.add_query(query);
@@ -53,7 +60,8 @@ impl Parts {
 
     pub(super) fn set_location(&mut self, location: &str) {
         let (hosts, path) = location.split_at(location.find('/').unwrap_or(location.len()));
-        (self.hosts, self.path) = (hosts.to_owned(), path.to_owned());
+        self.hosts = hosts.to_owned();
+        self.path = path.to_owned();
     }
 
     pub(super) fn add_query(&mut self, query: &str) {

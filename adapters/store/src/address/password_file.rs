@@ -23,7 +23,8 @@ pub(super) fn insert(url: String) -> Result<(Secret, Option<Rotating<Secret>>), 
     let secret = source.current();
     let secret = secret.expose();
     if parts.scheme.family == Family::AzureStorage && secret.contains("sig=") {
-        (parts.user, parts.password) = (None, None);
+        parts.user = None;
+        parts.password = None;
         parts.add_query(secret.trim_start_matches('?'));
     } else {
         parts.password = Some(encode(secret));

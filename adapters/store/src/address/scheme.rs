@@ -107,13 +107,18 @@ impl Scheme {
     pub(super) const MYSQL: Self = Self { name: "mysql", family: Family::MySql };
     pub(super) const SQLSERVER: Self = Self { name: "sqlserver", family: Family::SqlServer };
 
+    /// Resolves aliases and drops driver suffixes. Returns `None` for an unknown scheme.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let text = Some(text).filter(|text| is_name(text))?.to_ascii_lowercase();
+        if !is_name(text) {
+            return None;
+        }
+        let text = text.to_ascii_lowercase();
         let mut words = text.split('+');
         let first = words.next()?;
         let alias = ALIASES.iter().find(|(_, aliases)| lists(aliases, first));
         let mut words = alias.map_or(first, |(meaning, _)| meaning).split('+').chain(words);
         let base = words.next()?;
+
         let is_driver =
             |word: &&str| DRIVERS.iter().any(|(of, drivers)| *of == base && lists(drivers, word));
         let mut suffixes: Vec<_> = words
@@ -132,7 +137,7 @@ impl Scheme {
     }
 }
 
-/// Whether `text` has the syntax of a scheme.
+/// Returns whether `text` has the syntax of a scheme.
 pub(super) fn is_name(text: &str) -> bool {
     (1..=48).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-_".contains(&byte))
@@ -145,13 +150,15 @@ pub(super) fn strip_api_prefix(mut text: &str) -> (&str, bool) {
         && lists("jdbc r2dbc pool jtds dbi vertx-reactive", &prefix.to_ascii_lowercase())
         && rest.split_once(':').is_some_and(|(next, _)| is_name(next))
     {
-        jdbc |= prefix.eq_ignore_ascii_case("jdbc");
+        if prefix.eq_ignore_ascii_case("jdbc") {
+            jdbc = true;
+        }
         text = rest;
     }
     (text, jdbc)
 }
 
-/// Whether `word` is one of the space-separated `words`.
+/// Returns whether `word` is one of the space-separated `words`.
 pub(super) fn lists(words: &str, word: &str) -> bool {
     words.split(' ').any(|listed| listed == word)
 }

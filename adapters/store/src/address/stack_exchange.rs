@@ -6,14 +6,17 @@ use super::{
 };
 use crate::ConnectError;
 
+/// The options that affect the URL.
 const HONOURED: &str = "password user ssl sslhost defaultdatabase servicename";
-const PASSED_OVER: &str = "abortconnect allowadmin asynctimeout synctimeout connecttimeout \
+/// The options that are accepted and ignored.
+const IGNORED: &str = "abortconnect allowadmin asynctimeout synctimeout connecttimeout \
     connectretry responsetimeout keepalive name channelprefix configchannel configcheckseconds \
     resolvedns tiebreaker version writebuffer setlib protocol highintegrity sslprotocols \
     preserveasyncorder highprioritythreads";
 /// Tenure's own options, which mean the same here as in a URL.
 const OWN: &str = "prefix queue tokens cacert cert key";
 
+/// Returns whether `text` looks like such a string.
 pub(super) fn matches(text: &str) -> bool {
     let mut items = text.split(',').map(str::trim);
     let first = items.next().unwrap_or_default();
@@ -21,20 +24,25 @@ pub(super) fn matches(text: &str) -> bool {
         None => is_endpoint(first) && items.any(|item| item.contains('=')),
         Some((key, _)) => {
             let key = fold(key);
-            (lists(HONOURED, &key) || lists(PASSED_OVER, &key))
+            (lists(HONOURED, &key) || lists(IGNORED, &key))
                 && !text.contains([';', ' '])
                 && items.any(|item| item.contains(':') && is_endpoint(item))
         }
     }
 }
 
+/// Converts the string to a Redis URL.
 pub(super) fn normalise(text: &str) -> Result<String, ConnectError> {
     let mut parts = Parts::new(Scheme { name: "redis", family: Family::Redis });
-    let (mut endpoints, mut tls, mut tls_host) = (Vec::new(), false, None);
-    let (mut service, mut database, mut after_password) = (None, None, false);
+    let mut endpoints = Vec::new();
+    let mut tls = false;
+    let mut tls_host = None;
+    let mut service = None;
+    let mut database = None;
+    let mut after_password = false;
     for item in text.split(',').map(str::trim).filter(|item| !item.is_empty()) {
         let Some((key, value)) = item.split_once('=') else {
-            if !is_endpoint(item) || after_password && !item.contains(':') {
+            if !is_endpoint(item) || (after_password && !item.contains(':')) {
                 return invalid(
                     "a part of the StackExchange.Redis string is neither HOST:PORT nor key=value; if \
                      the password contains a comma, write redis://:PASSWORD@HOST:PORT",
@@ -59,7 +67,7 @@ pub(super) fn normalise(text: &str) -> Result<String, ConnectError> {
             ("passwordfile", _) => parts.add_option("password_file", value),
             ("checkcertificaterevocation", "false") | ("proxy", "none") => {}
             (name, _) if lists(OWN, name) => parts.add_option(name, value),
-            (name, _) if lists(PASSED_OVER, name) || name.starts_with('$') => {}
+            (name, _) if lists(IGNORED, name) || name.starts_with('$') => {}
             _ => {
                 return invalid(format!(
                     "the option {} of the StackExchange.Redis string is not supported: remove it, or \
@@ -69,6 +77,7 @@ pub(super) fn normalise(text: &str) -> Result<String, ConnectError> {
             }
         }
     }
+
     let is_tls_host = |endpoint: &&str| {
         let host = endpoint.split(':').next().unwrap_or_default();
         tls_host.is_none_or(|name| name.eq_ignore_ascii_case(host))
@@ -76,6 +85,7 @@ pub(super) fn normalise(text: &str) -> Result<String, ConnectError> {
     if tls && !endpoints.iter().all(is_tls_host) {
         return invalid("the option `sslHost` must equal the host: connect to that name instead");
     }
+
     let port = (tls && service.is_none()).then_some("6380");
     let hosts: Vec<_> = endpoints.iter().map(|endpoint| host_and_port(endpoint, port)).collect();
     parts.hosts = hosts.join(",");
@@ -91,7 +101,8 @@ pub(super) fn normalise(text: &str) -> Result<String, ConnectError> {
 
 fn is_endpoint(text: &str) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte);
-    let port = text.rsplit_once(':').filter(|_| !text.ends_with(']'));
+    // The colons of a bracketed IPv6 address do not start a port.
+    let port = if text.ends_with(']') { None } else { text.rsplit_once(':') };
     !text.is_empty()
         && text.bytes().all(allowed)
         && port.is_none_or(|(_, port)| port.parse::<u16>().is_ok())

@@ -7,7 +7,8 @@ use super::{
 };
 use crate::ConnectError;
 
-/// Returns `None` for an HTTP URL that may belong to several stores.
+/// Converts `name://rest` to its clean form. Returns `None` for an HTTP URL that may belong to
+/// several stores.
 pub(super) fn normalise(
     name: &str,
     rest: &str,
@@ -31,6 +32,7 @@ pub(super) fn normalise(
     {
         return options::translate(parts, jdbc).map(Some);
     }
+
     let rest = if scheme.family == Family::Etcd {
         without_member_schemes(&mut scheme, rest, name == "http")?
     } else {
@@ -39,6 +41,7 @@ pub(super) fn normalise(
     let Some(mut parts) = Parts::split(scheme, &rest) else {
         return Ok(Some(format!("{}://{rest}", scheme.name)));
     };
+
     if parts.hosts.contains(',') {
         parts.hosts = parts.hosts.split(',').map(str::trim).collect::<Vec<_>>().join(",");
     }
@@ -62,13 +65,14 @@ pub(super) fn normalise(
     options::translate(parts, jdbc).map(Some)
 }
 
-/// Returns whether a `;` and another scheme follow a host. A socket's path and an option may contain them.
+/// Returns whether a `;` and another scheme follow a host. A socket's path and an option may
+/// contain them.
 fn is_celery_list(rest: &str) -> bool {
-    let place = rest.split_once('?').map_or(rest, |(place, _)| place);
+    let before_query = rest.split_once('?').map_or(rest, |(before_query, _)| before_query);
     let starts_url = |part: &str| {
         part.trim_start().split_once("://").is_some_and(|(name, _)| scheme::is_name(name))
     };
-    !place.starts_with('/') && place.split(';').skip(1).any(starts_url)
+    !before_query.starts_with('/') && before_query.split(';').skip(1).any(starts_url)
 }
 
 fn of_http(name: &str, rest: &str, expected: Option<&Scheme>) -> Option<Scheme> {
@@ -88,8 +92,8 @@ fn without_member_schemes(
     rest: &str,
     mut plain: bool,
 ) -> Result<String, ConnectError> {
-    let (place, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
-    let (login, members) = place.split_at(place.rfind('@').map_or(0, |at| at + 1));
+    let (before_query, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
+    let (login, members) = before_query.split_at(before_query.rfind('@').map_or(0, |at| at + 1));
     if !members.contains("://") {
         return Ok(rest.to_owned());
     }

@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_is_told_from_other_addresses() {
+    fn paths_are_distinguished_from_other_addresses() {
         for path in [r"C:\locks", "c:/locks", r".\locks", r"..\a", r"~\a", r"\a", r"\\host\share"] {
             assert!(is_path(path), "{path}");
         }

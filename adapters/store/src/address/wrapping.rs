@@ -5,6 +5,7 @@ use crate::{ConnectError, url::mentions_secret};
 const QUOTES: [(char, char); 6] =
     [('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('‘', '’'), ('<', '>')];
 
+/// Returns `text` without surrounding spaces, quotes, an assignment or a comment.
 pub(super) fn strip(text: &str) -> Result<&str, ConnectError> {
     let mut text = trim(text);
     // An assignment, and quotes within quotes, as YAML around a `.env` value leaves them.
@@ -46,7 +47,7 @@ fn trim(text: &str) -> &str {
     text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '\u{200b}'))
 }
 
-/// Whether `text` may follow the closing quote.
+/// Returns whether `text` may follow the closing quote.
 fn is_trailer(text: &str) -> bool {
     let text = trim(text);
     matches!(text, "" | ";" | ",") || text.starts_with('#')

@@ -26,7 +26,8 @@ impl Host {
     /// Returns `name:port`, with brackets around an IPv6 address.
     #[must_use]
     pub fn with_default_port(&self, default: u16) -> String {
-        let (name, port) = (&self.name, self.port.unwrap_or(default));
+        let name = &self.name;
+        let port = self.port.unwrap_or(default);
         if name.contains(':') { format!("[{name}]:{port}") } else { format!("{name}:{port}") }
     }
 

@@ -103,33 +103,36 @@ impl StoreUrl {
         rule: AtAfterSlash,
     ) -> Result<(Self, Option<Vec<u8>>), UrlError> {
         let (scheme, rest) = split_scheme(text.trim()).ok_or(UrlError::Scheme)?;
-        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-        if place.contains(':') && may_continue_password(query) {
+        let (before_query, query) = rest.split_once('?').unwrap_or((rest, ""));
+        if before_query.contains(':') && may_continue_password(query) {
             return Err(UrlError::AtInOptions);
         }
-        let slash = place.find('/').unwrap_or(place.len());
-        let (authority, path) = place.split_at(slash);
+
+        let slash = before_query.find('/').unwrap_or(before_query.len());
+        let (authority, path) = before_query.split_at(slash);
         let at_in_path = !authority.is_empty() && path.contains('@');
         let login_end = match rule {
             AtAfterSlash::Refuse if at_in_path => return Err(UrlError::AtInPath),
-            AtAfterSlash::EndsLogin if at_in_path => place.rfind('@'),
+            AtAfterSlash::EndsLogin if at_in_path => before_query.rfind('@'),
             AtAfterSlash::Refuse | AtAfterSlash::EndsLogin | AtAfterSlash::InPath => {
                 authority.rfind('@')
             }
         };
-        let (login, location) = match login_end.map(|at| place.split_at(at)) {
+        let (login, location) = match login_end.map(|at| before_query.split_at(at)) {
             Some((login, location)) => (login, location.trim_start_matches('@')),
-            None => ("", place),
+            None => ("", before_query),
         };
         let (user, password) = match login.split_once(':') {
             Some((user, password)) => (user, Some(password)),
             None => (login, None),
         };
+
         let (hosts, raw_path) = location.split_at(location.find('/').unwrap_or(location.len()));
         let path = decode(raw_path)?;
         if mentions_secret(&path) {
             return Err(UrlError::SecretInPath);
         }
+
         let secret = |text| decode(text).map(Secret::new);
         let url = Self {
             scheme: scheme.to_owned(),
@@ -230,10 +233,14 @@ impl fmt::Display for StoreUrl {
             write!(f, "{}{host}", if index == 0 { "" } else { "," })?;
         }
         let path = self.raw_path.trim_end_matches('/');
-        path.chars().try_for_each(|c| match c {
-            c if c.is_control() => write!(f, "{}", c.escape_default()),
-            c => write!(f, "{c}"),
-        })
+        for c in path.chars() {
+            if c.is_control() {
+                write!(f, "{}", c.escape_default())?;
+            } else {
+                write!(f, "{c}")?;
+            }
+        }
+        Ok(())
     }
 }
 

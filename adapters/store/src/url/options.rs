@@ -59,7 +59,9 @@ impl UrlOptions {
 
     /// Converts every name to lower case, for stores whose own clients ignore the case.
     pub fn lowercase_names(&mut self) {
-        self.0.iter_mut().for_each(|option| option.name.make_ascii_lowercase());
+        for option in &mut self.0 {
+            option.name.make_ascii_lowercase();
+        }
     }
 
     /// Refuses any option that is left.
@@ -68,7 +70,10 @@ impl UrlOptions {
     ///
     /// [`ConnectError::Invalid`], which names the option and lists the `supported` ones.
     pub fn refuse_rest(&self, supported: &str) -> Result<(), ConnectError> {
-        self.0.first().map_or(Ok(()), |option| Err(option.unsupported(supported)))
+        match self.0.first() {
+            Some(option) => Err(option.unsupported(supported)),
+            None => Ok(()),
+        }
     }
 
     /// Returns a warning for each option that is left, for stores that accept unknown options.
@@ -103,7 +108,8 @@ impl UrlOption {
         ))
     }
 
-    /// Whether clients use such a name for encryption, or to select a server, database or prefix.
+    /// Returns whether clients use such a name for encryption, or to select a server, database or
+    /// prefix.
     fn matters(&self) -> bool {
         const PARTS: [&str; 15] = [
             "ssl",
@@ -166,7 +172,7 @@ impl fmt::Display for UrlOption {
     }
 }
 
-/// Whether `query` may be the rest of a password that contains a `?`, followed by `@host`.
+/// Returns whether `query` may be the rest of a password that contains a `?`, followed by `@host`.
 pub(crate) fn may_continue_password(query: &str) -> bool {
     // Options that hold a login, a label or a path, where an unescaped `@` is ordinary.
     const PARTS: [&str; 11] = [

@@ -19,7 +19,7 @@ pub struct TlsFiles {
 pub struct TlsFile {
     /// The option or variable that names the file.
     setting: String,
-    /// As the address has it.
+    /// The path as it is written in the address.
     path: String,
     file: CredentialFile,
 }
@@ -47,11 +47,12 @@ impl TlsFiles {
     ///
     /// [`ConnectError::Invalid`], which names the option and ends with `remedy`.
     pub fn refuse_without_tls(&self, remedy: &str) -> Result<(), ConnectError> {
-        self.first_given().map_or(Ok(()), |name| {
-            Err(ConnectError::Invalid(format!(
+        match self.first_given() {
+            Some(name) => Err(ConnectError::Invalid(format!(
                 "the URL option `{name}` needs TLS, but this URL would connect unencrypted: {remedy}"
-            )))
-        })
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Reads the CA file, if there is one.

@@ -21,6 +21,7 @@ const PROBE_BATCH: usize = 64;
 /// The longest that a batch should take, since renewals wait for it.
 const BATCH_TIME: f64 = 0.1;
 
+/// How many recent measurements of each kind are kept.
 const SAMPLES: usize = 16;
 const SAMPLE_LIFETIME: Duration = Duration::from_secs(10);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
@@ -92,7 +93,9 @@ impl Capacity {
         {
             let held = Held { load: load_of(term), expires: now + term };
             self.load += held.load;
-            self.load -= self.held.insert(self.id(request), held).map_or(0.0, |old| old.load);
+            if let Some(old) = self.held.insert(self.id(request), held) {
+                self.load -= old.load;
+            }
             return true;
         }
         if matches!(reply, Reply::Gone | Reply::Released) {
@@ -103,7 +106,9 @@ impl Capacity {
 
     /// Stops counting a lease. Returns whether it was held.
     pub(super) fn forget(&mut self, request: Request<'_>) -> bool {
-        self.held.remove(&self.id(request)).map(|held| self.load -= held.load).is_some()
+        let Some(held) = self.held.remove(&self.id(request)) else { return false };
+        self.load -= held.load;
+        true
     }
 
     /// Records that a statement of `sent` requests wrote `written` rows.
@@ -135,11 +140,16 @@ impl Capacity {
     fn estimate(&mut self) {
         let commit = self.commit_cost();
         // The commit may have been timed during a stall, so it never explains a whole batch.
-        let rows_time = |sample: &Sample| (sample.seconds - commit).max(sample.seconds / 10.0);
-        let mut samples: Vec<_> = self.batches.iter().map(|s| (rows_time(s), s.rows)).collect();
-        samples.sort_by(|a, b| (a.0 / a.1).total_cmp(&(b.0 / b.1)));
+        let without_commit = |sample: &Sample| Sample {
+            seconds: (sample.seconds - commit).max(sample.seconds / 10.0),
+            ..*sample
+        };
+        let mut samples: Vec<_> = self.batches.iter().map(without_commit).collect();
+        samples.sort_by(|a, b| (a.seconds / a.rows).total_cmp(&(b.seconds / b.rows)));
         samples.truncate(samples.len() * 3 / 4);
-        let (seconds, rows) = samples.iter().fold((0.0, 0.0), |a, b| (a.0 + b.0, a.1 + b.1));
+
+        let seconds: f64 = samples.iter().map(|sample| sample.seconds).sum();
+        let rows: f64 = samples.iter().map(|sample| sample.rows).sum();
         self.row_cost = (samples.len() >= 2).then_some(seconds / rows);
     }
 

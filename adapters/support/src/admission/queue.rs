@@ -15,10 +15,10 @@ use super::{
 /// The most acquires that may wait. Renewals and releases are bounded by the leases granted.
 const MAX_ACQUIRES: usize = 65_536;
 
-/// The most requests that are sent alone before renewals have their turn again.
+/// The most requests that are sent alone before renewals are served again.
 const MAX_ALONE: usize = 8;
 
-/// The queues, in the order in which they take turns between batches of renewals.
+/// The queues, in the order in which they are served between batches of renewals.
 const LANES: [Lane; 6] = [
     Lane { operation: Operation::Renew, alone: false },
     Lane { operation: Operation::Renew, alone: true },
@@ -69,8 +69,8 @@ pub(super) enum Refusal {
 #[derive(Default)]
 pub(super) struct Queue {
     lanes: [VecDeque<Pending>; LANES.len()],
-    /// The last lane other than renewals that had a turn.
-    turn: usize,
+    /// The lane that was served last, other than that of renewals.
+    last_lane: usize,
     /// The last batch took every renewal that was waiting, so another lane is next.
     renewals_served: bool,
 }
@@ -97,15 +97,17 @@ impl Queue {
         now: Instant,
         refused: &mut Vec<(Pending, Refusal)>,
     ) -> Option<Batch> {
-        // Also for lanes that get no turn, or they would keep their dead requests.
+        // This also covers lanes that are not served, or they would keep their dead requests.
         for lane in &mut self.lanes {
             while lane.front().is_some_and(|pending| is_stale(pending, now)) {
                 refused.extend(lane.pop_front().map(|pending| (pending, Refusal::WaitedTooLong)));
             }
         }
+
         loop {
             let next = self.next_lane()?;
-            let (lane, waiting) = (LANES[next], self.lanes[next].len());
+            let lane = LANES[next];
+            let waiting = self.lanes[next].len();
             let members = self.take_from(next, capacity, now, refused);
             self.renewals_served = next == RENEWALS && self.lanes[RENEWALS].is_empty();
             let Some(deadline) = members.iter().map(|pending| pending.deadline).min() else {
@@ -123,14 +125,21 @@ impl Queue {
         }
     }
 
+    /// Chooses the lane to serve. Renewals alternate with the other lanes, which rotate.
     fn next_lane(&mut self) -> Option<usize> {
         let renewals = (!self.lanes[RENEWALS].is_empty()).then_some(RENEWALS);
         if renewals.is_some() && !self.renewals_served {
             return renewals;
         }
-        let mut others = (1..=LANES.len()).map(|step| (self.turn + step) % LANES.len());
-        let other = others.find(|&lane| lane != RENEWALS && !self.lanes[lane].is_empty());
-        other.inspect(|&lane| self.turn = lane).or(renewals)
+
+        let mut others = (1..=LANES.len()).map(|step| (self.last_lane + step) % LANES.len());
+        match others.find(|&lane| lane != RENEWALS && !self.lanes[lane].is_empty()) {
+            Some(lane) => {
+                self.last_lane = lane;
+                Some(lane)
+            }
+            None => renewals,
+        }
     }
 
     fn take_from(
@@ -146,7 +155,8 @@ impl Queue {
             Lane { operation, .. } => capacity.batch_size(operation),
         };
         let queue = &mut self.lanes[lane];
-        let (mut members, mut load) = (Vec::with_capacity(most.min(queue.len())), 0.0);
+        let mut members = Vec::with_capacity(most.min(queue.len()));
+        let mut load = 0.0;
         while members.len() < most
             && let Some(pending) = queue.pop_front()
         {

@@ -1,3 +1,5 @@
+//! Decides whether a request is sent at once, queued for a batch, or refused.
+
 use std::{
     fmt, mem,
     pin::pin,
@@ -30,6 +32,9 @@ use crate::{
 
 /// The most requests that callers send themselves, before further ones are batched.
 const MAX_DIRECT: usize = 2;
+
+/// Caps a queued request's timeout, so that the arithmetic on instants cannot overflow.
+const MAX_TIME_LEFT: Duration = Duration::from_secs(24 * 60 * 60);
 
 type Outcome = Result<Reply, StoreError>;
 
@@ -102,7 +107,8 @@ impl<C: Connector<Connection: LeaseConnection>> Scheduler<C> {
     }
 
     fn route(&self, request: Request<'_>, caller: Caller<'_>) -> Route {
-        let (now, operation) = (Instant::now(), Operation::of(request.kind));
+        let now = Instant::now();
+        let operation = Operation::of(request.kind);
         let mut state = locked(&self.0.state);
         state.capacity.sweep(now);
         if let RequestKind::Acquire { term, .. } = request.kind {
@@ -113,11 +119,21 @@ impl<C: Connector<Connection: LeaseConnection>> Scheduler<C> {
                 return Route::Refused(Refusal::QueueFull);
             }
         }
-        let cancels = operation == Some(Operation::Release) && !state.capacity.forget(request);
-        let Some(operation) = operation.filter(|_| state.draining || state.direct >= MAX_DIRECT)
-        else {
-            state.direct += 1;
-            return Route::Direct;
+
+        // The release of a lease that is not known to be held may have to cancel a queued acquire.
+        let mut cancels = false;
+        if operation == Some(Operation::Release) {
+            let was_held = state.capacity.forget(request);
+            cancels = !was_held;
+        }
+
+        let is_busy = state.draining || state.direct >= MAX_DIRECT;
+        let operation = match operation {
+            Some(operation) if is_busy => operation,
+            _ => {
+                state.direct += 1;
+                return Route::Direct;
+            }
         };
         let reply = self.0.enqueue(&mut state, operation, request, cancels, caller, now);
         drop(state);
@@ -149,7 +165,8 @@ impl<C: Connector<Connection: LeaseConnection>> Renewals for Scheduler<C> {
                 return vec![self.send(request(only), caller).await];
             }
             let replies: Vec<_> = {
-                let (now, mut state) = (Instant::now(), locked(&self.0.state));
+                let now = Instant::now();
+                let mut state = locked(&self.0.state);
                 let enqueue = |request| {
                     self.0.enqueue(&mut state, Operation::Renew, request, false, caller, now)
                 };
@@ -192,13 +209,14 @@ impl<C: Connector<Connection: LeaseConnection>> Shared<C> {
         let admission = caller.admission.clone();
         admission.hold_back();
 
-        // Keeps the arithmetic on instants from overflowing.
-        let time_left = caller.time_left.min(Duration::from_secs(86_400));
+        let time_left = caller.time_left.min(MAX_TIME_LEFT);
         let (reply, receiver) = oneshot::channel();
-        let (lock, deadline) = (lock.clone(), now + time_left);
+        let lock = lock.clone();
+        let deadline = now + time_left;
         let pending =
             Pending { lock, kind, seniority, time_left, deadline, cancels, admission, reply };
         state.queue.push(Lane { operation, alone: false }, pending);
+
         let overdue = now + reply_timeout(time_left);
         if state.overdue.is_some_and(|known| overdue < known) {
             state.overdue = Some(overdue);
@@ -217,11 +235,13 @@ impl<C: Connector<Connection: LeaseConnection>> Shared<C> {
     /// Sends a batch, and returns when it is answered or overdue.
     async fn send_batch(self: &Arc<Self>, mut batch: Batch) {
         let time_left = batch.members.iter().map(|pending| pending.time_left);
-        let (shortest, longest) = (time_left.clone().min(), time_left.max());
+        let shortest = time_left.clone().min();
+        let longest = time_left.max();
         let connection = match self.connection.get(shortest).await {
             Ok(connection) => connection,
             Err(error) => return fail(batch.members, &error),
         };
+
         batch.members.retain(|pending| !pending.reply.is_closed());
         let overdue = Instant::now() + reply_timeout(shortest.unwrap_or_default());
         locked(&self.state).overdue = Some(overdue);
@@ -235,12 +255,14 @@ impl<C: Connector<Connection: LeaseConnection>> Shared<C> {
                 Err(_) => break,
             }
         }
+
         // The connection may be half open. Its callers still get a late reply, because a late grant
         // must be released.
         connection.discard();
         tokio::spawn(timeout(longest.unwrap_or_default().max(timeouts::DEFAULT), exchange));
     }
 
+    /// Executes a batch, and answers its callers. Requests that it has skipped are queued again.
     async fn exchange(self: Arc<Self>, connection: Arc<C::Connection>, batch: Batch) {
         let Batch { lane, members, row_timeout } = batch;
         let requests: Vec<_> = members.iter().map(Pending::request).collect();
@@ -254,7 +276,9 @@ impl<C: Connector<Connection: LeaseConnection>> Shared<C> {
                 Err(error) => return fail(members, &error),
             }
         };
-        let (now, mut written) = (Instant::now(), 0);
+
+        let now = Instant::now();
+        let mut written = 0;
         let mut answered = Vec::with_capacity(members.len());
         let mut state = locked(&self.state);
         for (pending, outcome) in members.into_iter().zip(outcomes) {
@@ -271,6 +295,7 @@ impl<C: Connector<Connection: LeaseConnection>> Shared<C> {
             state.capacity.measure(answered.len(), written, now - sent, now);
         }
         drop(state);
+
         for (reply, outcome) in answered {
             let _ = reply.send(outcome);
         }
@@ -294,7 +319,9 @@ impl<C: Connector<Connection: LeaseConnection>> Shared<C> {
         // A crowd of waiters must neither retry often nor all at once.
         let retry_after = if let RequestKind::Acquire { nonce, term, .. } = kind {
             let jitter = nonce.to_bytes().iter().fold(0, |all, byte| all ^ byte);
-            Some((term / 3).min(timeouts::DEFAULT).mul_f32(0.5 + f32::from(jitter) / 512.0))
+            // From 0.5 to just under 1.
+            let factor = 0.5 + f32::from(jitter) / 512.0;
+            Some((term / 3).min(timeouts::DEFAULT).mul_f32(factor))
         } else {
             None
         };
@@ -325,7 +352,8 @@ impl<C: Connector<Connection: LeaseConnection>> Drain<C> {
         while !self.finished {
             let mut refused = Vec::new();
             let batch = {
-                let (now, state) = (Instant::now(), &mut *locked(&self.shared.state));
+                let now = Instant::now();
+                let state = &mut *locked(&self.shared.state);
                 state.capacity.sweep(now);
                 state.overdue = None;
                 let batch = state.queue.take(&state.capacity, now, &mut refused);
@@ -333,9 +361,10 @@ impl<C: Connector<Connection: LeaseConnection>> Drain<C> {
                 batch
             };
             self.finished = batch.is_none();
-            for (pending, refusal) in refused.into_iter().filter(|(one, _)| !one.reply.is_closed())
-            {
-                let _ = pending.reply.send(Err(self.shared.refusal(refusal, pending.kind)));
+            for (pending, refusal) in refused {
+                if !pending.reply.is_closed() {
+                    let _ = pending.reply.send(Err(self.shared.refusal(refusal, pending.kind)));
+                }
             }
             if let Some(batch) = batch {
                 self.shared.send_batch(batch).await;

@@ -41,7 +41,7 @@ pub struct HttpClient {
     server_name: Option<String>,
     ca_option: &'static str,
     reuses_after_failed_write: bool,
-    /// Each with the time of its last use, the most recent last.
+    /// The idle connections, each with the time of its last use, the most recent last.
     idle: Mutex<Vec<(Connection, Instant)>>,
     openings: Openings,
     connect_timeout: Option<Duration>,
@@ -168,6 +168,7 @@ impl HttpClient {
         }
         let host = HeaderValue::from_str(self.host.as_str()).map_err(StoreError::not_sent)?;
         request.headers_mut().insert(header::HOST, host);
+
         loop {
             let (mut connection, is_new) = match self.take_idle(tls).await {
                 Some(connection) => (connection, false),
@@ -227,7 +228,8 @@ impl HttpClient {
     }
 
     async fn open(&self, tls: Option<&Arc<ClientConfig>>) -> Result<Connection, StoreError> {
-        let (host, server_name) = (self.host.clone(), self.server_name.clone());
+        let host = self.host.clone();
+        let server_name = self.server_name.clone();
         let limit = self.connect_timeout.map_or(timeouts::DEFAULT, just_within);
         let opened =
             self.openings.next(Target { host, tls: tls.cloned(), server_name }, limit).await;

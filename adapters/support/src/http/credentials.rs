@@ -189,7 +189,10 @@ impl<T: PartialEq> State<T> {
                 let value = if is_same { Arc::clone(&self.value) } else { Arc::new(value) };
                 *self = Self::new(value, validity);
             }
-            Err(error) => (self.loaded_at, self.error) = (Instant::now(), Some(error.to_string())),
+            Err(error) => {
+                self.loaded_at = Instant::now();
+                self.error = Some(error.to_string());
+            }
         }
     }
 }

@@ -32,11 +32,11 @@ type Task = JoinSet<Result<(Connection, Instant), AnyError>>;
 
 pub(super) struct Connection {
     pub(super) sender: Sender,
-    /// What it was opened with, which includes any client certificate.
+    /// The configuration that it was opened with, which includes any client certificate.
     pub(super) tls: Option<Arc<ClientConfig>>,
 }
 
-/// Where to connect to.
+/// The server to connect to.
 pub(super) struct Target {
     pub(super) host: Authority,
     pub(super) tls: Option<Arc<ClientConfig>>,
@@ -44,15 +44,18 @@ pub(super) struct Target {
     pub(super) server_name: Option<String>,
 }
 
-/// The connects whose requests have gone. Later requests take them over.
+/// The connects whose requests were dropped. Later requests reuse them.
 #[derive(Default)]
 pub(super) struct Openings(Mutex<Vec<Task>>);
 
-/// Puts its task back unless that has finished.
-struct Waiting<'a>(&'a Openings, Task);
+/// A task that a request waits for. Dropping this returns an unfinished task to `openings`.
+struct Waiting<'a> {
+    openings: &'a Openings,
+    task: Task,
+}
 
 impl Openings {
-    /// Returns the connections that were opened after their requests had gone.
+    /// Returns the connections that were opened after their requests had been dropped.
     pub(super) fn take_finished(&self) -> Vec<(Connection, Instant)> {
         let mut tasks = locked(&self.0);
         let opened = tasks.iter_mut().filter_map(|task| task.try_join_next()?.ok()?.ok()).collect();
@@ -66,23 +69,26 @@ impl Openings {
         target: Target,
         limit: Duration,
     ) -> Result<Connection, AnyError> {
-        let mut waiting = Waiting(self, locked(&self.0).pop().unwrap_or_default());
-        if waiting.1.is_empty() {
-            waiting.1.spawn(async move {
+        let task = locked(&self.0).pop().unwrap_or_default();
+        let mut waiting = Waiting { openings: self, task };
+        if waiting.task.is_empty() {
+            waiting.task.spawn(async move {
                 let opened = timeout(limit, hedged(|| target.open())).await;
                 let sender = opened.map_err(|_| format!("no connection within {limit:.1?}"))??;
                 Ok((Connection { sender, tls: target.tls }, SystemClock::default().now()))
             });
         }
-        let ended = waiting.1.join_next().await.and_then(Result::ok);
-        Ok(ended.ok_or("the async runtime has shut down")??.0)
+
+        let ended = waiting.task.join_next().await.and_then(Result::ok);
+        let (connection, _) = ended.ok_or("the async runtime has shut down")??;
+        Ok(connection)
     }
 }
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        if !self.1.is_empty() {
-            locked(&self.0.0).push(std::mem::take(&mut self.1));
+        if !self.task.is_empty() {
+            locked(&self.openings.0).push(std::mem::take(&mut self.task));
         }
     }
 }

@@ -19,7 +19,7 @@ impl<B: Backend> RecordStore<B> {
             Err(error) if error.kind() == ErrorKind::Permission => None,
             read => read?,
         };
-        let (nonce, lingers) = (lease.nonce, lease.lingers);
+        let Lease { nonce, lingers, .. } = lease;
         let mut status = LockStatus::new(lock, lease.into());
         for grant in &mut status.grants {
             grant.lingers = lingers;
@@ -44,7 +44,8 @@ impl<B: Backend> Admin for RecordStore<B> {
         // A record of its own, because writing the lock's would conflict with a renewal.
         Box::pin(self.backend().background(async move {
             let edition = if info.detached { 2 } else { 1 };
-            let (leader, description) = (Leader { nonce, token, edition }, info.encode());
+            let leader = Leader { nonce, token, edition };
+            let description = info.encode();
             let value = Value { leader, bytes: description.as_bytes() };
             self.publish(Key::Holder(lock.as_bytes()), value).await.map(drop)
         }))
@@ -83,7 +84,8 @@ impl<B: Backend> Admin for RecordStore<B> {
             let key = Key::Lock(lock.as_bytes());
             // A conflict may be only a renewal, so the record is read again.
             while let Some(stored) = self.backend().read(key).await? {
-                let (seen, now) = (self.seen(lock, &stored), now());
+                let seen = self.seen(lock, &stored);
+                let now = now();
                 let Some(record) = seen.broken(token, now) else { break };
                 let write = Write { key, record, value: None, expected: Some(stored.version) };
                 if self.backend().write(write).await?.is_some() {

@@ -25,7 +25,7 @@ pub trait Backend: fmt::Debug + fmt::Display + Send + Sync + 'static {
     ///
     /// Returns the new version, or `None` if the condition was false and nothing was written.
     ///
-    /// **Every write must produce a version that the record never had**, because waiters take over
+    /// **Every write must produce a version that the record never had**, because waiters reclaim
     /// a lock whose version stays the same. So store [`Write::writes`] in the record, and return it
     /// from `read` with [`Version::with_writes`].
     ///
@@ -161,8 +161,11 @@ impl<'a> Write<'a> {
     /// Returns the whole record as JSON, for a service that stores any bytes.
     #[must_use]
     pub fn document(&self) -> Document<'a> {
-        let name = if let Key::Lock(name) = self.key { Some(name) } else { None };
-        let name = name.filter(|_| self.key.id().is_hashed());
+        // A hashed id does not reveal the lock's name, so the document records it.
+        let name = match self.key {
+            Key::Lock(name) if self.key.id().is_hashed() => Some(name),
+            Key::Lock(_) | Key::Fence(_) | Key::Leader(_) | Key::Holder(_) | Key::Probe => None,
+        };
         Document { record: self.record, writes: self.writes(), name, value: self.value }
     }
 }
@@ -182,8 +185,10 @@ impl Listed {
     pub fn push_document(&mut self, id: &str, document: &[u8], stored: Stored) {
         let mut buffer = vec![0; document.len()];
         let name = Document::read_name(document, &mut buffer).unwrap_or(id.as_bytes());
-        if Id::of_lock(name).to_string() == id {
-            self.locks.extend(LockName::new(name).ok().map(|name| (name, stored)));
+        if Id::of_lock(name).to_string() == id
+            && let Ok(name) = LockName::new(name)
+        {
+            self.locks.push((name, stored));
         }
     }
 }

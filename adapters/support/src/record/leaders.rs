@@ -36,7 +36,8 @@ impl<B: Backend> Leaders for RecordStore<B> {
         value: &'a [u8],
     ) -> Proclaiming<'a> {
         Box::pin(async move {
-            let (key, value) = (Key::Leader(lock.as_bytes()), Value { leader, bytes: value });
+            let key = Key::Leader(lock.as_bytes());
+            let value = Value { leader, bytes: value };
             let leads = self.lease(lock).await?.is_some_and(|lease| lease.nonce == leader.nonce);
             let published = leads && self.publish(key, value).await?;
             if published { Ok(()) } else { Err(StoreError::deposed()) }

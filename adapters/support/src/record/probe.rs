@@ -17,8 +17,8 @@ use super::{
 ///
 /// # Errors
 ///
-/// [`ConnectError::Unsafe`] if the service ignores a condition or refuses a true one, and [`ConnectError::Unreachable`]
-/// if a request fails.
+/// [`ConnectError::Unsafe`] if the service ignores a condition or refuses a true one, and
+/// [`ConnectError::Unreachable`] if a request fails.
 pub async fn probe(backend: &impl Backend) -> Result<Option<Finding>, ConnectError> {
     let attempt = |operation| backend.background(send(backend, Key::Probe, operation));
     let (mut probe, mut step) = probe::start();
@@ -55,8 +55,8 @@ pub async fn probe(backend: &impl Backend) -> Result<Option<Finding>, ConnectErr
                      conditions, or use another store"
                 )));
             }
-            Step::Done(Err(trouble)) => {
-                let error = StoreError::new(trouble.failure(), format!("{backend}: {trouble}"));
+            Step::Done(Err(cause)) => {
+                let error = StoreError::new(cause.failure(), format!("{backend}: {cause}"));
                 return Err(ConnectError::Unreachable(error));
             }
         };

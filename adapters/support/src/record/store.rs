@@ -31,14 +31,14 @@ pub struct RecordStore<B> {
     scope: String,
     cache: RecordCache,
     attempts: Attempts,
-    fence_turns: [Mutex<()>; FENCE_QUEUES],
+    fence_queues: [Mutex<()>; FENCE_QUEUES],
 }
 
 /// A lease that may still be valid.
 pub(super) struct Lease {
     pub(super) token: Token,
     pub(super) nonce: Nonce,
-    /// An upper bound.
+    /// An upper bound on the time until it expires.
     pub(super) remaining: Duration,
     /// As [`Grant::lingers`](tenure_store::Grant::lingers).
     pub(super) lingers: Duration,
@@ -56,8 +56,14 @@ impl<B: Backend> RecordStore<B> {
     /// Creates a store with the `guarantees` that its self-check found. `scope` is the text of
     /// [`Store::scope`].
     pub fn new(backend: B, guarantees: Guarantees, scope: String) -> Self {
-        let (cache, attempts, fence_turns) = Default::default();
-        Self { backend, guarantees, scope, cache, attempts, fence_turns }
+        Self {
+            backend,
+            guarantees,
+            scope,
+            cache: RecordCache::default(),
+            attempts: Attempts::default(),
+            fence_queues: Default::default(),
+        }
     }
 
     /// Returns the backend.
@@ -97,7 +103,7 @@ impl<B: Backend> RecordStore<B> {
         }
     }
 
-    /// Returns the state of a record that has just been read, timed from its first sighting.
+    /// Returns the state of a record that has just been read, timed from when it was first seen.
     pub(super) fn seen(&self, lock: &LockName, stored: &Stored) -> Seen {
         self.cache.get(lock).map_or_else(|| stored.seen(), |known| stored.seen().or_earlier(known))
     }
@@ -125,6 +131,7 @@ impl<B: Backend> RecordStore<B> {
         Ok(if let Reply::Renewed { term } = reply { Some(term) } else { None })
     }
 
+    /// Sends the operations of `conversation` until it ends, and caches each record that it sees.
     async fn converse(
         &self,
         lock: &LockName,
@@ -135,7 +142,7 @@ impl<B: Backend> RecordStore<B> {
             let operation = match step {
                 Step::Send(operation) => operation,
                 Step::Done(Ok(reply)) => return Ok(reply),
-                Step::Done(Err(trouble)) => break self.error(trouble),
+                Step::Done(Err(error)) => break self.error(error),
             };
             if let Err(cancelled) = ensure_active() {
                 break cancelled;
@@ -175,8 +182,8 @@ impl<B: Backend> RecordStore<B> {
         mut step: Step<T>,
         mut next: impl FnMut(Answer) -> Step<T>,
     ) -> Result<T, StoreError> {
-        // Taking turns only saves conflicts, so a check that waits too long goes ahead.
-        let _turn = timeout(FENCE_QUEUE_TIMEOUT, self.fence_turn(resource).lock()).await;
+        // Queueing only avoids conflicts, so a check that waits too long goes ahead.
+        let _guard = timeout(FENCE_QUEUE_TIMEOUT, self.fence_queue(resource).lock()).await;
         loop {
             step = match step {
                 Step::Send(operation) => {
@@ -188,16 +195,16 @@ impl<B: Backend> RecordStore<B> {
         }
     }
 
-    fn fence_turn(&self, resource: &[u8]) -> &Mutex<()> {
+    fn fence_queue(&self, resource: &[u8]) -> &Mutex<()> {
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(resource);
-        &self.fence_turns[hash as usize % FENCE_QUEUES]
+        &self.fence_queues[hash as usize % FENCE_QUEUES]
     }
 
     /// Converts an error that the protocol found. The backend reports the service's errors.
-    fn error(&self, trouble: DialectError) -> StoreError {
-        let contended = trouble == DialectError::Contended;
+    fn error(&self, error: DialectError) -> StoreError {
+        let contended = error == DialectError::Contended;
         let kind = if contended { ErrorKind::Overloaded } else { ErrorKind::Other };
-        StoreError::new(trouble.failure(), format!("{}: {trouble}", self.backend)).with_kind(kind)
+        StoreError::new(error.failure(), format!("{}: {error}", self.backend)).with_kind(kind)
     }
 }
 
@@ -282,7 +289,8 @@ impl<B: Backend> Fences for RecordStore<B> {
         expected: Token,
         new: Token,
     ) -> AdminFuture<'a, bool> {
-        let (resource, (reset, step)) = (period_fence(lock), fence::reset(expected, new));
+        let resource = period_fence(lock);
+        let (reset, step) = fence::reset(expected, new);
         Box::pin(async move { self.at_fence(&resource, step, |answer| reset.next(answer)).await })
     }
 }

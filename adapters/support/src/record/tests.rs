@@ -44,13 +44,17 @@ impl fmt::Display for Map {
 
 impl Backend for Map {
     async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
-        locked(&self.read_error).take().map_or(Ok(()), Err)?;
+        let injected = locked(&self.read_error).take();
+        if let Some(error) = injected {
+            return Err(error);
+        }
         let entry = locked(&self.records).get(&key.id().to_string()).cloned();
         Ok(entry.map(|stored| stored.with_age(*locked(&self.age))))
     }
 
     async fn write(&self, write: Write<'_>) -> Result<Option<Version>, StoreError> {
-        let (mut records, id) = (locked(&self.records), write.key.id().to_string());
+        let mut records = locked(&self.records);
+        let id = write.key.id().to_string();
         let flaw = *locked(&self.flaw);
         let ignored =
             if write.expected.is_some() { Flaw::IgnoresVersion } else { Flaw::Overwrites };
@@ -93,7 +97,8 @@ async fn acquire(store: &RecordStore<Map>, client: u8) -> Result<Option<Leader>,
 
 #[tokio::test]
 async fn a_backend_alone_gives_locks_elections_and_fences() {
-    let (store, lock) = (store(), lock());
+    let store = store();
+    let lock = lock();
     let first = acquire(&store, 1).await.unwrap().unwrap();
     assert_eq!(acquire(&store, 2).await.unwrap(), None);
     store.proclaim(&lock, Leader { edition: 2, ..first }, b"new").await.unwrap();
@@ -163,7 +168,8 @@ async fn the_probe_refuses_each_flaw_and_leaves_one_record() {
 
 #[tokio::test]
 async fn break_frees_only_its_grant_and_a_description_ends_with_it() {
-    let (store, lock) = (store(), lock());
+    let store = store();
+    let lock = lock();
     let info = HolderInfo::new("web-1".into(), 7, None, SystemTime::UNIX_EPOCH);
     let first = acquire(&store, 1).await.unwrap().unwrap();
     store.record_holder(&lock, first.nonce, first.token, &info).await.unwrap();
@@ -182,7 +188,8 @@ async fn break_frees_only_its_grant_and_a_description_ends_with_it() {
 
 #[tokio::test]
 async fn a_lease_that_was_seen_to_expire_is_not_extended() {
-    let (store, lock) = (store(), lock());
+    let store = store();
+    let lock = lock();
     let Leader { nonce, token, .. } = acquire(&store, 1).await.unwrap().unwrap();
     let grant = Detached { nonce, token, ttl: TTL, drift: Drift::DEFAULT, margin: TTL / 100 };
     *locked(&store.backend().age) = 2 * TTL;

@@ -33,19 +33,25 @@ pub async fn record_holder(
     token: Token,
     info: &HolderInfo,
 ) -> Result<(), StoreError> {
-    let (statements, key) = (backend.admin_statements(), Key::of(lock.as_bytes()));
+    let statements = backend.admin_statements();
+    let key = Key::of(lock.as_bytes());
     rows(backend, statements.record_holder(key, token, info.encode().as_bytes())).await?;
+
     // A record follows its grant. So if the records are read first, one without a grant is obsolete.
     let records = rows(backend, statements.holders(key, key)).await?;
     let recorded = records.iter().filter_map(|row| token_of(row.get(1)?));
-    let mut ended: BTreeMap<_, _> = recorded.map(|token| (token, true)).collect();
-    if ended.len() < 2 {
+    let mut has_ended: BTreeMap<Token, bool> = recorded.map(|token| (token, true)).collect();
+    if has_ended.len() < 2 {
         return Ok(());
     }
     let status = LockStatus::new(lock.clone(), store.inspect(lock).await?);
-    ended.extend(status.grants.iter().filter_map(|grant| Some((grant.token?, false))));
-    let ended: Vec<_> = ended.into_iter().collect();
-    let runs: Vec<_> = ended
+    for token in status.grants.iter().filter_map(|grant| grant.token) {
+        has_ended.insert(token, false);
+    }
+
+    // Each run of ended tokens between the live ones is deleted with one statement.
+    let tokens: Vec<_> = has_ended.into_iter().collect();
+    let runs: Vec<_> = tokens
         .split(|(_, ended)| !ended)
         .filter_map(|run| Some((run.first()?.0, run.last()?.0)))
         .collect();
@@ -97,7 +103,8 @@ pub async fn list(
     let next = last.map(|row| row.first().and_then(key_of).ok_or_else(|| malformed(backend)));
     let next = next.transpose()?.map(|key| key.as_bytes().to_vec());
 
-    let (mut locks, mut shared) = (BTreeMap::new(), BTreeMap::new());
+    let mut locks = BTreeMap::new();
+    let mut shared = BTreeMap::new();
     for row in &page {
         let [key, name, token, remaining, has_readers, holder] = row.as_slice() else {
             return Err(malformed(backend));
@@ -110,12 +117,17 @@ pub async fn list(
             continue;
         }
         let holder = holder.cell().text().map(|text| String::from_utf8_lossy(text).into_owned());
-        let (token, remaining) = (token_of(token), duration_of(remaining));
+        let token = token_of(token);
+        let remaining = duration_of(remaining);
         locks.insert(key, LockStatus::new(name, Inspection::Held { token, remaining, holder }));
     }
+
+    // One more statement reads the readers of all shared locks, and one the holders' records.
     if let Some((from, to)) = range(&shared) {
         for (key, readers) in readers(backend, from, to).await? {
-            locks.extend(shared.remove(&key).map(|name| (key, LockStatus::new(name, readers))));
+            if let Some(name) = shared.remove(&key) {
+                locks.insert(key, LockStatus::new(name, readers));
+            }
         }
     }
     if let Some((from, to)) = range(&locks) {
@@ -171,7 +183,8 @@ pub(super) async fn readers(
     let rows = rows(backend, statement.ok_or_else(|| malformed(backend))?).await?;
     let read = |row: &Vec<Datum>| {
         let [key, stored, now] = row.as_slice() else { return None };
-        let (stored, now) = (stored.cell().text(), now.cell().integer()?.try_into().ok()?);
+        let stored = stored.cell().text();
+        let now = now.cell().integer()?.try_into().ok()?;
         let Ok(list) = ReaderList::decode(stored.unwrap_or_default(), now) else {
             let unknown = Inspection::Held { token: None, remaining: None, holder: None };
             return Some((key_of(key)?, unknown));

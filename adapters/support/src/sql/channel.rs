@@ -92,7 +92,7 @@ pub async fn run<'a, C: Conversation<'a, Reply = R>, R>(
         let statement = match step {
             Step::Send(statement) => statement,
             Step::Done(result) => {
-                return result.map_err(|trouble| of_operation(channel, trouble, last_error));
+                return result.map_err(|error| of_operation(channel, error, last_error));
             }
         };
         let values = statement.values().map(Datum::from).collect();
@@ -105,7 +105,8 @@ pub async fn run<'a, C: Conversation<'a, Reply = R>, R>(
                 conversation.next(Answer::done(changed, last_id))
             }
             Response::Error(error) => {
-                let code = ErrorCode::number(last_error.insert(error).number);
+                let code = ErrorCode::number(error.number);
+                last_error = Some(error);
                 conversation.next(Answer::Error(code))
             }
         };

@@ -47,12 +47,12 @@ impl ServerError {
 /// Converts the failure of an operation, in which `last` was the server's last error.
 pub(super) fn of_operation(
     server: &(impl fmt::Display + ?Sized),
-    trouble: DialectError,
+    dialect_error: DialectError,
     last: Option<ServerError>,
 ) -> StoreError {
-    let kind = match (trouble, last) {
+    let kind = match (dialect_error, last) {
         (DialectError::Answered(_) | DialectError::Halfway(_), Some(error)) => {
-            return error.with_failure(server, trouble.failure());
+            return error.with_failure(server, dialect_error.failure());
         }
         // The statement itself refused, because of a proxy or a second token counter.
         (DialectError::Answered(reply), None) if reply.code().is_empty() => {
@@ -60,16 +60,16 @@ pub(super) fn of_operation(
         }
         _ => ErrorKind::Other,
     };
-    StoreError::new(trouble.failure(), format!("{server}: {trouble}")).with_kind(kind)
+    StoreError::new(dialect_error.failure(), format!("{server}: {dialect_error}")).with_kind(kind)
 }
 
-/// Converts a failure about which the server said nothing, such as a malformed row.
+/// Converts a failure that has no error from the server, such as a malformed row.
 #[must_use]
 pub fn from_dialect_error(
     server: &(impl fmt::Display + ?Sized),
-    trouble: DialectError,
+    dialect_error: DialectError,
 ) -> StoreError {
-    of_operation(server, trouble, None)
+    of_operation(server, dialect_error, None)
 }
 
 /// Returns the error for a connection that ended after a statement had been sent.

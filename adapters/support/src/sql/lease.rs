@@ -172,7 +172,7 @@ impl<B: LeaseBackend> Store for LeaseStore<B> {
     }
 
     fn permits(&self) -> Option<&dyn Permits> {
-        self.backend().permits().filter(|_| self.0.guarantees.sharing != Sharing::None)
+        if self.0.guarantees.sharing == Sharing::None { None } else { self.backend().permits() }
     }
 
     fn tickets(&self) -> Option<&dyn Tickets> {
@@ -197,10 +197,9 @@ impl<B: LeaseBackend> Tickets for TableTickets<B> {
     ) -> AdminFuture<'a, Option<Duration>> {
         Box::pin(async move {
             let request = RequestKind::Renew { nonce: grant.nonce, term: ttl };
-            let (time_left, notices) = (Some(timeouts::DEFAULT), &Notices::new(drop));
-            if self.backend.execute(Call { lock, request, time_left, notices }).await?
-                == Reply::Gone
-            {
+            let notices = &Notices::new(drop);
+            let call = Call { lock, request, time_left: Some(timeouts::DEFAULT), notices };
+            if self.backend.execute(call).await? == Reply::Gone {
                 return Ok(None);
             }
             Ok(self.backend.inspect(lock).await?.extended(grant.token, ttl))

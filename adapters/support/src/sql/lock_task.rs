@@ -1,7 +1,6 @@
 use std::{
     collections::{HashMap, VecDeque},
     future::ready,
-    mem,
     time::Duration,
 };
 
@@ -94,7 +93,8 @@ impl LockTask {
         call: &Call<'_>,
     ) -> Result<Reply, StoreError> {
         let (reply, answer) = oneshot::channel();
-        let (lock, notices) = (call.lock.clone(), call.notices.clone());
+        let lock = call.lock.clone();
+        let notices = call.notices.clone();
         let request = Request { queued: Instant::now(), lock, kind: call.request, notices, reply };
         if self.requests.send(request).is_err() {
             return Err(StoreError::not_sent(format!("{server}: the connection has ended")));
@@ -263,7 +263,7 @@ impl<S: LockSession> Locks<S> {
         }
         let reply = self.session.probe(lock, nonce, term).await?;
         if reply == Reply::Gone {
-            // The session was reset or its server demoted, which concerns its other locks too.
+            // The session was reset or its server demoted, which affects its other locks too.
             self.held.remove(lock);
             self.session.session().close();
         }
@@ -286,13 +286,18 @@ impl<S: LockSession> Locks<S> {
     /// is stopping its work.
     fn defer_disconnect(&mut self, lock: &LockName, nonce: Nonce) -> bool {
         let Some(held) = self.held.get_mut(lock) else { return false };
-        if held.nonce != nonce || held.notices.grace().is_zero() || !mem::take(&mut held.stopping) {
+        if held.nonce != nonce || held.notices.grace().is_zero() || !held.stopping {
             return false;
         }
-        let (requests, lock, notices) = (self.requests.clone(), lock.clone(), held.notices.clone());
+        held.stopping = false;
+
+        let requests = self.requests.clone();
+        let lock = lock.clone();
+        let notices = held.notices.clone();
         tokio::spawn(async move {
             sleep(silence::linger(notices.grace())).await;
-            let (kind, (reply, _)) = (RequestKind::Disconnect { nonce }, oneshot::channel());
+            let kind = RequestKind::Disconnect { nonce };
+            let (reply, _) = oneshot::channel();
             if let Some(requests) = requests.upgrade() {
                 let _ =
                     requests.send(Request { queued: Instant::now(), lock, kind, notices, reply });
@@ -329,6 +334,8 @@ impl<S: LockSession> Drop for Locks<S> {
         if !session.is_healthy() || session.pending() > 0 {
             session.linger(silence::linger(self.longest_grace()));
         }
-        self.held.values().for_each(|held| held.notices.session_lost(held.nonce));
+        for held in self.held.values() {
+            held.notices.session_lost(held.nonce);
+        }
     }
 }

@@ -101,10 +101,12 @@ impl Session {
     }
 
     /// Like [`start`](Self::start), for a session that holds locks. Even after a failure or
-    /// [`close`](Self::close) it stays open until it is dropped, so that the holders can be told first.
+    /// [`close`](Self::close) it stays open until it is dropped, so that the holders can be
+    /// notified first.
     /// Then it is [shut down](Client::shut_down).
     pub fn start_for_locks(mut client: impl Client) -> Self {
-        let ((alive, dropped), opener) = (oneshot::channel(), process::id());
+        let (alive, dropped) = oneshot::channel();
+        let opener = process::id();
         let timing = client.fixed_silence_limit().map_or(Timing::DEFAULT, Timing::within);
         Self::with_task(client.to_string(), timing, |queue, state| {
             tokio::spawn(async move {
@@ -133,7 +135,8 @@ impl Session {
         timing: Timing,
         start: impl FnOnce(mpsc::UnboundedReceiver<Command>, Arc<State>) -> Task,
     ) -> Self {
-        let ((commands, queue), state) = (mpsc::unbounded_channel(), Arc::<State>::default());
+        let (commands, queue) = mpsc::unbounded_channel();
+        let state = Arc::<State>::default();
         Self { server, commands, task: start(queue, Arc::clone(&state)), state, timing }
     }
 

@@ -72,7 +72,8 @@ impl Timing {
         Self { max_grace: Some(limit.saturating_sub(timing.detection() + margin)), ..timing }
     }
 
-    /// The last reply may take almost its whole timeout, and the next request then times out.
+    /// Returns how long it can take to notice a silence: the last reply may take almost its whole
+    /// timeout, and the next request then times out.
     pub(super) fn detection(self) -> Duration {
         self.timeout + self.ping_interval + self.timeout
     }

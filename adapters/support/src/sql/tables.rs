@@ -127,7 +127,8 @@ impl<B: Tables> Fences for TableService<B> {
         expected: Token,
         new: Token,
     ) -> AdminFuture<'a, bool> {
-        let (backend, fence) = (&*self.0, Key::of(&period_fence(lock)));
+        let backend = &*self.0;
+        let fence = Key::of(&period_fence(lock));
         let statement = backend.admin_statements().reset_fence(fence, expected, new);
         Box::pin(async move { Ok(!retry(backend, || backend.rows(&statement)).await?.is_empty()) })
     }
@@ -142,7 +143,7 @@ impl<B: Tables> Leaders for TableService<B> {
     ) -> Proclaiming<'a> {
         Box::pin(async move {
             let published = timeouts::reply(&*self.0, self.0.proclaim(lock, leader, value)).await?;
-            published.then_some(()).ok_or_else(StoreError::deposed)
+            if published { Ok(()) } else { Err(StoreError::deposed()) }
         })
     }
 
@@ -154,10 +155,13 @@ impl<B: Tables> Leaders for TableService<B> {
 impl<B: Tables> Pruner for TableService<B> {
     fn prune(&self) -> Pruning<'_> {
         Box::pin(async move {
-            let (backend, mut removed, mut after) = (&*self.0, 0, None);
+            let backend = &*self.0;
+            let mut removed = 0;
+            let mut after = None;
             loop {
                 let batch = retry(backend, || backend.prune_batch(after)).await?;
-                let (from, to) = (after.unwrap_or(Key::FLOOR), batch.next.unwrap_or(Key::LAST));
+                let from = after.unwrap_or(Key::FLOOR);
+                let to = batch.next.unwrap_or(Key::LAST);
                 let holders = backend.admin_statements().prune_holders(from, to);
                 optional(retry(backend, || backend.rows(&holders)).await)?;
                 removed += batch.removed;

@@ -1,7 +1,7 @@
 //! Looks up host names.
 //!
 //! While the first name server is down, each look-up takes 5 s, and a store may need several
-//! connections in a row. A slow look-up therefore gives way to a recent answer, as in RFC 8767.
+//! connections in a row. So if a look-up is slow, a recent answer is used instead, as in RFC 8767.
 
 use std::{
     collections::BTreeMap,
@@ -20,7 +20,7 @@ const MAX_AGE: Duration = Duration::from_secs(60);
 
 type Name = (String, u16);
 
-/// Never waited for, because a fork may leave it locked.
+/// The recent answers. The mutex is never waited for, because a fork may leave it locked.
 static ANSWERS: Mutex<BTreeMap<Name, (Instant, Vec<SocketAddr>)>> = Mutex::new(BTreeMap::new());
 
 /// Returns the addresses of `host`, in the order in which to try them.
@@ -37,6 +37,7 @@ pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     or_recent((host.to_owned(), port), async { Ok(lookup.await??.collect()) }).await
 }
 
+/// Awaits `lookup`, but returns a recent answer for `name` if the look-up is slow.
 async fn or_recent(
     name: Name,
     lookup: impl Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
@@ -71,7 +72,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_slow_look_up_gives_way_and_only_to_a_recent_answer() {
+    async fn only_a_slow_look_up_falls_back_to_a_recent_answer() {
         let ask = async |seconds, answer| {
             let lookup = async move {
                 sleep(Duration::from_secs(seconds)).await;

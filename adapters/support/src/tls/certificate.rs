@@ -55,7 +55,7 @@ impl Certificate {
             return Err(CertificateError::ExpiredContext { time, not_after }.into());
         }
         // This rejects unknown critical extensions.
-        let parsed = (!self.is_v1()).then(|| ParsedCertificate::try_from(der)).transpose()?;
+        let parsed = if self.is_v1() { None } else { Some(ParsedCertificate::try_from(der)?) };
         let usage = self.0.get::<ExtendedKeyUsage>().map_err(|_| CertificateError::BadEncoding)?;
         if usage.is_some_and(|(_, usage)| !usage.0.contains(&ID_KP_SERVER_AUTH)) {
             return Err(CertificateError::InvalidPurpose.into());

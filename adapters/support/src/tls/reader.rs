@@ -35,7 +35,7 @@ const CERTIFICATE: &[Tag] = &[Tag::Sequence, Tag::Sequence, Tag::BitString];
 const ENCRYPTED_KEY: &[Tag] = &[Tag::Sequence, Tag::OctetString];
 
 impl Contents {
-    /// `name` stands for the file in errors.
+    /// Wraps the contents of a file, which errors refer to as `name`.
     pub fn new(name: impl Into<String>, bytes: Vec<u8>) -> Self {
         Self { name: name.into(), bytes }
     }
@@ -72,7 +72,8 @@ impl Contents {
         key: &Self,
         provider: &CryptoProvider,
     ) -> Result<CertifiedKey, ConnectError> {
-        let (private, chain) = (key.private_key()?, self.certificates()?);
+        let private = key.private_key()?;
+        let chain = self.certificates()?;
         let leaf = chain.first().and_then(Certificate::parse);
         CertifiedKey::from_der(chain, private, provider).map_err(|error| {
             let cause = match (leaf, error) {
@@ -112,9 +113,11 @@ impl Contents {
 
     pub(super) fn authorities(&self) -> Result<Vec<CertificateDer<'static>>, ConnectError> {
         self.certificates()?;
-        Some(self.intact_authorities())
-            .filter(|found| !found.is_empty())
-            .ok_or_else(|| self.error("has no valid certificate that is trusted for servers"))
+        let authorities = self.intact_authorities();
+        if authorities.is_empty() {
+            return Err(self.error("has no valid certificate that is trusted for servers"));
+        }
+        Ok(authorities)
     }
 
     /// Returns the CAs that may sign for servers, and skips whatever is damaged.
@@ -227,13 +230,16 @@ fn has_fields(der: &[u8], tags: &[Tag]) -> bool {
 /// Reads OpenSSL's `X509_CERT_AUX`, which follows a `TRUSTED CERTIFICATE` and may list the trusted and
 /// the rejected uses. Distributions ship the CAs that they distrust in this form too.
 fn allows_servers(settings: &[u8]) -> Option<bool> {
+    const TRUSTED_USES_TAG: u8 = 0x30;
+    const REJECTED_USES_TAG: u8 = 0xa0;
+
     if settings.trim_ascii().is_empty() {
         return Some(true);
     }
     for field in Vec::<AnyRef<'_>>::from_der(settings).ok()? {
         let lists_trusted = match field.tag().octet() {
-            0x30 => true,
-            0xa0 => false,
+            TRUSTED_USES_TAG => true,
+            REJECTED_USES_TAG => false,
             _ => continue,
         };
         let uses: Vec<_> = AnyRef::new(Tag::Sequence, field.value()).ok()?.decode_as().ok()?;

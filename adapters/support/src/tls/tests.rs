@@ -44,7 +44,10 @@ impl Server {
     }
 
     fn v1(self) -> Self {
-        self.rewritten(|it| (it.version, it.extensions) = (x509_cert::Version::V1, None))
+        self.rewritten(|it| {
+            it.version = x509_cert::Version::V1;
+            it.extensions = None;
+        })
     }
 
     fn pem(&self) -> Vec<u8> {
@@ -79,7 +82,8 @@ impl Server {
 
 #[tokio::test]
 async fn v1_is_accepted_unverified_but_not_by_a_ca() {
-    let (server, ca) = (Server::self_signed(|_| {}).v1(), Server::self_signed(|_| {}).pem());
+    let server = Server::self_signed(|_| {}).v1();
+    let ca = Server::self_signed(|_| {}).pem();
     server.expect(Verify::Nothing, &ca, HOST, "accepted").await;
     server.expect(Verify::Chain, &ca, HOST, "the server's certificate is X.509 v1").await;
 }
@@ -138,7 +142,10 @@ async fn only_the_same_bytes_are_trusted_and_only_if_self_signed() {
     let ca = params(|it| it.distinguished_name.push(DnType::CommonName, "CA"));
     let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate().unwrap()).unwrap();
     let key = KeyPair::generate().unwrap();
-    let leaf = params(|it| (it.is_ca, it.subject_alt_names) = (IsCa::ExplicitNoCa, Vec::new()));
+    let leaf = params(|it| {
+        it.is_ca = IsCa::ExplicitNoCa;
+        it.subject_alt_names = Vec::new();
+    });
     let leaf = Server { certificate: leaf.signed_by(&key, &ca).unwrap().into(), key };
     leaf.expect(Verify::Chain, &leaf.pem(), HOST, "no trusted CA").await;
     leaf.expect(Verify::Chain, ca.pem().as_bytes(), HOST, "accepted").await;

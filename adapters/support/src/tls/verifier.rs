@@ -30,7 +30,7 @@ pub(super) struct Verifier {
 pub(super) struct Trust {
     pub(super) roots: RootCertStore,
     /// The certificates of the user's own CA file. The key of each could sign for any server, so
-    /// accepting the certificate itself trusts nobody new.
+    /// accepting the certificate itself grants no additional trust.
     pub(super) listed: Vec<CertificateDer<'static>>,
     pub(super) checks_name: bool,
 }
@@ -51,8 +51,8 @@ impl ServerCertVerifier for Verifier {
         {
             own.check(end_entity, name, now)?;
         } else {
-            let (parsed, algorithms) =
-                (ParsedCertificate::try_from(end_entity)?, self.algorithms.all);
+            let parsed = ParsedCertificate::try_from(end_entity)?;
+            let algorithms = self.algorithms.all;
             verify_server_cert_signed_by_trust_anchor(
                 &parsed,
                 &trust.roots,
@@ -60,7 +60,9 @@ impl ServerCertVerifier for Verifier {
                 now,
                 algorithms,
             )?;
-            name.map_or(Ok(()), |name| verify_server_name(&parsed, name))?;
+            if let Some(name) = name {
+                verify_server_name(&parsed, name)?;
+            }
         }
         Ok(ServerCertVerified::assertion())
     }

@@ -125,7 +125,8 @@ async fn tls_checks_what_the_settings_ask_for_and_explains_failures() {
         params.distinguished_name.push(rcgen::DnType::CommonName, "test CA");
         CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
     };
-    let (ca, other_ca) = (new_ca(), new_ca());
+    let ca = new_ca();
+    let other_ca = new_ca();
     let issue = |name: &str| {
         let key = KeyPair::generate().unwrap();
         (CertificateParams::new([name.to_owned()]).unwrap().signed_by(&key, &ca).unwrap(), key)

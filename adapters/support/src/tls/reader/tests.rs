@@ -54,7 +54,9 @@ fn a_revocation_list_stays_with_its_ca() {
 
 #[test]
 fn trust_settings_decide_whether_a_ca_may_sign_for_servers() {
-    let (ca, trusted, rejected) = (issue().cert, 0x30, 0xa0);
+    let ca = issue().cert;
+    let trusted = 0x30;
+    let rejected = 0xa0;
     for (tag, usage, expected) in [
         (trusted, ID_KP_SERVER_AUTH, true),
         (trusted, ANY_EXTENDED_KEY_USAGE, true),
