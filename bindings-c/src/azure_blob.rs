@@ -1,3 +1,5 @@
+//! Runs lock requests on Azure Blob Storage, one HTTP request at a time.
+
 use core::ffi::c_char;
 
 use tenure_core::RequestKind;
@@ -26,12 +28,14 @@ pub unsafe extern "C" fn tenure_azure_blob_next(
     input: *mut tenure_input,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let request = unsafe { read(request) }?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (next, input) = unsafe { (Place::at(next)?, Place::at(input)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let mut answers = unsafe { answers(answered, count) };
+
+        // No state is kept between calls, so the conversation is replayed from its start.
         let (mut conversation, mut step) = start(RequestKind::try_from(request)?);
         let outcome = loop {
             let operation = match step {
@@ -40,7 +44,7 @@ pub unsafe extern "C" fn tenure_azure_blob_next(
             };
             let Some(answer) = answers.next() else {
                 let target = (operation.method(), operation.query());
-                // SAFETY: as the header says.
+                // SAFETY: the caller follows the pointer rules in tenure.h.
                 return Err(unsafe {
                     send(next, (buffer.cast(), capacity), target, &operation.headers(), &"")
                 });
@@ -48,7 +52,7 @@ pub unsafe extern "C" fn tenure_azure_blob_next(
             let answer = answer?;
             step = conversation.next(Answer::new(answer.status, answer.headers));
         };
-        let failed = |trouble: DialectError| conversation.interrupted(trouble.failure());
+        let failed = |error: DialectError| conversation.interrupted(error.failure());
         input.put(tenure_input::outcome(request.op, outcome.map_err(failed)));
         Ok(())
     })

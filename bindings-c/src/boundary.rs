@@ -1,10 +1,10 @@
-//! What every function does with what C hands it: nothing but these lines trusts a pointer.
+//! Checks the pointers that C passes in, and converts them to Rust values and slices.
 
 use core::slice;
 
 use crate::tenure_result::{self, *};
 
-/// Runs a call. A panic ends here.
+/// Runs the body of an exported function, and converts its outcome or its panic to a result code.
 pub(crate) fn call(body: impl FnOnce() -> Result<(), tenure_result>) -> tenure_result {
     #[cfg(feature = "std")]
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(body))
@@ -14,6 +14,7 @@ pub(crate) fn call(body: impl FnOnce() -> Result<(), tenure_result>) -> tenure_r
     outcome.err().unwrap_or(TENURE_OK)
 }
 
+/// Rejects a pointer that is NULL or misaligned.
 pub(crate) fn check<T>(pointer: *const T) -> Result<(), tenure_result> {
     if pointer.is_null() {
         Err(TENURE_ERROR_NULL)
@@ -24,24 +25,26 @@ pub(crate) fn check<T>(pointer: *const T) -> Result<(), tenure_result> {
     }
 }
 
-/// A copy of what C wrote there.
+/// Copies the value that `pointer` points to.
 ///
 /// # Safety
 ///
-/// The pointer is NULL, misaligned, or that of a `T`; and a `T` may have any bytes.
+/// The pointer is NULL, misaligned, or points to a `T`. Every bit pattern is a valid `T`.
 pub(crate) unsafe fn read<T: Copy>(pointer: *const T) -> Result<T, tenure_result> {
     check(pointer)?;
-    // SAFETY: the caller's.
+    // SAFETY: guaranteed by the caller.
     Ok(unsafe { pointer.read() })
 }
 
-/// Where a result goes. It is checked before anything happens, and written when all went well.
+/// An output parameter. It is checked before the call has any effect, and written on success.
 pub(crate) struct Place<T>(*mut T);
 
 impl<T> Place<T> {
+    /// Checks the pointer.
+    ///
     /// # Safety
     ///
-    /// The pointer is NULL, misaligned, or good for a `T` as long as the call lasts.
+    /// The pointer is NULL, misaligned, or valid for writing a `T` until the call returns.
     pub(crate) unsafe fn at(pointer: *mut T) -> Result<Self, tenure_result> {
         check(pointer)?;
         Ok(Self(pointer))
@@ -52,16 +55,16 @@ impl<T> Place<T> {
     }
 
     pub(crate) fn put(self, value: T) {
-        // SAFETY: `at` promises it.
+        // SAFETY: the caller of `at` guarantees that the pointer is valid for writes.
         unsafe { self.0.write(value) }
     }
 }
 
-/// Bytes of C. No bytes may be anywhere, NULL included.
+/// Borrows the caller's bytes. If `length` is 0, the pointer is ignored and may be NULL.
 ///
 /// # Safety
 ///
-/// So many bytes are there, and nobody changes them during the call.
+/// The pointer is valid for reading `length` bytes, which do not change during the call.
 pub(crate) unsafe fn bytes<'a>(
     pointer: *const u8,
     length: usize,
@@ -71,22 +74,22 @@ pub(crate) unsafe fn bytes<'a>(
     }
     check(pointer)?;
     isize::try_from(length).map_err(|_| TENURE_ERROR_LENGTH)?;
-    // SAFETY: the caller's.
+    // SAFETY: guaranteed by the caller.
     Ok(unsafe { slice::from_raw_parts(pointer, length) })
 }
 
-/// Where C finds these bytes; NULL if there are none. What Rust has instead leads nowhere, and Go ends a program that
-/// keeps such a pointer.
+/// Returns a pointer to `bytes` for C, or NULL if they are empty. An empty slice has a dangling
+/// pointer, and Go's runtime aborts a program that stores one.
 pub(crate) const fn address(bytes: &[u8]) -> *const u8 {
     if bytes.is_empty() { core::ptr::null() } else { bytes.as_ptr() }
 }
 
-/// A buffer of C, emptied.
+/// Fills the caller's buffer with zeros, and borrows it.
 ///
 /// # Safety
 ///
-/// So many bytes are there, and nobody else uses them during the call.
-pub(crate) unsafe fn room<'a>(
+/// The pointer is valid for writing `length` bytes, which nothing else uses during the call.
+pub(crate) unsafe fn zeroed_buffer<'a>(
     pointer: *mut u8,
     length: usize,
 ) -> Result<&'a mut [u8], tenure_result> {
@@ -95,18 +98,19 @@ pub(crate) unsafe fn room<'a>(
     }
     check(pointer)?;
     isize::try_from(length).map_err(|_| TENURE_ERROR_LENGTH)?;
-    // C need not have written it.
-    // SAFETY: the caller's.
+    // The buffer may be uninitialised, which a Rust slice must not be.
+    // SAFETY: guaranteed by the caller.
     unsafe { pointer.write_bytes(0, length) };
-    // SAFETY: the caller's.
+    // SAFETY: guaranteed by the caller.
     Ok(unsafe { slice::from_raw_parts_mut(pointer, length) })
 }
 
-/// Writes `first` and then `second` to a buffer of C, and their total length even if they do not fit.
+/// Writes `first` and then `second` to the caller's buffer. Writes their total length even if they
+/// do not fit.
 ///
 /// # Safety
 ///
-/// As for [`room`] and [`Place::at`].
+/// As for [`zeroed_buffer`] and [`Place::at`].
 pub(crate) unsafe fn concatenate(
     first: &[u8],
     second: &[u8],
@@ -115,12 +119,14 @@ pub(crate) unsafe fn concatenate(
     length: *mut usize,
 ) -> Result<(), tenure_result> {
     let needed = first.len().saturating_add(second.len());
-    // SAFETY: the caller's.
+    // SAFETY: guaranteed by the caller.
     let length = unsafe { Place::at(length) }?;
     if needed <= capacity {
-        // SAFETY: the caller's.
-        let places = unsafe { room(buffer, needed) }?.iter_mut();
-        places.zip(first.iter().chain(second)).for_each(|(place, byte)| *place = *byte);
+        // SAFETY: guaranteed by the caller.
+        let buffer = unsafe { zeroed_buffer(buffer, needed) }?;
+        for (slot, byte) in buffer.iter_mut().zip(first.iter().chain(second)) {
+            *slot = *byte;
+        }
     }
     length.put(needed);
     if needed <= capacity { Ok(()) } else { Err(TENURE_ERROR_BUFFER_TOO_SMALL) }

@@ -1,3 +1,5 @@
+//! The configuration of a lease as a C struct.
+
 use core::time::Duration;
 
 use tenure_assurance::*;
@@ -89,7 +91,7 @@ kinds!(tenure_assurance { TENURE_ASSURANCE_TERM, TENURE_ASSURANCE_SESSION });
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_config_init(config: *mut tenure_config) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { Place::at(config) }?.put(tenure_config::default());
         Ok(())
     })

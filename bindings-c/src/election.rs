@@ -1,3 +1,5 @@
+//! Leader election: the C functions of the core's `Election` state machine.
+
 use core::time::Duration;
 
 use tenure_core::{
@@ -7,10 +9,10 @@ use tenure_core::{
 use crate::{
     boundary::{Place, call, read},
     input::{
-        known, tenure_input,
+        tenure_input,
         tenure_input_kind::{self, *},
         tenure_reply_kind::{self, *},
-        token,
+        token, unless_never,
     },
     opaque::{Opaque, init, open},
     output::{
@@ -36,7 +38,7 @@ pub struct tenure_election {
 }
 
 impl Opaque for tenure_election {
-    type Inside = Election;
+    type Inner = Election;
 
     const MARK: u64 = u64::from_be_bytes(*b"tnrElect");
 }
@@ -49,9 +51,9 @@ pub unsafe extern "C" fn tenure_election_init(
     instance: u32,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let config = LeaseConfig::try_from(unsafe { read(config) }?)?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { init(election, Election::new(config, instance)) }
     })
 }
@@ -65,9 +67,9 @@ pub unsafe extern "C" fn tenure_election_handle(
     input: *const tenure_input,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let input = unsafe { read(input) }?.try_into()?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { open(election) }?.handle(Instant::from_micros(now), input);
         Ok(())
     })
@@ -80,9 +82,9 @@ pub unsafe extern "C" fn tenure_election_poll(
     output: *mut tenure_output,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let output = unsafe { Place::at(output) }?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         output.put(unsafe { open(election) }?.poll().into());
         Ok(())
     })
@@ -96,9 +98,9 @@ pub unsafe extern "C" fn tenure_election_held(
     held: *mut tenure_held,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let place = unsafe { Place::at(held) }?;
-        // SAFETY: as the header says; it is only read.
+        // SAFETY: the caller follows tenure.h, and the object is only read.
         let held = unsafe { open(election.cast_mut()) }?.held(Instant::from_micros(now));
         place.put(held.ok_or(TENURE_NOT_HELD)?.into());
         Ok(())
@@ -112,9 +114,9 @@ pub unsafe extern "C" fn tenure_election_release_found_gone(
     gone: *mut u32,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let place = unsafe { Place::at(gone) }?;
-        // SAFETY: as the header says; it is only read.
+        // SAFETY: the caller follows tenure.h, and the object is only read.
         place.put(unsafe { open(election.cast_mut()) }?.release_found_gone().into());
         Ok(())
     })
@@ -129,9 +131,9 @@ pub unsafe extern "C" fn tenure_election_leader(
     token: *mut u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let place = unsafe { Place::at(token) }?;
-        // SAFETY: as the header says; it is only read.
+        // SAFETY: the caller follows tenure.h, and the object is only read.
         let leader = unsafe { open(election.cast_mut()) }?.leader(Instant::from_micros(now));
         place.put(leader.ok_or(TENURE_NOT_HELD)?.token.get());
         Ok(())
@@ -145,7 +147,7 @@ pub unsafe extern "C" fn tenure_election_remember(
     seen: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { open(election) }?.remember(token(seen)?);
         Ok(())
     })
@@ -155,19 +157,21 @@ impl TryFrom<tenure_input> for ElectionInput {
     type Error = tenure_result;
 
     fn try_from(input: tenure_input) -> Result<Self, tenure_result> {
-        let (op, reply) = (input.op.into(), input.reply);
+        let op = input.op.into();
+        let reply = input.reply;
         let kinds = (tenure_input_kind::read(input.kind)?, tenure_reply_kind::read(reply.kind));
         Ok(match kinds {
             (TENURE_INPUT_PROCLAIM, _) => Self::Proclaim,
             (TENURE_INPUT_OBSERVE, _) => Self::Observe,
             (TENURE_INPUT_REPLY, Ok(TENURE_REPLY_PROCLAIMED)) => Self::Proclaimed { op },
-            (TENURE_INPUT_REPLY, Ok(TENURE_REPLY_SEEN)) => Self::Seen {
-                op,
-                leader: (reply.token != 0)
-                    .then(|| leader_of(reply.nonce, reply.token, reply.edition))
-                    .transpose()?,
-                remaining: known(reply.retry_after).map(Duration::from_micros),
-            },
+            (TENURE_INPUT_REPLY, Ok(TENURE_REPLY_SEEN)) => {
+                let leader = match reply.token {
+                    0 => None,
+                    token => Some(leader_of(reply.nonce, token, reply.edition)?),
+                };
+                let remaining = unless_never(reply.retry_after).map(Duration::from_micros);
+                Self::Seen { op, leader, remaining }
+            }
             _ => Self::Lease(input.try_into()?),
         })
     }
@@ -181,18 +185,18 @@ impl From<ElectionOutput> for tenure_output {
             respond_by: respond_by.as_micros(),
             ..tenure_request::default()
         };
-        let asks =
+        let request_output =
             |request| Self { kind: TENURE_OUTPUT_REQUEST as u32, request, ..Self::default() };
         match output {
             ElectionOutput::Lease(output) => output.into(),
-            ElectionOutput::Proclaim { op, leader, respond_by } => asks(tenure_request {
+            ElectionOutput::Proclaim { op, leader, respond_by } => request_output(tenure_request {
                 nonce: leader.nonce.to_bytes(),
                 token: leader.token.get(),
                 edition: leader.edition,
                 ..request(TENURE_REQUEST_PROCLAIM, op, respond_by)
             }),
             ElectionOutput::Look { op, respond_by } => {
-                asks(request(TENURE_REQUEST_LOOK, op, respond_by))
+                request_output(request(TENURE_REQUEST_LOOK, op, respond_by))
             }
             ElectionOutput::LeaderChanged(leader) => Self {
                 kind: TENURE_OUTPUT_EVENT as u32,
@@ -207,6 +211,7 @@ impl From<ElectionOutput> for tenure_output {
     }
 }
 
+/// Builds a leader from the fields of a request or a reply. `number` is its token.
 pub(crate) fn leader_of(
     nonce: [u8; 16],
     number: u64,

@@ -1,3 +1,5 @@
+//! Runs lock requests through etcd's JSON gateway, one HTTP request at a time.
+
 use core::ffi::c_char;
 
 use tenure_core::RequestKind;
@@ -37,14 +39,16 @@ pub unsafe extern "C" fn tenure_etcd_next(
     input: *mut tenure_input,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (next, input) = unsafe { (Place::at(next)?, Place::at(input)?) };
-        let asked = RequestKind::try_from(request)?;
-        // SAFETY: as the header says.
+        let kind = RequestKind::try_from(request)?;
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let mut answers = unsafe { answers(answered, count) };
-        let (mut conversation, mut step) = start(lock, asked, ReusableLease::own(asked.nonce()));
+
+        // No state is kept between calls, so the conversation is replayed from its start.
+        let (mut conversation, mut step) = start(lock, kind, ReusableLease::own(kind.nonce()));
         let outcome = loop {
             let operation = match step {
                 Step::Send(operation) => operation,
@@ -52,9 +56,9 @@ pub unsafe extern "C" fn tenure_etcd_next(
             };
             let Some(answer) = answers.next() else {
                 let target = ("POST", gateway::path(&operation));
-                let (headers, body) =
-                    (&"Content-Type: application/json", &gateway::body(&operation));
-                // SAFETY: as the header says.
+                let headers = &"Content-Type: application/json";
+                let body = &gateway::body(&operation);
+                // SAFETY: the caller follows the pointer rules in tenure.h.
                 return Err(unsafe {
                     send(next, (buffer.cast(), capacity), target, headers, body)
                 });

@@ -1,3 +1,5 @@
+//! Fencing: the C functions of the core's `Fence`.
+
 use tenure_core::{Fence, StaleToken, Token, WriteRefused};
 
 use crate::{
@@ -17,7 +19,7 @@ pub struct tenure_fence {
 }
 
 impl Opaque for tenure_fence {
-    type Inside = Fence;
+    type Inner = Fence;
 
     const MARK: u64 = u64::from_be_bytes(*b"tnrFence");
 }
@@ -29,9 +31,9 @@ pub unsafe extern "C" fn tenure_fence_init(
     highest: u64,
 ) -> tenure_result {
     call(|| {
-        let inside = if highest == 0 { Fence::new() } else { Fence::restored(token(highest)?) };
-        // SAFETY: as the header says.
-        unsafe { init(fence, inside) }
+        let inner = if highest == 0 { Fence::new() } else { Fence::restored(token(highest)?) };
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        unsafe { init(fence, inner) }
     })
 }
 
@@ -44,7 +46,7 @@ pub unsafe extern "C" fn tenure_fence_install(
     offered: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         Ok(unsafe { open(fence) }?.install(token(offered)?)?)
     })
 }
@@ -57,7 +59,7 @@ pub unsafe extern "C" fn tenure_fence_admit(
     offered: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         Ok(unsafe { open(fence) }?.admit(token(offered)?)?)
     })
 }
@@ -71,7 +73,7 @@ pub unsafe extern "C" fn tenure_fence_admit_in_order(
     write: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         Ok(unsafe { open(fence) }?.admit_in_order(token(offered)?, write)?)
     })
 }
@@ -83,9 +85,9 @@ pub unsafe extern "C" fn tenure_fence_highest(
     highest: *mut u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let place = unsafe { Place::at(highest) }?;
-        // SAFETY: as the header says; it is only read.
+        // SAFETY: the caller follows tenure.h, and the object is only read.
         place.put(unsafe { open(fence.cast_mut()) }?.highest().map_or(0, Token::get));
         Ok(())
     })

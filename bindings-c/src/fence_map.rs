@@ -1,3 +1,5 @@
+//! Fences for several named resources: the C functions of the core's `FenceMap`.
+
 use core::ffi::c_char;
 
 use tenure_core::{FenceMap, FenceMapError, Token};
@@ -23,8 +25,8 @@ pub struct tenure_fence_map {
 }
 
 impl Opaque for tenure_fence_map {
-    /// By its hash a name of any length takes 32 bytes.
-    type Inside = FenceMap<Key, TENURE_FENCES>;
+    /// The key is a hash of the name, so a name of any length takes 32 bytes.
+    type Inner = FenceMap<Key, TENURE_FENCES>;
 
     const MARK: u64 = u64::from_be_bytes(*b"tnFences");
 }
@@ -32,7 +34,7 @@ impl Opaque for tenure_fence_map {
 /// Initialises an empty map.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_fence_map_init(fences: *mut tenure_fence_map) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| unsafe { init(fences, FenceMap::new()) })
 }
 
@@ -46,7 +48,7 @@ pub unsafe extern "C" fn tenure_fence_map_install(
     offered: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (fences, name) = unsafe { (open(fences)?, bytes(name.cast(), name_length)?) };
         Ok(fences.install(Key::of(name), token(offered)?)?)
     })
@@ -62,7 +64,7 @@ pub unsafe extern "C" fn tenure_fence_map_admit(
     offered: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (fences, name) = unsafe { (open(fences)?, bytes(name.cast(), name_length)?) };
         Ok(fences.admit(Key::of(name), token(offered)?)?)
     })
@@ -77,10 +79,10 @@ pub unsafe extern "C" fn tenure_fence_map_highest(
     highest: *mut u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says; it is only read.
+        // SAFETY: the caller follows tenure.h, and the object is only read.
         let (fences, name) =
             unsafe { (open(fences.cast_mut())?, bytes(name.cast(), name_length)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let place = unsafe { Place::at(highest) }?;
         place.put(fences.highest(&Key::of(name)).map_or(0, Token::get));
         Ok(())
@@ -95,7 +97,7 @@ pub unsafe extern "C" fn tenure_fence_map_remove(
     name_length: usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (fences, name) = unsafe { (open(fences)?, bytes(name.cast(), name_length)?) };
         fences.remove(&Key::of(name));
         Ok(())

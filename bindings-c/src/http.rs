@@ -1,10 +1,12 @@
+//! The HTTP requests and responses that etcd and Azure Blob Storage share.
+
 use core::{
     ffi::c_char,
     fmt::{self, Display, Write as _},
 };
 
 use crate::{
-    boundary::{Place, address, bytes, room},
+    boundary::{Place, address, bytes, zeroed_buffer},
     tenure_result::{self, *},
 };
 
@@ -34,39 +36,40 @@ pub struct tenure_http_answer {
     pub body_length: usize,
 }
 
-/// An answer, in Rust.
+/// A [`tenure_http_answer`] whose pointers have been checked.
 pub(crate) struct Answer<'c> {
     pub(crate) status: u16,
     pub(crate) headers: &'c str,
     pub(crate) body: &'c [u8],
 }
 
-/// All answers so far, one after another.
+/// Iterates over the caller's array of responses.
 ///
 /// # Safety
 ///
-/// So many answers are there, and they are as the header says.
+/// `answers` points to `count` responses, whose pointers follow the rules in tenure.h.
 pub(crate) unsafe fn answers<'c>(
     answers: *const tenure_http_answer,
     count: usize,
 ) -> impl Iterator<Item = Result<Answer<'c>, tenure_result>> {
-    (0..count).map(move |at| {
-        // SAFETY: the caller's.
-        let answer = unsafe { crate::boundary::read(answers.wrapping_add(at)) }?;
-        // SAFETY: the caller's.
+    (0..count).map(move |index| {
+        // SAFETY: guaranteed by the caller.
+        let answer = unsafe { crate::boundary::read(answers.wrapping_add(index)) }?;
+        // SAFETY: guaranteed by the caller.
         let headers = unsafe { bytes(answer.headers.cast(), answer.headers_length) }?;
-        // SAFETY: the caller's.
+        // SAFETY: guaranteed by the caller.
         let body = unsafe { bytes(answer.body.cast(), answer.body_length) }?;
         let status = u16::try_from(answer.status).unwrap_or(0);
         Ok(Answer { status, headers: str::from_utf8(headers).unwrap_or_default(), body })
     })
 }
 
-/// Writes the next request where C wants it, and says that it is to be sent.
+/// Writes an HTTP request to `place`, and its strings to `buffer`. Returns `TENURE_AGAIN`, which
+/// tells the caller to send it, or an error.
 ///
 /// # Safety
 ///
-/// The buffer is as the header says.
+/// `buffer` is valid for writing `capacity` bytes.
 pub(crate) unsafe fn send(
     place: Place<tenure_http_request>,
     (buffer, capacity): (*mut u8, usize),
@@ -74,35 +77,37 @@ pub(crate) unsafe fn send(
     headers: &dyn Display,
     body: &dyn Display,
 ) -> tenure_result {
-    // SAFETY: the caller's.
-    let buffer = match unsafe { room(buffer, capacity) } {
+    // SAFETY: guaranteed by the caller.
+    let buffer = match unsafe { zeroed_buffer(buffer, capacity) } {
         Ok(buffer) => buffer,
         Err(error) => return error,
     };
-    let mut texts = Texts { rest: buffer, length: 0 };
+
+    let mut strings = StringWriter { rest: buffer, length: 0 };
     // A proxy may cache only these methods. On a PUT, Azure would store the header with the blob.
-    let fresh = if matches!(method, "GET" | "HEAD") { "Cache-Control: no-cache\n" } else { "" };
+    let no_cache = if matches!(method, "GET" | "HEAD") { "Cache-Control: no-cache\n" } else { "" };
     let request = tenure_http_request {
-        method: texts.put(&method),
-        path: texts.put(&path),
-        headers: texts.put(&format_args!("{headers}\n{fresh}")),
-        body: texts.put(body),
-        length: texts.length,
+        method: strings.put(&method),
+        path: strings.put(&path),
+        headers: strings.put(&format_args!("{headers}\n{no_cache}")),
+        body: strings.put(body),
+        length: strings.length,
     };
     place.put(request);
     if request.length <= capacity { TENURE_AGAIN } else { TENURE_ERROR_BUFFER_TOO_SMALL }
 }
 
-/// Texts in C's buffer. What does not fit is only counted.
-struct Texts<'b> {
+/// Appends NUL-terminated strings to the caller's buffer. Bytes that do not fit are only counted.
+struct StringWriter<'b> {
     rest: &'b mut [u8],
     length: usize,
 }
 
-impl Texts<'_> {
+impl StringWriter<'_> {
+    /// Appends `text` and a NUL, and returns a pointer to its start.
     fn put(&mut self, text: &dyn Display) -> *const c_char {
         let start = address(self.rest).cast();
-        // It never fails.
+        // `write_str` below never fails.
         let _ = write!(self, "{text}\0");
         start
     }
@@ -116,10 +121,10 @@ impl Texts<'_> {
     }
 }
 
-impl fmt::Write for Texts<'_> {
+impl fmt::Write for StringWriter<'_> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         for byte in text.bytes() {
-            // Headers are the only text with lines.
+            // Only the headers have line breaks, and HTTP requires CRLF there.
             if byte == b'\n' {
                 self.push(b'\r');
             }

@@ -1,3 +1,5 @@
+//! The inputs of the state machines as C types, and their conversions to the core's types.
+
 use core::time::Duration;
 
 use tenure_core::{
@@ -157,13 +159,13 @@ pub enum tenure_failure_kind {
     TENURE_FAILURE_REFUSED = 3,
 }
 
-/// Reads a number of C as one of an enum.
+/// Defines `read` for an enum, which converts a number from C and rejects an unknown one.
 macro_rules! kinds {
     ($kind:ident { $($value:ident),+ $(,)? }) => {
         impl $kind {
             pub(crate) fn read(number: u32) -> Result<Self, crate::tenure_result> {
                 let all = [$(Self::$value),+];
-                let found = all.into_iter().find(|one| *one as u32 == number);
+                let found = all.into_iter().find(|kind| *kind as u32 == number);
                 found.ok_or(crate::tenure_result::TENURE_ERROR_NO_SUCH_VALUE)
             }
         }
@@ -208,7 +210,8 @@ pub(crate) fn token(number: u64) -> Result<Token, tenure_result> {
     Token::new(number).ok_or(TENURE_ERROR_TOKEN)
 }
 
-/// All zeros is what a forgotten field holds. Two clients that sent it would both hold the lock.
+/// Rejects all zeros, which is what a field holds if the caller forgot to fill it. Two clients that
+/// sent the same bytes would both hold the lock.
 fn entropy(bytes: [u8; 16]) -> Result<[u8; 16], tenure_result> {
     (bytes != [0; 16]).then_some(bytes).ok_or(TENURE_ERROR_NO_SUCH_VALUE)
 }
@@ -221,7 +224,8 @@ pub(crate) const fn wait(until: u64) -> Wait {
     }
 }
 
-pub(crate) fn known(number: u64) -> Option<u64> {
+/// Converts a time or a duration from C, where `TENURE_NEVER` means that there is none.
+pub(crate) fn unless_never(number: u64) -> Option<u64> {
     (number != TENURE_NEVER).then_some(number)
 }
 
@@ -238,7 +242,7 @@ impl TryFrom<tenure_input> for Input {
             TENURE_INPUT_REPLY => Self::Reply {
                 op,
                 reply: input.reply.try_into()?,
-                as_of: known(input.reply.as_of).map(Instant::from_micros),
+                as_of: unless_never(input.reply.as_of).map(Instant::from_micros),
             },
             TENURE_INPUT_FAILED => Self::Failed { op, failure: input.failure.try_into()? },
             TENURE_INPUT_HINT => Self::Hint,
@@ -252,20 +256,21 @@ impl TryFrom<tenure_input> for Input {
 }
 
 impl tenure_input {
-    /// How the request `op` ended.
+    /// Returns the input that reports the outcome of the request `op`.
     pub(crate) fn outcome(
         op: tenure_op,
         outcome: Result<impl Into<tenure_reply>, Failure>,
     ) -> Self {
         match outcome {
             Ok(reply) => {
-                let (kind, reply) = (TENURE_INPUT_REPLY as u32, reply.into());
-                Self { kind, op, reply, ..Self::default() }
+                Self { kind: TENURE_INPUT_REPLY as u32, op, reply: reply.into(), ..Self::default() }
             }
-            Err(failure) => {
-                let (kind, failure) = (TENURE_INPUT_FAILED as u32, failure.into());
-                Self { kind, op, failure, ..Self::default() }
-            }
+            Err(failure) => Self {
+                kind: TENURE_INPUT_FAILED as u32,
+                op,
+                failure: failure.into(),
+                ..Self::default()
+            },
         }
     }
 }
@@ -290,8 +295,9 @@ impl TryFrom<tenure_reply> for Reply {
     type Error = tenure_result;
 
     fn try_from(reply: tenure_reply) -> Result<Self, tenure_result> {
-        let (nonce, term) = (Nonce::from_bytes(reply.nonce), Duration::from_micros(reply.term));
-        let retry_after = known(reply.retry_after).map(Duration::from_micros);
+        let nonce = Nonce::from_bytes(reply.nonce);
+        let term = Duration::from_micros(reply.term);
+        let retry_after = unless_never(reply.retry_after).map(Duration::from_micros);
         Ok(match tenure_reply_kind::read(reply.kind)? {
             TENURE_REPLY_GRANTED => Self::Granted {
                 nonce,
@@ -343,14 +349,15 @@ impl TryFrom<tenure_reply> for NodeReply {
     type Error = tenure_result;
 
     fn try_from(reply: tenure_reply) -> Result<Self, tenure_result> {
-        let (nonce, term) = (Nonce::from_bytes(reply.nonce), Duration::from_micros(reply.term));
+        let nonce = Nonce::from_bytes(reply.nonce);
+        let term = Duration::from_micros(reply.term);
         let counter = Token::new(reply.token);
         Ok(match tenure_reply_kind::read(reply.kind)? {
             TENURE_REPLY_LOCKED => {
                 Self::Locked { nonce, term, accepted: reply.accepted != 0, counter }
             }
             TENURE_REPLY_BUSY => Self::Busy {
-                retry_after: known(reply.retry_after).map(Duration::from_micros),
+                retry_after: unless_never(reply.retry_after).map(Duration::from_micros),
                 counter,
             },
             TENURE_REPLY_RAISED => Self::Raised,
@@ -378,19 +385,25 @@ impl From<Reply> for tenure_reply {
                     Promise::Place => (TENURE_PROMISE_PLACE, 0),
                     Promise::Session | _ => (TENURE_PROMISE_SESSION, 0),
                 };
-                let (nonce, token, promise) = (nonce.to_bytes(), token.get(), promise as u32);
-                Self { nonce, token, promise, term, ..of(TENURE_REPLY_GRANTED) }
+                Self {
+                    nonce: nonce.to_bytes(),
+                    token: token.get(),
+                    promise: promise as u32,
+                    term,
+                    ..of(TENURE_REPLY_GRANTED)
+                }
             }
             Reply::Busy { retry_after, holder } => Self {
                 retry_after: retry_after.map_or(TENURE_NEVER, micros),
                 token: holder.map_or(0, Token::get),
                 ..of(TENURE_REPLY_BUSY)
             },
-            Reply::Enqueued { nonce, term, retry_after } => {
-                let (nonce, term) = (nonce.to_bytes(), micros(term));
-                let retry_after = retry_after.map_or(TENURE_NEVER, micros);
-                Self { nonce, term, retry_after, ..of(TENURE_REPLY_ENQUEUED) }
-            }
+            Reply::Enqueued { nonce, term, retry_after } => Self {
+                nonce: nonce.to_bytes(),
+                term: micros(term),
+                retry_after: retry_after.map_or(TENURE_NEVER, micros),
+                ..of(TENURE_REPLY_ENQUEUED)
+            },
             Reply::NotYet { retry_after } => Self {
                 retry_after: retry_after.map_or(TENURE_NEVER, micros),
                 ..of(TENURE_REPLY_NOT_YET)
@@ -406,18 +419,18 @@ impl From<Reply> for tenure_reply {
 impl From<NodeReply> for tenure_reply {
     fn from(reply: NodeReply) -> Self {
         let of = |kind| Self { kind: kind as u32, ..Self::default() };
-        let known = |counter: Option<Token>| counter.map_or(0, Token::get);
+        let or_zero = |counter: Option<Token>| counter.map_or(0, Token::get);
         match reply {
             NodeReply::Locked { nonce, term, accepted, counter } => Self {
                 nonce: nonce.to_bytes(),
                 term: micros(term),
                 accepted: accepted.into(),
-                token: known(counter),
+                token: or_zero(counter),
                 ..of(TENURE_REPLY_LOCKED)
             },
             NodeReply::Busy { retry_after, counter } => Self {
                 retry_after: retry_after.map_or(TENURE_NEVER, micros),
-                token: known(counter),
+                token: or_zero(counter),
                 ..of(TENURE_REPLY_BUSY)
             },
             NodeReply::Raised => of(TENURE_REPLY_RAISED),
@@ -440,7 +453,7 @@ impl TryFrom<tenure_failure> for Failure {
             TENURE_FAILURE_UNKNOWN => Self::Unknown,
             TENURE_FAILURE_REFUSED => Self::Refused {
                 permanent: failure.permanent != 0,
-                retry_after: known(failure.retry_after).map(Duration::from_micros),
+                retry_after: unless_never(failure.retry_after).map(Duration::from_micros),
             },
         })
     }
@@ -482,7 +495,7 @@ impl From<tenure_op> for OpId {
     }
 }
 
-/// Never as much as "never".
+/// Converts a duration to microseconds. It saturates just below `TENURE_NEVER`, which means "none".
 pub(crate) fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(TENURE_NEVER).min(TENURE_NEVER - 1)
 }

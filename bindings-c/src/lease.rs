@@ -1,3 +1,5 @@
+//! Locks on one store: the C functions of the core's `Lease` state machine.
+
 use tenure_core::{Instant, Lease, LeaseConfig};
 
 use crate::{
@@ -19,7 +21,7 @@ pub struct tenure_lease {
 }
 
 impl Opaque for tenure_lease {
-    type Inside = Lease;
+    type Inner = Lease;
 
     const MARK: u64 = u64::from_be_bytes(*b"tnrLease");
 }
@@ -33,9 +35,9 @@ pub unsafe extern "C" fn tenure_lease_init(
     instance: u32,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let config = LeaseConfig::try_from(unsafe { read(config) }?)?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { init(lease, Lease::new(config, instance)) }
     })
 }
@@ -49,9 +51,9 @@ pub unsafe extern "C" fn tenure_lease_handle(
     input: *const tenure_input,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let input = unsafe { read(input) }?.try_into()?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { open(lease) }?.handle(Instant::from_micros(now), input);
         Ok(())
     })
@@ -64,9 +66,9 @@ pub unsafe extern "C" fn tenure_lease_poll(
     output: *mut tenure_output,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let output = unsafe { Place::at(output) }?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         output.put(unsafe { open(lease) }?.poll().into());
         Ok(())
     })
@@ -81,9 +83,9 @@ pub unsafe extern "C" fn tenure_lease_held(
     held: *mut tenure_held,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let place = unsafe { Place::at(held) }?;
-        // SAFETY: as the header says; it is only read.
+        // SAFETY: the caller follows tenure.h, and the object is only read.
         let held = unsafe { open(lease.cast_mut()) }?.held(Instant::from_micros(now));
         place.put(held.ok_or(TENURE_NOT_HELD)?.into());
         Ok(())
@@ -100,9 +102,9 @@ pub unsafe extern "C" fn tenure_lease_release_found_gone(
     gone: *mut u32,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let place = unsafe { Place::at(gone) }?;
-        // SAFETY: as the header says; it is only read.
+        // SAFETY: the caller follows tenure.h, and the object is only read.
         place.put(unsafe { open(lease.cast_mut()) }?.release_found_gone().into());
         Ok(())
     })
@@ -116,7 +118,7 @@ pub unsafe extern "C" fn tenure_lease_remember(
     seen: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { open(lease) }?.remember(token(seen)?);
         Ok(())
     })

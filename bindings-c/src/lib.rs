@@ -1,9 +1,9 @@
 #![doc = include_str!("../README.md")]
 #![no_std]
-#![allow(non_camel_case_types, reason = "a type has one name, in C and here")]
-#![allow(clippy::exhaustive_enums, clippy::exhaustive_structs, reason = "C knows no other")]
-#![allow(missing_docs, reason = "some names say it all")]
-#![expect(clippy::missing_safety_doc, reason = "include/tenure.h says for all what they rest on")]
+#![allow(non_camel_case_types, reason = "types have the same names as in C")]
+#![allow(clippy::exhaustive_enums, clippy::exhaustive_structs, reason = "C types are exhaustive")]
+#![allow(missing_docs, reason = "some names are self-explanatory")]
+#![expect(clippy::missing_safety_doc, reason = "include/tenure.h states the rules for all of them")]
 // `--cfg tenure_lock_only` builds the C kit's object. It is not a feature, because it removes functions.
 #![cfg_attr(
     tenure_lock_only,
@@ -17,7 +17,8 @@ mod boundary;
 mod opaque;
 mod text;
 
-// In the order of the header.
+// The header declares the items in the order of these modules. Blank lines keep rustfmt from
+// sorting them.
 mod version;
 
 mod result;

@@ -1,3 +1,5 @@
+//! Encodes lock requests as MySQL statements, and decodes the responses.
+
 use core::ffi::c_char;
 
 use tenure_core::{Reply, RequestKind};
@@ -10,26 +12,26 @@ use crate::{
     boundary::{Place, bytes, call, read},
     input::tenure_input,
     output::tenure_request,
-    sql::{self, ended, tenure_answer, tenure_statement, texts},
+    sql::{self, c_texts, nul_terminated, tenure_answer, tenure_statement},
     tenure_result::{self, *},
 };
 
-texts!(text = lease::STATEMENTS, 0, 1, 2, 3);
+c_texts!(c_text = lease::STATEMENTS, 0, 1, 2, 3);
 
 /// Returns the SQL statements that create Tenure's tables in a MySQL or MariaDB database. They are
 /// safe to run repeatedly and concurrently.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_mysql_schema() -> *const c_char {
-    static ENDED: [u8; SCHEMA.len() + 1] = ended(SCHEMA);
-    ENDED.as_ptr().cast()
+    static C_STRING: [u8; SCHEMA.len() + 1] = nul_terminated(SCHEMA);
+    C_STRING.as_ptr().cast()
 }
 
 /// Returns the SQL statements to run first on every connection. They also make the server close the
 /// connection after 30 s of inactivity.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_mysql_session() -> *const c_char {
-    static ENDED: [u8; SESSION.len() + 1] = ended(SESSION);
-    ENDED.as_ptr().cast()
+    static C_STRING: [u8; SESSION.len() + 1] = nul_terminated(SESSION);
+    C_STRING.as_ptr().cast()
 }
 
 /// Encodes a request about `lock` as a MySQL or MariaDB statement.
@@ -41,11 +43,12 @@ pub unsafe extern "C" fn tenure_mysql_encode(
     statement: *mut tenure_statement,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let place = unsafe { Place::at(statement) }?;
-        sql::put(place, resumed(&request, lock)?.1, text, lock)
+        let (_, step) = resume(&request, lock)?;
+        sql::write_statement(place, step, c_text, lock)
     })
 }
 
@@ -59,27 +62,29 @@ pub unsafe extern "C" fn tenure_mysql_decode(
     input: *mut tenure_input,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
-        let (asked, answer) = unsafe { (read(request)?, read(answer)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        let (sent, answer) = unsafe { (read(request)?, read(answer)?) };
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, input) = unsafe { (Place::at(request)?, Place::at(input)?) };
         let mut cells = sql::NO_CELLS;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let answer = unsafe { sql::answer(&answer, &mut cells) }?;
-        let (mut conversation, Step::Send(_)) = resumed(&asked, b"")? else {
+
+        let (mut conversation, Step::Send(_)) = resume(&sent, b"")? else {
             return Err(TENURE_ERROR_UNSUPPORTED);
         };
         let Step::Done(outcome) = conversation.next(answer) else {
-            request.put(tenure_request { round: 1, ..asked });
+            request.put(tenure_request { round: 1, ..sent });
             return Err(TENURE_AGAIN);
         };
-        input.put(tenure_input::outcome(asked.op, outcome.map_err(DialectError::failure)));
+        input.put(tenure_input::outcome(sent.op, outcome.map_err(DialectError::failure)));
         Ok(())
     })
 }
 
-/// The conversation after as many answers as the request has had, the first of which said that somebody has it.
-fn resumed<'a>(
+/// Starts the request's conversation and brings it to the round that the request has reached. Only
+/// the answer that the lock is held leads to a second round, so that answer is replayed.
+fn resume<'a>(
     request: &tenure_request,
     lock: &'a [u8],
 ) -> Result<(lease::Lease, Step<'a, Reply>), tenure_result> {

@@ -1,4 +1,4 @@
-//! Objects whose memory is C's and whose inside is ours.
+//! Stores Rust values in memory that C allocates, behind the header's opaque structs.
 
 use core::mem::MaybeUninit;
 
@@ -7,34 +7,35 @@ use crate::{
     tenure_result::{self, *},
 };
 
-/// A type of the header that is nothing but room.
+/// A struct in the header that only reserves space for a Rust value.
 pub(crate) trait Opaque: Sized {
-    /// What lives there.
-    type Inside;
+    /// The type of the value that is stored in that space.
+    type Inner;
 
-    /// Tells an initialised object from anything else.
+    /// A magic number that distinguishes an initialised object of this type from other memory.
     const MARK: u64;
 }
 
+/// The layout of an opaque struct's memory.
 #[repr(C)]
 struct Marked<T> {
     mark: u64,
-    inside: T,
+    inner: T,
 }
 
-/// Puts an object where C wants it.
+/// Moves a value into the caller's memory, and marks it as initialised.
 ///
 /// # Safety
 ///
-/// The pointer is NULL, misaligned, or good for an `O`.
+/// The pointer is NULL, misaligned, or valid for writing an `O`.
 pub(crate) unsafe fn init<O: Opaque>(
     pointer: *mut O,
-    inside: O::Inside,
+    inner: O::Inner,
 ) -> Result<(), tenure_result> {
-    // SAFETY: the caller's, and the place is written.
+    // SAFETY: the caller guarantees the pointer, and the closure initialises the place.
     unsafe {
         init_in_place(pointer, |place| {
-            place.write(inside);
+            place.write(inner);
             Ok(())
         })
     }
@@ -47,39 +48,39 @@ pub(crate) unsafe fn init<O: Opaque>(
 /// As for [`init`]. `write` initialises the place if it succeeds, and otherwise does not change it.
 pub(crate) unsafe fn init_in_place<O: Opaque>(
     pointer: *mut O,
-    write: impl FnOnce(&mut MaybeUninit<O::Inside>) -> Result<(), tenure_result>,
+    write: impl FnOnce(&mut MaybeUninit<O::Inner>) -> Result<(), tenure_result>,
 ) -> Result<(), tenure_result> {
     const {
         assert!(
-            size_of::<Marked<O::Inside>>() <= size_of::<O>(),
+            size_of::<Marked<O::Inner>>() <= size_of::<O>(),
             "the header reserves too little space for this type"
         );
-        assert!(align_of::<Marked<O::Inside>>() <= align_of::<O>());
+        assert!(align_of::<Marked<O::Inner>>() <= align_of::<O>());
     }
     check(pointer)?;
-    let marked = pointer.cast::<Marked<MaybeUninit<O::Inside>>>();
-    // SAFETY: the caller's, and it fits.
-    write(unsafe { &mut (*marked).inside })?;
-    // SAFETY: the same.
+    let marked = pointer.cast::<Marked<MaybeUninit<O::Inner>>>();
+    // SAFETY: the caller guarantees the pointer, and the assertions above show that the value fits.
+    write(unsafe { &mut (*marked).inner })?;
+    // SAFETY: as above.
     unsafe { (*marked).mark = O::MARK };
     Ok(())
 }
 
-/// The object that [`init`] put there.
+/// Borrows the value that [`init`] stored, or fails if the object is not initialised.
 ///
 /// # Safety
 ///
-/// The pointer is NULL, misaligned, or that of memory of the size of an `O`, which nobody else uses
-/// during the call.
+/// The pointer is NULL, misaligned, or points to memory of the size of an `O`, which nothing else
+/// uses during the call.
 pub(crate) unsafe fn open<'a, O: Opaque>(
     pointer: *mut O,
-) -> Result<&'a mut O::Inside, tenure_result> {
+) -> Result<&'a mut O::Inner, tenure_result> {
     check(pointer)?;
-    let marked = pointer.cast::<Marked<O::Inside>>();
-    // SAFETY: any bytes make a mark.
+    let marked = pointer.cast::<Marked<O::Inner>>();
+    // SAFETY: the memory is readable, and every bit pattern is a valid `u64`.
     if unsafe { (&raw const (*marked).mark).read() } != O::MARK {
         return Err(TENURE_ERROR_NOT_INITIALISED);
     }
-    // SAFETY: only `init_in_place` writes a mark.
-    Ok(unsafe { &mut (*marked).inside })
+    // SAFETY: only `init_in_place` writes the mark, and it has initialised the value by then.
+    Ok(unsafe { &mut (*marked).inner })
 }

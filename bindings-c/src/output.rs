@@ -1,3 +1,5 @@
+//! The outputs of the state machines as C types, and their conversions from the core's types.
+
 use core::time::Duration;
 
 use tenure_basis::*;
@@ -264,10 +266,10 @@ impl From<Event> for tenure_event {
         let of = |kind| Self { kind: kind as u32, ..Self::default() };
         match event {
             Event::Acquired { token, basis } => {
-                Self { token: token.get(), ..Self::resting(TENURE_EVENT_ACQUIRED, basis) }
+                Self { token: token.get(), ..Self::with_basis(TENURE_EVENT_ACQUIRED, basis) }
             }
             Event::AtRisk => of(TENURE_EVENT_AT_RISK),
-            Event::Recovered { basis } => Self::resting(TENURE_EVENT_RECOVERED, basis),
+            Event::Recovered { basis } => Self::with_basis(TENURE_EVENT_RECOVERED, basis),
             Event::Stopping { until } => {
                 Self { until: until.as_micros(), ..of(TENURE_EVENT_STOPPING) }
             }
@@ -295,21 +297,21 @@ impl From<Event> for tenure_event {
 }
 
 impl tenure_event {
-    fn resting(kind: tenure_event_kind, basis: Basis) -> Self {
-        let (basis, until, last_ok) = basis_of(basis);
+    fn with_basis(kind: tenure_event_kind, basis: Basis) -> Self {
+        let (basis, until, last_ok) = split_basis(basis);
         Self { kind: kind as u32, basis: basis as u32, until, last_ok, ..Self::default() }
     }
 }
 
 impl From<Held> for tenure_held {
     fn from(held: Held) -> Self {
-        let (basis, until, last_ok) = basis_of(held.basis);
+        let (basis, until, last_ok) = split_basis(held.basis);
         Self { token: held.token.get(), until, last_ok, basis: basis as u32 }
     }
 }
 
-/// With the deadline, and when the session last gave an answer.
-pub(crate) fn basis_of(basis: Basis) -> (tenure_basis, u64, u64) {
+/// Returns the C fields `basis`, `until` and `last_ok`. The time that does not apply is 0.
+pub(crate) fn split_basis(basis: Basis) -> (tenure_basis, u64, u64) {
     match basis {
         Basis::Term { until } => (TENURE_BASIS_TERM, until.as_micros(), 0),
         Basis::Session { last_ok } => (TENURE_BASIS_SESSION, 0, last_ok.as_micros()),
@@ -342,7 +344,7 @@ fn denial(reason: DenyReason) -> tenure_deny_reason {
 
 impl tenure_request {
     fn new(op: OpId, kind: RequestKind, respond_by: Instant) -> Self {
-        let (kind_of, term) = match kind {
+        let (c_kind, term) = match kind {
             RequestKind::Acquire { term, .. } => (TENURE_REQUEST_ACQUIRE, Some(term)),
             RequestKind::Enqueue { term, .. } => (TENURE_REQUEST_ENQUEUE, Some(term)),
             RequestKind::Claim { term, .. } => (TENURE_REQUEST_CLAIM, Some(term)),
@@ -354,7 +356,7 @@ impl tenure_request {
         };
         Self {
             op: op.into(),
-            kind: kind_of as u32,
+            kind: c_kind as u32,
             respond_by: respond_by.as_micros(),
             nonce: kind.nonce().to_bytes(),
             term: term.map_or(0, micros),

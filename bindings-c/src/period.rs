@@ -1,3 +1,5 @@
+//! Jobs that run once per period: the C functions of the core's `PeriodCheck`.
+
 use core::{ffi::c_char, fmt::Write as _, time::Duration};
 
 use tenure_core::{PeriodCheck, PeriodStep, RecordFailure, Role, Schedule};
@@ -58,7 +60,7 @@ pub struct tenure_period {
 }
 
 impl Opaque for tenure_period {
-    type Inside = PeriodCheck;
+    type Inner = PeriodCheck;
 
     const MARK: u64 = u64::from_be_bytes(*b"tnrPerio");
 }
@@ -131,11 +133,11 @@ pub unsafe extern "C" fn tenure_period_init(
     unix_now: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let schedule = unsafe { read(schedule) }?.try_into()?;
         let check =
             PeriodCheck::new(schedule, time(unix_now)?).or(Err(TENURE_ERROR_NO_SUCH_VALUE))?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { init(period, check) }
     })
 }
@@ -150,7 +152,7 @@ pub unsafe extern "C" fn tenure_period_is_distant(
     distant: *mut u32,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says; the period is only read.
+        // SAFETY: the caller follows tenure.h, and the period is only read.
         let (place, check) = unsafe { (Place::at(distant)?, open(period.cast_mut())?) };
         place.put(check.is_distant(time(unix_now)?).into());
         Ok(())
@@ -165,7 +167,7 @@ pub unsafe extern "C" fn tenure_period_poll(
     step: *mut tenure_period_step,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says; the period is only read.
+        // SAFETY: the caller follows tenure.h, and the period is only read.
         let (place, check) = unsafe { (Place::at(step)?, open(period.cast_mut())?) };
         let (kind, record) = match check.poll() {
             PeriodStep::Raise { seconds } => (TENURE_PERIOD_RAISE, seconds),
@@ -176,8 +178,12 @@ pub unsafe extern "C" fn tenure_period_poll(
             PeriodStep::Recorded => (TENURE_PERIOD_RECORDED, 0),
             _ => return Err(TENURE_ERROR_UNSUPPORTED),
         };
-        let (start, end) = (check.start(), check.end());
-        place.put(tenure_period_step { kind: kind as u32, record, start, end });
+        place.put(tenure_period_step {
+            kind: kind as u32,
+            record,
+            start: check.start(),
+            end: check.end(),
+        });
         Ok(())
     })
 }
@@ -192,9 +198,9 @@ pub unsafe extern "C" fn tenure_period_handle(
 ) -> tenure_result {
     call(|| {
         let higher = if higher == 0 { None } else { Some(token(higher)?.get()) };
-        // The caller has dropped a fraction, which must not shorten a minimum interval.
+        // The caller has rounded down to a whole second, which must not shorten a minimum interval.
         let latest = time(unix_now)?.saturating_add(Duration::from_millis(999));
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { open(period) }?.handle(latest, higher);
         Ok(())
     })
@@ -204,7 +210,7 @@ pub unsafe extern "C" fn tenure_period_handle(
 /// stop. Poll until TENURE_PERIOD_RECORDED before you release the lock.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_period_succeeded(period: *mut tenure_period) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| unsafe { open(period) }.map(PeriodCheck::succeeded))
 }
 
@@ -225,9 +231,10 @@ pub unsafe extern "C" fn tenure_period_retry(
             TENURE_RECORD_DENIED => RecordFailure::Denied,
             TENURE_RECORD_PERMANENT => RecordFailure::Permanent,
         };
-        // SAFETY: as the header says; the period is only read.
+        // SAFETY: the caller follows tenure.h, and the period is only read.
         let (place, check) = unsafe { (Place::at(pause)?, open(period.cast_mut())?) };
-        let (elapsed, term) = (Duration::from_micros(elapsed), Duration::from_micros(term));
+        let elapsed = Duration::from_micros(elapsed);
+        let term = Duration::from_micros(term);
         place.put(check.retry(failure, elapsed, term).map_or(TENURE_NEVER, micros));
         Ok(())
     })
@@ -247,7 +254,7 @@ pub unsafe extern "C" fn tenure_period_record_name(
         let mut space = [0; 16];
         write!(Text(&mut space), "{}", Role::Done).or(Err(TENURE_ERROR_UNSUPPORTED))?;
         let suffix = space.split(|byte| *byte == 0).next().unwrap_or_default();
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe {
             concatenate(bytes(lock.cast(), lock_length)?, suffix, buffer.cast(), capacity, length)
         }
@@ -258,7 +265,8 @@ impl TryFrom<tenure_schedule> for Schedule {
     type Error = tenure_result;
 
     fn try_from(given: tenure_schedule) -> Result<Self, tenure_result> {
-        let (length, offset) = (Duration::from_micros(given.length), given.offset);
+        let length = Duration::from_micros(given.length);
+        let offset = given.offset;
         let has_bounds = (given.start, given.end) != (0, 0);
         let mut schedule = match tenure_schedule_kind::read(given.kind)? {
             TENURE_SCHEDULE_EVERY if !has_bounds => {
@@ -279,8 +287,10 @@ impl TryFrom<tenure_schedule> for Schedule {
     }
 }
 
+/// Converts Unix seconds from C, and rejects a time after [`LATEST`].
 fn time(unix_seconds: u64) -> Result<Duration, tenure_result> {
-    (unix_seconds <= LATEST)
-        .then_some(Duration::from_secs(unix_seconds))
-        .ok_or(TENURE_ERROR_NO_SUCH_VALUE)
+    if unix_seconds > LATEST {
+        return Err(TENURE_ERROR_NO_SUCH_VALUE);
+    }
+    Ok(Duration::from_secs(unix_seconds))
 }

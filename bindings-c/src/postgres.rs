@@ -1,3 +1,5 @@
+//! Encodes lock requests as PostgreSQL statements, and decodes the responses.
+
 use core::{ffi::c_char, time::Duration};
 
 use tenure_core::RequestKind;
@@ -10,19 +12,19 @@ use crate::{
     boundary::{Place, bytes, call, read},
     input::tenure_input,
     output::tenure_request,
-    sql::{self, ended, tenure_answer, tenure_statement, texts},
+    sql::{self, c_texts, nul_terminated, tenure_answer, tenure_statement},
     tenure_result,
 };
 
-texts!(text = lease::STATEMENTS, 0, 1, 2);
+c_texts!(c_text = lease::STATEMENTS, 0, 1, 2);
 
 /// Returns the SQL that creates Tenure's tables and functions in a PostgreSQL database. It is safe
 /// to run repeatedly and concurrently. It includes the fence: run SELECT tenure_admit('orders',
 /// token) in the transaction of each write.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_postgres_schema() -> *const c_char {
-    static ENDED: [u8; SCHEMA.len() + 1] = ended(SCHEMA);
-    ENDED.as_ptr().cast()
+    static C_STRING: [u8; SCHEMA.len() + 1] = nul_terminated(SCHEMA);
+    C_STRING.as_ptr().cast()
 }
 
 /// Encodes a request about `lock` as a PostgreSQL statement. `timeout` is how long, in
@@ -37,12 +39,13 @@ pub unsafe extern "C" fn tenure_postgres_encode(
     statement: *mut tenure_statement,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let place = unsafe { Place::at(statement) }?;
         let request = RequestKind::try_from(request)?;
-        sql::put(place, lease::start(lock, request, Duration::from_micros(timeout)).1, text, lock)
+        let (_, step) = lease::start(lock, request, Duration::from_micros(timeout));
+        sql::write_statement(place, step, c_text, lock)
     })
 }
 
@@ -54,13 +57,15 @@ pub unsafe extern "C" fn tenure_postgres_decode(
     input: *mut tenure_input,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, answer) = unsafe { (read(request)?, read(answer)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let input = unsafe { Place::at(input) }?;
         let mut cells = sql::NO_CELLS;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let answer = unsafe { sql::answer(&answer, &mut cells) }?;
+
+        // Decoding needs neither the lock's name nor the timeout.
         let (mut conversation, _) = lease::start(b"", request.try_into()?, Duration::ZERO);
         let outcome = match conversation.next(answer) {
             Step::Done(outcome) => outcome.map_err(DialectError::failure),
@@ -81,7 +86,7 @@ pub unsafe extern "C" fn tenure_postgres_is_unreplicated(
     routine: *const c_char,
     routine_length: usize,
 ) -> u32 {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     let routine = unsafe { bytes(routine.cast(), routine_length) };
     routine.is_ok_and(|routine| replication::notice(routine).is_some()).into()
 }

@@ -1,3 +1,5 @@
+//! Locks on a majority of stores: the C functions of the core's `Quorum` state machine.
+
 use tenure_core::{Held, Instant, LeaseConfig, Quorum, QuorumInput, QuorumOutput, Token};
 
 use crate::{
@@ -18,11 +20,12 @@ pub struct tenure_quorum {
 }
 
 impl Opaque for tenure_quorum {
-    type Inside = AnyQuorum;
+    type Inner = AnyQuorum;
 
     const MARK: u64 = u64::from_be_bytes(*b"tnQuorum");
 }
 
+/// A quorum of any supported size. In the core, the size is a const parameter.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "there is no allocator to box it with")]
 pub(crate) enum AnyQuorum {
@@ -32,13 +35,14 @@ pub(crate) enum AnyQuorum {
     Of9(Quorum<9>),
 }
 
+/// Evaluates an expression on the quorum inside an [`AnyQuorum`], whatever its size.
 macro_rules! each {
-    ($any:expr, $quorum:ident => $do:expr) => {
+    ($any:expr, $quorum:ident => $body:expr) => {
         match $any {
-            AnyQuorum::Of3($quorum) => $do,
-            AnyQuorum::Of5($quorum) => $do,
-            AnyQuorum::Of7($quorum) => $do,
-            AnyQuorum::Of9($quorum) => $do,
+            AnyQuorum::Of3($quorum) => $body,
+            AnyQuorum::Of5($quorum) => $body,
+            AnyQuorum::Of7($quorum) => $body,
+            AnyQuorum::Of9($quorum) => $body,
         }
     };
 }
@@ -85,9 +89,9 @@ pub unsafe extern "C" fn tenure_quorum_init(
     nodes: u32,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let config = unsafe { read(config) }?.try_into()?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { init(quorum, AnyQuorum::new(config, instance, nodes)?) }
     })
 }
@@ -100,9 +104,9 @@ pub unsafe extern "C" fn tenure_quorum_handle(
     input: *const tenure_input,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let input = unsafe { read(input) }?.try_into()?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { open(quorum) }?.handle(Instant::from_micros(now), input);
         Ok(())
     })
@@ -115,9 +119,9 @@ pub unsafe extern "C" fn tenure_quorum_poll(
     output: *mut tenure_output,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let output = unsafe { Place::at(output) }?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         output.put(unsafe { open(quorum) }?.poll().into());
         Ok(())
     })
@@ -131,9 +135,9 @@ pub unsafe extern "C" fn tenure_quorum_held(
     held: *mut tenure_held,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let place = unsafe { Place::at(held) }?;
-        // SAFETY: as the header says; it is only read.
+        // SAFETY: the caller follows tenure.h, and the object is only read.
         let held = unsafe { open(quorum.cast_mut()) }?.held(Instant::from_micros(now));
         place.put(held.ok_or(TENURE_NOT_HELD)?.into());
         Ok(())
@@ -147,9 +151,9 @@ pub unsafe extern "C" fn tenure_quorum_release_found_gone(
     gone: *mut u32,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let place = unsafe { Place::at(gone) }?;
-        // SAFETY: as the header says; it is only read.
+        // SAFETY: the caller follows tenure.h, and the object is only read.
         place.put(unsafe { open(quorum.cast_mut()) }?.release_found_gone().into());
         Ok(())
     })
@@ -162,7 +166,7 @@ pub unsafe extern "C" fn tenure_quorum_remember(
     seen: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { open(quorum) }?.remember(token(seen)?);
         Ok(())
     })

@@ -1,3 +1,5 @@
+//! Encodes lock requests as Redis commands, and decodes the replies.
+
 use core::{ffi::c_char, fmt::Write as _};
 
 use tenure_core::{Failure, Nonce};
@@ -10,10 +12,10 @@ use tenure_dialects::redis::{
 };
 
 use crate::{
-    boundary::{Place, bytes, call, concatenate, read, room},
+    boundary::{Place, bytes, call, concatenate, read, zeroed_buffer},
     input::{kinds, tenure_input, tenure_reply},
     output::{tenure_request, tenure_request_kind::*},
-    sql::ended,
+    sql::nul_terminated,
     tenure_result::{self, *},
     text::Text,
 };
@@ -34,11 +36,12 @@ pub unsafe extern "C" fn tenure_redis_encode(
     length: *mut usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
-        let begun = start(Layout::Standalone, lock, request.try_into()?);
-        // SAFETY: as the header says.
-        unsafe { encode(resumed(&request, begun).1, buffer, capacity, length) }
+        let exchange = start(Layout::Standalone, lock, request.try_into()?);
+        let (_, step) = resume(&request, exchange);
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        unsafe { encode(step, buffer, capacity, length) }
     })
 }
 
@@ -55,13 +58,14 @@ pub unsafe extern "C" fn tenure_redis_encode_for_node(
     length: *mut usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let node = Nonce::from_bytes(unsafe { read(node.cast()) }?);
-        let begun = quorum::start(node, lock, request.try_into()?);
-        // SAFETY: as the header says.
-        unsafe { encode(resumed(&request, begun).1, buffer, capacity, length) }
+        let exchange = quorum::start(node, lock, request.try_into()?);
+        let (_, step) = resume(&request, exchange);
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        unsafe { encode(step, buffer, capacity, length) }
     })
 }
 
@@ -79,28 +83,30 @@ pub unsafe extern "C" fn tenure_redis_decode(
     used: *mut usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
-        let (asked, received) = unsafe { (read(request)?, bytes(received, received_length)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        let (sent, received) = unsafe { (read(request)?, bytes(received, received_length)?) };
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, input, used) =
             unsafe { (Place::at(request)?, Place::at(input)?, Place::at(used)?) };
+
         let (value, length) = resp::decode(received)?.ok_or(TENURE_INCOMPLETE)?;
         let answer = Answer::from(value);
-        let vote = [TENURE_REQUEST_LOCK, TENURE_REQUEST_RAISE].map(|kind| kind as u32);
-        let answered = if vote.contains(&asked.kind) {
-            // Who asked is not in the answer.
-            let begun = quorum::start(Nonce::from_bytes([0; 16]), b"", asked.try_into()?);
-            next(resumed(&asked, begun), answer)?.map(|outcome| outcome.map(tenure_reply::from))
+        let quorum_kinds = [TENURE_REQUEST_LOCK, TENURE_REQUEST_RAISE].map(|kind| kind as u32);
+        // Decoding needs neither the node's ID nor the lock's name, so both are placeholders.
+        let outcome = if quorum_kinds.contains(&sent.kind) {
+            let exchange = quorum::start(Nonce::from_bytes([0; 16]), b"", sent.try_into()?);
+            advance(resume(&sent, exchange), answer)?.map(|result| result.map(tenure_reply::from))
         } else {
-            let begun = start(Layout::Standalone, b"", asked.try_into()?);
-            next(resumed(&asked, begun), answer)?.map(|outcome| outcome.map(tenure_reply::from))
+            let exchange = start(Layout::Standalone, b"", sent.try_into()?);
+            advance(resume(&sent, exchange), answer)?.map(|result| result.map(tenure_reply::from))
         };
+
         used.put(length);
-        let Some(outcome) = answered else {
-            request.put(tenure_request { round: 1, ..asked });
+        let Some(outcome) = outcome else {
+            request.put(tenure_request { round: 1, ..sent });
             return Err(TENURE_AGAIN);
         };
-        input.put(tenure_input::outcome(asked.op, outcome));
+        input.put(tenure_input::outcome(sent.op, outcome));
         Ok(())
     })
 }
@@ -111,8 +117,8 @@ pub unsafe extern "C" fn tenure_redis_decode(
 pub extern "C" fn tenure_redis_script(script: u32) -> *const c_char {
     macro_rules! text {
         ($script:expr) => {{
-            static ENDED: [u8; $script.source.len() + 1] = ended($script.source);
-            ENDED.as_ptr().cast()
+            static C_STRING: [u8; $script.source.len() + 1] = nul_terminated($script.source);
+            C_STRING.as_ptr().cast()
         }};
     }
     match tenure_redis_script_kind::read(script) {
@@ -155,9 +161,9 @@ pub unsafe extern "C" fn tenure_redis_fence_key(
     length: *mut usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let name = unsafe { bytes(name.cast(), name_length) }?;
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { concatenate(key_prefix(name).as_bytes(), name, buffer.cast(), capacity, length) }
     })
 }
@@ -172,47 +178,50 @@ pub unsafe extern "C" fn tenure_redis_explain(
     capacity: usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let received = unsafe { bytes(received, received_length) }?;
-        // SAFETY: as the header says.
-        let text = unsafe { room(text.cast(), capacity) }?;
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        let text = unsafe { zeroed_buffer(text.cast(), capacity) }?;
         let Some((_, rest)) = text.split_last_mut() else {
             return Err(TENURE_ERROR_BUFFER_TOO_SMALL);
         };
         if let Some((Value::Error(line), _)) = resp::decode(received)? {
-            // What does not fit is cut off.
+            // A text that does not fit is truncated.
             let _ = write!(Text(rest), "{}", ErrorReply::read(line));
         }
         Ok(())
     })
 }
 
-pub(crate) type Begun<'a, A> = (Conversation<'a, A>, Step<'a, <A as Ask>::Reply>);
+/// A conversation with Redis, and its current step.
+pub(crate) type Exchange<'a, A> = (Conversation<'a, A>, Step<'a, <A as Ask>::Reply>);
 
-/// The conversation after as many answers as the request has had. It is begun anew each time, so that no
-/// pointer of C's has to outlive a call.
-pub(crate) fn resumed<'a, A: Ask>(
+/// Brings a new exchange to the round that `request` has reached. Only a NOSCRIPT error leads to a
+/// second round, so that error is replayed.
+///
+/// Each call from C starts a new exchange, so that no pointer from C has to outlive the call.
+pub(crate) fn resume<'a, A: Ask>(
     request: &tenure_request,
-    (mut conversation, mut step): Begun<'a, A>,
-) -> Begun<'a, A> {
+    (mut conversation, mut step): Exchange<'a, A>,
+) -> Exchange<'a, A> {
     if request.round > 0 && matches!(step, Step::Send(_)) {
         step = conversation.next(Answer::Error(b"NOSCRIPT"));
     }
     (conversation, step)
 }
 
-/// Writes the command for C.
+/// Writes the step's command to the caller's buffer, and its length even if it does not fit.
 ///
 /// # Safety
 ///
-/// The pointers are as the header says.
+/// The pointers follow the rules in tenure.h.
 pub(crate) unsafe fn encode<R>(
     step: Step<'_, R>,
     buffer: *mut u8,
     capacity: usize,
     length: *mut usize,
 ) -> Result<(), tenure_result> {
-    // SAFETY: the caller's.
+    // SAFETY: guaranteed by the caller.
     let length = unsafe { Place::at(length) }?;
     let command = match step {
         Step::Send(command) => command,
@@ -224,17 +233,18 @@ pub(crate) unsafe fn encode<R>(
     };
     let needed = resp::encoded_len(command.args());
     if needed <= capacity {
-        // SAFETY: the caller's.
-        let written = resp::encode(command.args(), unsafe { room(buffer, needed) }?);
-        debug_assert!(written.is_ok(), "there is room");
+        // SAFETY: guaranteed by the caller.
+        let written = resp::encode(command.args(), unsafe { zeroed_buffer(buffer, needed) }?);
+        debug_assert!(written.is_ok(), "the buffer has the encoded length");
     }
     length.put(needed);
     if needed <= capacity { Ok(()) } else { Err(TENURE_ERROR_BUFFER_TOO_SMALL) }
 }
 
-/// How the request ended; `None` if it must be sent once more.
-pub(crate) fn next<A: Ask>(
-    (mut conversation, step): Begun<'_, A>,
+/// Passes `answer` to the conversation. Returns the request's outcome, or `None` if the request
+/// must be sent again.
+pub(crate) fn advance<A: Ask>(
+    (mut conversation, step): Exchange<'_, A>,
     answer: Answer<'_>,
 ) -> Result<Option<Result<A::Reply, Failure>>, tenure_result> {
     let Step::Send(_) = step else { return Err(TENURE_ERROR_UNSUPPORTED) };
@@ -251,8 +261,8 @@ impl From<Malformed> for tenure_result {
 }
 
 impl From<DialectError> for tenure_result {
-    fn from(trouble: DialectError) -> Self {
-        match trouble {
+    fn from(error: DialectError) -> Self {
+        match error {
             DialectError::ReservedName => TENURE_ERROR_NAME,
             DialectError::TermTooShort => TENURE_ERROR_TERM,
             DialectError::Garbled => TENURE_ERROR_MALFORMED,
@@ -269,31 +279,34 @@ mod tests {
 
     use super::*;
 
-    /// The scripts go along when the server does not have them.
+    /// A command is longest when it carries its script, because the server has not cached it.
     #[test]
-    fn no_request_takes_more_than_the_header_says() {
+    fn commands_fit_the_documented_size() {
         let lock = [b'x'; 512];
-        let (nonce, term) = (Nonce::from_bytes([0xab; 16]), Duration::from_secs(365 * 86_400));
-        let longest = |length: Option<usize>| {
+        let nonce = Nonce::from_bytes([0xab; 16]);
+        let term = Duration::from_secs(365 * 86_400);
+        let assert_fits = |length: Option<usize>| {
             let length = length.unwrap_or_default();
             assert!((1..=2000 + 2 * lock.len()).contains(&length), "{length} bytes");
         };
+
         for request in [
             RequestKind::Acquire { nonce, term, block: false },
             RequestKind::Renew { nonce, term },
             RequestKind::Release { nonce },
         ] {
-            longest(with_script(start(Layout::Standalone, &lock, request)));
+            assert_fits(length_with_script(start(Layout::Standalone, &lock, request)));
         }
+
         let token = Token::MAX;
         for request in
             [NodeRequest::Lock { nonce, term, guess: token }, NodeRequest::Raise { nonce, token }]
         {
-            longest(with_script(quorum::start(nonce, &lock, request)));
+            assert_fits(length_with_script(quorum::start(nonce, &lock, request)));
         }
     }
 
-    fn with_script<A: Ask>((mut conversation, _): Begun<'_, A>) -> Option<usize> {
+    fn length_with_script<A: Ask>((mut conversation, _): Exchange<'_, A>) -> Option<usize> {
         match conversation.next(Answer::Error(b"NOSCRIPT")) {
             Step::Send(command) => Some(resp::encoded_len(command.args())),
             Step::Done(_) => None,

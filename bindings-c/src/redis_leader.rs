@@ -1,3 +1,5 @@
+//! Encodes and decodes the Redis commands that publish and read a leader's value.
+
 use core::ffi::c_char;
 
 use tenure_core::Failure;
@@ -19,11 +21,11 @@ use crate::{
         tenure_request,
         tenure_request_kind::{self, TENURE_REQUEST_LOOK, TENURE_REQUEST_PROCLAIM},
     },
-    redis::{encode, next, resumed},
+    redis::{advance, encode, resume},
     tenure_result::{self, *},
 };
 
-/// In bytes, of a lock that elections are held with.
+/// The maximum length of an election's lock name, in bytes.
 const LONGEST_NAME: usize = 512;
 
 /// Like tenure_redis_encode(), for the two requests that only a tenure_election makes: PROCLAIM,
@@ -40,22 +42,23 @@ pub unsafe extern "C" fn tenure_redis_encode_leader(
     length: *mut usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let value = unsafe { bytes(value, value_length) }?;
-        let mut room = [0; LONGEST_NAME + 32];
-        let key = leader::key(lock, &mut room).ok_or(TENURE_ERROR_NAME)?;
+        let mut key_buffer = [0; LONGEST_NAME + 32];
+        let key = leader::key(lock, &mut key_buffer).ok_or(TENURE_ERROR_NAME)?;
+
         let kind = tenure_request_kind::read(request.kind)?;
         if kind == TENURE_REQUEST_PROCLAIM {
             let leader = leader_of(request.nonce, request.token, request.edition)?;
-            let begun = leader::proclaim(lock, key, leader, value);
-            // SAFETY: as the header says.
-            unsafe { encode(resumed(&request, begun).1, buffer, capacity, length) }
+            let (_, step) = resume(&request, leader::proclaim(lock, key, leader, value));
+            // SAFETY: the caller follows the pointer rules in tenure.h.
+            unsafe { encode(step, buffer, capacity, length) }
         } else if kind == TENURE_REQUEST_LOOK {
-            let begun = leader::look(lock, key, ReadLeader);
-            // SAFETY: as the header says.
-            unsafe { encode(resumed(&request, begun).1, buffer, capacity, length) }
+            let (_, step) = resume(&request, leader::look(lock, key, ReadLeader));
+            // SAFETY: the caller follows the pointer rules in tenure.h.
+            unsafe { encode(step, buffer, capacity, length) }
         } else {
             Err(TENURE_ERROR_UNSUPPORTED)
         }
@@ -75,65 +78,69 @@ pub unsafe extern "C" fn tenure_redis_decode_leader(
     used: *mut usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
-        let (asked, received) = unsafe { (read(request)?, bytes(received, received_length)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        let (sent, received) = unsafe { (read(request)?, bytes(received, received_length)?) };
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, input, used) =
             unsafe { (Place::at(request)?, Place::at(input)?, Place::at(used)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (value, value_length) = unsafe { (Place::at(value)?, Place::at(value_length)?) };
-        let (said, length) = resp::decode(received)?.ok_or(TENURE_INCOMPLETE)?;
-        let answer = Answer::from(said);
-        let mut shown: &[u8] = &[];
-        let kind = tenure_request_kind::read(asked.kind)?;
-        let answered = if kind == TENURE_REQUEST_PROCLAIM {
-            let leader = leader_of(asked.nonce, asked.token, asked.edition)?;
-            let begun = leader::proclaim(b"", b"", leader, b"");
-            next(resumed(&asked, begun), answer)?.map(|outcome| match outcome {
-                Ok(true) => Ok(of(TENURE_REPLY_PROCLAIMED)),
+
+        let (reply, length) = resp::decode(received)?.ok_or(TENURE_INCOMPLETE)?;
+        let answer = Answer::from(reply);
+        let mut leader_value: &[u8] = &[];
+        let kind = tenure_request_kind::read(sent.kind)?;
+        // Decoding does not need the lock's name, its key or the value, so they are left empty.
+        let outcome = if kind == TENURE_REQUEST_PROCLAIM {
+            let leader = leader_of(sent.nonce, sent.token, sent.edition)?;
+            let exchange = leader::proclaim(b"", b"", leader, b"");
+            advance(resume(&sent, exchange), answer)?.map(|outcome| match outcome {
+                Ok(true) => Ok(empty_reply(TENURE_REPLY_PROCLAIMED)),
                 Ok(false) => Err(Failure::Refused { permanent: true, retry_after: None }),
                 Err(failure) => Err(failure),
             })
         } else if kind == TENURE_REQUEST_LOOK {
-            if let Some(Some(sight)) = Observation::read(answer) {
-                shown = sight.value;
+            if let Some(Some(observation)) = Observation::read(answer) {
+                leader_value = observation.value;
             }
-            next(resumed(&asked, leader::look(b"", b"", ReadLeader)), answer)?
+            advance(resume(&sent, leader::look(b"", b"", ReadLeader)), answer)?
         } else {
             return Err(TENURE_ERROR_UNSUPPORTED);
         };
+
         used.put(length);
-        let Some(outcome) = answered else {
-            request.put(tenure_request { round: 1, ..asked });
+        let Some(outcome) = outcome else {
+            request.put(tenure_request { round: 1, ..sent });
             return Err(TENURE_AGAIN);
         };
-        value.put(address(shown));
-        value_length.put(shown.len());
-        input.put(tenure_input::outcome(asked.op, outcome));
+        value.put(address(leader_value));
+        value_length.put(leader_value.len());
+        input.put(tenure_input::outcome(sent.op, outcome));
         Ok(())
     })
 }
 
-fn of(kind: tenure_reply_kind) -> tenure_reply {
+fn empty_reply(kind: tenure_reply_kind) -> tenure_reply {
     tenure_reply { kind: kind as u32, ..tenure_reply::default() }
 }
 
+/// Decodes the answer to LOOK as a C reply.
 struct ReadLeader;
 
 impl Ask for ReadLeader {
     type Reply = tenure_reply;
 
     fn read(&self, answer: Answer<'_>) -> Option<tenure_reply> {
-        let seen = of(TENURE_REPLY_SEEN);
-        Some(Observation::read(answer)?.map_or(
-            seen,
-            |Observation { leader, remaining, .. }| tenure_reply {
-                nonce: leader.nonce.to_bytes(),
-                token: leader.token.get(),
-                edition: leader.edition,
-                retry_after: remaining.map_or(TENURE_NEVER, micros),
-                ..seen
-            },
-        ))
+        let no_leader = empty_reply(TENURE_REPLY_SEEN);
+        let Some(Observation { leader, remaining, .. }) = Observation::read(answer)? else {
+            return Some(no_leader);
+        };
+        Some(tenure_reply {
+            nonce: leader.nonce.to_bytes(),
+            token: leader.token.get(),
+            edition: leader.edition,
+            retry_after: remaining.map_or(TENURE_NEVER, micros),
+            ..no_leader
+        })
     }
 }

@@ -1,3 +1,5 @@
+//! A complete Redis lock for C. The caller supplies only a socket, a clock and random bytes.
+
 use core::{ffi::c_char, fmt, fmt::Write as _, time::Duration};
 
 use tenure_core::{Drift, Event, Instant, LeaseConfig, LeaseConfigBuilder};
@@ -5,8 +7,8 @@ use tenure_dialects::redis::client::{Action, Lock, Options, UsageError};
 
 use crate::{
     TENURE_NEVER,
-    boundary::{Place, bytes, call, read, room},
-    input::{known, wait},
+    boundary::{Place, bytes, call, read, zeroed_buffer},
+    input::{unless_never, wait},
     opaque::{Opaque, init_in_place, open},
     tenure_event,
     tenure_result::{self, *},
@@ -29,7 +31,7 @@ pub struct tenure_redis_lock {
 }
 
 impl Opaque for tenure_redis_lock {
-    type Inside = Lock<Field>;
+    type Inner = Lock<Field>;
 
     const MARK: u64 = u64::from_be_bytes(*b"tnrRLock");
 }
@@ -103,21 +105,27 @@ pub unsafe extern "C" fn tenure_redis_lock_init(
 ) -> tenure_result {
     call(|| {
         let field = |text: *const c_char, length, if_too_long| {
-            // SAFETY: as the header says.
+            // SAFETY: the caller follows the pointer rules in tenure.h.
             let text = unsafe { bytes(text.cast(), length) }?;
             if length <= Field::CAPACITY { Ok(text) } else { Err(if_too_long) }
         };
         let user = field(user, user_length, TENURE_ERROR_LENGTH)?;
-        let options = Options::new()
+        let mut options = Options::new()
             .login(user, field(password, password_length, TENURE_ERROR_LENGTH)?)
             .database(database)
             .prefix(field(prefix, prefix_length, TENURE_ERROR_NAME)?)
             .or(Err(TENURE_ERROR_NAME))?;
-        let options = if flag(clock_tokens)? { options.clock_tokens() } else { options };
-        let config = LeaseConfig::builder().term(Duration::from_micros(ttl));
-        let config = known(grace).map_or(config, |it| config.grace(Duration::from_micros(it)));
+        if flag(clock_tokens)? {
+            options = options.clock_tokens();
+        }
+
+        let mut config = LeaseConfig::builder().term(Duration::from_micros(ttl));
+        if let Some(grace) = unless_never(grace) {
+            config = config.grace(Duration::from_micros(grace));
+        }
+
         let name = field(name, name_length, TENURE_ERROR_NAME)?;
-        // SAFETY: as the header says, and `new_in` writes the place only if it succeeds.
+        // SAFETY: the caller follows tenure.h, and `new_in` writes the place only if it succeeds.
         unsafe {
             init_in_place(lock, |place| {
                 Lock::new_in(place, name, config, options, Field::copy).map_err(result_of)
@@ -137,7 +145,7 @@ pub unsafe extern "C" fn tenure_redis_lock_set_drift(
     lock: *mut tenure_redis_lock,
     ppm: u32,
 ) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     unsafe { reconfigure(lock, &|config| config.drift(Drift::from_ppm(ppm))) }
 }
 
@@ -152,7 +160,7 @@ pub unsafe extern "C" fn tenure_redis_lock_set_attempt_timeout(
     lock: *mut tenure_redis_lock,
     timeout: u64,
 ) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     unsafe { reconfigure(lock, &|config| config.attempt_timeout(Duration::from_micros(timeout))) }
 }
 
@@ -166,8 +174,9 @@ pub unsafe extern "C" fn tenure_redis_lock_set_poll_pause(
     shortest: u64,
     longest: u64,
 ) -> tenure_result {
-    let (shortest, longest) = (Duration::from_micros(shortest), Duration::from_micros(longest));
-    // SAFETY: as the header says.
+    let shortest = Duration::from_micros(shortest);
+    let longest = Duration::from_micros(longest);
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     unsafe { reconfigure(lock, &|config| config.poll_pause(shortest, longest)) }
 }
 
@@ -181,7 +190,7 @@ pub unsafe extern "C" fn tenure_redis_lock_set_wake_ups(
     lock: *mut tenure_redis_lock,
     enabled: u32,
 ) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| unsafe { open(lock) }?.set_wake_ups(flag(enabled)?).map_err(result_of))
 }
 
@@ -197,7 +206,7 @@ pub unsafe extern "C" fn tenure_redis_lock_borrow_password(
     password_length: usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (lock, password) = unsafe { (open(lock)?, bytes(password.cast(), password_length)?) };
         lock.set_password(Field::Borrowed(password));
         Ok(())
@@ -215,7 +224,7 @@ pub unsafe extern "C" fn tenure_redis_lock_acquire(
     until: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (entropy, lock) = unsafe { (read(entropy.cast())?, open(lock)?) };
         lock.acquire(Instant::from_micros(now), entropy, wait(until)).map_err(result_of)
     })
@@ -233,7 +242,7 @@ pub unsafe extern "C" fn tenure_redis_lock_acquire_named(
     until: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (name, entropy, lock) =
             unsafe { (bytes(name.cast(), name_length)?, read(entropy.cast())?, open(lock)?) };
         lock.acquire_named(Instant::from_micros(now), name, entropy, wait(until)).map_err(result_of)
@@ -247,7 +256,7 @@ pub unsafe extern "C" fn tenure_redis_lock_release(
     lock: *mut tenure_redis_lock,
     now: u64,
 ) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| unsafe { open(lock) }.map(|lock| lock.release(Instant::from_micros(now))))
 }
 
@@ -258,7 +267,7 @@ pub unsafe extern "C" fn tenure_redis_lock_connected(
     now: u64,
     connection: u32,
 ) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| unsafe { open(lock) }.map(|lock| lock.connected(Instant::from_micros(now), connection)))
 }
 
@@ -273,7 +282,7 @@ pub unsafe extern "C" fn tenure_redis_lock_received(
     length: usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (lock, data) = unsafe { (open(lock)?, bytes(data, length)?) };
         lock.received(Instant::from_micros(now), connection, data);
         Ok(())
@@ -288,7 +297,7 @@ pub unsafe extern "C" fn tenure_redis_lock_closed(
     now: u64,
     connection: u32,
 ) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| unsafe { open(lock) }.map(|lock| lock.closed(Instant::from_micros(now), connection)))
 }
 
@@ -309,19 +318,21 @@ pub unsafe extern "C" fn tenure_redis_lock_poll(
         if capacity < TENURE_ACTION_BUFFER {
             return Err(TENURE_ERROR_LENGTH);
         }
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (action, value, until) =
             unsafe { (Place::at(action)?, Place::at(value)?, Place::at(until)?) };
-        // SAFETY: as the header says.
-        let (lock, buffer) = unsafe { (open(lock)?, room(buffer, TENURE_ACTION_BUFFER)?) };
-        let next = loop {
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        let (lock, buffer) = unsafe { (open(lock)?, zeroed_buffer(buffer, TENURE_ACTION_BUFFER)?) };
+
+        // Skip the events that have no action in C.
+        let (next_action, next_value, next_until) = loop {
             if let Some(next) = translate(lock.poll(Instant::from_micros(now)), buffer) {
                 break next;
             }
         };
-        action.put(next.0 as u32);
-        value.put(next.1);
-        until.put(next.2);
+        action.put(next_action as u32);
+        value.put(next_value);
+        until.put(next_until);
         Ok(())
     })
 }
@@ -335,7 +346,7 @@ pub unsafe extern "C" fn tenure_redis_lock_held(
     token: *mut u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says; the lock is only read.
+        // SAFETY: the caller follows tenure.h, and the lock is only read.
         let (place, lock) = unsafe { (Place::at(token)?, open(lock.cast_mut())?) };
         place.put(lock.held(Instant::from_micros(now)).ok_or(TENURE_NOT_HELD)?.token.get());
         Ok(())
@@ -350,13 +361,15 @@ pub unsafe extern "C" fn tenure_redis_lock_should_stop(
     now: u64,
 ) -> u32 {
     let result = call(|| {
-        // SAFETY: as the header says; the lock is only read.
+        // SAFETY: the caller follows tenure.h, and the lock is only read.
         let lock = unsafe { open(lock.cast_mut()) }?;
         if lock.should_stop(Instant::from_micros(now)) { Err(TENURE_NOT_HELD) } else { Ok(()) }
     });
     (result != TENURE_OK).into()
 }
 
+/// Applies `change` to the lock's configuration.
+///
 /// # Safety
 ///
 /// As for [`open`].
@@ -364,15 +377,17 @@ unsafe fn reconfigure(
     lock: *mut tenure_redis_lock,
     change: &dyn Fn(LeaseConfigBuilder) -> LeaseConfigBuilder,
 ) -> tenure_result {
-    // SAFETY: the caller's.
+    // SAFETY: guaranteed by the caller.
     call(|| unsafe { open(lock) }?.reconfigure(change).map_err(result_of))
 }
 
+/// Converts a C flag, which must be 0 or 1.
 const fn flag(value: u32) -> Result<bool, tenure_result> {
     if value <= 1 { Ok(value == 1) } else { Err(TENURE_ERROR_NO_SUCH_VALUE) }
 }
 
-/// Returns the action, its `value` and its `until`. `buffer` is zeroed.
+/// Returns the C action with its `value` and its `until`, or `None` for an event that C does not
+/// see. Any bytes or text go to `buffer`, which must be zeroed.
 fn translate(action: Action<'_, Event>, buffer: &mut [u8]) -> Option<(tenure_action, u64, u64)> {
     let event = match action {
         Action::Wait(until) => {
@@ -386,7 +401,9 @@ fn translate(action: Action<'_, Event>, buffer: &mut [u8]) -> Option<(tenure_act
             return Some((TENURE_ACTION_SEND, bytes.len() as u64, 0));
         }
         Action::Close => return Some((TENURE_ACTION_CLOSE, 0, 0)),
-        Action::Warning(it) => return Some((TENURE_ACTION_WARNING, print(&it.text(), buffer), 0)),
+        Action::Warning(warning) => {
+            return Some((TENURE_ACTION_WARNING, print(&warning.text(), buffer), 0));
+        }
         Action::Error(error) => return Some((TENURE_ACTION_ERROR, print(&error, buffer), 0)),
         Action::Event(event) => event,
     };
@@ -411,8 +428,9 @@ fn translate(action: Action<'_, Event>, buffer: &mut [u8]) -> Option<(tenure_act
 /// Writes as much of `text` as leaves room for a NUL, and returns that length.
 fn print(text: &dyn fmt::Display, buffer: &mut [u8]) -> u64 {
     let [space @ .., _] = buffer else { return 0 };
-    let (capacity, mut rest) = (space.len(), Text(space));
-    let _may_be_cut = write!(rest, "{text}");
+    let capacity = space.len();
+    let mut rest = Text(space);
+    let _may_be_truncated = write!(rest, "{text}");
     (capacity - rest.0.len()) as u64
 }
 
@@ -425,7 +443,8 @@ fn result_of(error: UsageError) -> tenure_result {
     }
 }
 
-/// A text of the lock. None points into the object, which the caller may move.
+/// The lock's name, user, password or prefix. It never points into the lock itself, because the
+/// caller may move the lock.
 #[expect(clippy::large_enum_variant, reason = "there is no heap")]
 pub(crate) enum Field {
     Copied { bytes: [u8; Self::CAPACITY], length: u16 },
@@ -435,7 +454,7 @@ pub(crate) enum Field {
 impl Field {
     const CAPACITY: usize = 256;
 
-    /// `text` must fit.
+    /// Copies `text`, which must have at most [`Self::CAPACITY`] bytes.
     fn copy(text: &[u8]) -> Self {
         let mut bytes = [0; Self::CAPACITY];
         bytes.iter_mut().zip(text).for_each(|(place, byte)| *place = *byte);

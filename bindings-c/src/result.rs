@@ -1,3 +1,5 @@
+//! The result codes that every function returns, and their descriptions.
+
 use core::ffi::{CStr, c_char};
 
 use tenure_core::ConfigError;
@@ -118,8 +120,8 @@ fn text(result: u32) -> &'static CStr {
             c"the reply is not in the store's protocol: close the connection, and check the server's address",
         ),
     ];
-    let known = all.iter().find(|(one, _)| *one as u32 == result);
-    known.map_or(c"unknown result code", |(_, text)| text)
+    let entry = all.iter().find(|(code, _)| *code as u32 == result);
+    entry.map_or(c"unknown result code", |(_, text)| text)
 }
 
 impl From<ConfigError> for tenure_result {

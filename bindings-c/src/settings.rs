@@ -1,3 +1,5 @@
+//! Checks a server's settings. The caller sends each query and passes in the response.
+
 use core::{ffi::c_char, fmt::Write as _};
 
 use tenure_dialects::{
@@ -11,7 +13,7 @@ use tenure_dialects::{
 use tenure_store_kind::*;
 
 use crate::{
-    boundary::{Place, bytes, call, read, room},
+    boundary::{Place, bytes, call, read, zeroed_buffer},
     http::{answers, send, tenure_http_answer, tenure_http_request},
     input::kinds,
     opaque::{Opaque, init, open},
@@ -33,7 +35,7 @@ pub struct tenure_settings {
 }
 
 impl Opaque for tenure_settings {
-    type Inside = Check;
+    type Inner = Check;
 
     const MARK: u64 = u64::from_be_bytes(*b"tnrCheck");
 }
@@ -68,20 +70,22 @@ pub unsafe extern "C" fn tenure_settings_init(
 ) -> tenure_result {
     call(|| {
         let known = match tenure_store_kind::read(store)? {
-            TENURE_STORE_REDIS => Known::Redis(redis::Settings::default()),
-            TENURE_STORE_POSTGRES => Known::Postgres(postgres::Settings::default(), connection_id),
+            TENURE_STORE_REDIS => StoreSettings::Redis(redis::Settings::default()),
+            TENURE_STORE_POSTGRES => {
+                StoreSettings::Postgres(postgres::Settings::default(), connection_id)
+            }
             TENURE_STORE_MYSQL => {
                 let mut known = mysql::Settings::default();
                 if connection_id != 0 {
                     known.set_handshake_id(connection_id);
                 }
-                Known::Mysql(known)
+                StoreSettings::Mysql(known)
             }
-            TENURE_STORE_ETCD => Known::Etcd(etcd::Settings::default()),
-            TENURE_STORE_AZURE_BLOB => Known::Azure(azure::Settings::default()),
+            TENURE_STORE_ETCD => StoreSettings::Etcd(etcd::Settings::default()),
+            TENURE_STORE_AZURE_BLOB => StoreSettings::Azure(azure::Settings::default()),
         };
-        // SAFETY: as the header says.
-        unsafe { init(settings, Check { known, at: 0 }) }
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        unsafe { init(settings, Check { known, query_index: 0 }) }
     })
 }
 
@@ -97,26 +101,30 @@ pub unsafe extern "C" fn tenure_settings_next(
     capacity: usize,
     next: *mut tenure_http_request,
 ) -> tenure_result {
-    /// What follows the first line of the request.
+    /// The request without its first line, which is the method, a space, the query and a newline.
     const AZURE_HEADERS: &str = azure::ACCOUNT_REQUEST
         .split_at(azure::ACCOUNT_METHOD.len() + azure::ACCOUNT_QUERY.len() + 2)
         .1;
+    /// The method and the path of a query that is not sent over HTTP.
+    const NO_TARGET: (&str, &str) = ("", "");
+
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (check, next) = unsafe { (open(settings)?, Place::at(next)?) };
         let Some(query) = check.query() else { return Ok(()) };
+
         let mut inline = [0; 64];
         let (target, headers, body) = match query {
-            Query::Redis(query) => (("", ""), "", joined(query.args(), &mut inline)),
-            Query::PostgresSettings => (("", ""), "", postgres::QUERY),
-            Query::PostgresBackend => (("", ""), "", "SELECT pg_backend_pid()"),
-            Query::Mysql(query) => (("", ""), "", query.text()),
+            Query::Redis(query) => (NO_TARGET, "", join_words(query.args(), &mut inline)),
+            Query::PostgresSettings => (NO_TARGET, "", postgres::QUERY),
+            Query::PostgresBackend => (NO_TARGET, "", "SELECT pg_backend_pid()"),
+            Query::Mysql(query) => (NO_TARGET, "", query.text()),
             Query::Etcd(query) => {
                 (("POST", query.path()), "Content-Type: application/json", query.body())
             }
             Query::Azure => ((azure::ACCOUNT_METHOD, azure::ACCOUNT_QUERY), AZURE_HEADERS, ""),
         };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         Err(unsafe { send(next, (buffer.cast(), capacity), target, &headers, &body) })
     })
 }
@@ -133,10 +141,11 @@ pub unsafe extern "C" fn tenure_settings_read_redis(
     used: *mut usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (check, received, used) =
             unsafe { (open(settings)?, bytes(received, received_length)?, Place::at(used)?) };
-        let (Some(Query::Redis(query)), Known::Redis(known)) = (check.query(), &mut check.known)
+        let (Some(Query::Redis(query)), StoreSettings::Redis(known)) =
+            (check.query(), &mut check.known)
         else {
             return Err(TENURE_ERROR_UNSUPPORTED);
         };
@@ -157,30 +166,35 @@ pub unsafe extern "C" fn tenure_settings_read_sql(
     answer: *const tenure_answer,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (check, given) = unsafe { (open(settings)?, read(answer)?) };
         let mut cells = [Cell::Null; 16];
         let given = tenure_answer { count: given.count.min(cells.len()), ..given };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let answer = unsafe { sql::answer(&given, &mut cells) }?;
         let row = if let Answer::Row(row) = answer { Some(row) } else { None };
         let failed = matches!(answer, Answer::Error(_));
         if failed && is_temporary(&given) {
             return Err(TENURE_AGAIN);
         }
+
         match (check.query(), &mut check.known, row) {
-            (Some(Query::PostgresSettings), Known::Postgres(known, _), Some(row)) => {
+            (Some(Query::PostgresSettings), StoreSettings::Postgres(known, _), Some(row)) => {
                 *known = postgres::Settings::read(row);
             }
-            (Some(Query::PostgresBackend), Known::Postgres(known, id), Some(row)) => {
+            (Some(Query::PostgresBackend), StoreSettings::Postgres(known, id), Some(row)) => {
                 *known = known.pinned(row.first().and_then(number) == Some(i64::from(*id)));
             }
-            (Some(Query::Mysql(query)), Known::Mysql(known), Some(row)) => known.row(query, row),
-            (Some(Query::Mysql(query)), Known::Mysql(known), None) if !failed => {
+            (Some(Query::Mysql(query)), StoreSettings::Mysql(known), Some(row)) => {
+                known.row(query, row)
+            }
+            (Some(Query::Mysql(query)), StoreSettings::Mysql(known), None) if !failed => {
                 known.finish(query);
                 check.advance();
             }
-            (Some(_), Known::Postgres(..) | Known::Mysql(_), None) => check.advance(),
+            (Some(_), StoreSettings::Postgres(..) | StoreSettings::Mysql(_), None) => {
+                check.advance()
+            }
             _ => return Err(TENURE_ERROR_UNSUPPORTED),
         }
         Ok(())
@@ -195,18 +209,18 @@ pub unsafe extern "C" fn tenure_settings_read_http(
     answer: *const tenure_http_answer,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (check, answer) = unsafe { (open(settings)?, answers(answer, 1).next()) };
         let answer = answer.ok_or(TENURE_ERROR_NULL)??;
         let temporary = matches!(answer.status, 401 | 408 | 429 | 500 | 502..);
         let revealed = match (check.query(), &mut check.known) {
-            (Some(Query::Etcd(query)), Known::Etcd(known)) => {
+            (Some(Query::Etcd(query)), StoreSettings::Etcd(known)) => {
                 // A learner, and some releases that deny access, answer with such a status.
                 let before = *known;
                 known.read(query, answer.body);
                 *known != before || known.concerns().any(etcd::SettingsIssue::is_unsafe)
             }
-            (Some(Query::Azure), Known::Azure(known)) => {
+            (Some(Query::Azure), StoreSettings::Azure(known)) => {
                 known.read_account(azure_blob::Answer::new(answer.status, answer.headers));
                 false
             }
@@ -229,11 +243,11 @@ pub unsafe extern "C" fn tenure_settings_sees_notices(
     settings: *mut tenure_settings,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let check = unsafe { open(settings) }?;
         match (check.query(), &mut check.known) {
-            (None, Known::Postgres(known, _)) => *known = known.sees_notices(true),
-            (Some(_), Known::Postgres(..)) => return Err(TENURE_INCOMPLETE),
+            (None, StoreSettings::Postgres(known, _)) => *known = known.sees_notices(true),
+            (Some(_), StoreSettings::Postgres(..)) => return Err(TENURE_INCOMPLETE),
             _ => return Err(TENURE_ERROR_UNSUPPORTED),
         }
         Ok(())
@@ -253,19 +267,22 @@ pub unsafe extern "C" fn tenure_settings_verdict(
     capacity: usize,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says; it is only read.
+        // SAFETY: the caller follows tenure.h, and the object is only read.
         let (check, refused) = unsafe { (open(settings.cast_mut())?, Place::at(refused)?) };
         if check.query().is_some() {
             return Err(TENURE_INCOMPLETE);
         }
-        // SAFETY: as the header says.
-        let text = unsafe { room(text.cast(), capacity) }?;
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        let text = unsafe { zeroed_buffer(text.cast(), capacity) }?;
         let (_, text) = text.split_last_mut().ok_or(TENURE_ERROR_BUFFER_TOO_SMALL)?;
-        let (mut text, mut any_unsafe) = (Text(text), false);
-        check.known.each_concern(|is_unsafe, _| any_unsafe |= is_unsafe);
-        check.known.each_concern(|is_unsafe, line| {
+        let mut text = Text(text);
+
+        let mut any_unsafe = false;
+        check.known.for_each_issue(|is_unsafe, _| any_unsafe |= is_unsafe);
+        // A refusal lists only the unsafe settings, without the warnings.
+        check.known.for_each_issue(|is_unsafe, line| {
             if is_unsafe == any_unsafe {
-                // What does not fit is cut off.
+                // A text that does not fit is truncated.
                 let _ = text.write_str(line).and_then(|()| text.write_str("\n"));
             }
         });
@@ -274,15 +291,17 @@ pub unsafe extern "C" fn tenure_settings_verdict(
     })
 }
 
+/// The progress of a check.
 #[derive(Debug)]
 pub(crate) struct Check {
-    known: Known,
+    known: StoreSettings,
     /// The index of the pending query.
-    at: usize,
+    query_index: usize,
 }
 
+/// The settings that the responses so far have revealed.
 #[derive(Debug)]
-enum Known {
+enum StoreSettings {
     Redis(redis::Settings),
     /// With the process ID that the server announced at login.
     Postgres(postgres::Settings, u32),
@@ -302,36 +321,40 @@ enum Query {
 }
 
 impl Check {
+    /// Returns the pending query, or `None` if all have been answered.
     fn query(&self) -> Option<Query> {
+        let index = self.query_index;
         match self.known {
-            Known::Redis(_) => redis::QUERIES.get(self.at).copied().map(Query::Redis),
-            Known::Postgres(..) => {
-                [Query::PostgresSettings, Query::PostgresBackend].get(self.at).copied()
+            StoreSettings::Redis(_) => redis::QUERIES.get(index).copied().map(Query::Redis),
+            StoreSettings::Postgres(..) => {
+                [Query::PostgresSettings, Query::PostgresBackend].get(index).copied()
             }
-            Known::Mysql(_) => mysql::Query::ALL.get(self.at).copied().map(Query::Mysql),
-            Known::Etcd(_) => etcd::Query::ALL.get(self.at).copied().map(Query::Etcd),
-            Known::Azure(_) => (self.at == 0).then_some(Query::Azure),
+            StoreSettings::Mysql(_) => mysql::Query::ALL.get(index).copied().map(Query::Mysql),
+            StoreSettings::Etcd(_) => etcd::Query::ALL.get(index).copied().map(Query::Etcd),
+            StoreSettings::Azure(_) => (index == 0).then_some(Query::Azure),
         }
     }
 
     /// Moves to the next query that the dialect needs.
     fn advance(&mut self) {
         loop {
-            self.at = self.at.saturating_add(1);
+            self.query_index = self.query_index.saturating_add(1);
             match (self.query(), &self.known) {
-                (Some(Query::Mysql(query)), Known::Mysql(known)) if !known.needs(query) => {}
-                (Some(Query::Etcd(query)), Known::Etcd(known)) if !known.needs(query) => {}
+                (Some(Query::Mysql(query)), StoreSettings::Mysql(known)) if !known.needs(query) => {
+                }
+                (Some(Query::Etcd(query)), StoreSettings::Etcd(known)) if !known.needs(query) => {}
                 _ => return,
             }
         }
     }
 }
 
-impl Known {
-    fn each_concern(&self, mut visit: impl FnMut(bool, &'static str)) {
+impl StoreSettings {
+    /// Calls `visit` for each issue with the settings, with whether it is unsafe and its text.
+    fn for_each_issue(&self, mut visit: impl FnMut(bool, &'static str)) {
         macro_rules! each {
             ($known:expr) => {
-                $known.concerns().for_each(|concern| visit(concern.is_unsafe(), concern.text()))
+                $known.concerns().for_each(|issue| visit(issue.is_unsafe(), issue.text()))
             };
         }
         match self {
@@ -344,12 +367,14 @@ impl Known {
     }
 }
 
-/// Whether an error says nothing about the query: a broken connection, a conflict, a lack of
+/// Returns whether an error is unrelated to the query: a broken connection, a conflict, a lack of
 /// resources, a cancellation, or an error of the client library.
 fn is_temporary(error: &tenure_answer) -> bool {
+    // The first two characters of an SQLSTATE are its class.
     let [first, second, ..] = error.state.map(|letter| letter.to_ne_bytes()).map(|[byte]| byte);
+    let mysql_client_errors = 2000..3000;
     matches!(&[first, second], b"\0\0" | b"08" | b"40" | b"53" | b"55" | b"57" | b"70")
-        || (2000..3000).contains(&error.number)
+        || mysql_client_errors.contains(&error.number)
 }
 
 fn number(cell: &Cell<'_>) -> Option<i64> {
@@ -360,9 +385,13 @@ fn number(cell: &Cell<'_>) -> Option<i64> {
     str::from_utf8(digits).ok()?.parse().ok()
 }
 
-/// Joins the words with spaces.
-fn joined<'b>(words: &[&str], buffer: &'b mut [u8]) -> &'b str {
+/// Joins the words with spaces in `buffer`, and returns the result.
+fn join_words<'b>(words: &[&str], buffer: &'b mut [u8]) -> &'b str {
     let letters = words.iter().flat_map(|word| b" ".iter().chain(word.as_bytes())).skip(1);
-    let length = buffer.iter_mut().zip(letters).map(|(place, letter)| *place = *letter).count();
+    let mut length = 0;
+    for (slot, letter) in buffer.iter_mut().zip(letters) {
+        *slot = *letter;
+        length += 1;
+    }
     buffer.get(..length).and_then(|text| str::from_utf8(text).ok()).unwrap_or_default()
 }

@@ -1,3 +1,5 @@
+//! Fences for readers and writers: the C functions of the core's `SharedFence`.
+
 use tenure_core::{ReadNote, ReadToken, SharedFence, Token};
 
 use crate::{
@@ -16,7 +18,7 @@ pub struct tenure_shared_fence {
 }
 
 impl Opaque for tenure_shared_fence {
-    type Inside = SharedFence;
+    type Inner = SharedFence;
 
     const MARK: u64 = u64::from_be_bytes(*b"tnrShFen");
 }
@@ -40,13 +42,13 @@ pub unsafe extern "C" fn tenure_shared_fence_init(
     state: *const tenure_shared_fence_state,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let state = unsafe { read(state) }?;
-        let optional = |number| (number != 0).then(|| token(number)).transpose();
-        let written = optional(state.written)?;
-        let note = optional(state.read_at)?.map(|at| ReadNote { at, written });
-        // SAFETY: as the header says.
-        unsafe { init(fence, SharedFence::restored(optional(state.highest)?, note)) }
+        let written = optional_token(state.written)?;
+        let note = optional_token(state.read_at)?.map(|at| ReadNote { at, written });
+        let highest = optional_token(state.highest)?;
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        unsafe { init(fence, SharedFence::restored(highest, note)) }
     })
 }
 
@@ -57,7 +59,7 @@ pub unsafe extern "C" fn tenure_shared_fence_install(
     fence: *mut tenure_shared_fence,
     offered: u64,
 ) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| Ok(unsafe { open(fence) }?.install(token(offered)?)?))
 }
 
@@ -68,7 +70,7 @@ pub unsafe extern "C" fn tenure_shared_fence_admit(
     fence: *mut tenure_shared_fence,
     offered: u64,
 ) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| Ok(unsafe { open(fence) }?.admit(token(offered)?)?))
 }
 
@@ -79,7 +81,7 @@ pub unsafe extern "C" fn tenure_shared_fence_install_read(
     fence: *mut tenure_shared_fence,
     read_token: u64,
 ) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| Ok(unsafe { open(fence) }?.install_read(reader(read_token)?)?))
 }
 
@@ -90,7 +92,7 @@ pub unsafe extern "C" fn tenure_shared_fence_admit_read(
     fence: *const tenure_shared_fence,
     read_token: u64,
 ) -> tenure_result {
-    // SAFETY: as the header says; it is only read.
+    // SAFETY: the caller follows tenure.h, and the object is only read.
     call(|| Ok(unsafe { open(fence.cast_mut()) }?.admit_read(reader(read_token)?)?))
 }
 
@@ -101,7 +103,7 @@ pub unsafe extern "C" fn tenure_shared_fence_save(
     state: *mut tenure_shared_fence_state,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says; the fence is only read.
+        // SAFETY: the caller follows tenure.h, and the fence is only read.
         let (place, fence) = unsafe { (Place::at(state)?, *open(fence.cast_mut())?) };
         place.put(tenure_shared_fence_state {
             highest: fence.highest().map_or(0, Token::get),
@@ -110,6 +112,11 @@ pub unsafe extern "C" fn tenure_shared_fence_save(
         });
         Ok(())
     })
+}
+
+/// Converts a stored token, where 0 means that there is none.
+fn optional_token(number: u64) -> Result<Option<Token>, tenure_result> {
+    if number == 0 { Ok(None) } else { token(number).map(Some) }
 }
 
 fn reader(number: u64) -> Result<ReadToken, tenure_result> {

@@ -1,3 +1,5 @@
+//! The statements and responses that the SQL stores share.
+
 use core::ffi::c_char;
 
 use tenure_answer_kind::*;
@@ -93,12 +95,14 @@ kinds!(tenure_answer_kind { TENURE_ANSWER_ROW, TENURE_ANSWER_NO_ROW, TENURE_ANSW
 const NULL: tenure_value =
     tenure_value { kind: 0, integer: 0, bytes: core::ptr::null(), length: 0 };
 
-/// Writes the statement where C wants it, or that there is nothing to send. `text` finds its text as C has
-/// it; `lock` is C's, and stays where it is.
-pub(crate) fn put(
+/// Writes the step's statement to `place`, or an empty one if there is nothing to send.
+///
+/// `c_text` returns the NUL-terminated copy of a statement's text. A parameter that is the name
+/// `lock` points to the caller's memory. All other bytes are copied into the statement's storage.
+pub(crate) fn write_statement(
     place: Place<tenure_statement>,
     step: Step<'_, Reply>,
-    text: fn(&str) -> *const c_char,
+    c_text: fn(&str) -> *const c_char,
     lock: &[u8],
 ) -> Result<(), tenure_result> {
     let statement = match step {
@@ -108,11 +112,16 @@ pub(crate) fn put(
             None
         }
     };
-    let text = statement.as_ref().map_or(core::ptr::null(), |statement| text(statement.text()));
-    let (mut values, mut storage, mut count, mut used) = ([NULL; TENURE_VALUES], [0; 80], 0, 0);
-    for (value, given) in values.iter_mut().zip(statement.iter().flat_map(|one| one.values())) {
+    let text = statement.as_ref().map_or(core::ptr::null(), |statement| c_text(statement.text()));
+
+    let mut values = [NULL; TENURE_VALUES];
+    let mut count = 0;
+    let mut storage = [0; 80];
+    let mut used = 0;
+    let parameters = statement.iter().flat_map(|statement| statement.values());
+    for (value, parameter) in values.iter_mut().zip(parameters) {
         count += 1;
-        let (kind, bytes) = match given {
+        let (kind, bytes) = match parameter {
             sql::Value::Integer(integer) => {
                 *value = tenure_value { kind: TENURE_VALUE_INTEGER as u32, integer, ..NULL };
                 continue;
@@ -121,40 +130,44 @@ pub(crate) fn put(
             sql::Value::Bytes(bytes) => (TENURE_VALUE_BYTES, bytes),
             _ => continue,
         };
-        let (kind, length) = (kind as u32, bytes.len());
+        let kind = kind as u32;
+        let length = bytes.len();
         let bytes = if !bytes.is_empty() && core::ptr::eq(bytes, lock) {
             lock.as_ptr().cast()
         } else {
-            // A key of 32 bytes, a nonce of 16, or a name of none: NULL would be another value.
-            let free = storage.iter_mut().skip(used);
-            free.zip(bytes).for_each(|(place, byte)| *place = *byte);
+            // This is a 32-byte key, a 16-byte nonce or an empty name. Even the empty name needs an
+            // address, because a client library would send a NULL pointer as SQL's NULL.
+            for (slot, byte) in storage.iter_mut().skip(used).zip(bytes) {
+                *slot = *byte;
+            }
             let bytes = place.storage(used);
             used += length;
             bytes
         };
         *value = tenure_value { kind, bytes, length, ..NULL };
     }
+
     debug_assert!(used <= storage.len(), "a value was cut off");
     place.put(tenure_statement { text, values, count, storage });
     Ok(())
 }
 
 impl Place<tenure_statement> {
-    /// Where the byte at `offset` of its storage will be.
+    /// Returns the address that byte `offset` of the storage has in the caller's statement.
     fn storage(&self, offset: usize) -> *const c_char {
         let storage = core::mem::offset_of!(tenure_statement, storage);
         self.pointer().cast::<c_char>().wrapping_add(storage + offset)
     }
 }
 
-/// Room for the most cells that a dialect reads.
+/// A buffer for the longest row that a dialect reads.
 pub(crate) const NO_CELLS: [Cell<'static>; 4] = [Cell::Null; 4];
 
-/// Reads what C says that the store said.
+/// Converts the store's response from its C form. A row's columns are stored in `cells`.
 ///
 /// # Safety
 ///
-/// The answer is as the header says.
+/// The pointers in `answer` follow the rules in tenure.h.
 pub(crate) unsafe fn answer<'c>(
     answer: &tenure_answer,
     cells: &'c mut [Cell<'c>],
@@ -166,14 +179,14 @@ pub(crate) unsafe fn answer<'c>(
         }
         TENURE_ANSWER_ROW => {
             let row = cells.get_mut(..answer.count).ok_or(TENURE_ERROR_LENGTH)?;
-            for (at, cell) in row.iter_mut().enumerate() {
-                // SAFETY: the caller's.
-                let value = unsafe { crate::boundary::read(answer.cells.wrapping_add(at)) }?;
+            for (index, cell) in row.iter_mut().enumerate() {
+                // SAFETY: guaranteed by the caller.
+                let value = unsafe { crate::boundary::read(answer.cells.wrapping_add(index)) }?;
                 *cell = match tenure_value_kind::read(value.kind)? {
                     TENURE_VALUE_NULL => Cell::Null,
                     TENURE_VALUE_INTEGER => Cell::Integer(value.integer),
                     TENURE_VALUE_BYTES | TENURE_VALUE_TEXT => {
-                        // SAFETY: the caller's.
+                        // SAFETY: guaranteed by the caller.
                         Cell::Text(unsafe { bytes(value.bytes.cast(), value.length) }?)
                     }
                 };
@@ -183,31 +196,33 @@ pub(crate) unsafe fn answer<'c>(
     })
 }
 
-/// The texts of a dialect, each ended by 0.
-macro_rules! texts {
-    ($name:ident = $texts:expr, $($at:literal),+) => {
+/// Defines the function `$name`, which maps each of a dialect's statements to a static,
+/// NUL-terminated copy. The macro must be given every index of `$texts`.
+macro_rules! c_texts {
+    ($name:ident = $texts:expr, $($index:literal),+) => {
         fn $name(text: &str) -> *const core::ffi::c_char {
-            let all: &[(&str, &'static [u8])] = &[$({
-                const TEXT: &str = $texts[$at];
-                static ENDED: [u8; TEXT.len() + 1] = crate::sql::ended(TEXT);
-                (TEXT, &ENDED)
+            let copies: &[(&str, &'static [u8])] = &[$({
+                const TEXT: &str = $texts[$index];
+                static C_STRING: [u8; TEXT.len() + 1] = crate::sql::nul_terminated(TEXT);
+                (TEXT, &C_STRING)
             }),+];
-            let found = all.iter().find(|(one, _)| *one == text);
-            found.map_or(core::ptr::null(), |(_, ended)| ended.as_ptr().cast())
+            let found = copies.iter().find(|(original, _)| *original == text);
+            found.map_or(core::ptr::null(), |(_, copy)| copy.as_ptr().cast())
         }
     };
 }
-pub(crate) use texts;
+pub(crate) use c_texts;
 
-pub(crate) const fn ended<const N: usize>(text: &str) -> [u8; N] {
-    let mut ended = [0; N];
-    ended.split_at_mut(text.len()).0.copy_from_slice(text.as_bytes());
-    ended
+/// Copies `text` into an array and appends a NUL. `N` must exceed the text's length.
+pub(crate) const fn nul_terminated<const N: usize>(text: &str) -> [u8; N] {
+    let mut copy = [0; N];
+    copy.split_at_mut(text.len()).0.copy_from_slice(text.as_bytes());
+    copy
 }
 
 impl From<DialectError> for tenure_result {
-    fn from(trouble: DialectError) -> Self {
-        match trouble {
+    fn from(error: DialectError) -> Self {
+        match error {
             DialectError::NameTooLong => TENURE_ERROR_NAME,
             DialectError::TermOutOfRange => TENURE_ERROR_TERM,
             DialectError::Garbled => TENURE_ERROR_MALFORMED,

@@ -1,13 +1,15 @@
+//! Time limits: the C functions of the core's `TimeLimit`.
+
 use core::time::Duration;
 
 use tenure_core::{Basis, Event, Instant, LeaseConfig, TimeLimit};
 
 use crate::{
     boundary::{Place, call, read},
-    input::{kinds, known, token},
+    input::{kinds, token, unless_never},
     opaque::{Opaque, init, open},
     output::{
-        basis_of,
+        split_basis,
         tenure_basis::{self, *},
         tenure_event,
         tenure_event_kind::{self, *},
@@ -26,8 +28,8 @@ pub struct tenure_time_limit {
 }
 
 impl Opaque for tenure_time_limit {
-    /// With the generation of the lease that it limits.
-    type Inside = (TimeLimit, u32);
+    /// The limit, and the generation of the lease that it applies to.
+    type Inner = (TimeLimit, u32);
 
     const MARK: u64 = u64::from_be_bytes(*b"tnrLimit");
 }
@@ -56,13 +58,14 @@ pub unsafe extern "C" fn tenure_time_limit_init(
     at_most: u64,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let config = unsafe { read(config) }?;
-        let grace = known(config.grace).map(Duration::from_micros);
-        let new =
-            TimeLimit::new(Duration::from_micros(at_most), grace, &LeaseConfig::try_from(config)?);
-        // SAFETY: as the header says.
-        unsafe { init(limit, (new.or(Err(TENURE_ERROR_NO_SUCH_VALUE))?, 0)) }
+        let grace = unless_never(config.grace).map(Duration::from_micros);
+        let at_most = Duration::from_micros(at_most);
+        let time_limit = TimeLimit::new(at_most, grace, &LeaseConfig::try_from(config)?)
+            .or(Err(TENURE_ERROR_NO_SUCH_VALUE))?;
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        unsafe { init(limit, (time_limit, 0)) }
     })
 }
 
@@ -76,11 +79,11 @@ pub unsafe extern "C" fn tenure_time_limit_filter(
     event: *mut tenure_event,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (given, place) = unsafe { (read(event)?, Place::at(event)?) };
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (limit, generation) = unsafe { open(limit) }?;
-        let basis = || basis(given.basis, given.until, given.last_ok);
+        let basis = || join_basis(given.basis, given.until, given.last_ok);
         let event = match tenure_event_kind::read(given.kind)? {
             TENURE_EVENT_ACQUIRED => {
                 Event::Acquired { token: token(given.token)?, basis: basis()? }
@@ -97,10 +100,12 @@ pub unsafe extern "C" fn tenure_time_limit_filter(
             | TENURE_EVENT_CLOSED
             | TENURE_EVENT_LEADER_CHANGED => return Ok(()),
         };
+
         *generation = given.generation;
-        let passed = limit.filter(Instant::from_micros(now), event);
-        let numbered = |event: Event| tenure_event { generation: given.generation, ..event.into() };
-        place.put(passed.map(numbered).unwrap_or_default());
+        place.put(match limit.filter(Instant::from_micros(now), event) {
+            Some(event) => tenure_event { generation: given.generation, ..event.into() },
+            None => tenure_event::default(),
+        });
         Ok(())
     })
 }
@@ -115,7 +120,7 @@ pub unsafe extern "C" fn tenure_time_limit_poll(
     output: *mut tenure_output,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (place, (limit, generation)) = unsafe { (Place::at(output)?, open(limit)?) };
         place.put(match limit.poll(Instant::from_micros(now)) {
             Some(event) => tenure_output::event(*generation, event),
@@ -134,15 +139,16 @@ pub unsafe extern "C" fn tenure_time_limit_held(
     held: *mut tenure_held,
 ) -> tenure_result {
     call(|| {
-        // SAFETY: as the header says.
+        // SAFETY: the caller follows the pointer rules in tenure.h.
         let (given, place) = unsafe { (read(held)?, Place::at(held)?) };
-        // SAFETY: as the header says; it is only read.
+        // SAFETY: the caller follows tenure.h, and the object is only read.
         let (limit, _) = unsafe { open(limit.cast_mut()) }?;
-        let basis = limit.cap(basis(given.basis, given.until, given.last_ok)?);
+        let basis = limit.cap(join_basis(given.basis, given.until, given.last_ok)?);
         if limit.end() <= Instant::from_micros(now) {
             return Err(TENURE_NOT_HELD);
         }
-        place.put(tenure_held { until: basis_of(basis).1, ..given });
+        let (_, until, _) = split_basis(basis);
+        place.put(tenure_held { until, ..given });
         Ok(())
     })
 }
@@ -154,7 +160,7 @@ pub unsafe extern "C" fn tenure_time_limit_pause(
     limit: *mut tenure_time_limit,
     now: u64,
 ) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| unsafe { open(limit) }.map(|(limit, _)| limit.pause(Instant::from_micros(now))))
 }
 
@@ -165,18 +171,19 @@ pub unsafe extern "C" fn tenure_time_limit_start(
     limit: *mut tenure_time_limit,
     now: u64,
 ) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| unsafe { open(limit) }.map(|(limit, _)| limit.start(Instant::from_micros(now))))
 }
 
 /// Ends the limit, so that it reports nothing more. Call it when you pass TENURE_INPUT_RELEASE.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_time_limit_cancel(limit: *mut tenure_time_limit) -> tenure_result {
-    // SAFETY: as the header says.
+    // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| unsafe { open(limit) }.map(|(limit, _)| limit.cancel()))
 }
 
-fn basis(kind: u32, until: u64, last_ok: u64) -> Result<Basis, tenure_result> {
+/// Builds a basis from its C fields. This is the inverse of [`split_basis`].
+fn join_basis(kind: u32, until: u64, last_ok: u64) -> Result<Basis, tenure_result> {
     Ok(match tenure_basis::read(kind)? {
         TENURE_BASIS_TERM => Basis::Term { until: Instant::from_micros(until) },
         TENURE_BASIS_SESSION => Basis::Session { last_ok: Instant::from_micros(last_ok) },

@@ -1,4 +1,4 @@
-//! include/tenure.h says what the library does, and goes on saying it.
+//! Checks that include/tenure.h matches the library and stays compatible with earlier releases.
 
 use tenure_c::{
     TENURE_ABI_VERSION, TENURE_VERSION_MAJOR, TENURE_VERSION_MINOR, TENURE_VERSION_PATCH,
@@ -8,17 +8,17 @@ use tenure_c::{
 use crate::abi;
 
 #[test]
-fn the_header_is_that_of_the_source() {
-    abi::is_generated("include/tenure.h");
+fn header_matches_the_source() {
+    abi::assert_up_to_date("include/tenure.h");
 }
 
 #[test]
-fn what_is_declared_stays() {
-    abi::keeps_the_releases("tenure.h");
+fn header_keeps_released_declarations() {
+    abi::assert_compatible_with_releases("tenure.h");
 }
 
 #[test]
-fn the_version_is_that_of_the_crate() {
+fn header_version_matches_the_crate() {
     let version = [TENURE_VERSION_MAJOR, TENURE_VERSION_MINOR, TENURE_VERSION_PATCH];
     assert_eq!(version.map(|part| part.to_string()).join("."), env!("CARGO_PKG_VERSION"));
     let [_, major, minor, patch] = tenure_version().to_be_bytes().map(u32::from);

@@ -1,4 +1,4 @@
-//! The names and settings of `tenure_redis_lock`, on a virtual clock that stays at 0.
+//! Tests the names and settings of `tenure_redis_lock`, on a virtual clock that stays at 0.
 
 use std::{mem, ptr::null};
 
@@ -33,17 +33,22 @@ impl Lock {
     }
 
     fn init(&mut self, ttl: u64, password: &str) -> tenure_result {
-        let (name, none, text, size) =
-            (c"a".as_ptr(), null(), password.as_ptr().cast(), password.len());
-        call!(tenure_redis_lock_init(self, name, 1, ttl, 0, none, 0, text, size, 0, none, 0, 0))
+        let name = c"a".as_ptr();
+        let text = password.as_ptr().cast();
+        let size = password.len();
+        // No grace period, user, database, prefix or clock tokens.
+        call!(tenure_redis_lock_init(self, name, 1, ttl, 0, null(), 0, text, size, 0, null(), 0, 0))
     }
 
     fn set_drift(&mut self, ppm: u32) -> tenure_result {
         call!(tenure_redis_lock_set_drift(self, ppm))
     }
 
+    /// Starts to acquire the lock `name`, without a timeout.
     fn start(&mut self, name: &str) -> tenure_result {
-        let (text, size, entropy) = (name.as_ptr().cast(), name.len(), [1; 16]);
+        let text = name.as_ptr().cast();
+        let size = name.len();
+        let entropy = [1; 16];
         call!(tenure_redis_lock_acquire_named(self, 0, text, size, entropy.as_ptr(), TENURE_NEVER))
     }
 
@@ -60,21 +65,24 @@ impl Lock {
 
     /// Answers each script with `reply`, and returns the `until` of the action `wanted`.
     fn run_until(&mut self, wanted: tenure_action, reply: &str) -> u64 {
-        let (mut buffer, mut input) = ([0; TENURE_ACTION_BUFFER], Vec::new());
-        let (mut action, mut value, mut until) = (0, 0, 0);
+        let mut buffer = [0; TENURE_ACTION_BUFFER];
+        let mut input = Vec::new();
+        let mut action = 0;
+        let mut value = 0;
+        let mut until = 0;
         while action != wanted as u32 {
             assert_ne!(action, TENURE_ACTION_WAIT as u32, "{:?}", self.sent);
-            let (bytes, size) = (buffer.as_mut_ptr(), buffer.len());
             let result = call!(tenure_redis_lock_poll(
                 self,
                 0,
-                bytes,
-                size,
+                buffer.as_mut_ptr(),
+                buffer.len(),
                 &mut action,
                 &mut value,
                 &mut until
             ));
             assert_eq!(result, TENURE_OK);
+
             if action == TENURE_ACTION_CONNECT as u32 {
                 self.connection += 1;
                 call!(tenure_redis_lock_connected(self, 0, self.connection));
@@ -82,12 +90,14 @@ impl Lock {
                 input.extend(&buffer[..value as usize]);
             } else if action == TENURE_ACTION_WAIT as u32 && !input.is_empty() {
                 self.answer(&mem::take(&mut input), reply);
+                // This wait has been answered, so it does not count as reaching `wanted`.
                 action = 0;
             }
         }
         until
     }
 
+    /// Records each command in `input`. Answers a script with `reply`, and anything else with OK.
     fn answer(&mut self, mut input: &[u8], reply: &str) {
         while let Some((Value::Array(words), length)) = resp::decode(input).unwrap() {
             let words: Vec<_> = words.iter().filter_map(|word| word.as_text()).collect();
@@ -106,7 +116,7 @@ impl Lock {
 }
 
 #[test]
-fn the_drift_bound_moves_the_deadline_and_a_refused_one_changes_nothing() {
+fn drift_moves_the_deadline_unless_refused() {
     let mut lock = Lock::new();
     assert_eq!(lock.set_drift(21_000), TENURE_OK);
     assert_eq!(lock.set_drift(500_000), TENURE_ERROR_NO_ROOM_TO_RENEW);
@@ -116,7 +126,7 @@ fn the_drift_bound_moves_the_deadline_and_a_refused_one_changes_nothing() {
 }
 
 #[test]
-fn another_name_costs_two_requests_and_is_refused_until_the_last_has_finished() {
+fn named_acquire_costs_two_requests_and_needs_an_idle_lock() {
     let mut lock = Lock::new();
     lock.acquire();
     lock.release();
@@ -137,7 +147,8 @@ fn another_name_costs_two_requests_and_is_refused_until_the_last_has_finished() 
 
 #[test]
 fn a_borrowed_password_of_any_length_applies_to_the_next_connection() {
-    let (token, mut lock) = ("t".repeat(70_000), Lock::new());
+    let token = "t".repeat(70_000);
+    let mut lock = Lock::new();
     assert_eq!(lock.init(TTL, &token[..256]), TENURE_OK);
     lock.acquire();
     let text = token.as_ptr().cast();

@@ -1,4 +1,4 @@
-//! The check of a server's settings, through the C API.
+//! Tests the check of a server's settings through the C API.
 #![allow(
     clippy::unwrap_used,
     clippy::undocumented_unsafe_blocks,
@@ -9,32 +9,50 @@ use std::{ffi::CStr, mem::zeroed};
 
 use tenure_c::{tenure_answer_kind::*, tenure_result::*, tenure_store_kind::*, *};
 
-/// Runs a check in which `respond` is given each query's path and body. Returns the verdict.
+const BUFFER_SIZE: usize = 4096;
+
+/// The connection ID that each check starts with. It is also the backend's PID in the replies.
+const CONNECTION_ID: u32 = 7;
+
+/// More queries than any check sends, including repeats.
+const MAX_QUERIES: usize = 16;
+
+/// Runs a check, and passes each query's path and body to `respond`. Returns whether the server was
+/// refused, and the text of the verdict.
 fn check(
     store: tenure_store_kind,
     mut respond: impl FnMut(&mut tenure_settings, &str),
 ) -> (bool, String) {
-    let (mut buffer, mut refused) = ([0; 4096], 2);
+    let mut buffer = [0; BUFFER_SIZE];
     let text = buffer.as_mut_ptr();
+    // Neither 0 nor 1, which are the values that a verdict writes.
+    let mut refused = 2;
     unsafe {
-        let (mut settings, mut next) = (zeroed(), zeroed());
-        assert_eq!(tenure_settings_init(&raw mut settings, store as u32, 7), TENURE_OK);
-        for _ in 0..16 {
-            let result = tenure_settings_next(&raw mut settings, text, 4096, &raw mut next);
+        let mut settings = zeroed();
+        let mut next = zeroed();
+        assert_eq!(tenure_settings_init(&raw mut settings, store as u32, CONNECTION_ID), TENURE_OK);
+
+        for _ in 0..MAX_QUERIES {
+            let result = tenure_settings_next(&raw mut settings, text, BUFFER_SIZE, &raw mut next);
             if result == TENURE_OK {
                 break;
             }
             assert_eq!(result, TENURE_AGAIN);
+
             let headers = CStr::from_ptr(next.headers).to_str().unwrap();
             let is_cacheable = [c"GET", c"HEAD"].contains(&CStr::from_ptr(next.method));
             assert_eq!(headers.contains("Cache-Control: no-cache\r\n"), is_cacheable, "{headers}");
+
             let query = [next.path, next.body].map(|part| CStr::from_ptr(part).to_str().unwrap());
             let query = query.concat();
-            let early = tenure_settings_verdict(&raw const settings, &raw mut refused, text, 4096);
+            let early =
+                tenure_settings_verdict(&raw const settings, &raw mut refused, text, BUFFER_SIZE);
             assert_eq!(early, TENURE_INCOMPLETE);
             respond(&mut settings, &query);
         }
-        let result = tenure_settings_verdict(&raw const settings, &raw mut refused, text, 4096);
+
+        let result =
+            tenure_settings_verdict(&raw const settings, &raw mut refused, text, BUFFER_SIZE);
         assert_eq!(result, TENURE_OK);
         (refused == 1, CStr::from_ptr(text).to_str().unwrap().to_owned())
     }
@@ -65,8 +83,9 @@ fn rows(settings: &mut tenure_settings, rows: &[&[&str]]) {
     let mut answer: tenure_answer = unsafe { zeroed() };
     for row in rows {
         let cells: Vec<_> = row.iter().map(cell).collect();
-        (answer.kind, answer.cells, answer.count) =
-            (TENURE_ANSWER_ROW as u32, cells.as_ptr(), cells.len());
+        answer.kind = TENURE_ANSWER_ROW as u32;
+        answer.cells = cells.as_ptr();
+        answer.count = cells.len();
         assert_eq!(unsafe { tenure_settings_read_sql(settings, &raw const answer) }, TENURE_OK);
     }
     answer.kind = TENURE_ANSWER_NO_ROW as u32;
@@ -136,6 +155,7 @@ fn synchronous_standbys_need_a_program_that_sees_notices() {
         text.contains("notices do not reach")
     };
     assert_eq!([is_warned(false), is_warned(true)], [true, false]);
+
     let routines = [c"SyncRepWaitForLSN", c"exec_stmt_raise", c""];
     let verdicts = routines
         .map(|name| unsafe { tenure_postgres_is_unreplicated(name.as_ptr(), name.count_bytes()) });

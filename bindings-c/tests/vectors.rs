@@ -1,5 +1,8 @@
-//! The recorded traces give the same bytes through the C functions (S30). What goes in is filled in as a
-//! C program would, and what comes out is read field by field, so nothing may be lost on the way.
+//! Checks that the recorded traces produce the same bytes through the C functions (S30).
+//!
+//! The inputs are filled in and the outputs are read field by field, as a C program would, so the
+//! test fails if a conversion loses anything. The literal numbers are the values of the header's
+//! enums, which must never change.
 #![allow(
     missing_docs,
     clippy::undocumented_unsafe_blocks,
@@ -19,7 +22,7 @@ use tenure_core::{
 use tenure_vectors::{Machine, replay_by};
 
 #[test]
-fn every_trace_says_the_same_through_c() {
+fn traces_replay_identically_through_c() {
     let vectors = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/vectors");
     for (folder, count) in [("lease", 50), ("quorum", 20)] {
         let traces: Vec<_> = fs::read_dir(vectors.join(folder)).unwrap().collect();
@@ -70,7 +73,7 @@ impl Machine for CLease {
     }
 
     fn held(&self, _: Instant) -> Option<Held> {
-        unreachable!("a replay does not ask")
+        unreachable!("a replay never calls `held`")
     }
 }
 
@@ -116,11 +119,12 @@ impl<const N: u32> Machine for CQuorum<N> {
     }
 
     fn held(&self, _: Instant) -> Option<Held> {
-        unreachable!("a replay does not ask")
+        unreachable!("a replay never calls `held`")
     }
 }
 
-/// Some traces have spans that no number of microseconds holds. They are long, but not "never".
+/// Converts a duration for C. Some traces have durations that overflow, and these saturate just
+/// below `TENURE_NEVER`.
 fn micros(span: Duration) -> u64 {
     span.as_micros().min(u128::from(TENURE_NEVER - 1)) as u64
 }
@@ -133,7 +137,8 @@ fn instant(micros: u64) -> Option<Instant> {
     (micros != TENURE_NEVER).then(|| Instant::from_micros(micros))
 }
 
-/// As postcard writes a configuration: the only way to tell the quantum from the margin.
+/// A `LeaseConfig` as postcard serialises it. Only this form shows the quantum and the margin
+/// apart.
 type Settings = (
     Duration,
     Option<Duration>,
@@ -219,8 +224,11 @@ fn failed(op: OpId, failure: Failure) -> tenure_input {
         Failure::Refused { permanent, retry_after } => (3, permanent, retry_after),
         other => panic!("{other:?}"),
     };
-    let (permanent, retry_after) = (permanent.into(), maybe_micros(retry_after));
-    let failure = tenure_failure { kind, permanent, retry_after };
+    let failure = tenure_failure {
+        kind,
+        permanent: permanent.into(),
+        retry_after: maybe_micros(retry_after),
+    };
     tenure_input { kind: 4, op: c_op(op), failure, ..tenure_input::default() }
 }
 
@@ -361,7 +369,8 @@ fn request_kind(request: tenure_request) -> RequestKind {
 
 fn node_request(request: tenure_request) -> NodeRequest {
     let nonce = Nonce::from_bytes(request.nonce);
-    let (term, token) = (Duration::from_micros(request.term), Token::new(request.token));
+    let term = Duration::from_micros(request.term);
+    let token = Token::new(request.token);
     match request.kind {
         4 => NodeRequest::Renew { nonce, term },
         5 => NodeRequest::Release { nonce },

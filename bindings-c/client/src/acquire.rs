@@ -1,3 +1,5 @@
+//! The functions that acquire one lock or several, and the wait that all acquires share.
+
 use std::{
     collections::BTreeMap,
     ffi::c_char,
@@ -137,7 +139,8 @@ impl tenure_client_member {
 /// A wait for a lease, which a thread or the dispatcher can perform.
 pub(crate) type Acquiring = Pending<'static, Result<tenure_client_lease>>;
 
-/// What is in the way of each lock of a call, in the order in which they are acquired.
+/// For each lock of a call, a function that returns the holder or the failure that blocks it. The
+/// keys are the locks' names, which sort in the order in which the locks are acquired.
 type Obstacles =
     BTreeMap<Vec<u8>, Box<dyn Fn() -> Option<std::result::Result<Contended, StoreError>> + Send>>;
 
@@ -169,17 +172,20 @@ impl Attempt {
         }
     }
 
+    /// Builds one lock of the call, with callbacks that record its progress and its failures.
     pub(crate) fn lock(&mut self, settings: &Settings<'_>, name: &[u8]) -> Result<Lock> {
         let failure = self.failure.clone();
-        let (reached, own) = (Arc::clone(&self.reached), name.to_vec());
-        let reach = move || locked(&reached).clone_from(&own);
-        let contended = reach.clone();
-        let builder = settings.builder(name).on_contended(move |_| contended());
+        let reached = Arc::clone(&self.reached);
+        let own_name = name.to_vec();
+        let mark_reached = move || locked(&reached).clone_from(&own_name);
+        let on_contended = mark_reached.clone();
+        let builder = settings.builder(name).on_contended(move |_| on_contended());
         let builder = builder.on_failure(move |error| {
-            reach();
+            mark_reached();
             failure.record(error);
         });
         let lock = builder.build()?;
+
         self.obstacles.insert(name.to_vec(), Box::new(lock.as_async().track_obstacle()));
         self.grace = lock.config().grace();
         self.attempt_timeout = lock.config().attempt_timeout();
@@ -207,7 +213,7 @@ impl Attempt {
     }
 }
 
-/// Returns the first obstacle from the lock that the call has `reached` on.
+/// Describes the first obstacle, searching from the lock that the call has `reached`.
 fn explain(obstacles: &Obstacles, reached: Vec<u8>) -> Error {
     match obstacles.range(reached..).find_map(|(_, obstacle)| obstacle()) {
         Some(Ok(holder)) => AcquireError::Busy(holder).into(),

@@ -1,3 +1,5 @@
+//! Operators' requests: the status of a lock, lists of locks, and breaking a lock.
+
 use std::ffi::c_char;
 
 use tenure::{

@@ -1,3 +1,5 @@
+//! Cancels waits from another thread.
+
 use std::sync::{Arc, Mutex};
 
 use tenure::CancellationToken;

@@ -24,12 +24,10 @@ impl LastFailure {
 
     /// Returns a clause for the end of a message, or nothing if no request has failed.
     fn clause(&self) -> String {
-        locked(&self.0).as_ref().map_or_else(String::new, |(when, error)| {
-            format!(
-                " (a request failed {:.1} s ago: {error})",
-                now().saturating_since(*when).as_secs_f64()
-            )
-        })
+        let failure = locked(&self.0);
+        let Some((when, error)) = failure.as_ref() else { return String::new() };
+        let seconds = now().saturating_since(*when).as_secs_f64();
+        format!(" (a request failed {seconds:.1} s ago: {error})")
     }
 }
 
@@ -44,7 +42,7 @@ pub(crate) struct Causes {
 impl Causes {
     /// Starts at the grant, and forgets the failures of the wait.
     pub(crate) fn new(failure: LastFailure, at_most: Option<Duration>, grace: Duration) -> Self {
-        locked(&failure.0).take();
+        *locked(&failure.0) = None;
         // Half a grace period early, because the grant reaches the caller with a delay.
         let warning = at_most.map(|limit| limit.saturating_sub(grace + grace / 2));
         Self { failure, limit_warning: warning.and_then(|delay| now().checked_add(delay)) }
@@ -56,7 +54,8 @@ impl Causes {
         } else {
             "it could not be renewed"
         };
-        let (remaining, failure) = (remaining.as_millis(), self.failure.clause());
+        let remaining = remaining.as_millis();
+        let failure = self.failure.clause();
         let message = format!("the lease ends in {remaining} ms: {cause}{failure}");
         Error::new(TENURE_CLIENT_STOPPING, message)
     }

@@ -1,3 +1,5 @@
+//! The asynchronous functions, which report their results to a completion callback.
+
 use std::{
     ffi::{c_char, c_void},
     sync::atomic::AtomicPtr,
@@ -92,8 +94,8 @@ pub unsafe extern "C" fn tenure_client_campaign_async(
         begin(completion, data, || {
             let settings = Settings::read(store, options)?;
             settings.refuse_mode("tenure_client_campaign_async")?;
-            let (name, value) =
-                (bytes("name", name, name_length)?, bytes("value", value, value_length)?);
+            let name = bytes("name", name, name_length)?;
+            let value = bytes("value", value, value_length)?;
             let lease = campaign(&settings, name, value, timeout_ms)?;
             Ok(async { lease.await.map(Value::Lease) })
         })
@@ -110,7 +112,8 @@ pub unsafe extern "C" fn tenure_client_observer_next_async(
     data: *mut c_void,
 ) -> tenure_client_status {
     let wait = || {
-        let (observer, canceller) = (handles::get::<Observer>(observer.id)?, canceller.get()?);
+        let observer = handles::get::<Observer>(observer.id)?;
+        let canceller = canceller.get()?;
         Ok(async move {
             let cancelled = || Error::new(TENURE_CLIENT_CANCELLED, "the wait was cancelled");
             let change = canceller.token.run_until_cancelled(observer.next()).await;
@@ -202,8 +205,9 @@ unsafe fn begin<F: Future<Output = Result<Value>> + Send + 'static>(
 ) -> tenure_client_status {
     call(|| {
         let completion = completion.ok_or_else(|| Error::argument("`completion` is NULL"))?;
+        let dispatcher = Dispatcher::get()?;
         // An `AtomicPtr` can be sent to another thread.
-        let (dispatcher, data) = (Dispatcher::get()?, AtomicPtr::new(data));
+        let data = AtomicPtr::new(data);
         dispatcher.run(wait()?, move |value| {
             let mut result = tenure_client_result {
                 status: TENURE_CLIENT_OK,
@@ -214,8 +218,9 @@ unsafe fn begin<F: Future<Output = Result<Value>> + Send + 'static>(
             };
             let error = value.and_then(|value| result.set(value)).err();
             if let Some(Error { status, message, code }) = &error {
-                (result.status, result.message, result.code) =
-                    (*status, message.as_ptr(), code.as_ptr());
+                result.status = *status;
+                result.message = message.as_ptr();
+                result.code = code.as_ptr();
             }
             // SAFETY: guaranteed by the caller.
             unsafe { completion(data.into_inner(), &raw const result) };

@@ -1,3 +1,5 @@
+//! Leader elections: campaigning, reading the leader, and observing changes.
+
 use std::{ffi::c_char, time::Duration};
 
 use tenure::{

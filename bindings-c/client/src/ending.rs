@@ -13,7 +13,7 @@ use crate::{
 /// How long a release waits for the store, unless the timeout of one request is longer.
 const RELEASE_WAIT: Duration = Duration::from_secs(5);
 
-/// An end that has begun. It goes on in the background if this is dropped.
+/// A release that has begun. It continues in the background if this is dropped.
 pub(crate) struct Ending {
     lease: Arc<Lease>,
     /// Whether the lease was held until now.

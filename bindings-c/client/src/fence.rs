@@ -1,3 +1,5 @@
+//! Checks tokens against the fences that a store keeps.
+
 use std::ffi::c_char;
 
 use tenure::{

@@ -1,3 +1,5 @@
+//! What a store guarantees, as C enums and a struct.
+
 use std::ffi::c_char;
 
 use tenure::{Failover, Fairness, Fencing, Sharing, Store as _, Tenancy};

@@ -97,7 +97,8 @@ fn table() -> &'static Table {
         }
         #[cfg(unix)]
         watch_forks();
-        let (none, new) = (ptr::null_mut(), Box::into_raw(Box::default()));
+        let new = Box::into_raw(Box::default());
+        let none = ptr::null_mut();
         if TABLE.compare_exchange(none, new, Ordering::AcqRel, Ordering::Acquire).is_err() {
             // SAFETY: another thread was first, so `new` was never shared.
             drop(unsafe { Box::from_raw(new) });

@@ -1,3 +1,5 @@
+//! The functions that inspect and release a lease.
+
 use std::ffi::c_char;
 
 use tenure::{ReadToken, Role, Token};

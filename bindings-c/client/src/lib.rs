@@ -1,7 +1,7 @@
 #![doc = include_str!("../README.md")]
 #![cfg(any(unix, windows))]
-#![allow(non_camel_case_types, reason = "a type has one name, in C and here")]
-#![allow(clippy::exhaustive_enums, clippy::exhaustive_structs, reason = "C knows no other")]
+#![allow(non_camel_case_types, reason = "types have the same names as in C")]
+#![allow(clippy::exhaustive_enums, clippy::exhaustive_structs, reason = "C types are exhaustive")]
 #![expect(clippy::missing_safety_doc, reason = "the header states the rules for all pointers")]
 
 mod boundary;
@@ -15,7 +15,8 @@ mod lease_state;
 mod thread;
 mod trigger;
 
-// In the order of the header.
+// The header declares the items in the order of these modules. Blank lines keep rustfmt from
+// sorting them.
 mod version;
 
 mod status;

@@ -1,3 +1,5 @@
+//! Passes the library's log records to the program's logger, on a separate thread.
+
 use std::{
     ffi::{c_char, c_void},
     mem,
@@ -98,10 +100,12 @@ pub unsafe extern "C" fn tenure_client_set_logger(
             // SAFETY: the header requires a logger that accepts `data` until it is replaced.
             Logger::start(move |record| unsafe { logger(data.load(Relaxed), record) })
         });
-        let (new, slot) = (new.transpose()?, handles::of_process::<Slot>());
+        let new = new.transpose()?;
+
+        let slot = handles::of_process::<Slot>();
         let previous = {
             let mut slot = locked(&slot.0);
-            WANTED.store(new.as_ref().map_or(0, |_| level), Relaxed);
+            WANTED.store(if new.is_some() { level } else { 0 }, Relaxed);
             mem::replace(&mut *slot, new)
         };
         events::forward(|level| number(level) <= WANTED.load(Relaxed), enqueue);

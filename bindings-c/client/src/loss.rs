@@ -1,3 +1,5 @@
+//! The ways to learn that a lease is ending: waits, callbacks and file descriptors.
+
 use std::{
     ffi::{c_char, c_int, c_void},
     sync::{Arc, atomic::AtomicPtr},
@@ -30,7 +32,10 @@ pub extern "C" fn tenure_client_wait_stopping(
     call(|| {
         let lease = handles::get::<Lease>(lease.id)?;
         let pending = lease.with(|any| either!(any, guard => guard.begin_wait_stopping()))?;
-        wait(pending, timeout_ms)?.map_or(Ok(()), |stopping| Err(notice(&lease, stopping)))
+        match wait(pending, timeout_ms)? {
+            Some(stopping) => Err(notice(&lease, stopping)),
+            None => Ok(()),
+        }
     })
 }
 
@@ -43,7 +48,10 @@ pub extern "C" fn tenure_client_wait_lost(
     call(|| {
         let lease = handles::get::<Lease>(lease.id)?;
         let pending = lease.with(|any| either!(any, guard => guard.begin_wait_lost()))?;
-        wait(pending, timeout_ms)?.map_or(Ok(()), |reason| Err(lease.causes.lost(reason)))
+        match wait(pending, timeout_ms)? {
+            Some(reason) => Err(lease.causes.lost(reason)),
+            None => Ok(()),
+        }
     })
 }
 
@@ -145,8 +153,9 @@ unsafe fn bind<T>(
     describe: fn(&Lease, T) -> Error,
 ) -> Result<impl FnOnce(T) + Send + use<T>> {
     let callback = callback.ok_or_else(|| Error::argument("`callback` is NULL"))?;
+    let lease = Arc::clone(lease);
     // An `AtomicPtr` can be sent to another thread.
-    let (lease, data) = (Arc::clone(lease), AtomicPtr::new(data));
+    let data = AtomicPtr::new(data);
     Ok(move |event| {
         let Error { status, message, .. } = describe(&lease, event);
         if status != TENURE_CLIENT_INVALID_HANDLE {

@@ -1,3 +1,5 @@
+//! The options of an acquire, and their validation.
+
 use std::{ffi::c_char, sync::Arc, time::Duration};
 
 use tenure::{

@@ -1,3 +1,5 @@
+//! Jobs that run once per period.
+
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tenure::Period;

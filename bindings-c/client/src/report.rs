@@ -1,3 +1,5 @@
+//! The results of operators' requests as C structs, and the memory that they point into.
+
 use std::{
     any::Any,
     ffi::c_char,

@@ -1,3 +1,5 @@
+//! The status codes that every function returns.
+
 use std::ffi::{CStr, c_char};
 
 use tenure::ErrorKind;

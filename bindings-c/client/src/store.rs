@@ -1,3 +1,5 @@
+//! Connects to a store, initialises it, and closes it.
+
 use std::ffi::{CString, c_char};
 
 use tenure::{Client, Store as _, blocking};

@@ -1,3 +1,5 @@
+//! Detaches a lease, and extends or releases it by its ticket.
+
 use std::{ffi::c_char, time::Duration};
 
 use tenure::{Ticket, blocking};

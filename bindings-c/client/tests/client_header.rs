@@ -13,13 +13,13 @@ use tenure_client::{
 };
 
 #[test]
-fn the_header_is_that_of_the_source() {
-    abi::is_generated("include/tenure_client.h");
+fn header_matches_the_source() {
+    abi::assert_up_to_date("include/tenure_client.h");
 }
 
 #[test]
-fn what_is_declared_stays() {
-    abi::keeps_the_releases("tenure_client.h");
+fn header_keeps_released_declarations() {
+    abi::assert_compatible_with_releases("tenure_client.h");
 }
 
 /// Each release keeps a copy of the program that tests the C++ header.
@@ -28,7 +28,8 @@ fn what_is_declared_stays() {
 fn released_cpp_programs_still_compile() {
     use std::{fs, process::Command};
 
-    let (name, current) = ("wrapper.cpp", include_str!("wrapper.cpp"));
+    let name = "wrapper.cpp";
+    let current = include_str!("wrapper.cpp");
     if abi::released_files(name).iter().all(|file| fs::read_to_string(file).unwrap() != current) {
         abi::record(name, current);
     }
@@ -40,7 +41,7 @@ fn released_cpp_programs_still_compile() {
 }
 
 #[test]
-fn the_version_is_that_of_the_crate() {
+fn header_version_matches_the_crate() {
     let version =
         [TENURE_CLIENT_VERSION_MAJOR, TENURE_CLIENT_VERSION_MINOR, TENURE_CLIENT_VERSION_PATCH];
     assert_eq!(version.map(|part| part.to_string()).join("."), env!("CARGO_PKG_VERSION"));

@@ -6,8 +6,9 @@ use std::{
 };
 
 /// Fails if the crate's header `file` is not what cbindgen writes, and updates it.
-pub(crate) fn is_generated(file: &str) {
-    let (header, path) = (generated(), here().join(file));
+pub(crate) fn assert_up_to_date(file: &str) {
+    let header = generated();
+    let path = crate_folder().join(file);
     if header != fs::read_to_string(&path).unwrap_or_default() {
         fs::write(&path, &header).unwrap();
         panic!("{file} was out of date and has been regenerated: review the changes");
@@ -16,20 +17,22 @@ pub(crate) fn is_generated(file: &str) {
 
 /// Fails unless the header declares every name, number, field and argument that a release's `header`
 /// in `tests/released` does.
-pub(crate) fn keeps_the_releases(header: &str) {
+pub(crate) fn assert_compatible_with_releases(header: &str) {
     let texts = released_files(header).into_iter().map(|file| fs::read_to_string(file).unwrap());
     let released: Vec<_> = texts.flat_map(|text| declarations(&text)).collect();
     assert!(!released.is_empty(), "no release has {header}");
+
     let declared = declarations(&generated());
     let gone: Vec<_> = released.iter().filter(|old| !is_kept(old, &declared)).collect();
     assert!(gone.is_empty(), "changed or removed, which breaks existing programs: {gone:#?}");
+
     let added = declared.into_iter().filter(|new| !released.contains(new));
     record(header, &added.map(|line| line + "\n").collect::<String>());
 }
 
 /// Returns the file `c/NAME` of each release that has one.
 pub(crate) fn released_files(name: &str) -> Vec<PathBuf> {
-    let mut folders = here().ancestors().map(|folder| folder.join("tests/released"));
+    let mut folders = crate_folder().ancestors().map(|folder| folder.join("tests/released"));
     let releases = fs::read_dir(folders.find(|folder| folder.exists()).unwrap()).unwrap();
     let files = releases.map(|release| release.unwrap().path().join("c").join(name));
     files.filter(|file| file.exists()).collect()
@@ -37,26 +40,30 @@ pub(crate) fn released_files(name: &str) -> Vec<PathBuf> {
 
 /// With `TENURE_RECORD=FOLDER`, writes `text` to `FOLDER/c/NAME` unless it is empty.
 pub(crate) fn record(name: &str, text: &str) {
-    if let Some(release) = env::var_os("TENURE_RECORD").filter(|_| !text.is_empty()) {
+    if let Some(release) = env::var_os("TENURE_RECORD")
+        && !text.is_empty()
+    {
         let folder = Path::new(&release).join("c");
         fs::create_dir_all(&folder).unwrap();
         fs::write(folder.join(name), text).unwrap();
     }
 }
 
-/// An enum may gain values at its end.
+/// Returns whether the declaration `old` still exists. An enum may gain values at its end.
 fn is_kept(old: &str, declared: &[String]) -> bool {
-    let Some((values, name)) = old.split_once('}').filter(|_| old.starts_with("typedef enum"))
-    else {
-        return declared.iter().any(|new| new == old);
-    };
-    declared.iter().any(|new| new.starts_with(values) && new.ends_with(name))
+    if old.starts_with("typedef enum")
+        && let Some((values, name)) = old.split_once('}')
+    {
+        return declared.iter().any(|new| new.starts_with(values) && new.ends_with(name));
+    }
+    declared.iter().any(|new| new == old)
 }
 
 /// Returns the declarations without comments and layout: cbindgen wraps a function's arguments
 /// differently when its comment changes.
 fn declarations(header: &str) -> Vec<String> {
-    let (mut all, mut words) = (Vec::new(), Vec::new());
+    let mut all = Vec::new();
+    let mut words = Vec::new();
     for line in header.lines().map(|line| line.split("//").next().unwrap_or_default().trim_end()) {
         if matches!(line, "extern \"C\" {" | "}") || is_version(line) {
             continue;
@@ -75,13 +82,14 @@ fn is_version(line: &str) -> bool {
 }
 
 fn generated() -> String {
-    let config = cbindgen::Config::from_file(here().join("cbindgen.toml")).unwrap();
-    let builder = cbindgen::Builder::new().with_config(config).with_src(here().join("src/lib.rs"));
+    let config = cbindgen::Config::from_file(crate_folder().join("cbindgen.toml")).unwrap();
+    let builder =
+        cbindgen::Builder::new().with_config(config).with_src(crate_folder().join("src/lib.rs"));
     let mut header = Vec::new();
     builder.generate().unwrap().write(&mut header);
     String::from_utf8(header).unwrap()
 }
 
-fn here() -> &'static Path {
+fn crate_folder() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
