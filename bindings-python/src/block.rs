@@ -1,6 +1,6 @@
-//! Releases the lease of a `with` statement that ends without having run its `__exit__` to the end.
+//! Releases the lease of a `with` statement whose `__exit__` was skipped or interrupted.
 //!
-//! A signal handler can raise between any two steps of Python code, so none is involved here.
+//! A signal handler can raise between any two steps of Python code, so this runs no Python code.
 
 use std::{
     process,
@@ -14,7 +14,7 @@ use pyo3::prelude::*;
 
 use crate::lease::Lease;
 
-/// The place for the lease of one block.
+/// Holds the lease of one `with` block.
 #[pyclass(frozen, module = "tenure._native")]
 #[derive(Default)]
 pub(crate) struct Slot {

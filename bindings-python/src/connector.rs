@@ -1,4 +1,4 @@
-//! Connects once for all the threads and tasks that use a store first.
+//! Connects to a store on first use, once for all threads and tasks.
 
 use std::sync::{
     Arc, OnceLock,
@@ -21,7 +21,7 @@ pub(crate) struct Connector(Arc<Attempts>);
 struct Attempts {
     address: String,
     client: OnceLock<Client>,
-    /// Locked during an attempt.
+    /// The error of the last failed attempt. The mutex is held during an attempt.
     failure: Mutex<Option<Error>>,
     completed: AtomicU64,
     closed: watch::Sender<bool>,
@@ -59,7 +59,8 @@ impl Connector {
         })
     }
 
-    /// Makes the attempt in progress and all later ones fail, and closes the store of an earlier one.
+    /// Makes the attempt in progress and all later ones fail, and closes the store of an earlier
+    /// one.
     fn close(&self) -> Operation {
         self.0.closed.send_replace(true);
         let closing = self.0.client.get().map(Client::close);
@@ -73,19 +74,28 @@ impl Connector {
 }
 
 impl Attempts {
-    /// `earlier` is the number of attempts that had been completed when the caller arrived.
+    /// Returns the client, and makes an attempt if needed. `earlier` is the number of attempts that
+    /// had been completed when the caller arrived.
     async fn connect(&self, earlier: u64) -> Result<Client> {
         let mut failure = self.failure.lock().await;
         if let Some(client) = self.client.get() {
             return Ok(client.clone());
         }
-        let is_new = self.completed.load(Ordering::Relaxed) != earlier;
-        if let Some(error) = failure.as_ref().filter(|_| is_new) {
+        let has_waited_for_attempt = self.completed.load(Ordering::Relaxed) != earlier;
+        if has_waited_for_attempt && let Some(error) = failure.as_ref() {
             return Err(error.clone());
         }
+
         let result = tenure::connect(self.address.clone()).await;
         self.completed.fetch_add(1, Ordering::Relaxed);
-        let client = result.map_err(|error| failure.insert(error.into()).clone())?;
+        let client = match result {
+            Ok(client) => client,
+            Err(error) => {
+                let error = Error::from(error);
+                *failure = Some(error.clone());
+                return Err(error);
+            }
+        };
         let client = self.client.get_or_init(|| client);
         // `close` on another thread may have found no client yet.
         if *self.closed.borrow() {

@@ -37,7 +37,8 @@ pub(crate) struct Observer(Arc<Mutex<tenure::Observer>>, Client);
 #[pymethods]
 impl Observer {
     fn changed(&self) -> Operation {
-        let (observer, store) = (Arc::clone(&self.0), self.1.clone());
+        let observer = Arc::clone(&self.0);
+        let store = self.1.clone();
         Operation::new(async move {
             let leader = observer.lock().await.changed().await;
             if store.is_closed() { Err(Error::closed()) } else { Ok(leader.map(to_tuple)) }

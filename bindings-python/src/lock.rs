@@ -1,4 +1,4 @@
-//! Something that can be acquired.
+//! The Python class for anything that can be acquired: locks, permits and an election's leadership.
 
 use std::time::Duration;
 
@@ -52,7 +52,8 @@ impl Lock {
 #[pymethods]
 impl Lock {
     fn acquire(&self, timeout: Option<f64>) -> Operation {
-        let (timeout, name) = (timeout.map(duration), self.name.clone());
+        let timeout = timeout.map(duration);
+        let name = self.name.clone();
         let Self { ttl, attempt_timeout, .. } = *self;
         match &self.target {
             Target::Locks(request) => {
@@ -67,7 +68,8 @@ impl Lock {
                 })
             }
             Target::Candidate(election, value) => {
-                let (election, value) = (election.clone(), value.clone());
+                let election = election.clone();
+                let value = value.clone();
                 Operation::new(async move {
                     let won = election.campaign_timeout(&value, timeout.unwrap_or(Duration::MAX));
                     let leader = won.await.map_err(|error| Error::from(error).about(&name))?;

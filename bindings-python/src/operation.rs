@@ -54,7 +54,8 @@ impl Operation {
     fn advance(&self, cx: &mut Context<'_>) -> Poll<()> {
         let mut state = locked(&self.state);
         if let State::Running(future) = &mut *state {
-            // A panic belongs to whoever takes the result, and must not end the dispatcher thread.
+            // A panic is passed to the caller that takes the result, so that it cannot end the
+            // dispatcher thread.
             let output = match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
                 Ok(polled) => ready!(polled),
                 Err(panic) => Box::new(move |_: Python<'_>| resume_unwind(panic)),

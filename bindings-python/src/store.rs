@@ -46,7 +46,7 @@ impl Store {
         self.0.scope()
     }
 
-    /// Closing begins at once, and goes on if the operation is cancelled.
+    /// Starts closing at once, and continues even if the operation is cancelled.
     fn close(&self) -> Operation {
         let closing = self.0.close();
         Operation::new(async move {
@@ -55,6 +55,7 @@ impl Store {
         })
     }
 
+    /// Returns the names of the five guarantee levels, and the self-check's findings.
     fn guarantees(&self) -> ((String, String, String, String, String), Vec<String>) {
         let given = self.0.guarantees();
         let levels = (
@@ -71,6 +72,7 @@ impl Store {
         self.exclusive([name], settings, period)
     }
 
+    /// Returns the locks for reading and for writing.
     fn rwlock(&self, name: &[u8], settings: &Settings) -> Result<(Lock, Lock)> {
         let lock = settings.build(&self.0, name)?;
         Ok((request([(lock.clone(), Access::Shared)])?, request([(lock, Access::Writer)])?))
@@ -87,8 +89,8 @@ impl Store {
             let text = format!("limit must be from 1 to {}, not {limit}", Access::MAX_LIMIT);
             Error::new(ErrorKind::InvalidArgument, text)
         };
-        let (lock, limit) =
-            (settings.build(&self.0, name)?, limit.extract().map_err(out_of_range)?);
+        let lock = settings.build(&self.0, name)?;
+        let limit = limit.extract().map_err(out_of_range)?;
         request([(lock, Access::Permit { limit, slots_only })])
     }
 
@@ -105,6 +107,7 @@ impl Store {
         Ok(Election(tenure::Election::new(settings.build(&self.0, name)?)?, self.0.clone()))
     }
 
+    /// Installs or admits a token. `read` says that it is a reader's.
     fn fence(
         &self,
         name: &[u8],
@@ -112,7 +115,9 @@ impl Store {
         read: bool,
         install: bool,
     ) -> Result<Operation> {
-        let (store, name, token) = (self.0.clone(), LockName::new(name)?, to_token(token)?);
+        let store = self.0.clone();
+        let name = LockName::new(name)?;
+        let token = to_token(token)?;
         Ok(Operation::new(async move {
             let text = "this store has no fences: check the token at the resource";
             let fences = store.fences().ok_or_else(|| Error::new(ErrorKind::Unsupported, text))?;
@@ -129,12 +134,15 @@ impl Store {
     }
 
     fn status(&self, name: &[u8]) -> Result<Operation> {
-        let (store, name) = (self.0.clone(), LockName::new(name)?);
+        let store = self.0.clone();
+        let name = LockName::new(name)?;
         Ok(Operation::new(async move { Ok(raw_status(admin::status(&store, &name).await?)) }))
     }
 
     fn list_page(&self, prefix: &[u8], cursor: Option<&[u8]>) -> Operation {
-        let (store, prefix, cursor) = (self.0.clone(), prefix.to_vec(), cursor.map(<[u8]>::to_vec));
+        let store = self.0.clone();
+        let prefix = prefix.to_vec();
+        let cursor = cursor.map(<[u8]>::to_vec);
         Operation::new(async move {
             let text = "this store cannot list its locks: ask for the status of each name";
             let admin = store.admin().ok_or_else(|| Error::new(ErrorKind::Unsupported, text))?;
@@ -144,7 +152,9 @@ impl Store {
     }
 
     fn break_lock(&self, name: &[u8], token: &Bound<'_, PyInt>) -> Result<Operation> {
-        let (store, name, token) = (self.0.clone(), LockName::new(name)?, to_token(token)?);
+        let store = self.0.clone();
+        let name = LockName::new(name)?;
+        let token = to_token(token)?;
         Ok(Operation::new(async move {
             let outcome = admin::break_lock(&store, &name, token).await?;
             Ok(matches!(outcome, BreakOutcome::Freed { .. }))
@@ -179,9 +189,12 @@ fn to_token(number: &Bound<'_, PyInt>) -> Result<Token> {
     })
 }
 
+/// A holder's host, process ID, label and start time.
 type RawHolderInfo = (String, Option<u32>, Option<String>, f64);
+/// A grant's token, remaining seconds, holder and holder's details.
 type RawGrant = (Option<u64>, Option<f64>, Option<String>, Option<RawHolderInfo>);
 
+/// Returns a lock's name, whether it is shared, its grants, any warnings and its waiting writer.
 fn raw_status(status: LockStatus) -> (Vec<u8>, bool, Vec<RawGrant>, Vec<String>, Option<RawGrant>) {
     let grants = status.grants.into_iter().map(raw_grant).collect();
     let writer = status.waiting_writer.map(raw_grant);

@@ -40,12 +40,11 @@ impl Explorer {
         blocked_after: Option<f64>,
         can_ask: bool,
     ) -> Result<Self> {
-        let (timeout, blocked_after) = (timeout.map(duration), blocked_after.map(duration));
         let options = Options {
             replay,
             max_schedules,
-            timeout,
-            blocked_after,
+            timeout: timeout.map(duration),
+            blocked_after: blocked_after.map(duration),
             can_ask,
             ..Options::default()
         };

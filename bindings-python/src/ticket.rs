@@ -30,14 +30,16 @@ impl Ticket {
     }
 
     fn extend(&self, store: &Store, ttl: Option<f64>) -> Operation {
-        let (store, ticket) = (store.0.clone(), self.0.clone());
+        let store = store.0.clone();
+        let ticket = self.0.clone();
         Operation::new(async move {
             Ok(ticket::extend(&store, &ticket, ttl.map(duration)).await?.as_secs_f64())
         })
     }
 
     fn release(&self, store: &Store) -> Operation {
-        let (store, ticket) = (store.0.clone(), self.0.clone());
+        let store = store.0.clone();
+        let ticket = self.0.clone();
         Operation::new(async move { Ok(ticket::release(&store, &ticket).await?) })
     }
 }

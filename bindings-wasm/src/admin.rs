@@ -1,4 +1,5 @@
-//! Operators' requests on Redis and PostgreSQL: who holds a lock, holders' records, and breaking a lock.
+//! Operators' requests on Redis and PostgreSQL: who holds a lock, holders' records, and breaking a
+//! lock.
 
 use alloc::{string::String, vec::Vec};
 
@@ -28,19 +29,21 @@ js_struct! {
 }
 
 js_struct! {
-    /// `waiting` says that a fair queue holds off readers. `foreign_key` is the lock's key if Tenure
-    /// did not write it.
+    /// `waiting` says that a waiter in the fair queue keeps new readers out. `foreign_key` is the
+    /// lock's key if Tenure did not write it.
     struct RedisStatus: ToJs {
         shared: bool, waiting: bool, foreign_key: Option<Bytes>, grants: Vec<FoundGrant>
     }
 }
 
 js_struct! {
-    struct RedisRecord: FromJs { keyspace: RedisKeyspace, name: String, nonce: Nonce, record: Option<String> }
+    struct RedisRecord: FromJs {
+        keyspace: RedisKeyspace, name: String, nonce: Nonce, record: Option<String>
+    }
 }
 
 js_struct! {
-    /// For a shared lock, the token is the last that a reader drew.
+    /// The state of a held lock. For a shared lock, the token is the last that a reader was given.
     struct PostgresSight: ToJs { token: Token, remaining: Micros, shared: bool }
 }
 
@@ -57,15 +60,23 @@ js_enum! {
 }
 
 dialect! {
-    fn redis_admin_status(question: RedisName, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<RedisStatus, Stop> {
-        let (keyspace, lock) = (&question.keyspace, question.name.as_bytes());
+    /// Returns the status of a lock, with all of its grants.
+    fn redis_admin_status(
+        question: RedisName,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<RedisStatus, Stop> {
+        let keyspace = &question.keyspace;
+        let lock = question.name.as_bytes();
         let key = certain(Namespace::new(keyspace.prefix.as_bytes()).ok()).key_of(lock);
         let key = key.each_ref().map(Arg::as_bytes).concat();
         redis::run(keyspace, admin::status(lock, ReadStatus(&key)), exchange)
     }
 
     /// Stores the record of a holder, or else deletes it.
-    fn redis_admin_record(question: RedisRecord, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<bool, Stop> {
+    fn redis_admin_record(
+        question: RedisRecord,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<bool, Stop> {
         let RedisRecord { keyspace, name, nonce, record } = question;
         let started = match &record {
             Some(record) => admin::record(name.as_bytes(), nonce, record.as_bytes()),
@@ -74,33 +85,52 @@ dialect! {
         redis::run(&keyspace, started, exchange)
     }
 
-    /// Returns whether a grant had the token.
-    fn redis_admin_break(question: RedisOffer, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<bool, Stop> {
+    /// Breaks the grant that has the token, and returns whether there was one.
+    fn redis_admin_break(
+        question: RedisOffer,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<bool, Stop> {
         let RedisOffer { keyspace, name, token, .. } = question;
         let lock = name.as_bytes();
         if redis::run(&keyspace, admin::break_lock(lock, token), exchange)?.is_none() {
             return Ok(false);
         }
-        // Any claim hands a free lock to the first in its fair queue. If that fails, the waiter polls.
-        let (key, nobody) = (redis::beside(queue::key_prefix, &name), queue::Client::from_bytes([0; 8]));
+
+        // A claim by any client hands a free lock to the first waiter in its fair queue. Errors are
+        // ignored, because that waiter also polls.
+        let key = redis::related_key(queue::key_prefix, &name);
+        let no_client = queue::Client::from_bytes([0; 8]);
         let claim = RequestKind::Claim { nonce: Nonce::from_bytes([0; 16]), term: queue::HANDED };
-        let handed = redis::run(&keyspace, queue::start(keyspace.layout(), lock, &key, nobody, claim), exchange);
-        if handed.err() == Some(Stop::Send) { Err(Stop::Send) } else { Ok(true) }
+        let started = queue::start(keyspace.layout(), lock, &key, no_client, claim);
+        match redis::run(&keyspace, started, exchange) {
+            Err(Stop::Send) => Err(Stop::Send),
+            Ok(_) | Err(Stop::NoResponse | Stop::Failed) => Ok(true),
+        }
     }
 
-    fn postgres_admin_inspect(lock: String, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<PostgresSight>, Stop> {
-        let sight = postgres::run(lease::inspect(lock.as_bytes()), exchange)?;
-        let lease::Observation::Held { token, remaining, shared, .. } = sight else { return Ok(None) };
+    /// Returns the state of a lock, if it is held.
+    fn postgres_admin_inspect(
+        lock: String,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<Option<PostgresSight>, Stop> {
+        let observation = postgres::run(lease::inspect(lock.as_bytes()), exchange)?;
+        let lease::Observation::Held { token, remaining, shared, .. } = observation else {
+            return Ok(None);
+        };
         Ok(Some(PostgresSight { token, remaining, shared }))
     }
 
     /// Sends a statement, and classifies its error. JavaScript reads the rows.
-    fn postgres_admin(question: AdminStatement, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<(), Stop> {
+    fn postgres_admin(
+        question: AdminStatement,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<(), Stop> {
         postgres::send(&certain(question.statement()), exchange).map(drop)
     }
 }
 
-/// Returns the name of the lock that a Redis key would belong to. JavaScript has checked the prefix.
+/// Returns the name of the lock that a Redis key would belong to. JavaScript has checked the
+/// prefix.
 #[wasm_bindgen]
 pub fn redis_admin_name(prefix: &str, key: &str) -> JsValue {
     let name = certain(Namespace::new(prefix.as_bytes()).ok()).lock_name(key.as_bytes());
@@ -137,7 +167,8 @@ pub fn admin_readers(stored: &str, now: &JsValue) -> Result<JsValue, JsValue> {
 }
 
 impl AdminStatement {
-    /// JavaScript passes only valid keys, and the lease table has every statement.
+    /// Returns the statement. It is never `None`, because JavaScript passes only valid keys and the
+    /// lease table has every statement.
     fn statement(&self) -> Option<Statement<'_>> {
         let of = |hex: &String| Key::from_hex(hex.as_bytes());
         match self {

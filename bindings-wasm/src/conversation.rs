@@ -1,12 +1,11 @@
 //! Operations that take one or more round trips to a store.
 //!
 //! JavaScript does the I/O and the module keeps no state between calls. So each call replays the
-//! operation from its start with all responses so far, and stops at the first message that has none.
-//! An operation must therefore be deterministic.
+//! operation from its start with all responses so far, and stops at the first message that has
+//! none. An operation must therefore be deterministic.
 //!
-//! The question, the responses and the outcome are fields of one object, the `History` and
-//! `Step` of
-//! `js/stores/converse.ts`, which is open during the call.
+//! The question (the operation's argument), the responses and the outcome are fields of one object,
+//! which is open during the call. `js/stores/converse.ts` declares it as `History` and `Step`.
 
 use alloc::string::{String, ToString as _};
 use core::{fmt::Display, marker::PhantomData};
@@ -147,7 +146,7 @@ pub(crate) fn certain<T>(value: Option<T>) -> T {
     value.unwrap_or_else(|| unreachable!())
 }
 
-/// The text of an HTTP head or another response that must be UTF-8. Anything else reads as empty.
+/// Returns the text of an HTTP head or another UTF-8 response, or an empty string if it is invalid.
 pub(crate) fn text(bytes: &Bytes) -> &str {
     str::from_utf8(&bytes.0).unwrap_or_default()
 }
@@ -157,8 +156,10 @@ macro_rules! dialect {
     ($(
         $(#[doc = $doc:literal])*
         $(#[cfg($cfg:meta)])?
-        fn $name:ident($question:tt: $Question:ty, $exchange:ident: Exchange<$Send:ty, $Answer:ty>)
-            -> Result<$Result:ty, Stop> $body:block
+        fn $name:ident(
+            $question:tt: $Question:ty,
+            $exchange:ident: Exchange<$Send:ty, $Answer:ty> $(,)?
+        ) -> Result<$Result:ty, Stop> $body:block
     )*) => {$(
         $(#[cfg($cfg)])?
         #[wasm_bindgen::prelude::wasm_bindgen]
@@ -178,7 +179,8 @@ macro_rules! dialect {
 
         $(#[cfg($cfg)])?
         $crate::js::declare::typescript!(
-            "export interface Dialects {\n", $crate::js::declare::jsdoc!($($doc)*), stringify!($name), ": { question: ", stringify!($Question),
+            "export interface Dialects {\n", $crate::js::declare::jsdoc!($($doc)*),
+            stringify!($name), ": { question: ", stringify!($Question),
             "; send: ", stringify!($Send), "; answer: ", stringify!($Answer),
             "; result: ", stringify!($Result), "; }\n}"
         );

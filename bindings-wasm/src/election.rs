@@ -21,7 +21,7 @@ pub fn new_election(config: &JsValue, instance: &JsValue) -> Result<RawMachine, 
     RawMachine::new(Election::new, config, instance)
 }
 
-/// `nodes` is 3 or 5.
+/// Creates an election on a quorum. `nodes` is 3 or 5.
 #[cfg(feature = "full")]
 #[wasm_bindgen]
 pub fn new_quorum_election(

@@ -17,8 +17,8 @@ js_struct! {
 }
 
 js_struct! {
-    /// A response, and all keys of each of its ranges. A reader needs those, and the dialect's parser,
-    /// which cannot allocate, keeps only the first.
+    /// A response, and all keys of each of its ranges. A reader needs those, and the dialect's
+    /// parser, which cannot allocate, keeps only the first.
     struct EtcdQueue: FromJs { body: Bytes, ranges: Vec<Vec<EtcdKey>> }
 }
 
@@ -81,7 +81,8 @@ pub(crate) fn run<'a, R>(
     }
 }
 
-/// This does not depend on the result, so that the module has one copy of the response parser.
+/// Sends one message and decodes its response. This is not generic over the operation's result, so
+/// that the module has only one copy of the response parser.
 #[inline(never)]
 fn round_trip(
     operation: &Operation<'_>,

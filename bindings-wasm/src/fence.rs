@@ -1,4 +1,5 @@
-//! `Fence` and `SharedFence`. Their state is a few numbers, which JavaScript keeps and passes with each call.
+//! `Fence` and `SharedFence`. Their state is a few numbers, which JavaScript keeps and passes with
+//! each call.
 
 use tenure_core::{
     Fence, OutOfOrder, ReadNote, ReadToken, SharedFence, StaleToken, Token, WriteRefused,
@@ -61,9 +62,14 @@ pub fn fence_install_read(state: &JsValue, token: &JsValue) -> Result<JsValue, J
     if let Err(stale) = fence.install_read(ReadToken::from_grant(Token::from_js(token)?)) {
         return Ok(stale.highest.to_js());
     }
-    let (highest, note) = (fence.highest(), fence.note());
-    let (at, written) = (note.map(|note| note.at), note.and_then(|note| note.written));
-    Ok(SharedFenceState { highest, at, written }.to_js())
+
+    let note = fence.note();
+    let state = SharedFenceState {
+        highest: fence.highest(),
+        at: note.map(|note| note.at),
+        written: note.and_then(|note| note.written),
+    };
+    Ok(state.to_js())
 }
 
 fn restore(state: &FenceState) -> Fence {
@@ -76,7 +82,7 @@ fn restore(state: &FenceState) -> Fence {
     fence
 }
 
-/// A fence reveals its last write number only by refusing a lower one.
+/// Returns a fence's state. A fence reveals its last write number only by refusing a lower one.
 fn save(mut fence: Fence, highest: Token) -> FenceState {
     let last_write = match fence.admit_in_order(highest, 0) {
         Err(WriteRefused::OutOfOrder(refused)) => Some(refused.last),

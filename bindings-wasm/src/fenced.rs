@@ -1,4 +1,5 @@
-//! One transaction of a fenced call on PostgreSQL. JavaScript begins and ends it on the user's client.
+//! One transaction of a fenced call on PostgreSQL. JavaScript begins and ends it on the user's
+//! client.
 
 use alloc::{
     string::{String, ToString as _},
@@ -63,7 +64,10 @@ js_enum! {
 type Micros = Duration;
 
 dialect! {
-    fn fenced_attempt(question: FencedQuestion, exchange: Exchange<FencedMessage, FencedResponse>) -> Result<FencedOutcome, Stop> {
+    fn fenced_attempt(
+        question: FencedQuestion,
+        exchange: Exchange<FencedMessage, FencedResponse>,
+    ) -> Result<FencedOutcome, Stop> {
         run(&question, exchange)
     }
 }

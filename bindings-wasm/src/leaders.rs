@@ -36,7 +36,11 @@ js_struct! {
 
 #[cfg(feature = "full")]
 dialect! {
-    fn etcd_proclaim(question: Proclamation, exchange: Exchange<Message, Bytes>) -> Result<(), Stop> {
+    /// Publishes a leader's value on etcd.
+    fn etcd_proclaim(
+        question: Proclamation,
+        exchange: Exchange<Message, Bytes>,
+    ) -> Result<(), Stop> {
         let Proclamation { lock, leader, value } = question;
         let lease = LeaseId::of(leader.nonce);
         let (mut proclaim, step) =
@@ -44,38 +48,50 @@ dialect! {
         published(crate::etcd::run(step, exchange, |answer| proclaim.next(answer))?)
     }
 
-    fn etcd_look(lock: String, exchange: Exchange<Message, Bytes>) -> Result<Option<LeaderRecord>, Stop> {
+    /// Returns the current leader on etcd and its value, if there is one.
+    fn etcd_look(
+        lock: String,
+        exchange: Exchange<Message, Bytes>,
+    ) -> Result<Option<LeaderRecord>, Stop> {
         let keep = |leader, value: &[u8]| (leader, Bytes(value.into()));
         let (mut look, step) = etcd::leader::look(lock.as_bytes(), keep);
         let seen = crate::etcd::run(step, exchange, |answer| look.next(answer))?;
         Ok(seen.map(|((leader, value), remaining)| LeaderRecord { leader, remaining, value }))
     }
 
-    /// JavaScript adds the value as the body of a `PUT`.
-    fn azure_proclaim(question: Proclamation, exchange: Exchange<Message, HttpResponse>) -> Result<(), Stop> {
+    /// Publishes a leader's value on Azure. JavaScript adds the value as the body of a `PUT`.
+    fn azure_proclaim(
+        question: Proclamation,
+        exchange: Exchange<Message, HttpResponse>,
+    ) -> Result<(), Stop> {
         let Proclamation { lock, leader, .. } = question;
         published(azure_leads(&lock, leader, exchange)?)?;
         let blob = BlobName::of_leader(lock.as_bytes());
         loop {
             let (current, _) = ask_azure(&blob, azure::look(), exchange, azure::read)?;
             let Some(write) = azure::show(leader, current) else { return published(false) };
-            if ask_azure(&blob, write, exchange, azure::is_shown)?.0 {
+            let (is_written, _) = ask_azure(&blob, write, exchange, azure::is_shown)?;
+            if is_written {
                 return Ok(());
             }
         }
     }
 
-    fn azure_look(lock: String, exchange: Exchange<Message, HttpResponse>) -> Result<Option<LeaderRecord>, Stop> {
-        // The value comes first: a client that holds the lock afterwards has held it since.
+    /// Returns the current leader on Azure and its value, if there is one.
+    fn azure_look(
+        lock: String,
+        exchange: Exchange<Message, HttpResponse>,
+    ) -> Result<Option<LeaderRecord>, Stop> {
+        // The value is read first: a client that holds the lock afterwards has held it since.
         let blob = BlobName::of_leader(lock.as_bytes());
-        let (Some((leader, _)), value) = ask_azure(&blob, azure::look(), exchange, azure::read)? else {
-            return Ok(None);
-        };
+        let (current, value) = ask_azure(&blob, azure::look(), exchange, azure::read)?;
+        let Some((leader, _)) = current else { return Ok(None) };
         let leads = azure_leads(&lock, leader, exchange)?;
         Ok(leads.then_some(LeaderRecord { leader, remaining: None, value }))
     }
 }
 
+/// Fails with a permanent refusal unless a leader's value was `accepted`.
 pub(crate) fn published(accepted: bool) -> Result<(), Stop> {
     let refused = Failure::Refused { permanent: true, retry_after: None };
     let message = "another client is the leader, or a later value is published";
@@ -92,7 +108,7 @@ fn azure_leads(
     Ok(ask_azure(&blob, azure::look_under(leader), exchange, azure::leads)?.0)
 }
 
-/// Returns what `read` makes of the response's head, and its body.
+/// Sends a request. Returns the response's head as `read` parses it, and its body.
 fn ask_azure<R>(
     blob: &BlobName<'_>,
     operation: Operation,

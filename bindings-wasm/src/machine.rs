@@ -139,8 +139,8 @@ impl RawMachine {
         self.config.pause_for_others(Duration::from_micros(micros as u64)).to_js()
     }
 
-    /// Starts a time limit of `micros` with the lease's grace period. If the caller chose that and it
-    /// does not fit, it is shortened like the default.
+    /// Starts a time limit of `micros` with the lease's grace period. If the caller chose that and
+    /// it does not fit, it is shortened like the default.
     pub fn start_limit(&mut self, now: f64, micros: f64, has_own_grace: bool) {
         let limit = Duration::from_micros((micros as u64).max(1));
         let grace = Some(self.config.grace()).filter(|grace| has_own_grace && *grace < limit);
@@ -182,7 +182,8 @@ pub fn known_settings(config: &JsValue) -> Result<JsValue, JsValue> {
     Ok(Config::from_js(config)?.to_js())
 }
 
-/// The cast saturates, so `Infinity` is the instant that no clock reaches.
+/// Converts a time from JavaScript. The cast saturates, so `Infinity` is an instant that never
+/// comes.
 const fn instant(micros: f64) -> Instant {
     Instant::from_micros(micros as u64)
 }

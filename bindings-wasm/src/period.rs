@@ -16,63 +16,74 @@ use crate::js::{
 
 /// A [`PeriodCheck`] and its job in the module's memory. `js/period.ts` drives them.
 #[wasm_bindgen]
-pub(crate) struct RawPeriod(PeriodCheck, JobProgress);
+pub(crate) struct RawPeriod {
+    check: PeriodCheck,
+    job: JobProgress,
+}
 
-/// Selects the period of a run that starts at `now`. Returns `undefined` if the `Scheduled` is invalid.
+/// Selects the period of a run that starts at `now`. Returns `undefined` if the `Scheduled` is
+/// invalid.
 #[wasm_bindgen]
 pub fn new_period(scheduled: &JsValue, now: f64) -> Result<Option<RawPeriod>, JsValue> {
     let Scheduled { periods, due, no_retry } = Scheduled::from_js(scheduled)?;
-    let schedule = match periods {
+    let mut schedule = match periods {
         Periods::Every { length, offset } => Schedule::every(length.0).offset(offset.0),
         Periods::AtLeast { interval } => Schedule::at_least(interval.0),
         Periods::Between { start, end } => Schedule::between(start.0, end.0),
     };
-    let schedule = due.map_or(schedule, |due| schedule.due(due.0));
-    let schedule = if no_retry { schedule.no_retry() } else { schedule };
-    Ok(PeriodCheck::new(schedule, duration(now))
-        .ok()
-        .map(|check| RawPeriod(check, JobProgress::default())))
+    if let Some(due) = due {
+        schedule = schedule.due(due.0);
+    }
+    if no_retry {
+        schedule = schedule.no_retry();
+    }
+
+    let check = PeriodCheck::new(schedule, duration(now)).ok();
+    Ok(check.map(|check| RawPeriod { check, job: JobProgress::default() }))
 }
 
 #[wasm_bindgen]
 impl RawPeriod {
     /// Returns the period's `Bounds`.
     pub fn bounds(&self) -> JsValue {
-        Bounds { start: self.0.start(), end: self.0.end() }.to_js()
+        Bounds { start: self.check.start(), end: self.check.end() }.to_js()
     }
 
     /// Returns the next `PeriodStep`.
     pub fn poll(&self) -> JsValue {
-        self.0.poll().to_js()
+        self.check.poll().to_js()
     }
 
-    /// `higher` is the record if it is higher than the token that was offered.
+    /// Takes the result of a raise. `higher` is the record if it is higher than the offered token.
     pub fn handle(&mut self, now: f64, higher: &JsValue) -> Result<(), JsValue> {
-        Option::from_js(higher).map(|higher| self.0.handle(duration(now), higher))
+        let higher = Option::from_js(higher)?;
+        self.check.handle(duration(now), higher);
+        Ok(())
     }
 
     pub fn is_distant(&self, now: f64) -> bool {
-        self.0.is_distant(duration(now))
+        self.check.is_distant(duration(now))
     }
 
-    /// Reports the job's end, after its signal if that has aborted. Returns whether it was told to stop.
+    /// Reports the job's end, and whether its signal had aborted. Returns whether it was told to
+    /// stop.
     pub fn end_job(&mut self, aborted: bool) -> bool {
         if aborted {
-            self.1.handle(JobInput::Stop);
+            self.job.handle(JobInput::Stop);
         }
-        self.1.handle(JobInput::Ended);
-        self.1.was_told_to_stop()
+        self.job.handle(JobInput::Ended);
+        self.job.was_told_to_stop()
     }
 
     pub fn succeeded(&mut self) {
-        self.0.succeeded();
+        self.check.succeeded();
     }
 
     /// Takes a `FailedRaise`. Returns the pause before the retry in microseconds, or `undefined`.
     pub fn retry(&self, failed: &JsValue) -> Result<JsValue, JsValue> {
         let FailedRaise { failure, elapsed, ttl } = FailedRaise::from_js(failed)?;
         let ttl = ttl.map_or_else(|| LeaseConfig::default().term(), |ttl| ttl.0);
-        Ok(self.0.retry(failure, elapsed.0, ttl).to_js())
+        Ok(self.check.retry(failure, elapsed.0, ttl).to_js())
     }
 }
 
@@ -84,12 +95,13 @@ typescript!(
 
 impl FromJs for Millis {
     fn read(key: Key) -> Self {
-        // It reads any number from 0.
+        // Despite its name, `micros` reads any non-negative number.
         Self(duration(host::micros(key)))
     }
 }
 
-/// A positive number never becomes zero, and a huge one becomes whole seconds.
+/// Converts milliseconds. A positive number never becomes zero, and a huge one is capped at a whole
+/// number of seconds.
 #[inline(never)]
 fn duration(millis: f64) -> Duration {
     let millis = if millis < 1e19 { millis } else { 1e19 };

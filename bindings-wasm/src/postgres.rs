@@ -1,4 +1,5 @@
-//! Operations on PostgreSQL's lease table. JavaScript sends each statement through the user's client.
+//! Operations on PostgreSQL's lease table. JavaScript sends each statement through the user's
+//! client.
 
 use alloc::{
     string::{String, ToString as _},
@@ -50,9 +51,11 @@ js_struct! {
 }
 
 js_struct! {
-    /// The first row with each cell as text or bytes, or an SQLSTATE. Neither is set if there is no row.
-    /// `notices` has the routine of each notice that arrived meanwhile.
-    struct SqlResponse: FromJs { row: Option<Vec<Option<Bytes>>>, error: Option<String>, notices: Vec<Bytes> }
+    /// The first row with each cell as text or bytes, or an SQLSTATE. Neither is set if there is no
+    /// row. `notices` has the routine of each notice that arrived meanwhile.
+    struct SqlResponse: FromJs {
+        row: Option<Vec<Option<Bytes>>>, error: Option<String>, notices: Vec<Bytes>
+    }
 }
 
 js_struct! {
@@ -77,18 +80,31 @@ type Postgres = Exchange<SqlStatement, SqlResponse>;
 
 #[cfg(feature = "postgres")]
 dialect! {
-    fn postgres_lock(question: PostgresLock, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Reply, Stop> {
+    /// Runs a lock request.
+    fn postgres_lock(
+        question: PostgresLock,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<Reply, Stop> {
         let PostgresLock { lock, request, seniority } = question;
         let buffer = &mut reservation::Buffer::default();
         run(reservation::start(lock.as_bytes(), request, seniority, ROW_TIMEOUT, buffer), exchange)
     }
 
-    fn postgres_reader(question: LockRequest, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Reply, Stop> {
+    /// Runs a reader's request for a shared lock.
+    fn postgres_reader(
+        question: LockRequest,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<Reply, Stop> {
         run(shared::start(question.lock.as_bytes(), question.request, ROW_TIMEOUT), exchange)
     }
 
-    fn postgres_permit(question: PostgresPermit, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<PermitReply, Stop> {
-        let (lock, request) = (question.lock.as_bytes(), question.permit.request(question.request));
+    /// Runs a request for a semaphore's permit, and repeats it until it has a reply.
+    fn postgres_permit(
+        question: PostgresPermit,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<PermitReply, Stop> {
+        let lock = question.lock.as_bytes();
+        let request = question.permit.request(question.request);
         let mut repeats = 0;
         loop {
             match run(permit::start(lock, request, ROW_TIMEOUT, repeats), exchange)? {
@@ -99,18 +115,29 @@ dialect! {
     }
 
     /// Returns whether a lock is held.
-    fn postgres_taken(lock: String, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<bool, Stop> {
+    fn postgres_taken(
+        lock: String,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<bool, Stop> {
         Ok(run(lease::inspect(lock.as_bytes()), exchange)? != lease::Observation::Free)
     }
 
     /// Returns whether readers hold a lock.
-    fn postgres_shared(lock: String, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<bool, Stop> {
-        Ok(matches!(run(lease::inspect(lock.as_bytes()), exchange)?, lease::Observation::Held { shared: true, .. }))
+    fn postgres_shared(
+        lock: String,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<bool, Stop> {
+        let observation = run(lease::inspect(lock.as_bytes()), exchange)?;
+        Ok(matches!(observation, lease::Observation::Held { shared: true, .. }))
     }
 
     /// Checks a reader's token, and may install it. Returns the token of a later writer.
-    fn postgres_read(question: PostgresRead, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<Token>, Stop> {
-        let (resource, token) = (question.resource.as_bytes(), ReadToken::from_grant(question.token));
+    fn postgres_read(
+        question: PostgresRead,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<Option<Token>, Stop> {
+        let resource = question.resource.as_bytes();
+        let token = ReadToken::from_grant(question.token);
         let started = if question.install {
             fence::install_read(resource, token, None)
         } else {
@@ -119,14 +146,21 @@ dialect! {
         Ok(run(started, exchange)?.err().map(|stale| stale.highest))
     }
 
-    /// Returns the highest token if this one is stale.
-    fn postgres_fence(question: FenceOffer, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<Token>, Stop> {
+    /// Installs a token in a fence. If the token is stale, returns the fence's higher token.
+    fn postgres_fence(
+        question: FenceOffer,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<Option<Token>, Stop> {
         let started = fence::install(question.resource.as_bytes(), question.token, None);
         Ok(run(started, exchange)?.err().map(|stale| stale.highest))
     }
 
-    /// The session is the application's and keeps its settings, like one behind a pooler.
-    fn postgres_settings((): (), exchange: Exchange<SqlStatement, SqlResponse>) -> Result<String, Stop> {
+    /// Checks the server's settings. The session belongs to the application, so Tenure does not
+    /// change its settings, just as behind a pooler.
+    fn postgres_settings(
+        (): (),
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<String, Stop> {
         let response = query(QUERY, exchange)?;
         let row = response.cells();
         let mut settings = Settings::read(&row);
@@ -135,18 +169,21 @@ dialect! {
             let probed = exchange.send(|| plain(replication::PROBE))?;
             settings = settings.sees_notices(!probed.notices.is_empty());
         }
-        let concerns = settings.concerns().filter(|&concern| concern != SettingsIssue::Pooled);
-        Ok(lines(concerns.map(|concern| {
-            let is_standby = concern == SettingsIssue::Standby;
-            let mut message = String::from(text(concern));
-            if let Some(statement) = concern.statement(&row) {
+
+        let issues = settings.concerns().filter(|&issue| issue != SettingsIssue::Pooled);
+        Ok(lines(issues.map(|issue| {
+            let is_standby = issue == SettingsIssue::Standby;
+            let mut message = String::from(text(issue));
+            if let Some(statement) = issue.statement(&row) {
                 message.push_str(": ");
                 message.push_str(statement);
             }
-            (if is_standby { REPLICA } else { level(concern.is_unsafe()) }, message)
+            let severity = if is_standby { REPLICA } else { level(issue.is_unsafe()) };
+            (severity, message)
         })))
     }
 
+    /// Creates Tenure's tables and functions.
     fn postgres_init((): (), exchange: Exchange<SqlStatement, SqlResponse>) -> Result<(), Stop> {
         query(SCHEMA, exchange).map(drop)
     }
@@ -155,8 +192,12 @@ dialect! {
 #[cfg(any(feature = "full", feature = "server"))]
 dialect! {
     /// Publishes `value` for `leader`, or else reads the leader.
-    fn postgres_leader(question: PostgresLeader, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<LeaderRecord>, Stop> {
-        let (lock, value) = (question.lock.as_bytes(), question.value.as_bytes());
+    fn postgres_leader(
+        question: PostgresLeader,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<Option<LeaderRecord>, Stop> {
+        let lock = question.lock.as_bytes();
+        let value = question.value.as_bytes();
         let Some(leader) = question.leader else {
             let keep = |leader, remaining, value: &[u8]| {
                 LeaderRecord { leader, remaining, value: Bytes(value.into()) }
@@ -168,11 +209,12 @@ dialect! {
     }
 }
 
-/// Returns the text of a concern. Those of advisory locks cannot arise, and stay out of the module.
-fn text(concern: SettingsIssue) -> &'static str {
+/// Returns the text of an issue. The issues of advisory locks cannot occur here, so their texts are
+/// left out of the module.
+fn text(issue: SettingsIssue) -> &'static str {
     macro_rules! texts {
         ($($Variant:ident)*) => {
-            match concern {
+            match issue {
                 $(SettingsIssue::$Variant => const { SettingsIssue::$Variant.text() },)*
                 _ => "the server has a setting that weakens locks; the command `tenure` names it",
             }
@@ -197,6 +239,7 @@ pub fn postgres_payload(lock: &str) -> JsValue {
     Key::of(lock.as_bytes()).to_string().to_js()
 }
 
+/// Runs a conversation to its end.
 pub(crate) fn run<'a, C: Conversation<'a>>(
     (mut conversation, mut step): (C, Step<'a, C::Reply>),
     exchange: &mut Postgres,
@@ -228,19 +271,22 @@ pub(crate) fn send(
         _ => unreachable!("the PostgreSQL dialect has no other values"),
     };
     let values = || statement.values().map(value).collect();
-    accepted(exchange.send(|| SqlStatement { text: statement.text().into(), values: values() })?)
+    check_response(
+        exchange.send(|| SqlStatement { text: statement.text().into(), values: values() })?,
+    )
 }
 
 pub(crate) fn query(text: &str, exchange: &mut Postgres) -> Result<SqlResponse, Stop> {
-    accepted(exchange.send(|| plain(text))?)
+    check_response(exchange.send(|| plain(text))?)
 }
 
 fn plain(text: &str) -> SqlStatement {
     SqlStatement { text: text.into(), values: Vec::new() }
 }
 
-/// Every operation here ends at its first error.
-fn accepted(response: SqlResponse) -> Result<SqlResponse, Stop> {
+/// Fails if the response is an error, or has a notice about an unreplicated commit. Every operation
+/// here ends at its first error.
+fn check_response(response: SqlResponse) -> Result<SqlResponse, Stop> {
     let unreplicated = response.notices.iter().find_map(|routine| replication::notice(&routine.0));
     let refused = || Some(postgres::error(ErrorCode::state(response.error.as_ref()?.as_bytes())));
     match unreplicated.or_else(refused) {

@@ -14,7 +14,7 @@ use crate::{
 
 driven!(Quorum<3>, Quorum<5>);
 
-/// `nodes` is 3 or 5.
+/// Creates a `Quorum`. `nodes` is 3 or 5.
 #[wasm_bindgen]
 pub fn new_quorum(nodes: u8, config: &JsValue, instance: &JsValue) -> Result<RawMachine, JsValue> {
     match nodes {

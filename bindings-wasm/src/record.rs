@@ -1,6 +1,7 @@
 //! Operations on stores of compare-and-swap records: Cloudflare D1 and R2.
 //!
-//! JavaScript keeps the clock. Each record comes with its age, so time stands still here.
+//! JavaScript keeps the clock. Each record comes with its age, so the current time is always 0
+//! here.
 
 use alloc::{
     string::{String, ToString as _},
@@ -50,7 +51,11 @@ js_struct! {
 type Records = Exchange<RecordMessage, Option<StoredRecord>>;
 
 dialect! {
-    fn record_lock(question: RecordLock, exchange: Exchange<RecordMessage, Option<StoredRecord>>) -> Result<Reply, Stop> {
+    /// Runs a lock request.
+    fn record_lock(
+        question: RecordLock,
+        exchange: Exchange<RecordMessage, Option<StoredRecord>>,
+    ) -> Result<Reply, Stop> {
         let RecordLock { lock, request, known } = question;
         let id = Id::of_lock(lock.as_bytes());
         let name = id.is_hashed().then_some(lock.as_bytes());
@@ -68,34 +73,57 @@ dialect! {
     }
 
     /// Returns whether a lock is held.
-    fn record_taken(lock: String, exchange: Exchange<RecordMessage, Option<StoredRecord>>) -> Result<bool, Stop> {
-        let (answer, _) = send(Id::of_lock(lock.as_bytes()), Operation::Read, None, None, exchange)?;
+    fn record_taken(
+        lock: String,
+        exchange: Exchange<RecordMessage, Option<StoredRecord>>,
+    ) -> Result<bool, Stop> {
+        let id = Id::of_lock(lock.as_bytes());
+        let (answer, _) = send(id, Operation::Read, None, None, exchange)?;
         let Answer::Found(record, version, age) = answer else { return Ok(false) };
         Ok(Seen::at(NOW, record, version, age).remaining(NOW).is_some())
     }
 
-    /// Returns the highest token if this one is stale.
-    fn record_fence(question: FenceOffer, exchange: Exchange<RecordMessage, Option<StoredRecord>>) -> Result<Option<Token>, Stop> {
+    /// Installs a token in a fence. If the token is stale, returns the fence's higher token.
+    fn record_fence(
+        question: FenceOffer,
+        exchange: Exchange<RecordMessage, Option<StoredRecord>>,
+    ) -> Result<Option<Token>, Stop> {
         let id = Id::of_fence(question.resource.as_bytes());
-        let (mut offer, mut step) = fence::install(question.token);
+        let (mut check, mut step) = fence::install(question.token);
         loop {
-            step = match step {
-                Step::Send(operation) => offer.next(send(id, operation, None, None, exchange)?.0),
-                Step::Done(outcome) => return Ok(outcome.map_err(failed)?.err().map(|stale| stale.highest)),
-            };
+            match step {
+                Step::Send(operation) => {
+                    let (answer, _) = send(id, operation, None, None, exchange)?;
+                    step = check.next(answer);
+                }
+                Step::Done(outcome) => {
+                    let decision = outcome.map_err(failed)?;
+                    return Ok(decision.err().map(|stale| stale.highest));
+                }
+            }
         }
     }
 
-    fn record_proclaim(question: Proclamation, exchange: Exchange<RecordMessage, Option<StoredRecord>>) -> Result<(), Stop> {
+    /// Publishes a leader's value. Fails unless it holds the lock and no later value is stored.
+    fn record_proclaim(
+        question: Proclamation,
+        exchange: Exchange<RecordMessage, Option<StoredRecord>>,
+    ) -> Result<(), Stop> {
         let Proclamation { lock, leader, value } = question;
-        published(remaining(&lock, leader, exchange)?.is_some())?;
+        let is_leader = remaining(&lock, leader, exchange)?.is_some();
+        published(is_leader)?;
+
         let id = Id::of_leader(lock.as_bytes());
         let record = Record { token: Some(leader.token), holder: None };
         let value = Value { leader, bytes: value.as_bytes() };
+        // Repeat the compare-and-swap until no other write comes between the read and the write.
         loop {
             let (answer, body) = send(id, Operation::Read, None, None, exchange)?;
-            let mut place = vec![0; body.len()];
-            published(!Value::read(&body, &mut place).is_some_and(|other| other.is_after(leader)))?;
+            let mut buffer = vec![0; body.len()];
+            let stored = Value::read(&body, &mut buffer);
+            let is_superseded = stored.is_some_and(|stored| stored.is_after(leader));
+            published(!is_superseded)?;
+
             let write = match answer {
                 Answer::Found(_, version, _) => Operation::Replace(record, version),
                 Answer::Missing | Answer::Written(_) | Answer::Changed | Answer::Failed(_) => {
@@ -108,13 +136,24 @@ dialect! {
         }
     }
 
-    fn record_look(lock: String, exchange: Exchange<RecordMessage, Option<StoredRecord>>) -> Result<Option<LeaderRecord>, Stop> {
-        // The value comes first: if its leader holds the lock afterwards, it was current.
-        let (_, body) = send(Id::of_leader(lock.as_bytes()), Operation::Read, None, None, exchange)?;
-        let mut place = vec![0; body.len()];
-        let Some(Value { leader, bytes }) = Value::read(&body, &mut place) else { return Ok(None) };
+    /// Returns the current leader and its value, if there is one.
+    fn record_look(
+        lock: String,
+        exchange: Exchange<RecordMessage, Option<StoredRecord>>,
+    ) -> Result<Option<LeaderRecord>, Stop> {
+        // The value is read first: if its leader holds the lock afterwards, it was current.
+        let id = Id::of_leader(lock.as_bytes());
+        let (_, body) = send(id, Operation::Read, None, None, exchange)?;
+        let mut buffer = vec![0; body.len()];
+        let Some(Value { leader, bytes }) = Value::read(&body, &mut buffer) else {
+            return Ok(None);
+        };
+
         let remaining = remaining(&lock, leader, exchange)?;
-        Ok(remaining.map(|_| LeaderRecord { leader, remaining, value: Bytes(bytes.into()) }))
+        if remaining.is_none() {
+            return Ok(None);
+        }
+        Ok(Some(LeaderRecord { leader, remaining, value: Bytes(bytes.into()) }))
     }
 }
 
@@ -140,8 +179,11 @@ fn remaining(
 ) -> Result<Option<Duration>, Stop> {
     let (answer, _) = send(Id::of_lock(lock.as_bytes()), Operation::Read, None, None, exchange)?;
     let Answer::Found(record, version, age) = answer else { return Ok(None) };
-    let leads = record.holder.is_some_and(|holder| holder.nonce == leader.nonce);
-    Ok(Seen::at(NOW, record, version, age).remaining(NOW).filter(|_| leads))
+    let is_holder = record.holder.is_some_and(|holder| holder.nonce == leader.nonce);
+    if !is_holder {
+        return Ok(None);
+    }
+    Ok(Seen::at(NOW, record, version, age).remaining(NOW))
 }
 
 /// Executes an operation, and returns the answer and the record's body.
@@ -165,8 +207,10 @@ fn send(
         document: record.map(|record| Document { record, writes, name, value }.to_string()),
         version: version.map(String::from),
     })?;
+
     let Some(stored) = stored else {
-        return Ok((if record.is_some() { Answer::Changed } else { Answer::Missing }, Vec::new()));
+        let answer = if record.is_some() { Answer::Changed } else { Answer::Missing };
+        return Ok((answer, Vec::new()));
     };
     let seen = stored.seen().map_err(failed)?;
     let answer = match record {

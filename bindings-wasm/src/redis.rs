@@ -1,5 +1,5 @@
-//! Redis operations. A command is an array of strings, which JavaScript sends over TCP, over HTTP or
-//! through the user's client.
+//! Redis operations. A command is an array of strings, which JavaScript sends over TCP, over HTTP
+//! or through the user's client.
 
 use alloc::{
     string::{String, ToString as _},
@@ -106,40 +106,59 @@ type Redis = Exchange<Vec<String>, RedisAnswer>;
 
 #[cfg(feature = "redis")]
 dialect! {
-    /// For `watch`, the first command names the channel to subscribe to.
-    fn redis_lock(question: RedisLock, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Reply, Stop> {
+    /// Runs a lock request. For `watch`, the first command names the channel to subscribe to.
+    fn redis_lock(
+        question: RedisLock,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<Reply, Stop> {
         let RedisLock { keyspace, name, request, seniority } = question;
         let layout = keyspace.layout();
         let Some(client) = keyspace.client.map(|id| Client::from_bytes(id.to_be_bytes())) else {
-            let started = reservation::start(keyspace.namespace(), layout, name.as_bytes(), request, seniority);
+            let lock = name.as_bytes();
+            let started =
+                reservation::start(keyspace.namespace(), layout, lock, request, seniority);
             return run(&keyspace, started, exchange);
         };
+
+        // The client has an ID, so its locks use the fair queue.
         if let Request::Watch { .. } = request {
             let channel = keyspace.prefix + &text(client.channel().as_bytes());
-            return exchange.send(|| vec!["SUBSCRIBE".into(), channel]).map(|_| Reply::Watching);
+            exchange.send(|| vec!["SUBSCRIBE".into(), channel])?;
+            return Ok(Reply::Watching);
         }
-        let key = beside(queue::key_prefix, &name);
+        let key = related_key(queue::key_prefix, &name);
         run(&keyspace, queue::start(layout, name.as_bytes(), &key, client, request), exchange)
     }
 
-    fn redis_reader(question: RedisLock, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Reply, Stop> {
+    /// Runs a reader's request for a shared lock.
+    fn redis_reader(
+        question: RedisLock,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<Reply, Stop> {
         let RedisLock { keyspace, name, request, .. } = question;
-        let queue = beside(queue::key_prefix, &name);
+        let queue = related_key(queue::key_prefix, &name);
         run(&keyspace, shared::start(keyspace.layout(), name.as_bytes(), &queue, request), exchange)
     }
 
-    /// An acquire is refused in a cluster, which the check before it may just have revealed.
+    /// Runs a request for a semaphore's permit. An acquire is refused in a cluster, which the
+    /// self-check may have detected only just before.
     #[cfg(any(feature = "full", not(feature = "redlock")))]
-    fn redis_permit(question: RedisPermit, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<PermitReply, Stop> {
+    fn redis_permit(
+        question: RedisPermit,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<PermitReply, Stop> {
         let RedisPermit { keyspace, name, request, permit } = question;
         if keyspace.cluster && matches!(request, Request::Acquire { .. }) {
             return Err(failed(DialectError::Unsupported));
         }
-        let started = permit::Conversation::new(keyspace.namespace(), name.as_bytes(), permit.request(request));
+
+        let request = permit.request(request);
+        let started = permit::Conversation::new(keyspace.namespace(), name.as_bytes(), request);
         let mut conversation = started.map_err(failed)?;
         loop {
             let answer = exchange.send(|| {
-                let (mut buffer, mut args) = (vec![0; conversation.buffer_len()], Vec::new());
+                let mut buffer = vec![0; conversation.buffer_len()];
+                let mut args = Vec::new();
                 certain(conversation.command(&mut buffer, &mut |arg| args.push(text(arg))));
                 args
             })?;
@@ -150,24 +169,36 @@ dialect! {
     }
 
     /// Returns whether a lock is held.
-    fn redis_taken(question: RedisName, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<bool, Stop> {
+    fn redis_taken(
+        question: RedisName,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<bool, Stop> {
         let RedisName { keyspace, name } = question;
-        Ok(run(&keyspace, dialect::inspect(name.as_bytes()), exchange)? != dialect::Observation::Free)
+        let observation = run(&keyspace, dialect::inspect(name.as_bytes()), exchange)?;
+        Ok(observation != dialect::Observation::Free)
     }
 
     /// Returns whether readers hold a lock.
-    fn redis_shared(question: RedisName, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<bool, Stop> {
+    fn redis_shared(
+        question: RedisName,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<bool, Stop> {
         run(&question.keyspace, admin::status(question.name.as_bytes(), IsShared), exchange)
     }
 
-    /// Checks a reader's token, and may install it or read `key`. Returns the token of a later writer.
-    /// JavaScript takes the value out of the answer.
-    fn redis_read(question: RedisRead, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<Token>, Stop> {
+    /// Checks a reader's token, and may install it or read `key`. Returns the token of a later
+    /// writer. JavaScript takes the value out of the answer.
+    fn redis_read(
+        question: RedisRead,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<Option<Token>, Stop> {
         let RedisRead { keyspace, name, token, install, key } = question;
-        let (fence, note) = (beside(fence::key_prefix, &name), beside(fence::note_prefix, &name));
+        let fence = related_key(fence::key_prefix, &name);
+        let note = related_key(fence::note_prefix, &name);
         let token = ReadToken::from_grant(token);
         let verdict = if let Some(key) = &key {
-            run(&keyspace, fence::read(&fence, &note, token, key.as_bytes(), |_| ()), exchange)?.map(drop)
+            let started = fence::read(&fence, &note, token, key.as_bytes(), |_| ());
+            run(&keyspace, started, exchange)?.map(drop)
         } else {
             let start = if install { fence::install_read } else { fence::admit_read };
             run(&keyspace, start(&fence, &note, token), exchange)?
@@ -175,36 +206,51 @@ dialect! {
         Ok(verdict.err().map(|stale| stale.highest))
     }
 
+    /// Runs a quorum's request on one of its servers.
     #[cfg(feature = "redlock")]
-    fn redis_node(question: RedisNode, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<NodeReply, Stop> {
+    fn redis_node(
+        question: RedisNode,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<NodeReply, Stop> {
         let RedisNode { keyspace, name, node, request } = question;
         run(&keyspace, quorum::start(node, name.as_bytes(), request), exchange)
     }
 
     /// Marks the server or gives it its vote, if there is a `change`, and reads its membership.
     #[cfg(feature = "redlock")]
-    fn redis_member(question: RedisCensus, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<RedisMember, Stop> {
+    fn redis_member(
+        question: RedisCensus,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<RedisMember, Stop> {
         let RedisCensus { keyspace, change } = question;
         if let Some(RedisMember { node: Some(node), quorum, size }) = change {
             let started = match quorum.zip(size) {
-                Some((quorum, size)) => quorum::enable_voting(Member::new(node, quorum, size), None),
+                Some((quorum, size)) => {
+                    quorum::enable_voting(Member::new(node, quorum, size), None)
+                }
                 None => quorum::form(node),
             };
             run(&keyspace, started, exchange)?;
         }
+
         let (node, quorum, size) = match run(&keyspace, quorum::census(), exchange)?.standing {
             Membership::Vacant => (None, None, None),
             Membership::Forming(node) => (Some(node), None, None),
-            Membership::Seated(member) => (Some(member.node), Some(member.quorum), Some(member.nodes)),
+            Membership::Seated(member) => {
+                (Some(member.node), Some(member.quorum), Some(member.nodes))
+            }
         };
         Ok(RedisMember { node, quorum, size })
     }
 
     /// Writes `key`, or else installs the token. Returns the highest token if this one is stale.
     /// JavaScript fills in the value, which is the last argument.
-    fn redis_fence(question: RedisOffer, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<Token>, Stop> {
+    fn redis_fence(
+        question: RedisOffer,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<Option<Token>, Stop> {
         let RedisOffer { keyspace, name, token, key } = question;
-        let fence = beside(fence::key_prefix, &name);
+        let fence = related_key(fence::key_prefix, &name);
         let started = match &key {
             Some(key) => fence::write(&fence, token, key.as_bytes(), b""),
             None => fence::install(&fence, token),
@@ -212,26 +258,35 @@ dialect! {
         Ok(run(&keyspace, started, exchange)?.err().map(|stale| stale.highest))
     }
 
-    fn redis_settings((): (), exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<RedisSettings, Stop> {
+    /// Checks the server's settings, and reports whether it is a cluster.
+    fn redis_settings(
+        (): (),
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<RedisSettings, Stop> {
         let mut settings = Settings::default();
         for &query in QUERIES {
             let answer = exchange.send(|| query.args().iter().map(|&arg| arg.into()).collect())?;
+            // INFO answers with a string, and CONFIG GET with a name and a value.
+            let has_expected_shape = answer.text.is_some() == (query == Query::Info);
             let value = answer.text.as_ref().or_else(|| answer.items.as_ref()?.get(1));
             if let Some(line) = &answer.error {
                 settings.read_error(line.as_bytes()).map_err(failed)?;
-            } else if let Some(value) = value.filter(|_| answer.text.is_some() == (query == Query::Info)) {
+            } else if has_expected_shape && let Some(value) = value {
                 settings.read_text(query, value.as_bytes());
             }
         }
-        if settings.concerns().any(|concern| concern == SettingsIssue::InfoHidden) {
+
+        if settings.concerns().any(|issue| issue == SettingsIssue::InfoHidden) {
             let hello = exchange.send(|| vec!["HELLO".into()])?.items.unwrap_or_default();
             for [name, value] in hello.as_chunks().0 {
                 settings.read_hello(name.as_bytes(), value.as_bytes());
             }
         }
-        let concerns = lines(settings.concerns().map(|concern| {
-            let is_replica = concern == SettingsIssue::Replica;
-            (if is_replica { REPLICA } else { level(concern.is_unsafe()) }, concern.text())
+
+        let concerns = lines(settings.concerns().map(|issue| {
+            let is_replica = issue == SettingsIssue::Replica;
+            let severity = if is_replica { REPLICA } else { level(issue.is_unsafe()) };
+            (severity, issue.text())
         }));
         Ok(RedisSettings { concerns, cluster: settings.layout() == Layout::Cluster })
     }
@@ -239,15 +294,20 @@ dialect! {
 
 #[cfg(any(feature = "full", feature = "server"))]
 dialect! {
-    /// Publishes a value for `leader`, or else reads the leader. JavaScript fills in the value, which
-    /// is the last argument.
-    fn redis_leader(question: RedisLeader, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<LeaderRecord>, Stop> {
+    /// Publishes a value for `leader`, or else reads the leader. JavaScript fills in the value,
+    /// which is the last argument.
+    fn redis_leader(
+        question: RedisLeader,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<Option<LeaderRecord>, Stop> {
         let RedisLeader { keyspace, name, leader } = question;
-        let (lock, key) = (name.as_bytes(), beside(leader::key_prefix, &name));
+        let lock = name.as_bytes();
+        let key = related_key(leader::key_prefix, &name);
         let Some(leader) = leader else {
             return run(&keyspace, leader::look(lock, &key, CopyRecord), exchange);
         };
-        published(run(&keyspace, leader::proclaim(lock, &key, leader, b""), exchange)?).map(|()| None)
+        let is_accepted = run(&keyspace, leader::proclaim(lock, &key, leader, b""), exchange)?;
+        published(is_accepted).map(|()| None)
     }
 }
 
@@ -270,6 +330,7 @@ pub fn redis_quorum_of(nodes: &JsValue) -> Result<JsValue, JsValue> {
     Ok(quorum::quorum_of(Vec::<Nonce>::from_js(nodes)?).to_js())
 }
 
+/// Runs a conversation to its end.
 pub(crate) fn run<'a, A: Ask>(
     keyspace: &RedisKeyspace,
     (mut conversation, mut step): (Conversation<'a, A>, Step<'a, A::Reply>),
@@ -304,13 +365,13 @@ fn failed(error: DialectError) -> Stop {
     Stop::failed(error.failure(), &error)
 }
 
-/// Commands are made of strings.
+/// Converts an argument of a command, which is always UTF-8 here.
 fn text(bytes: &[u8]) -> String {
     certain(str::from_utf8(bytes).ok()).into()
 }
 
 /// Returns the key of a queue, fence or leader that belongs to `name`.
-pub(crate) fn beside(prefix: fn(&[u8]) -> Arg<'static>, name: &str) -> Vec<u8> {
+pub(crate) fn related_key(prefix: fn(&[u8]) -> Arg<'static>, name: &str) -> Vec<u8> {
     let mut key = prefix(name.as_bytes()).as_bytes().to_vec();
     key.extend_from_slice(name.as_bytes());
     key

@@ -1,4 +1,4 @@
-//! What `tenure/server` asks of Redis and PostgreSQL for a page.
+//! The Redis and PostgreSQL operations with which `tenure/server` serves a web page's requests.
 
 use alloc::{string::String, vec::Vec};
 
@@ -49,30 +49,46 @@ js_struct! {
 }
 
 dialect! {
-    fn redis_holds(question: RedisGrant, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<String, Stop> {
+    /// Checks whether a grant holds its lock. JavaScript reads the script's reply.
+    fn redis_holds(
+        question: RedisGrant,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<String, Stop> {
         let RedisGrant { keyspace, name, nonce, token } = question;
         redis::run(&keyspace, commands::holds(name.as_bytes(), nonce, token, CopyText), exchange)
     }
 
     /// Makes the change, or else reads the lock.
-    fn redis_page(question: RedisPage, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<String, Stop> {
+    fn redis_page(
+        question: RedisPage,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<String, Stop> {
         let RedisPage { keyspace, name, change } = question;
-        let (lock, key) = (name.as_bytes(), redis::beside(leader::key_prefix, &name));
+        let lock = name.as_bytes();
+        let key = redis::related_key(leader::key_prefix, &name);
         let Some(change) = change else {
             return redis::run(&keyspace, commands::read(lock, &key, CopyText), exchange);
         };
         let counter = (keyspace.layout(), keyspace.namespace());
-        redis::run(&keyspace, commands::change(counter, lock, &key, change.borrowed(), CopyText), exchange)
+        let started = commands::change(counter, lock, &key, change.borrowed(), CopyText);
+        redis::run(&keyspace, started, exchange)
     }
 
-    /// JavaScript reads the row.
-    fn postgres_page(question: PostgresPage, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<(), Stop> {
-        let statement = statements::change(question.name.as_bytes(), question.change.borrowed(), ROW_TIMEOUT);
+    /// Makes the change. JavaScript reads the resulting row.
+    fn postgres_page(
+        question: PostgresPage,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<(), Stop> {
+        let lock = question.name.as_bytes();
+        let statement = statements::change(lock, question.change.borrowed(), ROW_TIMEOUT);
         postgres::send(&statement.map_err(postgres::failed)?, exchange).map(drop)
     }
 
-    /// JavaScript reads the rows.
-    fn postgres_page_read(names: Vec<String>, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<(), Stop> {
+    /// Queries the state of several locks. JavaScript reads the rows.
+    fn postgres_page_read(
+        names: Vec<String>,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<(), Stop> {
         let mut keys = Vec::new();
         for name in names {
             keys.extend_from_slice(Key::of(name.as_bytes()).as_bytes());
@@ -80,7 +96,11 @@ dialect! {
         postgres::send(&statements::read(&keys), exchange).map(drop)
     }
 
-    fn postgres_holds(question: PostgresGrant, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<bool, Stop> {
+    /// Returns whether a grant holds its lock.
+    fn postgres_holds(
+        question: PostgresGrant,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<bool, Stop> {
         let found = postgres::run(inspect_own(question.name.as_bytes(), question.nonce), exchange)?;
         Ok(matches!(found, Observation::Held { token, .. } if token == question.token))
     }

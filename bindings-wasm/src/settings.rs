@@ -1,4 +1,4 @@
-//! The self-check: asks a store for its settings, and lists the dialect's concerns, one per line.
+//! The self-check: queries a store's settings, and lists the issues with them, one per line.
 
 use alloc::string::String;
 
@@ -12,44 +12,55 @@ use crate::{
     js::convert::Bytes,
 };
 
-/// The first character of a concern's line: a warning, a refusal, or a refusal that a failover
-/// can end.
+// The first character of each line gives the issue's severity.
+/// The store can be used, with a weaker guarantee.
 const WARNING: char = 'w';
+/// The store is refused.
 const UNSAFE: char = 'u';
+/// The server is refused for now, but a failover can change that.
 pub(crate) const REPLICA: char = 'r';
 
 dialect! {
-    /// The JSON gateway of etcd.
+    /// Checks etcd's settings through its JSON gateway.
     #[cfg(feature = "etcd")]
     fn etcd_settings((): (), exchange: Exchange<Message, Bytes>) -> Result<String, Stop> {
         let mut settings = etcd::Settings::default();
         for query in etcd::Query::ALL {
             if settings.needs(query) {
-                settings.read(query, &exchange.send(|| Message::new(&query.path(), &query.body()))?.0);
+                let response = exchange.send(|| Message::new(&query.path(), &query.body()))?;
+                settings.read(query, &response.0);
             }
         }
-        Ok(lines(settings.concerns().map(|concern| {
-            let is_learner = concern == etcd::SettingsIssue::OnlyLearners;
-            (if is_learner { REPLICA } else { level(concern.is_unsafe()) }, concern.text())
+
+        Ok(lines(settings.concerns().map(|issue| {
+            let is_learner = issue == etcd::SettingsIssue::OnlyLearners;
+            let severity = if is_learner { REPLICA } else { level(issue.is_unsafe()) };
+            (severity, issue.text())
         })))
     }
 
-    /// Azure Blob Storage. Only a container can be probed.
+    /// Checks the settings of Azure Blob Storage. Only a container can be probed.
     #[cfg(feature = "azure")]
-    fn azure_settings(is_container: bool, exchange: Exchange<Message, Bytes>) -> Result<String, Stop> {
+    fn azure_settings(
+        is_container: bool,
+        exchange: Exchange<Message, Bytes>,
+    ) -> Result<String, Stop> {
         let mut settings = azure::Settings::default();
-        for operation in azure::PROBE_REQUESTS.into_iter().filter(|_| is_container) {
-            let head = exchange.send(|| Message::new(&azure::PROBE_BLOB, &operation))?;
-            // The last response replaces the earlier one.
-            settings.read_probe(azure_blob::Answer::read(text(&head)));
+        if is_container {
+            for operation in azure::PROBE_REQUESTS {
+                let head = exchange.send(|| Message::new(&azure::PROBE_BLOB, &operation))?;
+                // The last response replaces the earlier one.
+                settings.read_probe(azure_blob::Answer::read(text(&head)));
+            }
         }
+
         match exchange.send(|| Message::new(&"", &azure::ACCOUNT_REQUEST)) {
             Ok(head) => settings.read_account(azure_blob::Answer::read(text(&head))),
             // A browser may block this request, which can only reveal warnings.
             Err(Stop::NoResponse) => {}
             Err(stop) => return Err(stop),
         }
-        Ok(lines(settings.concerns().map(|concern| (level(concern.is_unsafe()), concern.text()))))
+        Ok(lines(settings.concerns().map(|issue| (level(issue.is_unsafe()), issue.text()))))
     }
 }
 
@@ -57,9 +68,10 @@ pub(crate) const fn level(is_unsafe: bool) -> char {
     if is_unsafe { UNSAFE } else { WARNING }
 }
 
-pub(crate) fn lines(concerns: impl Iterator<Item = (char, impl AsRef<str>)>) -> String {
+/// Formats each issue as a line with its severity and its text.
+pub(crate) fn lines(issues: impl Iterator<Item = (char, impl AsRef<str>)>) -> String {
     let mut lines = String::new();
-    for (level, text) in concerns {
+    for (level, text) in issues {
         lines.push(level);
         lines.push_str(text.as_ref());
         lines.push('\n');

@@ -36,12 +36,13 @@ js_struct! {
 }
 
 js_struct! {
-    /// How a ticket's scope compares with a store's, and both for a message.
+    /// How a ticket's scope compares with a store's, and the texts of both for a message.
     struct ScopeComparison: ToJs { accepted: bool, elsewhere: bool, ours: String, theirs: String }
 }
 
 js_struct! {
-    /// Without a `ttl`, it is the first step of a release.
+    /// Extends a grant by `ttl`. Without a `ttl`, it confirms the grant, which is the first step of
+    /// a release.
     struct RedisTicket: FromJs {
         keyspace: RedisKeyspace, name: String, grant: Detached, ttl: Option<Micros>
     }
@@ -52,29 +53,43 @@ js_struct! {
 }
 
 dialect! {
-    /// Returns the grant's remaining TTL, unless it has ended.
-    fn redis_ticket(question: RedisTicket, exchange: Exchange<Vec<String>, RedisAnswer>) -> Result<Option<Micros>, Stop> {
-        let (lock, grant) = (question.name.as_bytes(), &question.grant);
-        let confirm = || on_redis::confirm(lock, grant);
-        let started = question.ttl.map_or_else(confirm, |ttl| on_redis::extend(lock, grant, ttl));
+    /// Extends or confirms a grant. Returns its remaining TTL, unless it has ended.
+    fn redis_ticket(
+        question: RedisTicket,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<Option<Micros>, Stop> {
+        let lock = question.name.as_bytes();
+        let started = match question.ttl {
+            Some(ttl) => on_redis::extend(lock, &question.grant, ttl),
+            None => on_redis::confirm(lock, &question.grant),
+        };
         redis::run(&question.keyspace, started, exchange)
     }
 
-    fn postgres_ticket(question: PostgresTicket, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<Option<Micros>, Stop> {
-        let (lock, grant) = (question.name.as_bytes(), &question.grant);
-        let confirm = || on_postgres::confirm(lock, grant, ROW_TIMEOUT);
-        let extend = |ttl| on_postgres::extend(lock, grant, ttl, ROW_TIMEOUT);
-        postgres::run(question.ttl.map_or_else(confirm, extend), exchange)
+    /// Extends or confirms a grant. Returns its remaining TTL, unless it has ended.
+    fn postgres_ticket(
+        question: PostgresTicket,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<Option<Micros>, Stop> {
+        let lock = question.name.as_bytes();
+        let started = match question.ttl {
+            Some(ttl) => on_postgres::extend(lock, &question.grant, ttl, ROW_TIMEOUT),
+            None => on_postgres::confirm(lock, &question.grant, ROW_TIMEOUT),
+        };
+        postgres::run(started, exchange)
     }
 
-    fn postgres_ticket_scope(address: String, exchange: Exchange<SqlStatement, SqlResponse>) -> Result<TicketScope, Stop> {
+    fn postgres_ticket_scope(
+        address: String,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<TicketScope, Stop> {
         let row = postgres::query(on_postgres::SCOPE, exchange)?.row.unwrap_or_default();
         let cell = |at: usize| row.get(at).and_then(Option::as_ref).map_or("", text).into();
         Ok(TicketScope { kind: "postgres".into(), database: cell(0), namespace: cell(1), address })
     }
 }
 
-/// Returns the `TicketContents` of a text, or else a string that says why it is no ticket.
+/// Parses a ticket. Returns its `TicketContents`, or a string that says why it is invalid.
 #[wasm_bindgen]
 pub fn ticket_parse(text: &str) -> JsValue {
     let mut bytes = text.as_bytes().to_vec();
@@ -105,8 +120,10 @@ pub fn ticket_write(contents: &JsValue) -> Result<JsValue, JsValue> {
 /// Returns the `ScopeComparison` of two `TicketScope`s.
 #[wasm_bindgen]
 pub fn ticket_compare(ours: &JsValue, theirs: &JsValue) -> Result<JsValue, JsValue> {
-    let (ours, theirs) = (TicketScope::from_js(ours)?, TicketScope::from_js(theirs)?);
-    let (ours, theirs) = (ours.borrowed(), theirs.borrowed());
+    let ours = TicketScope::from_js(ours)?;
+    let theirs = TicketScope::from_js(theirs)?;
+    let ours = ours.borrowed();
+    let theirs = theirs.borrowed();
     let comparison = ScopeComparison {
         accepted: ours.accepts(&theirs),
         elsewhere: ours.is_elsewhere(&theirs),

@@ -153,7 +153,9 @@ impl<T: FromJs> FromJs for Vec<T> {
 impl<T: ToJs> ToJs for Vec<T> {
     fn write(&self, key: Key) {
         host::put_array(key);
-        self.iter().zip(0..).for_each(|(item, at)| item.write(index(at)));
+        for (item, position) in self.iter().zip(0..) {
+            item.write(index(position));
+        }
         host::close();
     }
 }

@@ -1,9 +1,9 @@
 //! Macros that derive conversions and a TypeScript type from one list of fields.
 //!
-//! They work for the core's types too, which cannot have a derive attribute, and the compiler checks
-//! the list against the type. Fields are matched by name, in any order. `name = field: Type` renames
-//! a field or names a tuple's. The TypeScript type has the name by which the Rust type is imported,
-//! and `bindgen/types.mjs` translates the spelling (`retry_after: Option<Micros>`).
+//! They work for the core's types too, which cannot have a derive attribute, and the compiler
+//! checks the list against the type. Fields are matched by name, in any order. `name = field: Type`
+//! renames a field or names a tuple's. The TypeScript type has the name by which the Rust type is
+//! imported, and `bindgen/types.mjs` translates the spelling (`retry_after: Option<Micros>`).
 
 /// Adds text to the generated type declarations.
 macro_rules! typescript {
@@ -36,8 +36,9 @@ macro_rules! write_field {
     };
 }
 
-/// A struct as an object. `js_struct!(struct …)` also defines the struct.
+/// Represents a struct as a JavaScript object. `js_struct!(struct …)` also defines the struct.
 macro_rules! js_struct {
+    // With the keyword `struct`: defines the type, and continues with the next rule.
     ($(#[doc = $doc:literal])* struct $Type:ident: $($Trait:ident),+ {
         $($(#[doc = $field_doc:literal])* $name:ident: $Field:ty),* $(,)?
     }) => {
@@ -48,10 +49,12 @@ macro_rules! js_struct {
             $(#[doc = $doc])* $Type: $($Trait),+ { $($(#[doc = $field_doc])* $name: $Field),* }
         }
     };
+    // For an existing type: implements each listed trait, and declares the TypeScript interface.
     ($(#[doc = $doc:literal])* $Type:ident: $($Trait:ident),+ { $($fields:tt)* }) => {
         $crate::js::declare::js_struct!(@each [$($Trait)+] $Type { $($fields)* });
         $crate::js::declare::js_struct!(@type [$($doc)*] $Type { $($fields)* });
     };
+    // The remaining rules are internal.
     (@each [$($Trait:ident)+] $Type:ident $fields:tt) => {
         $($crate::js::declare::js_struct!(@$Trait $Type $fields);)+
     };
@@ -90,8 +93,10 @@ macro_rules! js_struct {
     };
 }
 
-/// An enum as a union of objects with a `kind`. `js_enum!(enum …)` also defines the enum.
+/// Represents an enum as a union of objects with a `kind`. `js_enum!(enum …)` also defines the
+/// enum.
 macro_rules! js_enum {
+    // With the keyword `enum`: defines the type, and continues with the next rule.
     ($(#[doc = $doc:literal])* enum $Type:ident: $($Trait:ident),+ {
         $($(#[doc = $variant_doc:literal])* $Variant:ident $({ $($fields:tt)* })?),* $(,)?
     }) => {
@@ -104,6 +109,7 @@ macro_rules! js_enum {
             }
         }
     };
+    // For an existing type: implements each listed trait, and declares the TypeScript union.
     ($(#[doc = $doc:literal])* $Type:ident: $($Trait:ident),+ {
         $(
             $(#[doc = $variant_doc:literal])* $Variant:ident
@@ -124,6 +130,7 @@ macro_rules! js_enum {
             ";"
         );
     };
+    // The remaining rules are internal.
     (@each [$($Trait:ident)+] $Type:ident $variants:tt) => {
         $($crate::js::declare::js_enum!(@$Trait $Type $variants);)+
     };
@@ -164,7 +171,7 @@ macro_rules! js_enum {
     };
 }
 
-/// An enum without fields as a union of strings.
+/// Represents an enum without fields as a union of strings.
 macro_rules! js_strings {
     ($(#[doc = $doc:literal])* $Type:ident { $($Variant:ident),* $(,)? }) => {
         impl $crate::js::convert::FromJs for $Type {
