@@ -7,21 +7,26 @@ use std::{
     time::Duration,
 };
 
-/// Returns an address that leads to `server` with at least `delay` more for each round trip, for clients
-/// with one request in flight. It is served until the process ends.
+/// Starts a relay to `server`, and returns its address. It runs until the process ends.
+///
+/// For a client with one request in flight, it adds at least `delay` to each round trip.
 pub(crate) fn relay(server: SocketAddr, delay: Duration) -> io::Result<SocketAddr> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let address = listener.local_addr()?;
-    thread::spawn(move || {
-        listener.incoming().try_for_each(|client| {
-            let (client, server) = (client?, TcpStream::connect(server)?);
-            let replies = (server.try_clone()?, client.try_clone()?);
-            thread::spawn(move || forward(client, server, delay));
-            thread::spawn(move || forward(replies.0, replies.1, Duration::ZERO));
-            io::Result::Ok(())
-        })
-    });
+    thread::spawn(move || accept(&listener, server, delay));
     Ok(address)
+}
+
+fn accept(listener: &TcpListener, server: SocketAddr, delay: Duration) -> io::Result<()> {
+    for client in listener.incoming() {
+        let client = client?;
+        let server = TcpStream::connect(server)?;
+        let from_server = server.try_clone()?;
+        let to_client = client.try_clone()?;
+        thread::spawn(move || forward(client, server, delay));
+        thread::spawn(move || forward(from_server, to_client, Duration::ZERO));
+    }
+    Ok(())
 }
 
 fn forward(mut from: TcpStream, mut to: TcpStream, delay: Duration) -> io::Result<()> {

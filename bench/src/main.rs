@@ -1,5 +1,5 @@
-//! An uncontended acquire and release by Tenure, rslock and the raw client, side by side, on the Redis
-//! of `TENURE_STORE`.
+//! Compares an uncontended acquire and release (a *pair*) in Tenure, rslock and the raw Redis
+//! client. It runs on the Redis at `TENURE_STORE`.
 
 mod delay;
 mod raw;
@@ -19,14 +19,14 @@ use tokio::runtime::{Builder, Handle};
 
 use crate::raw::RawLock;
 
-/// Odd, so that there is a median.
+/// The number of rounds. It is odd, so that there is a median.
 const ROUNDS: usize = 9;
 const PAIRS_PER_ROUND: u32 = 1_500;
 
 /// The round trip of a network within one data centre.
 const DELAY: Duration = Duration::from_micros(400);
 
-/// The positions of the clients in a round.
+/// The indices of the two baselines in the array of clients.
 const RSLOCK: usize = 3;
 const RAW: usize = 4;
 
@@ -50,10 +50,12 @@ fn main() -> Result<()> {
         "| runtime | client | pairs/s | CPU per pair | of rslock | least to most | of the raw client |"
     );
     println!("|---|---|---|---|---|---|---|");
+
     let other_thread = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let server = url.trim_start_matches("redis://").parse().context("not redis://IP:PORT")?;
     let distant = format!("redis://{}", delay::relay(server, DELAY)?);
     let compare = |runtime, url: &str| compare(runtime, url.into(), other_thread.handle().clone());
+
     let runtime = Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(compare("multi-thread, in `main`", &url))?;
     runtime.block_on(runtime.spawn(compare("multi-thread, in a task", &url)))??;
@@ -81,26 +83,32 @@ async fn compare(runtime: &str, url: String, other_thread: Handle) -> Result<()>
         ("raw client, I/O on another thread", Client::Raw(elsewhere)),
     ];
 
-    // Connections, script caches and branch predictors settle before anything counts.
+    // Warm up connections, script caches and branch predictors before measuring.
     for (_, client) in &mut clients {
         client.measure().await?;
     }
+
     let mut rounds = [[Sample::default(); 6]; ROUNDS];
     for (round, samples) in rounds.iter_mut().enumerate() {
-        // Each goes first in turn, so that a machine that slows down favours none.
-        for at in (0..clients.len()).cycle().skip(round).take(clients.len()) {
-            samples[at] = clients[at].1.measure().await?;
+        // Each round starts with another client, so that a machine that slows down favours none.
+        for index in (0..clients.len()).cycle().skip(round).take(clients.len()) {
+            let (_, client) = &mut clients[index];
+            samples[index] = client.measure().await?;
         }
     }
 
-    let ratio = |at: usize, to: usize| {
-        spread(rounds.map(|round| round[at].pairs_per_second / round[to].pairs_per_second))
-    };
-    for (at, (name, _)) in clients.iter().enumerate() {
-        let [_, rate, _] = spread(rounds.map(|round| round[at].pairs_per_second));
-        let [_, cpu, _] = spread(rounds.map(|round| round[at].cpu.as_secs_f64() * 1e6));
-        let ([least, median, most], [_, of_raw, _]) = (ratio(at, RSLOCK), ratio(at, RAW));
-        let range = if at == RSLOCK { "–".into() } else { format!("{least:.1} to {most:.1}") };
+    for (index, (name, _)) in clients.iter().enumerate() {
+        let ratio_to = |baseline: usize| {
+            spread(
+                rounds
+                    .map(|round| round[index].pairs_per_second / round[baseline].pairs_per_second),
+            )
+        };
+        let [_, rate, _] = spread(rounds.map(|round| round[index].pairs_per_second));
+        let [_, cpu, _] = spread(rounds.map(|round| round[index].cpu.as_secs_f64() * 1e6));
+        let [least, median, most] = ratio_to(RSLOCK);
+        let [_, of_raw, _] = ratio_to(RAW);
+        let range = if index == RSLOCK { "–".into() } else { format!("{least:.1} to {most:.1}") };
         println!(
             "| {runtime} | {name} | {rate:.0} | {cpu:.0} µs | {median:.1} | {range} | {of_raw:.1} |"
         );
@@ -111,7 +119,8 @@ async fn compare(runtime: &str, url: String, other_thread: Handle) -> Result<()>
 impl Client {
     async fn measure(&mut self) -> Result<Sample> {
         #[expect(clippy::disallowed_methods, reason = "times a benchmark, not a lease")]
-        let (started, cpu) = (Instant::now(), cpu_time()?);
+        let started = Instant::now();
+        let cpu = cpu_time()?;
         for _ in 0..PAIRS_PER_ROUND {
             self.pair().await?;
         }
@@ -142,10 +151,10 @@ impl Client {
     }
 }
 
-/// Returns the least, the median and the most.
+/// Returns the minimum, the median and the maximum.
 fn spread(mut figures: [f64; ROUNDS]) -> [f64; 3] {
     figures.sort_by(f64::total_cmp);
-    [0, ROUNDS / 2, ROUNDS - 1].map(|at| figures[at])
+    [0, ROUNDS / 2, ROUNDS - 1].map(|index| figures[index])
 }
 
 fn cpu_time() -> Result<Duration> {

@@ -1,7 +1,9 @@
+//! The baseline for an uncontended lock, written directly on the Redis client.
+
 use anyhow::{Result, bail};
 use redis::{Client, Script, aio::MultiplexedConnection};
 
-/// The lock that most people write: `SET NX PX` with a random value, and a script that compares and deletes.
+/// The usual hand-written lock: `SET NX PX` with a random value, and a compare-and-delete script.
 pub(crate) struct RawLock {
     connection: MultiplexedConnection,
     compare_and_delete: Script,
@@ -25,7 +27,7 @@ impl RawLock {
         set.arg(self.name).arg(&self.value).arg("NX").arg("PX").arg(30_000);
         let granted: Option<String> = set.query_async(&mut self.connection).await?;
         if granted.is_none() {
-            bail!("somebody else has {}", self.name);
+            bail!("another client holds {}", self.name);
         }
         Ok(())
     }
@@ -34,7 +36,7 @@ impl RawLock {
         let mut script = self.compare_and_delete.key(self.name);
         let deleted: u32 = script.arg(&self.value).invoke_async(&mut self.connection).await?;
         if deleted != 1 {
-            bail!("{} was not ours any more", self.name);
+            bail!("{} was lost before its release", self.name);
         }
         Ok(())
     }

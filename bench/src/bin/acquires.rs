@@ -1,4 +1,5 @@
-//! Acquires a second on the PostgreSQL lease table of `TENURE_STORE`, with many in flight.
+//! Measures acquires per second on the PostgreSQL lease table at `TENURE_STORE`, with one task and
+//! with many.
 //!
 //! Prints a table in Markdown.
 
@@ -36,24 +37,26 @@ fn main() -> Result<()> {
             (Case::NewName, "released, new names"),
             (Case::Keep, "kept, new names"),
         ] {
-            let (one, many) = (rate(&store, case, 0..1).await?, rate(&store, case, 1..257).await?);
+            let one = rate(&store, case, 0..1).await?;
+            let many = rate(&store, case, 1..257).await?;
             println!("| {label} | {one:.0} | {many:.0} |");
         }
         Ok(())
     })
 }
 
-/// Returns the acquires a second of these tasks together. Each task has lock names of its own.
+/// Returns the acquires per second of these tasks together. Each task has its own lock names.
 async fn rate(store: &PostgresStore, case: Case, tasks: Range<u64>) -> Result<f64> {
-    let begun = Instant::now();
-    let task = |task| tokio::spawn(work(store.clone(), case, task, begun + TIME));
+    let started = Instant::now();
+    let task = |task| tokio::spawn(work(store.clone(), case, task, started + TIME));
     let count: u32 = try_join_all(tasks.map(task)).await?.into_iter().sum::<Result<_>>()?;
-    Ok(f64::from(count) / begun.elapsed().as_secs_f64())
+    Ok(f64::from(count) / started.elapsed().as_secs_f64())
 }
 
-/// Acquires until `end`, and returns how often.
+/// Acquires repeatedly until `end`, and returns the number of acquires.
 async fn work(store: PostgresStore, case: Case, task: u64, end: Instant) -> Result<u32> {
-    let (mut count, mut kept) = (0, Vec::new());
+    let mut count = 0;
+    let mut kept = Vec::new();
     while Instant::now() < end {
         let round = if case == Case::SameName { 0 } else { count };
         let name = format!("bench-acquires-{}-{}-{task}-{round}", process::id(), case as u8);

@@ -1,5 +1,5 @@
-//! Acquire and release through `tenure::blocking` and through rslock, side by side, on the Redis of
-//! `TENURE_STORE`. A program without async calls rslock through a runtime's `block_on`.
+//! Compares an acquire and release (a *pair*) in `tenure::blocking` and in rslock, on the Redis at
+//! `TENURE_STORE`. rslock is called through `block_on`, as a synchronous program would call it.
 
 use std::{
     env,
@@ -11,7 +11,7 @@ use rslock::LockManager;
 use tenure::blocking::{self, Lock};
 use tokio::runtime::{Builder, Runtime};
 
-/// Odd, so that there is a median.
+/// The number of rounds. It is odd, so that there is a median.
 const ROUNDS: usize = 9;
 const PAIRS_PER_ROUND: u32 = 2_000;
 
@@ -45,26 +45,33 @@ fn compare(name: &str, runtime: &Runtime, url: &str) -> Result<()> {
     // The first round of each warms up connections and caches.
     tenure()?;
     rslock()?;
+
     let mut rounds = [(0.0, 0.0); ROUNDS];
     for (round, (ours, theirs)) in rounds.iter_mut().enumerate() {
-        // Each goes first in turn, so that a machine that slows down favours neither.
+        // The clients alternate in going first, so that a machine that slows down favours neither.
         if round % 2 == 0 {
-            (*ours, *theirs) = (tenure()?, rslock()?);
+            *ours = tenure()?;
+            *theirs = rslock()?;
         } else {
-            (*theirs, *ours) = (rslock()?, tenure()?);
+            *theirs = rslock()?;
+            *ours = tenure()?;
         }
     }
+
     let ratio = |(ours, theirs): (f64, f64)| ours / theirs;
     rounds.sort_by(|one, other| ratio(*one).total_cmp(&ratio(*other)));
     let (ours, theirs) = rounds[ROUNDS / 2];
-    let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|at| ratio(rounds[at]));
+    let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|index| ratio(rounds[index]));
     println!("| {name} | {theirs:.0} | {ours:.0} | {median:.1} | {least:.1} to {most:.1} |");
     Ok(())
 }
 
+/// Calls `pair` for one round, and returns the calls per second.
 fn rate(pair: impl Fn() -> Result<()>) -> Result<f64> {
     #[expect(clippy::disallowed_methods, reason = "times a benchmark, not a lease")]
     let started = Instant::now();
-    (0..PAIRS_PER_ROUND).try_for_each(|_| pair())?;
+    for _ in 0..PAIRS_PER_ROUND {
+        pair()?;
+    }
     Ok(f64::from(PAIRS_PER_ROUND) / started.elapsed().as_secs_f64())
 }

@@ -1,4 +1,4 @@
-//! The memory and CPU time that a process needs for many leases, on the Redis of `TENURE_STORE`.
+//! Measures the memory and CPU time for holding many leases, on the Redis at `TENURE_STORE`.
 //!
 //! The arguments are numbers of leases, by default 100000 and 1000000. Each runs in a new process,
 //! which acquires the leases, holds them until each was renewed, and releases them.
@@ -16,7 +16,7 @@ use tokio::{runtime::Builder, time::sleep};
 
 use crate::memory::memory_kib;
 
-const TERM: Duration = Duration::from_secs(120);
+const TTL: Duration = Duration::from_secs(120);
 /// How many acquires or releases are in flight at once.
 const CONCURRENCY: usize = 256;
 
@@ -30,12 +30,17 @@ fn main() -> Result<()> {
             .build()?
             .block_on(measure(count.parse()?));
     }
+
     println!("| leases | bytes each | acquire, µs of CPU | release, µs of CPU |");
     println!("|---|---|---|---|");
     let defaults = ["100000".to_owned(), "1000000".to_owned()];
+    let counts = if arguments.is_empty() { &defaults } else { &arguments[..] };
     let mut passed = true;
-    for count in if arguments.is_empty() { &defaults } else { &arguments[..] } {
-        passed &= Command::new(env::current_exe()?).args(["--measure", count]).status()?.success();
+    for count in counts {
+        let status = Command::new(env::current_exe()?).args(["--measure", count]).status()?;
+        if !status.success() {
+            passed = false;
+        }
     }
     ensure!(passed, "a run failed");
     Ok(())
@@ -45,16 +50,20 @@ async fn measure(count: u64) -> Result<()> {
     let url = env::var("TENURE_STORE").context("TENURE_STORE is not set")?;
     let store = tenure::connect(&url).await?;
     let acquire = |number| {
-        let lock = Lock::builder(store.clone(), format!("bench-{count}-{number}")).ttl(TERM);
+        let lock = Lock::builder(store.clone(), format!("bench-{count}-{number}")).ttl(TTL);
         async { anyhow::Ok(lock.build()?.try_acquire().await?) }
     };
-    let (memory, started) = (memory_kib("VmRSS:")?, cpu_micros());
+
+    let memory = memory_kib("VmRSS:")?;
+    let started = cpu_micros();
     let guards: Vec<Guard> =
         stream::iter(0..count).map(acquire).buffer_unordered(CONCURRENCY).try_collect().await?;
     let acquiring = (cpu_micros() - started) / count as f64;
 
-    sleep(TERM / 3 + Duration::from_secs(5)).await;
-    let renewed = |guard: &Guard| guard.remaining() > Some(TERM * 2 / 3 - Duration::from_secs(4));
+    // A lease is renewed after a third of its TTL. Without that, less than `minimum` would remain.
+    sleep(TTL / 3 + Duration::from_secs(5)).await;
+    let minimum = TTL * 2 / 3 - Duration::from_secs(4);
+    let renewed = |guard: &Guard| guard.remaining().is_some_and(|remaining| remaining > minimum);
     ensure!(guards.iter().all(renewed), "a lease was not renewed in time");
     let bytes = (memory_kib("VmHWM:")? - memory) * 1_024 / count;
 

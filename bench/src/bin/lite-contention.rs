@@ -1,4 +1,5 @@
-//! How `tenure-lite`'s shared client behaves at one saturated lock: beside other clients, and under overload.
+//! Measures `tenure-lite`'s shared client on one saturated lock, with other clients and under
+//! overload.
 //!
 //! Usage: `lite-contention TITLE URL PORT`, where `PORT` is that of the URL's server on 127.0.0.1.
 
@@ -17,7 +18,7 @@ const NAME: &str = "bench-lite-contention";
 const LENGTH: Duration = Duration::from_secs(12);
 const WORK: Duration = Duration::from_millis(20);
 
-/// What a distant client's round trip takes longer.
+/// The extra round-trip time of a distant client.
 const DISTANCE: Duration = Duration::from_millis(1);
 
 /// The tasks of each client, which ask again as soon as a call ends.
@@ -61,17 +62,17 @@ async fn main() -> Result<()> {
         clients.extend(try_join_all(urls(full).map(|url| Client::full(url))).await?);
 
         let end = Instant::now() + LENGTH;
-        let turns = try_join_all(clients.iter().map(|client| client.run(load, end))).await?;
+        let grants = try_join_all(clients.iter().map(|client| client.run(load, end))).await?;
 
-        let working = 100.0 * (WORK * turns.iter().sum()).div_duration_f64(LENGTH);
-        let (lite, full) = turns.split_at(lite);
+        let working = 100.0 * (WORK * grants.iter().sum()).div_duration_f64(LENGTH);
+        let (lite, full) = grants.split_at(lite);
         println!("| {title} | {label} | {} | {} | {working:.0}% |", range(lite), range(full));
     }
     Ok(())
 }
 
-fn range(turns: &[u32]) -> String {
-    match turns.iter().min().zip(turns.iter().max()) {
+fn range(grants: &[u32]) -> String {
+    match grants.iter().min().zip(grants.iter().max()) {
         None => "–".into(),
         Some((least, most)) if least == most => least.to_string(),
         Some((least, most)) => format!("{least} to {most}"),
@@ -91,25 +92,25 @@ impl Client {
         Ok(Self::RedisRs(tenure_lite::redis_rs(connection, RedisOptions::new())?))
     }
 
-    /// Returns the number of turns that ended before `end`.
+    /// Returns the number of grants that ended before `end`.
     async fn run(&self, load: Load, end: Instant) -> Result<u32> {
         let task = async |number| {
             // Spreads the arrivals, and so the timeouts.
             sleep(OVERLOADED.timeout * number / OVERLOADED.tasks).await;
 
-            let mut turns = 0;
+            let mut grants = 0;
             while Instant::now() < end {
-                if self.take_turn(load.timeout).await? && Instant::now() < end {
-                    turns += 1;
+                if self.work_under_lock(load.timeout).await? && Instant::now() < end {
+                    grants += 1;
                 }
             }
-            anyhow::Ok(turns)
+            anyhow::Ok(grants)
         };
         Ok(try_join_all((0..load.tasks).map(task)).await?.into_iter().sum())
     }
 
-    /// Returns `false` after a timeout.
-    async fn take_turn(&self, timeout: Duration) -> Result<bool> {
+    /// Acquires the lock, works and releases. Returns `false` if the acquire timed out.
+    async fn work_under_lock(&self, timeout: Duration) -> Result<bool> {
         let result = match self {
             Self::RedisRs(locks) => locks.with_timeout(NAME, timeout, |_| sleep(WORK)).await,
             Self::Sqlx(locks) => locks.with_timeout(NAME, timeout, |_| sleep(WORK)).await,

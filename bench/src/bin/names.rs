@@ -1,4 +1,5 @@
-//! Many tasks of one process, each with its own name, beside rslock, on the Redis of `TENURE_STORE`.
+//! Compares Tenure with rslock when many tasks of one process each use their own lock name. It runs
+//! on the Redis at `TENURE_STORE`. A *pair* is one acquire and its release.
 
 use std::{env, time::Duration};
 
@@ -8,7 +9,7 @@ use tenure::Lock;
 use tenure_lite::{RedisOptions, RedisRs, Tokio};
 use tokio::{runtime::Runtime, task::JoinSet, time::Instant};
 
-/// Odd, so that there is a median.
+/// The number of rounds. It is odd, so that there is a median.
 const ROUNDS: usize = 9;
 const PAIRS_PER_ROUND: u32 = 32_000;
 
@@ -42,14 +43,16 @@ fn main() -> Result<()> {
 async fn compare(title: &str, clients: [&Client; 2], tasks: u32) -> Result<()> {
     let mut rounds = [[0.0; 2]; ROUNDS];
     for (round, rates) in rounds.iter_mut().enumerate() {
-        // Each goes first in turn, so that a machine that slows down favours neither.
-        for at in [round % 2, 1 - round % 2] {
-            rates[at] = clients[at].pairs_per_second(tasks).await?;
+        // The clients alternate in going first, so that a machine that slows down favours neither.
+        let order = if round % 2 == 0 { [0, 1] } else { [1, 0] };
+        for index in order {
+            rates[index] = clients[index].pairs_per_second(tasks).await?;
         }
     }
+
     let ratio = |[theirs, ours]: [f64; 2]| ours / theirs;
     rounds.sort_by(|a, b| ratio(*a).total_cmp(&ratio(*b)));
-    let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|at| ratio(rounds[at]));
+    let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|index| ratio(rounds[index]));
     let [theirs, ours] = rounds[ROUNDS / 2];
     println!(
         "| {tasks} | {title} | {ours:.0} | {theirs:.0} | {median:.1} | {least:.1} to {most:.1} |"

@@ -1,10 +1,10 @@
-//! What one renewal costs a process that holds many locks: by Tenure, by the raw client's pipeline of
-//! one script a lock, and by its one script for all of them. On the Redis of `TENURE_STORE`, which
-//! nobody else uses meanwhile.
+//! Measures the CPU cost of one renewal in a process that holds many locks. It compares Tenure with
+//! two baselines on the raw client: a pipeline with one script call per lock, and one script call
+//! for all locks. It runs on the Redis at `TENURE_STORE`, which nothing else may use meanwhile.
 //!
-//! Arguments, each with a default: locks (1000), seconds to hold them each way (60), milliseconds of
-//! the term (3000). The processor's time is that of the whole process, and the server counts what was
-//! renewed.
+//! The arguments are the number of locks (default 1000), the seconds to hold them with each method
+//! (60), and the TTL in milliseconds (3000). The CPU time is that of the whole process, and the
+//! number of renewals comes from the server's statistics.
 
 use std::{convert::Infallible, env, time::Duration};
 
@@ -25,10 +25,10 @@ fn main() -> Result<()> {
     let url = env::var("TENURE_STORE").context("TENURE_STORE is not set")?;
     let locks = argument(1, 1_000)?;
     let hold = Duration::from_secs(argument(2, 60)?);
-    let term = Duration::from_millis(argument(3, 3_000)?);
-    let bench = Bench { url, locks, hold, term };
+    let ttl = Duration::from_millis(argument(3, 3_000)?);
+    let bench = Bench { url, locks, hold, ttl };
 
-    println!("{locks} locks with a TTL of {term:?}, held for {hold:?} each way");
+    println!("{locks} locks with a TTL of {ttl:?}, held for {hold:?} each way");
     println!("{:>20} {:>9} {:>13} {:>9}", "", "renewals", "µs a renewal", "scripts");
     println!("on the current-thread runtime");
     Builder::new_current_thread().enable_all().build()?.block_on(bench.compare())?;
@@ -40,7 +40,7 @@ fn main() -> Result<()> {
 
 fn argument(index: usize, default: u64) -> Result<u64> {
     env::args().nth(index).map_or(Ok(default), |given| {
-        given.parse().with_context(|| format!("argument {index}: {given} is no number"))
+        given.parse().with_context(|| format!("argument {index}: {given} is not a number"))
     })
 }
 
@@ -48,15 +48,15 @@ struct Bench {
     url: String,
     locks: u64,
     hold: Duration,
-    term: Duration,
+    ttl: Duration,
 }
 
 impl Bench {
-    /// Prints what a renewal costs each way.
+    /// Prints the cost of a renewal with each method.
     async fn compare(&self) -> Result<()> {
-        let one_script = self.by_one_script().await?;
-        let pipeline = self.by_pipeline().await?;
-        let tenure = self.by_tenure().await?;
+        let one_script = self.measure_one_script().await?;
+        let pipeline = self.measure_pipeline().await?;
+        let tenure = self.measure_tenure().await?;
         println!(
             "to a pipeline {:.1}, to one script for all {:.1}",
             tenure / pipeline,
@@ -65,11 +65,11 @@ impl Bench {
         Ok(())
     }
 
-    async fn by_tenure(&self) -> Result<f64> {
+    async fn measure_tenure(&self) -> Result<f64> {
         let mut server = Server::connect(&self.url).await?;
-        let others = server.connections().await?;
+        let connections_before = server.connections().await?;
         let store = RedisStore::connect(&self.url).await?;
-        let lock = |key| Lock::builder(store.clone(), key).ttl(self.term).build();
+        let lock = |key| Lock::builder(store.clone(), key).ttl(self.ttl).build();
         let locks: Vec<Lock> = self.keys().map(lock).collect::<Result<_, _>>()?;
         let guards: Vec<Guard> = try_join_all(locks.iter().map(Lock::try_acquire)).await?;
 
@@ -78,9 +78,9 @@ impl Bench {
             Ok(())
         };
         let cost = self.measure("tenure", &mut server, held).await?;
-        let connections = server.connections().await? - others;
+        let connections = server.connections().await? - connections_before;
         let lost = guards.iter().filter(|guard| guard.held().is_none()).count();
-        if (lost, connections) != (0, 1) {
+        if lost != 0 || connections != 1 {
             bail!("{lost} locks lost, {connections} connections");
         }
         try_join_all(guards.into_iter().map(|guard| async {
@@ -90,12 +90,12 @@ impl Bench {
         Ok(cost)
     }
 
-    async fn by_pipeline(&self) -> Result<f64> {
+    async fn measure_pipeline(&self) -> Result<f64> {
         let script = Script::new(
             "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return redis.error_reply('LOST ' .. KEYS[1]) end
              return redis.call('PEXPIRE', KEYS[1], ARGV[2])",
         );
-        self.by_raw("pipeline", async |mut connection, mut ticks, millis| {
+        self.measure_raw("pipeline", async |mut connection, mut ticks, millis| {
             script.load_async(&mut connection).await?;
             let keys: Vec<String> = self.keys().collect();
             loop {
@@ -111,8 +111,8 @@ impl Bench {
         .await
     }
 
-    /// The best that can be had, where all locks share one fate.
-    async fn by_one_script(&self) -> Result<f64> {
+    /// Measures the cheapest possible method, in which all locks are renewed or lost together.
+    async fn measure_one_script(&self) -> Result<f64> {
         let script = Script::new(
             "for _, key in ipairs(KEYS) do
                  if redis.call('GET', key) ~= ARGV[1] then return redis.error_reply('LOST ' .. key) end
@@ -120,7 +120,7 @@ impl Bench {
              end
              return 'OK'",
         );
-        self.by_raw("one script for all", async |mut connection, mut ticks, millis| {
+        self.measure_raw("one script for all", async |mut connection, mut ticks, millis| {
             let mut call = script.prepare_invoke();
             for key in self.keys() {
                 call.key(key);
@@ -134,24 +134,26 @@ impl Bench {
         .await
     }
 
-    async fn by_raw(
+    /// Acquires the locks with the raw client, and measures `renew`, which loops until it is
+    /// dropped.
+    async fn measure_raw(
         &self,
-        what: &str,
+        label: &str,
         renew: impl AsyncFnOnce(MultiplexedConnection, Interval, u64) -> Result<Infallible>,
     ) -> Result<f64> {
         let mut server = Server::connect(&self.url).await?;
         let mut connection = Client::open(&*self.url)?.get_multiplexed_async_connection().await?;
-        let millis = u64::try_from(self.term.as_millis())?;
-        let mut take = Pipeline::new();
-        let mut free = redis::cmd("DEL");
+        let millis = u64::try_from(self.ttl.as_millis())?;
+        let mut acquire_all = Pipeline::new();
+        let mut release_all = redis::cmd("DEL");
         for key in self.keys() {
-            take.cmd("SET").arg(&key).arg(HOLDER).arg("PX").arg(millis).ignore();
-            free.arg(&key);
+            acquire_all.cmd("SET").arg(&key).arg(HOLDER).arg("PX").arg(millis).ignore();
+            release_all.arg(&key);
         }
-        take.exec_async(&mut connection).await?;
+        acquire_all.exec_async(&mut connection).await?;
 
-        // As often as Tenure renews.
-        let mut ticks = interval(self.term / 3);
+        // Renew as often as Tenure does.
+        let mut ticks = interval(self.ttl / 3);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let held = async {
             match timeout(self.hold, renew(connection, ticks, millis)).await {
@@ -159,14 +161,15 @@ impl Bench {
                 Err(_) => Ok(()),
             }
         };
-        let cost = self.measure(what, &mut server, held).await?;
-        free.exec_async(&mut server.0).await?;
+        let cost = self.measure(label, &mut server, held).await?;
+        release_all.exec_async(&mut server.0).await?;
         Ok(cost)
     }
 
+    /// Prints a row for the renewals during `held`, and returns the CPU microseconds per renewal.
     async fn measure(
         &self,
-        what: &str,
+        label: &str,
         server: &mut Server,
         held: impl Future<Output = Result<()>>,
     ) -> Result<f64> {
@@ -175,10 +178,11 @@ impl Bench {
         held.await?;
         let spent = clock_gettime(ClockId::ProcessCPUTime) - spent_before;
         let after = server.calls().await?;
-        let (renewals, scripts) =
-            (after.renewals - before.renewals, after.scripts - before.scripts);
+
+        let renewals = after.renewals - before.renewals;
+        let scripts = after.scripts - before.scripts;
         let cost = (spent.tv_sec as f64 * 1e6 + spent.tv_nsec as f64 / 1e3) / renewals as f64;
-        println!("{what:>20} {renewals:>9} {cost:>13.2} {scripts:>9}");
+        println!("{label:>20} {renewals:>9} {cost:>13.2} {scripts:>9}");
         Ok(cost)
     }
 
@@ -187,10 +191,10 @@ impl Bench {
     }
 }
 
-/// What the server says about itself.
+/// A connection for reading the server's statistics.
 struct Server(MultiplexedConnection);
 
-/// How often it has run something.
+/// The numbers of commands that the server has run.
 struct Calls {
     renewals: u64,
     scripts: u64,
@@ -203,7 +207,7 @@ impl Server {
 
     async fn connections(&mut self) -> Result<u64> {
         let info = self.info("clients").await?;
-        number_after(&info, "connected_clients:").context("INFO counts no clients")
+        number_after(&info, "connected_clients:").context("INFO lacks connected_clients")
     }
 
     async fn calls(&mut self) -> Result<Calls> {

@@ -1,8 +1,8 @@
-//! Many waiters for one lock, on a server with a CPU limit. Prints a row of a table, and fails if the
-//! queue hardly moves. It needs Linux.
+//! Measures many waiters for one lock, on a server whose CPU time is limited. Prints a table row,
+//! and fails if the queue hardly moves. Linux only.
 //!
-//! Usage: `throttled TITLE URL PID PERCENT`. The server's process `PID` is suspended whenever it has used
-//! more than `PERCENT` of one processor.
+//! Usage: `throttled TITLE URL PID PERCENT`. The server's process `PID` is suspended whenever it
+//! has used more than `PERCENT` of one processor.
 
 use std::{env, fs, time::Duration};
 
@@ -29,15 +29,17 @@ fn main() -> Result<()> {
     };
     let pid = Pid::from_raw(pid.parse()?).context("not a process ID")?;
     let share = percent.parse::<f64>()? / 100.0;
+
     let times = Runtime::new()?.block_on(async {
         let lock = Lock::new(tenure::connect(url).await?, "bench-throttled")?;
         tokio::select! {
-            times = take_turns(lock) => times,
+            times = drain_queue(lock) => times,
             failed = throttle(pid, share) => failed,
         }
     });
     kill_process(pid, Signal::CONT)?;
     let times = times?;
+
     let [some, all] = [MIN_GRANTS, WAITERS].map(|count| {
         times.get(count - 1).map_or_else(|| "–".into(), |it| format!("{:.1} s", it.as_secs_f64()))
     });
@@ -46,28 +48,32 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// Returns the time from the first holder's release to the end of each turn.
-async fn take_turns(lock: Lock) -> Result<Vec<Duration>> {
+/// Queues the waiters behind a holder. Returns the time from its release to each waiter's release.
+async fn drain_queue(lock: Lock) -> Result<Vec<Duration>> {
     let holder = lock.acquire().await?;
-    let turn = |lock: Lock| async move { anyhow::Ok(lock.acquire().await?.release().await) };
-    let mut waiters: JoinSet<_> = (0..WAITERS).map(|_| turn(lock.clone())).collect();
+    let waiter = |lock: Lock| async move { anyhow::Ok(lock.acquire().await?.release().await) };
+    let mut waiters: JoinSet<_> = (0..WAITERS).map(|_| waiter(lock.clone())).collect();
     sleep(HOLD).await;
-    let (released, mut times) = (Instant::now(), Vec::new());
+
+    let released = Instant::now();
+    let mut times = Vec::new();
     drop(holder);
-    while let Ok(Some(turn)) = timeout_at(released + TIME_LIMIT, waiters.join_next()).await {
-        turn??;
+    while let Ok(Some(result)) = timeout_at(released + TIME_LIMIT, waiters.join_next()).await {
+        result??;
         times.push(released.elapsed());
     }
     Ok(times)
 }
 
-/// Limits the process to `share` of a processor, as a container's runtime does. It ends only by an error.
+/// Limits the process to `share` of a processor, as a container runtime does. Returns only on
+/// error.
 async fn throttle<T>(pid: Pid, share: f64) -> Result<T> {
     const PERIOD: Duration = Duration::from_millis(20);
     let mut quota = cpu_time(pid)?;
     loop {
         sleep(PERIOD).await;
         let used = cpu_time(pid)?;
+        // An idle process can save up at most one period of CPU time.
         quota = (quota + PERIOD.mul_f64(share)).min(used + PERIOD);
         kill_process(pid, if used > quota { Signal::STOP } else { Signal::CONT })?;
     }

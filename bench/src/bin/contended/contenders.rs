@@ -1,4 +1,4 @@
-//! Those that take part, each contest in a process of its own.
+//! The Rust locks under test. Each contest runs in its own process.
 
 use std::{
     env,
@@ -10,51 +10,53 @@ use tenure::{Guard, Lock};
 use tokio::runtime::Builder;
 
 use crate::{
-    contest::{Contender, Outcome, contest as among},
-    raw::{Advisory, Token},
+    contest::{Contender, Outcome, measure},
+    raw::{Advisory, ListToken},
 };
 
-/// The first argument of a process that is to hold one.
+/// The first argument of a child process that runs one contest.
 pub(crate) const CONTEST: &str = "contest";
 
-/// Has another process hold a contest.
+/// Runs a contest in a child process, and returns its outcome.
 pub(crate) fn contest(contender: &str, clients: usize, url: &str) -> Result<Outcome> {
     let mut process = Command::new(env::current_exe()?);
     process.args([CONTEST, contender, &clients.to_string(), url]).stderr(Stdio::inherit());
     let output = process.output()?;
     ensure!(output.status.success(), "{contender}: {}", output.status);
-    Outcome::read(&output.stdout).with_context(|| format!("of {contender}"))
+    Outcome::read(&output.stdout).with_context(|| format!("cannot read the result of {contender}"))
 }
 
-/// Holds it, and prints what came of it.
+/// Runs a contest in this process, and prints its outcome.
 pub(crate) fn run(contender: &str, clients: usize, url: &str) -> Result<()> {
     let outcome = Builder::new_multi_thread().enable_all().build()?.block_on(async {
         match contender {
-            "blpop" => among(clients, async || Token::connect(url).await).await,
-            "pg_advisory_lock" => among(clients, async || Advisory::connect(url).await).await,
-            "redis-fair" => by_tenure(clients, &format!("{url}?queue=fair")).await,
-            "postgres-advisory" => by_tenure(clients, &url.replacen(':', "+advisory:", 1)).await,
-            "redis" | "postgres" | "etcd" | "zookeeper" => by_tenure(clients, url).await,
-            _ => bail!("there is no {contender}"),
+            "blpop" => measure(clients, async || ListToken::connect(url).await).await,
+            "pg_advisory_lock" => measure(clients, async || Advisory::connect(url).await).await,
+            "redis-fair" => measure_tenure(clients, &format!("{url}?queue=fair")).await,
+            "postgres-advisory" => {
+                measure_tenure(clients, &url.replacen(':', "+advisory:", 1)).await
+            }
+            "redis" | "postgres" | "etcd" | "zookeeper" => measure_tenure(clients, url).await,
+            _ => bail!("unknown contender {contender}"),
         }
     })?;
     println!("{outcome}");
     Ok(())
 }
 
-async fn by_tenure(clients: usize, url: &str) -> Result<Outcome> {
+async fn measure_tenure(clients: usize, url: &str) -> Result<Outcome> {
     tenure::init(url).await?;
-    among(clients, async || Ok(Lock::new(tenure::connect(url).await?, "bench-contended")?)).await
+    measure(clients, async || Ok(Lock::new(tenure::connect(url).await?, "bench-contended")?)).await
 }
 
 impl Contender for Lock {
     type Hold = Guard;
 
-    async fn take(&mut self) -> Result<Guard> {
+    async fn lock(&mut self) -> Result<Guard> {
         Ok(self.acquire().await?)
     }
 
-    async fn give(&mut self, guard: Guard) -> Result<()> {
+    async fn unlock(&mut self, guard: Guard) -> Result<()> {
         if guard.release().await.confirmed { Ok(()) } else { bail!("a release was not confirmed") }
     }
 }

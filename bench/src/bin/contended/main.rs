@@ -1,9 +1,10 @@
-//! How fast one lock goes round among clients that all want it, by Tenure, by other locks, and by what each
-//! server can do at best. Each argument is `PART=URL`, where the parts are `fair-queue` (on Redis), `advisory` (on
-//! PostgreSQL), `redis`, `postgres`, `etcd` and `zookeeper`.
-//! Prints tables in Markdown.
+//! Measures how fast one lock passes between clients that all want it. It compares Tenure with
+//! other libraries, and with a baseline: the fastest lock that each server allows.
 //!
-//! Each contest has a process of its own, since the first in a process is slower than those after it.
+//! Each argument is `PART=URL`. The parts are `fair-queue` (on Redis), `advisory` (on PostgreSQL),
+//! `redis`, `postgres`, `etcd` and `zookeeper`. The output is a Markdown table.
+//!
+//! Each contest runs in its own process, because the first in a process is slower than later ones.
 
 mod contenders;
 mod contest;
@@ -16,15 +17,29 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::{contest::Outcome, peers::Peer};
 
-/// Odd, so that there is a median.
+/// The number of contests per row. It is odd, so that there is a median.
 const ROUNDS: usize = 5;
-/// Of a ratio. One takes less than a second, and a shared machine is slow for many seconds on end.
-const ROUNDS_IN_TURN: usize = 15;
-const FEW: usize = 8;
-const MANY: usize = 200;
+/// The number of contests per row in a comparison with a baseline. It needs more, because a contest
+/// takes less than a second and a shared machine can be slow for many seconds.
+const BASELINE_ROUNDS: usize = 15;
+const FEW_CLIENTS: usize = 8;
+const MANY_CLIENTS: usize = 200;
 
-const BLPOP: (&str, &str) = ("Redis: a token in a list, BLPOP, no expiry", "blpop");
-const FAIR_QUEUE: (&str, &str) = ("Tenure, Redis, fair queue", "redis-fair");
+/// The two ratio columns of a row that has no baseline.
+const NO_RATIOS: &str = "– | –";
+
+/// A lock under test.
+#[derive(Clone, Copy)]
+struct Entry {
+    /// The first column of its row.
+    label: &'static str,
+    /// Its name for [`contenders::run`].
+    contender: &'static str,
+}
+
+const BLPOP: Entry =
+    Entry { label: "Redis: a token in a list, BLPOP, no expiry", contender: "blpop" };
+const FAIR_QUEUE: Entry = Entry { label: "Tenure, Redis, fair queue", contender: "redis-fair" };
 
 fn main() -> Result<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -33,118 +48,124 @@ fn main() -> Result<()> {
     {
         return contenders::run(contender, clients.parse()?, url);
     }
+
     println!(
         "| | clients | of the baseline | settled | hand-offs/s | p50 wait | p99 wait | p99 in turns | most/least |"
     );
     println!("|---|---|---|---|---|---|---|---|---|");
-    let mut of_curator = None;
+    let mut curator_ratio = None;
     for argument in arguments {
-        let (server, url) = argument.split_once('=').context("write server=URL")?;
-        match server {
-            "fair-queue" => beside(FEW, BLPOP, FAIR_QUEUE, url)?,
+        let (part, url) = argument.split_once('=').context("expected PART=URL")?;
+        match part {
+            "fair-queue" => compare_with_baseline(FEW_CLIENTS, BLPOP, FAIR_QUEUE, url)?,
             "advisory" => advisory(url)?,
             "redis" => redis(url)?,
             "postgres" => postgres(url)?,
-            "etcd" => alone("Tenure, etcd", "etcd", url)?,
-            "zookeeper" => of_curator = Some(zookeeper(url)?),
-            _ => bail!("there is no benchmark of {server}"),
+            "etcd" => measure_alone("Tenure, etcd", "etcd", url)?,
+            "zookeeper" => curator_ratio = Some(zookeeper(url)?),
+            _ => bail!("there is no benchmark of {part}"),
         }
     }
-    if let Some(ratio) = of_curator {
+
+    if let Some(ratio) = curator_ratio {
         println!("\nOn ZooKeeper, the median ratio of Tenure's rate to Curator's is {ratio:.1}.");
     }
     Ok(())
 }
 
 fn redis(url: &str) -> Result<()> {
-    beside(MANY, BLPOP, FAIR_QUEUE, url)?;
-    alone("Tenure, Redis, polling and wake-ups", "redis", url)?;
-    other(&peers::REDIS_PY, url)?;
-    other(&peers::REDLOCK, url)
+    compare_with_baseline(MANY_CLIENTS, BLPOP, FAIR_QUEUE, url)?;
+    measure_alone("Tenure, Redis, polling and wake-ups", "redis", url)?;
+    measure_peer(&peers::REDIS_PY, url)?;
+    measure_peer(&peers::REDLOCK, url)
 }
 
 fn advisory(url: &str) -> Result<()> {
-    let limit = ("Postgres: pg_advisory_lock, no token", "pg_advisory_lock");
-    let advisory = ("Tenure, Postgres, advisory lock", "postgres-advisory");
-    beside(FEW, limit, advisory, url)
+    let baseline =
+        Entry { label: "Postgres: pg_advisory_lock, no token", contender: "pg_advisory_lock" };
+    let tenure = Entry { label: "Tenure, Postgres, advisory lock", contender: "postgres-advisory" };
+    compare_with_baseline(FEW_CLIENTS, baseline, tenure, url)
 }
 
 fn postgres(url: &str) -> Result<()> {
-    alone("Tenure, Postgres, lease table", "postgres", url)?;
-    other(&peers::PSYCOPG, url)
+    measure_alone("Tenure, Postgres, lease table", "postgres", url)?;
+    measure_peer(&peers::PSYCOPG, url)
 }
 
-/// Returns the median ratio of Tenure's rate to Curator's.
+/// Prints ZooKeeper's rows, and returns the median ratio of Tenure's rate to Curator's.
 fn zookeeper(url: &str) -> Result<f64> {
-    let (mut ours, mut curators) = (vec![], vec![]);
+    let mut ours = Vec::new();
+    let mut curators = Vec::new();
     for _ in 0..ROUNDS {
-        ours.push(contenders::contest("zookeeper", FEW, url)?);
+        ours.push(contenders::contest("zookeeper", FEW_CLIENTS, url)?);
         curators.push(peers::CURATOR.contest(url)?);
     }
     let ratios = ours.iter().zip(&curators).map(|(ours, curator)| ours.rate / curator.rate);
-    let [_, of_curator, _] = quartiles(ratios.collect());
-    row("Tenure, ZooKeeper", FEW, ours, "– | –");
-    row(peers::CURATOR.name, FEW, curators, "– | –");
-    other(&peers::KAZOO, url)?;
-    Ok(of_curator)
+    let [_, median_ratio, _] = quartiles(ratios.collect());
+
+    print_row("Tenure, ZooKeeper", FEW_CLIENTS, ours, NO_RATIOS);
+    print_row(peers::CURATOR.name, FEW_CLIENTS, curators, NO_RATIOS);
+    measure_peer(&peers::KAZOO, url)?;
+    Ok(median_ratio)
 }
 
-/// What a server does at best, without a lock's promises, and a lock: in turn, so that a machine that slows down
-/// favours neither.
-fn beside(clients: usize, limit: (&str, &str), lock: (&str, &str), url: &str) -> Result<()> {
-    let (mut limits, mut locks, mut begun, mut settled) = (vec![], vec![], vec![], vec![]);
-    for _ in 0..ROUNDS_IN_TURN {
-        let at_best = contenders::contest(limit.1, clients, url)?;
-        let ours = contenders::contest(lock.1, clients, url)?;
-        begun.push(ours.begun / at_best.begun);
-        settled.push(ours.rate / at_best.rate);
-        limits.push(at_best);
-        locks.push(ours);
+/// Prints rows for `lock` and for `baseline`, which lacks a lock's guarantees. Their contests
+/// alternate, so that a machine that slows down favours neither.
+fn compare_with_baseline(clients: usize, baseline: Entry, lock: Entry, url: &str) -> Result<()> {
+    let mut baseline_outcomes = Vec::new();
+    let mut lock_outcomes = Vec::new();
+    let mut initial_ratios = Vec::new();
+    let mut settled_ratios = Vec::new();
+    for _ in 0..BASELINE_ROUNDS {
+        let best = contenders::contest(baseline.contender, clients, url)?;
+        let ours = contenders::contest(lock.contender, clients, url)?;
+        initial_ratios.push(ours.initial_rate / best.initial_rate);
+        settled_ratios.push(ours.rate / best.rate);
+        baseline_outcomes.push(best);
+        lock_outcomes.push(ours);
     }
-    row(limit.0, clients, limits, "1.0 | 1.0");
-    let ratios = [begun, settled].map(quartiles);
-    let shown = ratios.map(|[low, median, high]| format!("{median:.1} ({low:.1}–{high:.1})"));
-    row(lock.0, clients, locks, &shown.join(" | "));
+
+    print_row(baseline.label, clients, baseline_outcomes, "1.0 | 1.0");
+    let ratios = [initial_ratios, settled_ratios].map(quartiles);
+    let cells = ratios.map(|[low, median, high]| format!("{median:.1} ({low:.1}–{high:.1})"));
+    print_row(lock.label, clients, lock_outcomes, &cells.join(" | "));
     Ok(())
 }
 
-/// A store whose server has nothing simpler to be held against.
-fn alone(name: &str, contender: &str, url: &str) -> Result<()> {
-    let outcomes = (0..ROUNDS).map(|_| contenders::contest(contender, FEW, url));
-    row(name, FEW, outcomes.collect::<Result<_>>()?, "– | –");
+/// Prints the row of a store whose server has no simpler lock to serve as a baseline.
+fn measure_alone(label: &str, contender: &str, url: &str) -> Result<()> {
+    let outcomes = (0..ROUNDS).map(|_| contenders::contest(contender, FEW_CLIENTS, url));
+    print_row(label, FEW_CLIENTS, outcomes.collect::<Result<_>>()?, NO_RATIOS);
     Ok(())
 }
 
-fn other(peer: &Peer, url: &str) -> Result<()> {
+/// Prints the row of another library.
+fn measure_peer(peer: &Peer, url: &str) -> Result<()> {
     let outcomes = (0..ROUNDS).map(|_| peer.contest(url));
-    row(peer.name, FEW, outcomes.collect::<Result<_>>()?, "– | –");
+    print_row(peer.name, FEW_CLIENTS, outcomes.collect::<Result<_>>()?, NO_RATIOS);
     Ok(())
 }
 
 /// Prints the median of each figure.
-fn row(name: &str, clients: usize, outcomes: Vec<Outcome>, ratios: &str) {
-    let median = |of: fn(&Outcome) -> f64| quartiles(outcomes.iter().map(of).collect())[1];
-    let outcome = Outcome {
-        begun: median(|outcome| outcome.begun),
-        rate: median(|outcome| outcome.rate),
-        p50: Duration::from_secs_f64(median(|outcome| outcome.p50.as_secs_f64())),
-        p99: Duration::from_secs_f64(median(|outcome| outcome.p99.as_secs_f64())),
-        spread: median(|outcome| outcome.spread),
+fn print_row(label: &str, clients: usize, outcomes: Vec<Outcome>, ratios: &str) {
+    let median = |figure: fn(&Outcome) -> f64| {
+        let [_, median, _] = quartiles(outcomes.iter().map(figure).collect());
+        median
     };
-    let (Outcome { rate, p50, p99, spread, .. }, to_ideal) =
-        (outcome, p99_in_turns(outcome, clients));
+    let rate = median(|outcome| outcome.rate);
+    let p50 = Duration::from_secs_f64(median(|outcome| outcome.p50.as_secs_f64()));
+    let p99 = Duration::from_secs_f64(median(|outcome| outcome.p99.as_secs_f64()));
+    let spread = median(|outcome| outcome.spread);
+
+    // The p99 wait, as a multiple of the time in which each other client gets the lock once.
+    let relative_p99 = p99.as_secs_f64() * rate / (clients - 1) as f64;
     println!(
-        "| {name} | {clients} | {ratios} | {rate:.0} | {p50:.1?} | {p99:.1?} | {to_ideal:.1} | {spread:.1} |"
+        "| {label} | {clients} | {ratios} | {rate:.0} | {p50:.1?} | {p99:.1?} | {relative_p99:.1} | {spread:.1} |"
     );
 }
 
-/// The median, between the ends of the middle half.
+/// Returns the lower quartile, the median and the upper quartile.
 fn quartiles(mut figures: Vec<f64>) -> [f64; 3] {
     figures.sort_by(f64::total_cmp);
     [1, 2, 3].map(|quarter| figures[figures.len() * quarter / 4])
-}
-
-/// The p99 wait, in turns of all the others.
-fn p99_in_turns(outcome: Outcome, clients: usize) -> f64 {
-    outcome.p99.as_secs_f64() * outcome.rate / (clients - 1) as f64
 }

@@ -1,3 +1,5 @@
+//! The baselines: the simplest lock that each server offers, without Tenure.
+
 use anyhow::{Context as _, Result};
 use redis::{AsyncConnectionConfig, Client, aio::MultiplexedConnection, cmd};
 use tokio::spawn;
@@ -7,16 +9,17 @@ use crate::contest::Contender;
 
 const TOKEN: &str = "bench-token";
 
-/// Whoever pops the one element of a list has the lock, and pushes it back. Redis serves those who
-/// block in their order. If a holder dies, nobody ever has it again.
-pub(crate) struct Token(MultiplexedConnection);
+/// A lock that is a Redis list with one element. A client pops the element to acquire, and pushes
+/// it back to release. Redis serves blocked clients in order. If a holder dies, the lock is lost.
+pub(crate) struct ListToken(MultiplexedConnection);
 
-impl Token {
+impl ListToken {
     pub(crate) async fn connect(url: &str) -> Result<Self> {
-        let patient = AsyncConnectionConfig::new().set_response_timeout(None);
+        let no_timeout = AsyncConnectionConfig::new().set_response_timeout(None);
         let client = Client::open(url)?;
-        let mut connection = client.get_multiplexed_async_connection_with_config(&patient).await?;
-        // One element, however many connect.
+        let mut connection =
+            client.get_multiplexed_async_connection_with_config(&no_timeout).await?;
+        // Reset the list, so that it has one element however many clients connect.
         let mut transaction = redis::pipe();
         transaction.atomic().del(TOKEN).rpush(TOKEN, 1);
         transaction.exec_async(&mut connection).await?;
@@ -24,21 +27,21 @@ impl Token {
     }
 }
 
-impl Contender for Token {
+impl Contender for ListToken {
     type Hold = ();
 
-    async fn take(&mut self) -> Result<()> {
+    async fn lock(&mut self) -> Result<()> {
         let popped: Option<(String, u8)> =
             cmd("BLPOP").arg(TOKEN).arg(0).query_async(&mut self.0).await?;
         popped.context("nothing was popped").map(|_| ())
     }
 
-    async fn give(&mut self, (): ()) -> Result<()> {
+    async fn unlock(&mut self, (): ()) -> Result<()> {
         Ok(cmd("RPUSH").arg(TOKEN).arg(1).exec_async(&mut self.0).await?)
     }
 }
 
-/// An advisory lock by two prepared statements.
+/// A PostgreSQL advisory lock, used through two prepared statements.
 pub(crate) struct Advisory {
     client: tokio_postgres::Client,
     lock: Statement,
@@ -58,12 +61,12 @@ impl Advisory {
 impl Contender for Advisory {
     type Hold = ();
 
-    async fn take(&mut self) -> Result<()> {
+    async fn lock(&mut self) -> Result<()> {
         self.client.query_one(&self.lock, &[]).await?;
         Ok(())
     }
 
-    async fn give(&mut self, (): ()) -> Result<()> {
+    async fn unlock(&mut self, (): ()) -> Result<()> {
         self.client.query_one(&self.unlock, &[]).await?;
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! How evenly processes at unequal distances share one saturated lock.
+//! Measures how evenly processes with different latencies share one saturated lock.
 //!
 //! Usage: `shares TITLE URL PORT`, where `PORT` is that of the URL's server on 127.0.0.1.
 
@@ -16,7 +16,7 @@ use std::{
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-/// What a distant process's round trip takes longer.
+/// The extra round-trip time of a distant process.
 const DISTANCE: Duration = Duration::from_millis(1);
 
 /// The last third of the processes are distant.
@@ -34,9 +34,9 @@ struct Fleet {
     limit: u32,
 }
 
-/// What one process has got.
+/// The result of one process.
 struct Share {
-    turns: u32,
+    grants: u32,
     longest_wait: f64,
 }
 
@@ -77,6 +77,7 @@ fn compare(title: &str, url: &str, port: u16) -> Result<()> {
 }
 
 impl Fleet {
+    /// Runs the processes. `reserves` tells by its number whether a process makes reservations.
     fn run(self, addresses: &Addresses, reserves: fn(usize) -> bool) -> Result<Vec<Share>> {
         let near_count = self.processes - self.processes / DISTANT_SHARE;
         let mut workers = Vec::new();
@@ -92,7 +93,7 @@ impl Fleet {
             workers.push((worker, lines));
         }
 
-        // The end of its input starts a worker.
+        // A worker starts when its standard input is closed.
         for (worker, _) in &mut workers {
             worker.stdin = None;
         }
@@ -101,22 +102,22 @@ impl Fleet {
         for (mut worker, mut lines) in workers {
             ensure!(worker.wait()?.success(), "a worker failed");
             let line = lines.next().context("a worker printed no result")??;
-            let (turns, longest_wait) = line.split_once(' ').context("a malformed result")?;
-            shares.push(Share { turns: turns.parse()?, longest_wait: longest_wait.parse()? });
+            let (grants, longest_wait) = line.split_once(' ').context("a malformed result")?;
+            shares.push(Share { grants: grants.parse()?, longest_wait: longest_wait.parse()? });
         }
         Ok(shares)
     }
 }
 
 fn total(shares: &[Share]) -> u32 {
-    shares.iter().map(|share| share.turns).sum()
+    shares.iter().map(|share| share.grants).sum()
 }
 
-/// Returns two cells: the range of turns, and the longest wait.
+/// Returns two cells: the range of grants, and the longest wait.
 fn describe<'a>(shares: impl Iterator<Item = &'a Share> + Clone) -> String {
-    let turns = shares.clone().map(|share| share.turns);
-    let least = turns.clone().min().unwrap_or(0);
-    let most = turns.max().unwrap_or(0);
+    let grants = shares.clone().map(|share| share.grants);
+    let least = grants.clone().min().unwrap_or(0);
+    let most = grants.max().unwrap_or(0);
     let longest_wait = shares.map(|share| share.longest_wait).fold(0.0, f64::max);
     format!("{least} to {most} | {longest_wait:.1} s")
 }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 const LENGTH: Duration = Duration::from_secs(15);
 const NAME: &str = "bench-shares";
 
-/// Prints a line once it is connected, and later its turns and its longest wait in seconds.
+/// Prints a line once it is connected, and later its grants and its longest wait in seconds.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run(url: &str, limit: u32, reserves: bool) -> Result<()> {
     let client = tenure::connect(url).await?;
@@ -26,21 +26,21 @@ pub(crate) async fn run(url: &str, limit: u32, reserves: bool) -> Result<()> {
     io::read_to_string(io::stdin())?;
 
     let end = Instant::now() + LENGTH;
-    let mut turns = 0;
+    let mut grants = 0;
     let mut longest_wait = Duration::ZERO;
     while Instant::now() < end {
-        let asked = Instant::now();
+        let requested = Instant::now();
         let acquired = timeout_at(end, lock.acquire()).await;
-        longest_wait = longest_wait.max(asked.elapsed());
+        longest_wait = longest_wait.max(requested.elapsed());
         let Ok(guard) = acquired else { break };
 
-        turns += 1;
+        grants += 1;
         sleep(about_50_ms()).await;
         ensure!(guard?.release().await.confirmed, "a release was not confirmed");
         sleep(about_50_ms()).await;
     }
 
-    println!("{turns} {}", longest_wait.as_secs_f64());
+    println!("{grants} {}", longest_wait.as_secs_f64());
     Ok(())
 }
 
@@ -48,7 +48,7 @@ fn about_50_ms() -> Duration {
     Duration::from_millis(fastrand::u64(25..=75))
 }
 
-/// Sends the requests of a client that knows no reservations.
+/// A store that sends its requests without a seniority, so that it never makes a reservation.
 #[derive(Debug)]
 struct Racing(Client);
 

@@ -1,9 +1,11 @@
+//! Runs a workload with another library, in its own language.
+
 use std::process::{Command, Stdio};
 
 use anyhow::{Result, bail, ensure};
 
 use crate::{
-    turns::Turn,
+    grants::Grant,
     workload::{LIMIT, WRITE_EVERY, Workload},
 };
 
@@ -26,33 +28,33 @@ pub(crate) const CURATOR: Peer = Peer {
 };
 
 impl Peer {
-    /// Runs a workload whose clients are all alike. The program prints one line for each turn.
-    pub(crate) fn run(&self, port: u16, workload: &Workload) -> Result<Vec<Turn>> {
+    /// Runs a workload whose clients are all alike. The program prints one line for each grant.
+    pub(crate) fn run(&self, port: u16, workload: &Workload) -> Result<Vec<Grant>> {
         let [clients] = workload.clients[..] else { bail!("a peer runs one kind of client") };
         let limit = if clients.kind.has_limit() { LIMIT } else { 0 };
+        let numbers = [port.into(), clients.count, limit as usize, WRITE_EVERY];
         let times = [clients.hold, clients.pause, 2 * workload.duration];
         let output = Command::new(self.interpreter)
             .args(self.options)
             .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/peers/").to_owned() + self.program)
-            .args(
-                [port.into(), clients.count, limit as usize, WRITE_EVERY].map(|it| it.to_string()),
-            )
+            .args(numbers.map(|number| number.to_string()))
             .args(times.map(|time| time.as_millis().to_string()))
             .stderr(Stdio::inherit())
             .output()?;
         ensure!(output.status.success(), "{}: {}", self.name, output.status);
-        str::from_utf8(&output.stdout)?.lines().map(turn).collect()
+        str::from_utf8(&output.stdout)?.lines().map(parse_grant).collect()
     }
 }
 
-fn turn(line: &str) -> Result<Turn> {
-    let [client, writes, asked, granted, ended] = line.split(' ').collect::<Vec<_>>()[..] else {
-        bail!("not a turn: {line:?}")
+fn parse_grant(line: &str) -> Result<Grant> {
+    let [client, writes, requested, granted, ended] = line.split(' ').collect::<Vec<_>>()[..]
+    else {
+        bail!("cannot parse the grant {line:?}")
     };
-    Ok(Turn {
+    Ok(Grant {
         client: client.parse()?,
         writes: writes.parse()?,
-        asked: asked.parse()?,
+        requested: requested.parse()?,
         granted: granted.parse()?,
         ended: ended.parse()?,
     })

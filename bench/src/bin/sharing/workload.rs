@@ -1,18 +1,21 @@
+//! Describes what the clients of one run do.
+
 use std::time::Duration;
 
 /// The limit of every semaphore.
 pub(crate) const LIMIT: u32 = 3;
 
-/// In a mixed workload, one turn of this many is a write.
+/// In a mixed workload, one request in this many is a write.
 pub(crate) const WRITE_EVERY: usize = 10;
 
 /// Clients that each have a connection, and acquire, hold, release and pause in a loop.
 pub(crate) struct Workload {
     pub(crate) clients: Vec<Clients>,
-    /// How long it is measured, after running as long to warm up.
+    /// How long the run is measured. It first runs for the same time to warm up.
     pub(crate) duration: Duration,
 }
 
+/// A group of clients that behave alike.
 #[derive(Clone, Copy)]
 pub(crate) struct Clients {
     pub(crate) count: usize,
@@ -24,7 +27,7 @@ pub(crate) struct Clients {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Permit,
-    /// A permit that does not exclude an exclusive lock, as those of the peers do not.
+    /// A permit that does not exclude an exclusive lock. The peers' permits work this way.
     Slot,
     Read,
     Write,
