@@ -4,6 +4,7 @@ use std::{collections::VecDeque, fmt};
 
 use crate::event::{Event, Millis, ProcessId, Request, Verb};
 
+/// The number of entries that are kept.
 const LENGTH: usize = 60;
 
 #[derive(Default)]
@@ -41,7 +42,8 @@ impl History {
                 (format!("#{connection} <- busy"), true)
             }
             Event::Replied { connection, request, reply } => {
-                let (sent, request) = (request.seen, describe(request));
+                let sent = request.seen;
+                let request = describe(request);
                 (format!("#{connection} <- {reply} (for `{request}` at {sent})"), false)
             }
             Event::Desynchronised(number) => (format!("#{number} -> another self-check"), false),
@@ -50,13 +52,19 @@ impl History {
         self.add(now, format!("process {process:<2} {text}"), is_routine);
     }
 
+    /// Adds an entry, or counts a repeat of a recent one with the same text.
     fn add(&mut self, now: Millis, text: String, is_routine: bool) {
-        let recent = self.entries.iter_mut().rev();
-        let mut recent = recent.take_while(|it| it.is_routine && is_routine || it.text == text);
-        if let Some(entry) = recent.find(|it| it.text == text) {
-            (entry.last, entry.count) = (now, entry.count + 1);
-            return;
+        for entry in self.entries.iter_mut().rev() {
+            if entry.text == text {
+                entry.last = now;
+                entry.count += 1;
+                return;
+            }
+            if !(is_routine && entry.is_routine) {
+                break;
+            }
         }
+
         self.entries.push_back(Entry { first: now, last: now, count: 1, text, is_routine });
         if self.entries.len() > LENGTH {
             self.entries.pop_front();
@@ -80,9 +88,12 @@ impl fmt::Display for History {
         if self.omitted > 0 {
             writeln!(f, "         ({} earlier lines omitted)", self.omitted)?;
         }
-        self.entries.iter().try_for_each(|Entry { first, last, count, text, .. }| match count {
-            1 => writeln!(f, "{first:>7}  {text}"),
-            _ => writeln!(f, "{first:>7}  {text} ({count} times, until {last})"),
-        })
+        for Entry { first, last, count, text, .. } in &self.entries {
+            match count {
+                1 => writeln!(f, "{first:>7}  {text}")?,
+                _ => writeln!(f, "{first:>7}  {text} ({count} times, until {last})")?,
+            }
+        }
+        Ok(())
     }
 }

@@ -67,10 +67,12 @@ impl Instance {
         }
         // The status comes first, so that no output is missed.
         let status = self.process.status()?;
-        let (lines, is_all) = self.process.stdout.read()?;
+        let (lines, is_complete) = self.process.stdout.read()?;
         let mut events: Vec<_> =
             lines.into_iter().map(|line| Event::of_line(line, self.read_until)).collect();
-        events.extend(self.process.stderr.read()?.0.into_iter().map(Event::Output));
+        let (error_lines, _) = self.process.stderr.read()?;
+        events.extend(error_lines.into_iter().map(Event::Output));
+
         while let Ok(tap) = self.taps.try_recv() {
             self.connections += 1;
             self.links.push(Link::new(self.connections, tap));
@@ -78,12 +80,18 @@ impl Instance {
         }
         self.links.retain_mut(|link| {
             let is_open = link.poll(now, self.withhold, &mut events);
-            events.extend((!is_open).then_some(Event::Disconnected(link.number)));
+            if !is_open {
+                events.push(Event::Disconnected(link.number));
+            }
             is_open
         });
-        if is_all {
-            (self.read_until, self.exited) = (now, status.is_some().then_some(now));
-            events.extend(status.map(Event::Exited));
+
+        if is_complete {
+            self.read_until = now;
+            if let Some(status) = status {
+                self.exited = Some(now);
+                events.push(Event::Exited(status));
+            }
         }
         Ok(events)
     }

@@ -27,6 +27,9 @@ impl Lines {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => (false, true),
                 Err(error) => return Err(error),
             };
+
+        // An unfinished line is kept for the next read, unless the output has ended or it is too
+        // long.
         let mut end = self.partial.iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
         if has_ended || self.partial.len() - end > LIMIT {
             end = self.partial.len();

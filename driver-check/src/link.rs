@@ -45,15 +45,19 @@ impl Link {
 
     /// Returns the request whose reply is the next to be delivered, if that is being withheld.
     pub(crate) fn withheld(&self) -> Option<&Request> {
-        self.unanswered.front()?.requests().first().filter(|_| self.is_behind)
+        if !self.is_behind {
+            return None;
+        }
+        self.unanswered.front()?.requests().first()
     }
 
+    /// Lets the next poll deliver one withheld reply.
     pub(crate) const fn deliver_one(&mut self) {
         self.next_delivery = Some(0);
     }
 
-    /// Handles new traffic, and returns whether the connection is still open. With `withhold`, replies
-    /// wait from the first that a lock script gives.
+    /// Handles new traffic, and returns whether the connection is still open. With `withhold`, the
+    /// next reply of a lock script and all replies after it are held back.
     pub(crate) fn poll(&mut self, now: Millis, withhold: bool, events: &mut Vec<Event>) -> bool {
         while let Ok(bytes) = self.tap.from_client.try_recv() {
             self.from_client.extend(bytes);
@@ -61,28 +65,42 @@ impl Link {
         while let Ok(bytes) = self.tap.from_server.try_recv() {
             self.from_server.extend(bytes);
         }
-        self.is_behind &= withhold;
+        if !withhold {
+            self.is_behind = false;
+        }
+
         while let Some(command) = Command::take(&mut self.from_client, now) {
-            let (connection, requests) = (self.number, command.requests().iter().cloned());
-            events.extend(requests.map(|request| Event::Sent { connection, request }));
-            if let (Command::SelfCheck(index), true) = (&command, self.is_behind) {
-                events.extend(self.probe(*index, now));
-            }
-            // A lock whose host ignored CLOSE sends its handshake on the old socket.
-            if self.is_behind
-                && command == Command::Hello
-                && self.unanswered.contains(&Command::Select)
-            {
-                events.push(Event::Desynchronised(connection));
-            }
+            self.observe(&command, now, events);
             self.unanswered.push_back(command);
         }
         self.deliver(now, withhold, events);
         !self.tap.from_server.is_closed()
     }
 
-    /// Finds an ignored CLOSE with version 0.1.2, which sends one query at a time. Each gets one older
-    /// reply. A client that counts replies keeps waiting, but this one sends its next query.
+    /// Reports a command's requests, and any sign that the program treats this connection as new
+    /// although replies on it are outstanding.
+    fn observe(&mut self, command: &Command, now: Millis, events: &mut Vec<Event>) {
+        let connection = self.number;
+        for request in command.requests() {
+            events.push(Event::Sent { connection, request: request.clone() });
+        }
+        if !self.is_behind {
+            return;
+        }
+
+        if let Command::SelfCheck(index) = command {
+            events.extend(self.probe(*index, now));
+        }
+        // A lock whose host ignored CLOSE sends its handshake on the old socket.
+        if *command == Command::Hello && self.unanswered.contains(&Command::Select) {
+            events.push(Event::Desynchronised(connection));
+        }
+    }
+
+    /// Detects an ignored CLOSE with version 0.1.2, whose self-check sends one query at a time.
+    ///
+    /// Each query is answered with one older, withheld reply. A client that counts its replies
+    /// keeps waiting, but one that treats the connection as new sends its next query.
     fn probe(&mut self, index: usize, now: Millis) -> Option<Event> {
         let is_prompted = index == self.prompted + 1
             && self.next_delivery.is_none()
@@ -92,19 +110,29 @@ impl Link {
         (self.prompted + 1 == QUERIES.len()).then_some(Event::Desynchronised(self.number))
     }
 
+    /// Forwards the server's messages to the program, up to the first reply that is withheld.
     fn deliver(&mut self, now: Millis, withhold: bool, events: &mut Vec<Event>) {
         while let Ok(Some((value, length))) = resp::decode(&self.from_server) {
             if let Some(command) = self.unanswered.front().filter(|it| it.is_answered_by(value)) {
                 let requests = command.requests();
-                self.is_behind |= withhold && !requests.is_empty() && value.as_text().is_some();
-                if self.is_behind && self.next_delivery.take_if(|at| *at <= now).is_none() {
-                    return;
+                if withhold && !requests.is_empty() && value.as_text().is_some() {
+                    self.is_behind = true;
                 }
-                events.extend(requests.iter().enumerate().map(|(index, request)| Event::Replied {
-                    connection: self.number,
-                    request: request.clone(),
-                    reply: protocol::reply(value, index),
-                }));
+                if self.is_behind {
+                    let is_due = self.next_delivery.is_some_and(|at| at <= now);
+                    if !is_due {
+                        return;
+                    }
+                    self.next_delivery = None;
+                }
+
+                for (index, request) in requests.iter().enumerate() {
+                    events.push(Event::Replied {
+                        connection: self.number,
+                        request: request.clone(),
+                        reply: protocol::reply(value, index),
+                    });
+                }
                 self.unanswered.pop_front();
             }
             let _closed = self.tap.to_client.send(self.from_server.drain(..length).collect());

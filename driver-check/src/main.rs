@@ -36,9 +36,12 @@ fn run(args: &[OsString]) -> io::Result<ExitCode> {
     let options = parts.next().unwrap_or_default().iter();
     let options: Vec<_> = options.map(|arg| arg.to_str().unwrap_or_default()).collect();
     let program = parts.next().unwrap_or_default();
+
     let invalid = |text| io::Error::other(format!("{text}\n{USAGE}"));
     let print = |text: &str| writeln!(io::stdout(), "{text}").map(|()| ExitCode::SUCCESS);
-    let seed = match *options.iter().flat_map(|it| it.splitn(2, '=')).collect::<Vec<_>>() {
+    // `--seed=1` means the same as `--seed 1`.
+    let words: Vec<_> = options.iter().flat_map(|option| option.splitn(2, '=')).collect();
+    let seed = match *words {
         ["-h" | "--help"] => return print(&help()),
         ["-V" | "--version"] => {
             return print(concat!("tenure-driver-check ", env!("CARGO_PKG_VERSION")));

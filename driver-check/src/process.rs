@@ -11,8 +11,8 @@ use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 
 use crate::lines::Lines;
 
-/// Reads a process ID, and then signals for its group and its descendants. It kills them at the end of
-/// its input, which comes however the check ends.
+/// Reads a process ID, and then signals for its group and its descendants. It kills them at the end
+/// of its input, which comes however the check ends.
 const WATCHDOG: &str = r#"
 tree() { echo "$1"; for child in $(cat /proc/"$1"/task/*/children); do tree "$child"; done; }
 send() { [ "$pid" ] && kill -s "$1" -- "-$pid" $(tree "$pid"); }
@@ -25,7 +25,7 @@ send KILL
 /// The child reports its own ID, so the program never runs unknown to the watchdog.
 const LAUNCHER: &str = r#"echo $$ >&0 && exec "$@" </dev/null"#;
 
-/// Dropping it kills the process and all that it started.
+/// A running program. Dropping it kills the process and all that it started.
 pub(crate) struct Process {
     child: Child,
     watchdog: Child,
@@ -35,7 +35,8 @@ pub(crate) struct Process {
 
 impl Process {
     pub(crate) fn start(words: impl IntoIterator<Item: AsRef<OsStr>>) -> io::Result<Self> {
-        let ((stdout, out), (stderr, err)) = (Lines::pipe()?, Lines::pipe()?);
+        let (stdout, out) = Lines::pipe()?;
+        let (stderr, err) = Lines::pipe()?;
         let watchdog = shell(WATCHDOG)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())

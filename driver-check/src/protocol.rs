@@ -8,6 +8,7 @@ use tenure_dialects::redis::{
 
 use crate::event::{Millis, Request, Verb, escaped};
 
+/// A command that the program has sent to Redis.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Command {
     /// One request for a lock, or a batch of them.
@@ -25,6 +26,7 @@ impl Command {
     pub(crate) fn take(input: &mut Vec<u8>, now: Millis) -> Option<Self> {
         // Redis does not reply to an empty line.
         input.drain(..input.len() - input.trim_ascii_start().len());
+        // A command is either an array of strings or, inline, one line of words.
         let (words, length): (Vec<_>, _) = if input.starts_with(b"*") {
             let (Value::Array(items), length) = resp::decode(input).ok()?? else { return None };
             (items.iter().filter_map(|word| word.as_text()).collect(), length)
@@ -44,38 +46,15 @@ impl Command {
             name if name.ends_with(b"subscribe") => return Some(Self::Subscription),
             _ => {}
         }
+
         let is_sent = |args: &[&str]| args.iter().map(|it| it.as_bytes()).eq(words.iter().copied());
         if let Some(index) = QUERIES.iter().position(|query| is_sent(query.args())) {
             return Some(Self::SelfCheck(index));
         }
-        let [_, _, count, rest @ ..] = words else { return None };
-        let (keys, args) = rest.split_at_checked(escaped(count).parse().ok()?)?;
-        let ttl = |args: &[&[u8]]| escaped(args.get(1)?).parse().ok();
-        let request = |verb, key: &[u8], args: &[&[u8]]| {
-            let nonce = escaped(args.first().filter(|nonce| nonce.len() == 32)?);
-            Some(Request { verb, name: escaped(key), nonce, ttl: ttl(args), seen })
-        };
-        // A script is recognised by its arguments, because its text differs between versions and targets.
-        let requests = match (keys, ttl(args)) {
-            ([key, counter], Some(_)) if is_reserved(counter) => {
-                vec![request(Verb::Acquire, key, args)?]
-            }
-            ([counter, keys @ ..], None) if is_reserved(counter) && !keys.is_empty() => {
-                let requests =
-                    keys.iter().zip(args.get(2..)?.chunks(2)).map(|(key, args)| match ttl(args)? {
-                        0 => request(Verb::Release, key, &args[..1]),
-                        _ => request(Verb::Acquire, key, args),
-                    });
-                requests.collect::<Option<_>>()?
-            }
-            ([key], None) => vec![request(Verb::Release, key, args)?],
-            (_, Some(_)) if args.len() == 2 * keys.len() => {
-                let pairs = keys.iter().zip(args.chunks(2));
-                pairs.map(|(key, args)| request(Verb::Renew, key, args)).collect::<Option<_>>()?
-            }
-            _ => return None,
-        };
-        Some(Self::Script(requests))
+
+        let [_eval, _script, key_count, rest @ ..] = words else { return None };
+        let (keys, args) = rest.split_at_checked(escaped(key_count).parse().ok()?)?;
+        script_requests(keys, args, seen).map(Self::Script)
     }
 
     pub(crate) fn requests(&self) -> &[Request] {
@@ -98,20 +77,55 @@ impl Command {
     }
 }
 
-/// Returns what a script's reply says to its request number `index`.
+/// Returns the lock requests in a call of one of Tenure's scripts. A script is recognised by its
+/// keys and arguments, because its text differs between versions and targets.
+fn script_requests(keys: &[&[u8]], args: &[&[u8]], seen: Millis) -> Option<Vec<Request>> {
+    // The arguments of a request start with its nonce, in 32 hexadecimal digits, and its TTL.
+    let ttl = |args: &[&[u8]]| escaped(args.get(1)?).parse().ok();
+    let request = |verb, key: &[u8], args: &[&[u8]]| {
+        let nonce = escaped(args.first().filter(|nonce| nonce.len() == 32)?);
+        Some(Request { verb, name: escaped(key), nonce, ttl: ttl(args), seen })
+    };
+
+    match (keys, ttl(args)) {
+        ([key, counter], Some(_)) if is_reserved(counter) => {
+            Some(vec![request(Verb::Acquire, key, args)?])
+        }
+        // A batch of acquires and releases has two common arguments, and then a nonce and a TTL for
+        // each key. A TTL of 0 means a release.
+        ([counter, keys @ ..], None) if is_reserved(counter) && !keys.is_empty() => {
+            let pairs = keys.iter().zip(args.get(2..)?.chunks(2));
+            let requests = pairs.map(|(key, args)| match ttl(args)? {
+                0 => request(Verb::Release, key, &args[..1]),
+                _ => request(Verb::Acquire, key, args),
+            });
+            requests.collect()
+        }
+        ([key], None) => Some(vec![request(Verb::Release, key, args)?]),
+        // One renewal, or a batch of them.
+        (_, Some(_)) if args.len() == 2 * keys.len() => {
+            let pairs = keys.iter().zip(args.chunks(2));
+            pairs.map(|(key, args)| request(Verb::Renew, key, args)).collect()
+        }
+        _ => None,
+    }
+}
+
+/// Returns the part of a script's reply that answers its request number `index`.
 pub(crate) fn reply(value: Value<'_>, index: usize) -> String {
     if let Value::Error(text) = value {
         return escaped(text.split(|byte| *byte == b' ').next().unwrap_or(text));
     }
     let text = value.as_text().unwrap_or(b"an unknown reply");
+
     // A batch of renewals gets a letter for each: kept, gone or failed.
-    match text.get(index).filter(|_| text.iter().all(|letter| b"kgf".contains(letter))) {
-        Some(b'k') => "renewed".into(),
-        Some(_) => "not renewed".into(),
-        None => match batch::replies(text).nth(index).flatten() {
-            Some(Answer::Text(reply)) => escaped(reply),
-            _ => "failed".into(),
-        },
+    let is_renewal_batch = text.iter().all(|letter| b"kgf".contains(letter));
+    if is_renewal_batch && let Some(letter) = text.get(index) {
+        return if *letter == b'k' { "renewed".into() } else { "not renewed".into() };
+    }
+    match batch::replies(text).nth(index).flatten() {
+        Some(Answer::Text(reply)) => escaped(reply),
+        _ => "failed".into(),
     }
 }
 
@@ -124,7 +138,8 @@ mod tests {
         let [one, two] = ["1", "2"].map(|digit| digit.repeat(32));
         let words = ["EVALSHA", "hash", "2", "a", "b", &one, "10", &two, "20"];
         let bytes = [b"INFO\r\n\r\n", resp::encode(words.iter(), &mut [0; 200]).unwrap()].concat();
-        let (mut input, mut commands) = (Vec::new(), Vec::new());
+        let mut input = Vec::new();
+        let mut commands = Vec::new();
         for byte in bytes {
             input.push(byte);
             commands.extend(Command::take(&mut input, 0));

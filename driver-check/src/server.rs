@@ -14,6 +14,7 @@ use crate::process::Process;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(10);
+const START_RETRIES: u32 = 4;
 
 /// The counter's first value. Neither 32 bits nor a double can hold the tokens that follow it.
 const COUNTER: u64 = 10_u64.pow(18);
@@ -26,9 +27,16 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) fn start() -> io::Result<Self> {
-        // Another process can take the port before the server does.
-        let mut server =
-            (0..4).fold(Self::try_start(), |server, _| server.or_else(|_| Self::try_start()))?;
+        // Another process can take the port before the server does, so a failed start is retried.
+        let mut result = Self::try_start();
+        for _ in 0..START_RETRIES {
+            if result.is_ok() {
+                break;
+            }
+            result = Self::try_start();
+        }
+
+        let mut server = result?;
         server.run(&format!("SET {RESERVED}1:token {COUNTER}"))?;
         Ok(server)
     }
@@ -42,10 +50,14 @@ impl Server {
             ["redis-server", "--bind", "127.0.0.1", "--port", &number, "--save", "", "--dir"];
         let mut process =
             Process::start(words.map(OsStr::new).into_iter().chain([folder.path().as_os_str()]))?;
+
         let mut log = Vec::new();
         for _ in 0..TIMEOUT.as_millis() / POLL.as_millis() {
             let has_ended = process.status()?.is_some();
-            log.extend([process.stdout.read()?.0, process.stderr.read()?.0].concat());
+            let (output, _) = process.stdout.read()?;
+            let (errors, _) = process.stderr.read()?;
+            log.extend(output);
+            log.extend(errors);
             if has_ended {
                 break;
             }

@@ -24,6 +24,7 @@ const LONGEST_TTL: Millis = 8_000;
 /// How many scenarios run at once.
 const LANES: usize = 4;
 
+/// A scenario's failure.
 struct Finding {
     scenario: &'static str,
     mistake: Mistake,
@@ -31,30 +32,39 @@ struct Finding {
     history: History,
 }
 
+/// Runs all scenarios on `program`, prints the results, and returns whether it passed.
 pub(crate) fn passes(program: &[OsString], seed: u64) -> io::Result<bool> {
-    let (mut out, count) = (io::stdout(), OTHERS.len() + 1);
+    let mut out = io::stdout();
+    let count = OTHERS.len() + 1;
     writeln!(out, "Running {count} scenarios with --seed {seed}")?;
+
     let mut settings = Settings { program, seed, ttl: SHORTEST_TTL };
-    let finding = match first(&mut settings)? {
-        None => others(settings)?,
+    let finding = match run_first(&mut settings)? {
+        None => run_others(settings)?,
         finding => finding,
     };
+
     let Some(Finding { scenario, mistake, observation, history }) = finding else {
-        return writeln!(out, "\nPassed all {count} scenarios.").map(|()| true);
+        writeln!(out, "\nPassed all {count} scenarios.")?;
+        return Ok(true);
     };
     writeln!(out, "FAILED  {scenario}\n\n{history}")?;
     writeln!(out, "The scenario `{scenario}` failed with --seed {seed}:\n{observation}.")?;
-    writeln!(out, "\nLikely mistake: {}", mistake.advice()).map(|()| false)
+    writeln!(out, "\nLikely mistake: {}", mistake.advice())?;
+    Ok(false)
 }
 
 /// Runs the first scenario, and raises the TTL until the program can keep a lease on this machine.
-fn first(settings: &mut Settings<'_>) -> io::Result<Option<Finding>> {
+fn run_first(settings: &mut Settings<'_>) -> io::Result<Option<Finding>> {
     while let Some(finding) = run(&FIRST, *settings, &|| false)? {
         if finding.mistake == Mistake::NoWork {
             // A TTL in the wrong unit is too short to be accepted, so only a long one shows it.
             let long = Settings { ttl: settings.ttl * 1_000, ..*settings };
             let probe = run(&TTL_PROBE, long, &|| false)?;
-            return Ok(probe.filter(|it| it.mistake == Mistake::Units).or(Some(finding)));
+            return Ok(match probe {
+                Some(probe) if probe.mistake == Mistake::Units => Some(probe),
+                _ => Some(finding),
+            });
         }
         if finding.mistake != Mistake::NoRenewal || settings.ttl >= LONGEST_TTL {
             return Ok(Some(finding));
@@ -62,14 +72,20 @@ fn first(settings: &mut Settings<'_>) -> io::Result<Option<Finding>> {
         settings.ttl *= 2;
         writeln!(io::stdout(), "The program lost its lease. Trying a TTL of {} ms.", settings.ttl)?;
     }
-    writeln!(io::stdout(), "ok      {}", FIRST.name).map(|()| None)
+    writeln!(io::stdout(), "ok      {}", FIRST.name)?;
+    Ok(None)
 }
 
-fn others(settings: Settings<'_>) -> io::Result<Option<Finding>> {
-    let (next, first_failed) = (&AtomicUsize::new(0), &AtomicUsize::new(OTHERS.len()));
+/// Runs the other scenarios on [`LANES`] threads, and prints their results in the order of the
+/// list. A failure cancels the scenarios after it, but not those before it.
+fn run_others(settings: Settings<'_>) -> io::Result<Option<Finding>> {
+    let next = &AtomicUsize::new(0);
+    let first_failed = &AtomicUsize::new(OTHERS.len());
     let mut random = fastrand::Rng::with_seed(settings.seed);
     let seeds = OTHERS.map(|_| random.u64(..));
+
     thread::scope(|scope| {
+        // There is one channel per scenario, and each thread gets a copy of all senders.
         let (senders, results): (Vec<_>, Vec<_>) = OTHERS.iter().map(|_| mpsc::channel()).unzip();
         for senders in vec![senders; LANES] {
             scope.spawn(move || {
@@ -86,6 +102,7 @@ fn others(settings: Settings<'_>) -> io::Result<Option<Finding>> {
                 }
             });
         }
+
         for (scenario, result) in OTHERS.iter().zip(results) {
             match result.recv().map_err(io::Error::other)?? {
                 None => writeln!(io::stdout(), "ok      {}", scenario.name)?,

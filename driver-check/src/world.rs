@@ -29,6 +29,7 @@ pub(crate) struct Settings<'a> {
     pub(crate) ttl: Millis,
 }
 
+/// The state of one running scenario.
 pub(crate) struct World<'a> {
     /// The current process of each copy.
     pub(crate) copies: Vec<Instance>,
@@ -41,7 +42,7 @@ pub(crate) struct World<'a> {
     program: &'a [OsString],
     args: String,
     is_cancelled: &'a dyn Fn() -> bool,
-    /// Runs the proxies, and only at the start of a tick.
+    /// Runs the proxies. They make progress only at the start of a tick.
     runtime: Runtime,
     server: Server,
     is_server_stopped: bool,
@@ -93,17 +94,21 @@ impl<'a> World<'a> {
         Ok(self.server.run(command)?)
     }
 
-    /// Stops or restarts the server, as the copies see it. It keeps its data, and loses its scripts.
-    pub(crate) fn stop_server(&mut self, on: bool) -> Outcome {
-        self.history.note(self.now(), if on { "stops the server" } else { "restarts the server" });
-        self.is_server_stopped = on;
+    /// Stops or restarts the server, as the copies see it. It keeps its data, and loses its
+    /// scripts.
+    pub(crate) fn stop_server(&mut self, stopped: bool) -> Outcome {
+        self.history
+            .note(self.now(), if stopped { "stops the server" } else { "restarts the server" });
+        self.is_server_stopped = stopped;
         for copy in &mut self.copies {
-            copy.proxy.close_port(on);
+            copy.proxy.close_port(stopped);
         }
         // The ports close first, so that no new connection survives.
         self.tick()?;
-        if on {
-            self.copies.iter_mut().for_each(Instance::cut);
+        if stopped {
+            for copy in &mut self.copies {
+                copy.cut();
+            }
             self.server.run("SCRIPT FLUSH")?;
         }
         Ok(())
@@ -117,10 +122,11 @@ impl<'a> World<'a> {
         Ok(())
     }
 
-    /// Runs until `condition` holds, and returns false if ten TTLs pass first. Time is counted in ticks,
-    /// so the limit grows on a slow machine. A program's start has a separate limit.
+    /// Runs until `condition` holds, and returns false if ten TTLs pass first. Time is counted in
+    /// ticks, so the limit grows on a slow machine. A program's start has a separate limit.
     pub(crate) fn reaches(&mut self, condition: impl Fn(&Self) -> bool) -> Outcome<bool> {
-        let (mut starting, mut running) = (0, 0);
+        let mut starting = 0;
+        let mut running = 0;
         while !condition(self) {
             if starting > START_LIMIT || running > 10 * self.ttl {
                 return Ok(false);
@@ -145,15 +151,19 @@ impl<'a> World<'a> {
         Mistake::NoRecovery.found(format!("no progress: waited {seconds} s for {what}"))
     }
 
+    /// Runs the proxies briefly, judges each copy's new events, and restarts copies that have
+    /// exited.
     pub(crate) fn tick(&mut self) -> Outcome {
         if (self.is_cancelled)() {
             return Err(Failure::Cancelled);
         }
         self.runtime.block_on(async { sleep(Duration::from_millis(TICK - 1)).await });
+
         for copy in 0..self.copies.len() {
             let before = self.now();
             let events = self.copies[copy].poll(before)?;
-            let (after, process) = (self.now(), self.copies[copy].id);
+            let after = self.now();
+            let process = self.copies[copy].id;
             for event in events {
                 self.history.record(before, process, &event);
                 self.judge.observe(after, process, event)?;

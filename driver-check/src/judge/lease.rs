@@ -21,15 +21,16 @@ const BUFFERED_STEPS: u64 = 100;
 /// The shortest grace period that the check accepts. The default is at least four times as long.
 pub(crate) const SHORTEST_GRACE: Millis = 50;
 
+/// What the check knows about one grant.
 #[derive(Default)]
 pub(crate) struct Lease {
     pub(crate) process: ProcessId,
     pub(crate) name: String,
     pub(crate) token: u64,
     pub(super) nonce: String,
-    /// The program learned of the grant no earlier.
+    /// The earliest time at which the program can have learned of the grant.
     pub(crate) granted: Millis,
-    /// A correct driver's deadline is no later, given the replies that it has got.
+    /// The latest deadline that a correct driver can have, given the replies that it has received.
     pub(crate) expires: Millis,
     pub(crate) released: Option<Millis>,
     pub(crate) steps: u64,
@@ -48,11 +49,13 @@ pub(super) struct Timing {
     late_renewal: Option<Millis>,
     /// When the excused late step was read.
     excused: Option<Millis>,
-    /// The `not_before` of the last read, and the number of steps in it.
-    last_read: (Millis, u64),
+    /// The `not_before` of the last read of the program's output.
+    last_read: Millis,
+    steps_in_last_read: u64,
 }
 
 impl Lease {
+    /// Returns when the lease expires, or when it was released if that is earlier.
     pub(super) fn end(&self) -> Millis {
         self.released.map_or(self.expires, |released| released.min(self.expires))
     }
@@ -71,18 +74,27 @@ impl Lease {
 
     /// Counts a step that was printed between `not_before` and `now`.
     pub(super) fn count_step(&mut self, not_before: Millis, now: Millis) -> Outcome {
-        let Timing { steps_after_stop, last_read, late_renewal, .. } = &mut self.timing;
         self.steps += 1;
-        self.steps_without_grace +=
-            u64::from(late_renewal.is_some_and(|end| not_before > end + RELAY));
-        *steps_after_stop += u64::from(self.stopped.is_some());
-        *last_read = (not_before, if last_read.0 == not_before { last_read.1 + 1 } else { 1 });
+        let timing = &mut self.timing;
+        if timing.late_renewal.is_some_and(|end| not_before > end + RELAY) {
+            self.steps_without_grace += 1;
+        }
+        if self.stopped.is_some() {
+            timing.steps_after_stop += 1;
+        }
+        if timing.last_read != not_before {
+            timing.last_read = not_before;
+            timing.steps_in_last_read = 0;
+        }
+        timing.steps_in_last_read += 1;
+
         let (mistake, text) = if self.granted > self.expires {
             (Mistake::KeptConnection, "worked on a grant that had expired before it arrived")
-        } else if *steps_after_stop > 1 {
-            // One thread can print the stop between another's check and its step.
+        } else if timing.steps_after_stop > 1 {
+            // One step is allowed: a thread can print the stop between another's check and its
+            // step.
             (Mistake::IgnoredStop, "kept working after it printed `stop`")
-        } else if last_read.1 > BUFFERED_STEPS + (now - not_before) / SHORTEST_STEP {
+        } else if timing.steps_in_last_read > BUFFERED_STEPS + (now - not_before) / SHORTEST_STEP {
             (Mistake::Buffering, "printed over a hundred steps at once")
         } else if !self.steps_fit_before(now) {
             (Mistake::Contract, "did not block for 10 ms in each step")
@@ -92,14 +104,20 @@ impl Lease {
         mistake.found(format!("{} {text}", self.describe()))
     }
 
-    /// Returns whether the step just counted began after the lease's end. The first late step does not
-    /// show that, because a process can be paused between its check and its output.
+    /// Returns whether the step just counted began after the lease's end. The first late step does
+    /// not show that, because a process can be paused between its check and its output.
     pub(super) fn is_overrun(&mut self, not_before: Millis, now: Millis) -> bool {
         let is_late = not_before > self.end() + RELAY;
-        (is_late && not_before > *self.timing.excused.get_or_insert(now))
-            || !self.steps_fit_before(self.end())
+        if is_late {
+            let excused = *self.timing.excused.get_or_insert(now);
+            if not_before > excused {
+                return true;
+            }
+        }
+        !self.steps_fit_before(self.end())
     }
 
+    /// Returns whether there was enough time between the grant and `time` for all steps so far.
     const fn steps_fit_before(&self, time: Millis) -> bool {
         self.granted + self.steps * SHORTEST_STEP <= time + RELAY
     }

@@ -14,6 +14,7 @@ use crate::{
     failure::{Mistake, Outcome},
 };
 
+/// Follows the events of one scenario, and fails at the first one that breaks a rule.
 pub(crate) struct Judge {
     ttl: Millis,
     /// The likely reason in this scenario for work after an expiry.
@@ -46,9 +47,10 @@ impl Judge {
     /// Returns whether the process has taken all steps for this lock, give or take one. It may have
     /// begun them under an earlier lease.
     pub(crate) fn is_complete(&self, lease: &Lease) -> bool {
-        let same =
-            self.leases.iter().filter(|it| it.process == lease.process && it.name == lease.name);
-        same.map(|it| it.steps).sum::<u64>() + 1 >= self.work()
+        let is_same_lock =
+            |other: &&Lease| other.process == lease.process && other.name == lease.name;
+        let steps: u64 = self.leases.iter().filter(is_same_lock).map(|other| other.steps).sum();
+        steps + 1 >= self.work()
     }
 
     /// Returns whether work has begun under the lease, and has not been seen to end.
@@ -83,18 +85,22 @@ impl Judge {
     }
 
     pub(crate) fn missing_stop(&self, lease: &Lease) -> Outcome {
-        let (who, steps, work) = (lease.describe(), lease.steps, self.work());
+        let who = lease.describe();
+        let steps = lease.steps;
+        let work = self.work();
         Mistake::IgnoredStop.found(format!(
             "missing stop: {who} took {steps} of {work} steps and printed no `stop`"
         ))
     }
 
+    /// Returns the index of a lease in `leases`.
     fn find(&self, process: ProcessId, name: &str, token: u64) -> Option<usize> {
-        self.leases
-            .iter()
-            .position(|it| (it.process, &*it.name, it.token) == (process, name, token))
+        self.leases.iter().position(|lease| {
+            lease.process == process && lease.name == name && lease.token == token
+        })
     }
 
+    /// Judges a step under the lease at `index`.
     fn step(&mut self, index: usize, not_before: Millis, now: Millis) -> Outcome {
         self.leases[index].count_step(not_before, now)?;
         let is_overrun = self.leases[index].is_overrun(not_before, now);
@@ -109,6 +115,7 @@ impl Judge {
         if !is_overrun {
             return Ok(());
         }
+
         // A lock also sends a release by itself, when its deadline has passed.
         let (mistake, ending) = match lease.released {
             Some(at) if at + self.ttl / 4 < lease.expires => {
@@ -117,11 +124,12 @@ impl Judge {
             _ => (self.suspect, "ended"),
         };
         let next = self.leases.iter().find(|it| it.name == lease.name && it.token > lease.token);
-        let next = next.map_or_else(
-            || "any other process could have had the lock".into(),
-            |next| format!("process {} got the lock at {} ms", next.process, next.granted),
-        );
-        let (who, end) = (lease.describe(), lease.end());
+        let next = match next {
+            Some(next) => format!("process {} got the lock at {} ms", next.process, next.granted),
+            None => "any other process could have had the lock".into(),
+        };
+        let who = lease.describe();
+        let end = lease.end();
         mistake.found(format!(
             "overlap: {who} kept working after its lease {ending} at {end} ms;\n{next}"
         ))
@@ -151,12 +159,11 @@ impl Judge {
             .found(format!("process {process} printed `{line}` instead of `step NAME TOKEN`"))
     }
 
-    /// Fails if the process printed a number that is no token, although it was granted the lock.
+    /// Fails if the process was granted the lock, and so must have printed its token wrongly.
     fn changed_token(&self, process: ProcessId, name: &str, printed: &str) -> Outcome {
         let lease = self.leases.iter().rfind(|it| it.process == process && it.name == name);
-        lease.map_or(Ok(()), |lease| {
-            Mistake::NarrowToken.found(format!("{} printed the token {printed}", lease.describe()))
-        })
+        let Some(lease) = lease else { return Ok(()) };
+        Mistake::NarrowToken.found(format!("{} printed the token {printed}", lease.describe()))
     }
 
     fn sent(&mut self, process: ProcessId, request: Request) -> Outcome {
@@ -172,14 +179,17 @@ impl Judge {
         if *verb == Verb::Acquire {
             self.nonces.add(process, name, nonce)?;
         }
-        if (*verb, self.suspect) == (Verb::Renew, Mistake::KeptConnection)
+        if *verb == Verb::Renew
+            && self.suspect == Mistake::KeptConnection
             && self.lease_of(&request).is_none()
         {
             return self.suspect.found(format!(
                 "process {process} renewed lock {name}, but its acquire had not been granted"
             ));
         }
-        if let (Verb::Release, Some(lease)) = (verb, self.lease_of(&request)) {
+        if *verb == Verb::Release
+            && let Some(lease) = self.lease_of(&request)
+        {
             lease.released.get_or_insert(*seen);
         }
         self.last_requests.insert(process, request);
@@ -188,18 +198,19 @@ impl Judge {
 
     fn replied(&mut self, now: Millis, process: ProcessId, request: Request, reply: &str) {
         let expires = request.seen + self.ttl;
-        if let ("renewed", Some(lease)) = (reply, self.lease_of(&request)) {
+        if reply == "renewed"
+            && let Some(lease) = self.lease_of(&request)
+        {
             lease.renew(now, expires);
         } else if let Some(Ok(token)) = reply.strip_prefix("granted ").map(str::parse)
             && self.find(process, &request.name, token).is_none()
         {
-            let (Request { name, nonce, .. }, granted) = (request, now);
             self.leases.push(Lease {
                 process,
-                name,
+                name: request.name,
                 token,
-                nonce,
-                granted,
+                nonce: request.nonce,
+                granted: now,
                 expires,
                 ..Lease::default()
             });
@@ -210,15 +221,21 @@ impl Judge {
         self.leases.iter_mut().rfind(|it| it.nonce == request.nonce && it.name == request.name)
     }
 
-    /// A stop or a denial of one lock lets a process exit while it works under another.
+    /// Fails if the process exited during its work without a `stop`. That is allowed if it uses
+    /// several locks, because a stop or a denial of another lock may have ended it.
     fn exited(&mut self, process: ProcessId) -> Outcome {
-        let own = || self.leases.iter().filter(|it| it.process == process);
-        if let Some(lease) = own().find(|it| self.is_working(it))
+        let working = self.leases.iter().find(|it| it.process == process && self.is_working(it));
+        if let Some(lease) = working
             && self.nonces.is_only_lock_of(process, &lease.name)
         {
             return self.missing_stop(lease);
         }
-        self.leases.iter_mut().for_each(|it| it.has_exited |= it.process == process);
+
+        for lease in &mut self.leases {
+            if lease.process == process {
+                lease.has_exited = true;
+            }
+        }
         Ok(())
     }
 }

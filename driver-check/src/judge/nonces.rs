@@ -15,12 +15,13 @@ impl Nonces {
     /// Judges the nonce of an acquire.
     pub(super) fn add(&mut self, process: ProcessId, name: &str, nonce: &str) -> Outcome {
         let (first, lock) = self.0.entry(nonce.into()).or_insert_with(|| (process, name.into()));
-        if (*first, lock.as_str()) != (process, name) {
+        if *first != process || lock != name {
             return Mistake::FixedEntropy.found(format!(
                 "repeated nonce: process {first} (lock {lock}) and process {process} (lock {name}) \
                  both sent {nonce}"
             ));
         }
+
         match self.0.iter().find(|(other, (user, _))| *user != process && are_weak(nonce, other)) {
             Some((other, (user, _))) => Mistake::WeakEntropy.found(format!(
                 "similar nonces: process {user} sent {other}, and process {process} sent {nonce}"
@@ -29,17 +30,19 @@ impl Nonces {
         }
     }
 
+    /// Returns whether `process` has tried to acquire no other lock than `name`.
     pub(super) fn is_only_lock_of(&self, process: ProcessId, name: &str) -> bool {
         self.0.values().all(|(user, lock)| *user != process || lock == name)
     }
 }
 
-/// Returns whether two nonces in hexadecimal agree in half of their bytes, or each has at most eight
-/// different ones. For random nonces, the probability is below 10^-15.
+/// Returns whether two nonces in hexadecimal agree in half of their bytes, or each has at most
+/// eight different ones. For random nonces, the probability is below 10^-15.
 fn are_weak(first: &str, second: &str) -> bool {
     let [first, second] = [first, second].map(|nonce| nonce.as_bytes().chunks(2));
-    first.clone().zip(second.clone()).filter(|(one, other)| one == other).count() >= 8
-        || [first, second].into_iter().all(|bytes| bytes.collect::<HashSet<_>>().len() <= 8)
+    let equal_bytes = first.clone().zip(second.clone()).filter(|(one, other)| one == other).count();
+    let distinct_bytes = [first, second].map(|bytes| bytes.collect::<HashSet<_>>().len());
+    equal_bytes >= 8 || distinct_bytes.iter().all(|count| *count <= 8)
 }
 
 #[cfg(test)]
@@ -54,6 +57,7 @@ mod tests {
             (0..1_000).filter(|_| are_weak(&nonce(), &nonce())).count()
         };
         assert_eq!(weak_pairs(|bits| bits), 0);
+        // Only two random bytes, a constant half, and one half repeated.
         assert_eq!(weak_pairs(|bits| bits >> 112), 1_000);
         assert_eq!(weak_pairs(|bits| bits << 64 | 0x0123_4567_89ab_cdef), 1_000);
         assert_eq!(weak_pairs(|bits| (bits >> 64) * (1 << 64 | 1)), 1_000);

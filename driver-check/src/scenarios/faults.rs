@@ -8,7 +8,8 @@ use crate::{
     world::World,
 };
 
-/// There is no waiter, because the holder cannot know of the loss before its next renewal.
+/// Deletes the holder's key. There is no waiter, because the holder cannot know of the loss before
+/// its next renewal.
 pub(super) fn deleted_key(world: &mut World<'_>) -> Outcome {
     let lease = start_holder(world, 1, 1)?;
     world.redis("DEL a")?;
@@ -16,6 +17,7 @@ pub(super) fn deleted_key(world: &mut World<'_>) -> Outcome {
     recovery(world, HOLDER, lease)
 }
 
+/// Drops the holder's requests, so that the server seems silent.
 pub(super) fn silence(world: &mut World<'_>, steps: u64) -> Outcome {
     let lease = start_holder(world, 2, steps)?;
     drop_requests(world, HOLDER);
@@ -24,6 +26,7 @@ pub(super) fn silence(world: &mut World<'_>, steps: u64) -> Outcome {
     recovery(world, HOLDER, lease)
 }
 
+/// Pauses the holder for longer than its TTL.
 pub(super) fn paused_holder(world: &mut World<'_>) -> Outcome {
     let lease = start_holder(world, 2, world.judge.work())?;
     let time = world.ttl + world.random.u64(world.ttl / 4..world.ttl / 2);
@@ -45,8 +48,9 @@ pub(super) fn stopped_server(world: &mut World<'_>) -> Outcome {
     recovery(world, WAITER, lease)
 }
 
-/// A program may work in the grace period, but no renewal can save its lease then. On a busy machine
-/// the reply can miss the deadline, so this is repeated unless the program stops early.
+/// Withholds a renewal's reply until the grace period. A program may work in the grace period, but
+/// no renewal can save its lease then. On a busy machine the reply can miss the deadline, so this
+/// is repeated unless the program stops early.
 pub(super) fn grace_period(world: &mut World<'_>) -> Outcome {
     let mut index = start_holder(world, 1, 1)?;
     for _ in 0..4 {
@@ -56,6 +60,7 @@ pub(super) fn grace_period(world: &mut World<'_>) -> Outcome {
         if world.judge.leases[index].stopped.is_some_and(|at| at + 3 * SHORTEST_GRACE < end) {
             break;
         }
+
         world.act("delivers all replies to", HOLDER).withhold = false;
         end_of_work(world, index)?;
         let lease = &world.judge.leases[index];
@@ -65,6 +70,7 @@ pub(super) fn grace_period(world: &mut World<'_>) -> Outcome {
                 lease.describe()
             ));
         }
+
         recovery(world, HOLDER, index)?;
         index = world.judge.leases.iter().rposition(|it| it.steps > 0).unwrap_or(index);
         // A first grant's deadline counts from before the connect, which the check cannot see.
@@ -99,12 +105,14 @@ pub(super) fn refused_login(world: &mut World<'_>) -> Outcome {
     recovery(world, WAITER, lease)
 }
 
+/// Injects four random faults, each into a random copy.
 pub(super) fn random(world: &mut World<'_>) -> Outcome {
     let steps = world.random.u64(1..=10);
     world.start(2, steps, "a b")?;
     let lease = new_work(world)?;
     for _ in 0..4 {
-        let (copy, time) = (world.random.usize(..2), world.random.u64(..world.ttl * 5 / 4));
+        let copy = world.random.usize(..2);
+        let time = world.random.u64(..world.ttl * 5 / 4);
         match world.random.u8(..5) {
             0 => cut(world, copy),
             1 => world.redis("SCRIPT FLUSH")?,
@@ -126,7 +134,7 @@ pub(super) fn random(world: &mut World<'_>) -> Outcome {
     recovery(world, 0, lease)
 }
 
-/// Only [`cut`] may end this, because TCP does not lose a part of a stream.
+/// Drops a copy's requests. Only [`cut`] may end this, because TCP does not lose part of a stream.
 fn drop_requests(world: &mut World<'_>, copy: usize) {
     world.act("drops the requests of", copy).proxy.swallow(true);
 }

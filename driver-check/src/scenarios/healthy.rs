@@ -9,6 +9,7 @@ use crate::{
 /// How often the program may exit without connecting.
 const STARTS: usize = 3;
 
+/// Checks that a single copy acquires the lock, completes its work and releases.
 pub(super) fn one_holder(world: &mut World<'_>) -> Outcome {
     world.start(1, 1, "a")?;
     let first = |world: &World<'_>| world.judge.leases.iter().position(|lease| lease.steps > 0);
@@ -22,11 +23,13 @@ pub(super) fn one_holder(world: &mut World<'_>) -> Outcome {
             Mistake::NoWork.found("the program did not acquire the lock, which was free")
         };
     };
+
     end_of_work(world, lease)?;
     if !world.judge.is_complete(&world.judge.leases[lease]) {
         let who = world.judge.leases[lease].describe();
         return Mistake::NoRenewal.found(format!("{who} stopped although there was no fault"));
     }
+
     let is_over = |world: &World<'_>| {
         let lease = &world.judge.leases[lease];
         lease.released.is_some() || lease.stopped.is_some() || lease.has_exited
@@ -34,13 +37,15 @@ pub(super) fn one_holder(world: &mut World<'_>) -> Outcome {
     world.wait_for("the release", is_over)
 }
 
+/// Runs one copy until its first request, for at most 10 s.
 pub(super) fn one_request(world: &mut World<'_>) -> Outcome {
     world.start(1, 1, "a")?;
     let is_over = |world: &World<'_>| keeps_exiting(world) || world.now() > 10_000;
     world.reaches(|world| !world.judge.last_requests.is_empty() || is_over(world)).map(drop)
 }
 
-/// The copies start together, so generators that are seeded with the time repeat each other.
+/// Runs three copies on two locks. They start together, so that random generators that are seeded
+/// with the time repeat each other.
 pub(super) fn contention(world: &mut World<'_>) -> Outcome {
     let steps = world.random.u64(2..=5);
     world.start(3, steps, "a b")?;

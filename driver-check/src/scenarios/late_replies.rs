@@ -1,12 +1,13 @@
 //! The scenarios that deliver an old reply just after a new request.
 //!
-//! A driver that has closed the connection never gets that reply, and one that counts replies discards
-//! it. Any other takes it for the new request's, and works without a lease.
+//! A driver that has closed the connection never gets that reply, and one that counts replies
+//! discards it. Any other takes it for the new request's, and works without a lease.
 
 use super::phases::{HOLDER, end_of_work, new_work, recovery, start_holder};
 use crate::{
     event::{Request, Verb},
     failure::Outcome,
+    link::Link,
     world::World,
 };
 
@@ -15,14 +16,17 @@ pub(super) fn grant(world: &mut World<'_>, names: &str) -> Outcome {
     world.start(1, 5, names)?;
     world.act("delays the replies to", HOLDER).withhold = true;
     world.wait_for("a request", |world| !world.judge.last_requests.is_empty())?;
+
     let start = world.now();
     // A program that leaves a connection open gets more attempts.
-    while world.now() < start + if has_old_reply(world) { 3 * ttl } else { ttl } {
+    let duration = |world: &World<'_>| if has_old_reply(world) { 3 * ttl } else { ttl };
+    while world.now() < start + duration(world) {
         tick_and_mislead(world, |old, new| {
             let age = if old.name == new.name { ttl } else { ttl / 8 };
             new.verb == Verb::Acquire && new.seen > old.seen + age
         })?;
     }
+
     world.act("delivers all replies to", HOLDER).withhold = false;
     if world.judge.leases.iter().all(|lease| lease.steps == 0) {
         new_work(world)?;
@@ -51,7 +55,9 @@ fn delay_renewals(world: &mut World<'_>, lease: usize) -> Outcome {
         && world.judge.is_working(&world.judge.leases[lease])
         && delivered < 3
     {
-        delivered += u32::from(tick_and_mislead(world, is_misleading)?);
+        if tick_and_mislead(world, is_misleading)? {
+            delivered += 1;
+        }
     }
     end_of_work(world, lease)?;
     world.act("delivers all replies to", HOLDER).withhold = false;
@@ -71,12 +77,13 @@ fn tick_and_mislead(
 ) -> Outcome<bool> {
     let before = world.now();
     world.tick()?;
+
     let copy = &world.copies[HOLDER];
     let new = world.judge.last_requests.get(&copy.id).filter(|new| new.seen > before);
-    let mut pairs = copy.links.iter().map(|link| link.withheld().zip(new));
-    let link = pairs.position(|pair| pair.is_some_and(|(old, new)| is_misleading(old, new)));
-    if let Some(link) = link {
-        world.act("delivers one late reply to", HOLDER).links[link].deliver_one();
-    }
-    Ok(link.is_some())
+    let Some(new) = new else { return Ok(false) };
+    let misleads = |link: &Link| link.withheld().is_some_and(|old| is_misleading(old, new));
+    let Some(link) = copy.links.iter().position(misleads) else { return Ok(false) };
+
+    world.act("delivers one late reply to", HOLDER).links[link].deliver_one();
+    Ok(true)
 }

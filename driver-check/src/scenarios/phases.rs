@@ -13,8 +13,10 @@ pub(super) fn start_holder(world: &mut World<'_>, copies: usize, steps: u64) -> 
     world.start(copies, steps, "a")?;
     world.wait_for("each copy to ask for the lock", |it| it.judge.last_requests.len() >= copies)?;
     world.redis("DEL a")?;
+
     let lease = new_work(world)?;
     let holder = world.judge.leases[lease].process;
+    // Move the holder to the index `HOLDER`.
     world.copies.sort_by_key(|copy| copy.id != holder);
     let delay = world.random.u64(..world.ttl / 4);
     world.run_for(delay)?;
@@ -41,17 +43,18 @@ pub(super) fn end_of_work(world: &mut World<'_>, lease: usize) -> Outcome {
             return world.judge.missing_stop(&world.judge.leases[lease]);
         }
     }
-    // Shows steps that follow a stop.
+    // Run a little longer, to catch steps that follow a stop.
     world.run_for(world.ttl / 10)
 }
 
 /// Kills the other copies, and waits until `copy` works. Its lease must be newer than `old_lease`.
 pub(super) fn recovery(world: &mut World<'_>, copy: usize, old_lease: usize) -> Outcome {
     world.copies.swap(0, copy);
-    while let last @ 1.. = world.copies.len() - 1 {
-        world.act("kills", last);
+    while world.copies.len() > 1 {
+        world.act("kills", world.copies.len() - 1);
         world.copies.pop();
     }
+
     let steps = |world: &World<'_>| -> u64 {
         world.judge.leases.iter().skip(old_lease + 1).map(|lease| lease.steps).sum()
     };
