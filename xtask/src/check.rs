@@ -1,4 +1,4 @@
-//! What can be told without running anything: format, lints, docs, features, dependencies.
+//! The static checks: format, lints, docs, features and dependencies.
 
 use std::{env, fs, path::PathBuf};
 
@@ -43,18 +43,18 @@ pub(crate) fn features(report: &mut Report) {
     report.step("check: every set of features", every_set_of_features);
 }
 
-/// Those that compile nothing: seconds, before each commit.
+/// Runs the checks that compile nothing. They take seconds, and are meant for every commit.
 pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: format", || run(&mut cargo(["fmt", "--all", "--check"])));
     report.step("check: format of tenure-lite's examples", lite::examples_are_formatted);
-    report.step("check: the core stands alone", the_core_stands_alone);
-    report.step("check: the invariants' tests", invariants::are_tested_where_the_docs_say);
+    report.step("check: the core stands alone", core_has_no_dependencies);
+    report.step("check: the invariants' tests", invariants::check);
     report.step("check: the docs' links", links::check);
     report.step("check: the site's sidebar has every page", docs::lists_every_page);
     report.step("check: the verification logs", verification::check);
     report.step("check: the summary of the benchmarks", bench::page::summary_is_current);
     report.step("check: what survives cargo-mutants", mutants::every_survivor_is_explained);
-    report.step("check: the places of the mutants", sabotage::finds_every_place);
+    report.step("check: the places of the mutants", sabotage::mutants_match_their_sources);
     report.step("check: the store mutants match their sources", store_mutants::match_their_sources);
     report.step("check: no file names a path of this machine", no_local_paths);
     if cfg!(unix) {
@@ -63,18 +63,20 @@ pub(crate) fn quick_steps(report: &mut Report) {
     linters::steps(report);
 }
 
-/// What `deny.toml` asks of the dependencies. Not among [`steps`]: it takes minutes to install, and
-/// needs a list of advisories from the network.
+/// Checks the dependencies against `deny.toml`. This is not one of the [`steps`], because
+/// cargo-deny takes minutes to install and downloads its list of advisories.
 pub(crate) fn dependencies(report: &mut Report) {
     report.step("check: licences, sources and advisories of the dependencies", || {
         run(command(CARGO_DENY.program()?).args(["deny", "--locked", "check"]))
     });
 }
 
-/// Of the crates that have features: without and with each; with all of them the lints are. The core's touch
-/// one another, and are tried in every combination; a store's feature elsewhere is a module of its own.
+/// Lints each crate that has features with none of them, and with each one alone. The regular lints
+/// cover all features together. The core's features interact, so it is linted with every
+/// combination. In the other crates, a store's feature only adds a module.
 ///
-/// By clippy and not by `cargo check`, since it denies warnings without rebuilding dependencies.
+/// This uses clippy instead of `cargo check`, because clippy can deny warnings without rebuilding
+/// the dependencies.
 fn every_set_of_features() -> Result<()> {
     let mut each = vec![
         "--package=tenure",
@@ -96,7 +98,7 @@ fn every_set_of_features() -> Result<()> {
     Ok(())
 }
 
-fn the_core_stands_alone() -> Result<()> {
+fn core_has_no_dependencies() -> Result<()> {
     let tree = ["tree", "-p", "tenure-core", "-e", "normal", "--no-default-features"];
     let tree = output(cargo(tree).args(["--prefix", "none", "--locked"]))?;
     if tree.lines().count() != 1 || !tree.starts_with("tenure-core v") {
@@ -105,23 +107,25 @@ fn the_core_stands_alone() -> Result<()> {
     Ok(())
 }
 
-/// A path that only exists on the machine where it was written helps nobody else.
+/// Checks that no file contains the path of this checkout or of the home folder.
 fn no_local_paths() -> Result<()> {
     let home = env::var_os("HOME").map(PathBuf::from);
-    let local = [Some(root().to_path_buf()), home];
-    let local: Vec<String> = local
+    let local: Vec<String> = [Some(root().to_path_buf()), home]
         .into_iter()
         .flatten()
         .filter(|path| path.components().count() > 1)
         .map(|path| path.display().to_string())
         .collect();
+
     let mut found = Vec::new();
     for file in source_files()? {
-        // Deleted but not yet committed, or a binary file: neither names a path.
+        // Skip binary files, and deleted files that git still tracks.
         let Ok(text) = fs::read_to_string(root().join(&file)) else { continue };
-        let lines = text.lines().enumerate();
-        let hits = lines.filter(|(_, line)| local.iter().any(|path| names(line, path)));
-        found.extend(hits.map(|(at, line)| format!("{file}:{}: {}", at + 1, line.trim())));
+        for (index, line) in text.lines().enumerate() {
+            if local.iter().any(|path| contains_path(line, path)) {
+                found.push(format!("{file}:{}: {}", index + 1, line.trim()));
+            }
+        }
     }
     if !found.is_empty() {
         bail!("these lines name a path of this machine:\n{}", found.join("\n"));
@@ -129,8 +133,8 @@ fn no_local_paths() -> Result<()> {
     Ok(())
 }
 
-/// Whether the line names the path or something below it, and not just a longer word.
-fn names(line: &str, path: &str) -> bool {
+/// Returns whether the line contains the path or one below it, and not just a longer word.
+fn contains_path(line: &str, path: &str) -> bool {
     line.match_indices(path).any(|(at, _)| {
         let before = line.get(..at).and_then(|text| text.chars().next_back());
         let after = line.get(at + path.len()..).and_then(|text| text.chars().next());
@@ -143,19 +147,19 @@ fn names(line: &str, path: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::names;
+    use super::contains_path;
 
     #[test]
-    fn a_path_is_found_alone_and_as_a_prefix() {
-        assert!(names("see /srv/tenure", "/srv/tenure"));
-        assert!(names("path = \"/srv/tenure/core\"", "/srv/tenure"));
+    fn path_matches_alone_and_as_a_prefix() {
+        assert!(contains_path("see /srv/tenure", "/srv/tenure"));
+        assert!(contains_path("path = \"/srv/tenure/core\"", "/srv/tenure"));
     }
 
     #[test]
-    fn longer_words_are_not_the_path() {
-        assert!(!names("https://example.org/srv/tenure", "/srv/tenure"));
-        assert!(!names("/srv/tenure-rs", "/srv/tenure"));
-        assert!(!names("mysql://tenure@127.0.0.1", "/tenure"));
-        assert!(!names("etcd://tenure:password@127.0.0.1", "/tenure"));
+    fn longer_words_and_user_names_do_not_match() {
+        assert!(!contains_path("https://example.org/srv/tenure", "/srv/tenure"));
+        assert!(!contains_path("/srv/tenure-rs", "/srv/tenure"));
+        assert!(!contains_path("mysql://tenure@127.0.0.1", "/tenure"));
+        assert!(!contains_path("etcd://tenure:password@127.0.0.1", "/tenure"));
     }
 }

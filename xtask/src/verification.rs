@@ -1,6 +1,6 @@
 //! Records the logs in `docs/figures` on which the verification pages rest, and checks them.
 
-use std::{collections::BTreeSet, fs};
+use std::{collections::BTreeSet, fs, path::Path};
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -61,8 +61,11 @@ pub(crate) fn run_with(names: &[&str]) -> Result<()> {
     }
     let all: Vec<_> = PARTS.iter().map(|(name, _)| *name).collect();
     ensure!(names.iter().all(|name| all.contains(name)), "the parts are {}", all.join(", "));
-    let mut chosen = PARTS.iter().filter(|(name, _)| names.is_empty() || names.contains(name));
-    chosen.try_for_each(|(name, commands)| figures::record(name, commands))?;
+    for (name, commands) in PARTS {
+        if names.is_empty() || names.contains(name) {
+            figures::record(name, commands)?;
+        }
+    }
     println!("Update the results and the commit in {PAGE}.");
     Ok(())
 }
@@ -91,25 +94,37 @@ fn assumptions_are_necessary() -> Result<()> {
 }
 
 fn every_mutant_was_detected(page: &str) -> Result<()> {
-    let (log, mutants) = (figures::read("sabotage")?, mutant::list()?);
+    let log = figures::read("sabotage")?;
+    let mutants = mutant::list()?;
     let rows = log.lines().filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());
     let detected: BTreeSet<_> = rows.filter(|name| *name != "mutant").collect();
     let listed = mutants.iter().map(|mutant| mutant.name.as_str()).collect();
     let changed: Vec<_> = detected.symmetric_difference(&listed).collect();
     ensure!(changed.is_empty(), "run `cargo xtask verification sabotage` for {changed:?}");
+
     let claim = format!("All {} detected", detected.len());
     ensure!(page.contains(&claim), "{PAGE} must say \"{claim}\"");
+
     mutants.iter().filter_map(|mutant| mutant.test.as_deref()).try_for_each(test_exists)
 }
 
+/// Checks that a test of the core or of the Redis client exists. `test` is `module::…::name`.
 fn test_exists(test: &str) -> Result<()> {
-    let (file, name) = test.split_once("::").context("a test is `file::name`")?;
+    let (module, name) = test.split_once("::").context("a test is `file::name`")?;
     let name = name.rsplit("::").next().unwrap_or(name);
-    let path = match file {
-        "redis_client" => "adapters/dialects/tests/redis_client/mod.rs".to_owned(),
-        _ => format!("core/tests/{file}.rs"),
+    let path = match module {
+        "redis_client" => "adapters/dialects/tests/redis_client".to_owned(),
+        _ => format!("core/tests/{module}.rs"),
     };
-    let text = fs::read_to_string(root().join(&path)).with_context(|| path.clone())?;
-    ensure!(text.contains(&format!("fn {name}()")), "{path} has no test {name}");
+    let source = read_sources(&root().join(&path)).with_context(|| path.clone())?;
+    ensure!(source.contains(&format!("fn {name}()")), "{path} has no test {name}");
     Ok(())
+}
+
+/// Returns the text of a file, or of all files below a folder.
+fn read_sources(path: &Path) -> Result<String> {
+    if !path.is_dir() {
+        return Ok(fs::read_to_string(path)?);
+    }
+    fs::read_dir(path)?.map(|entry| read_sources(&entry?.path())).collect()
 }

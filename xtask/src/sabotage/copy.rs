@@ -1,3 +1,5 @@
+//! Writes and builds a copy of the code that contains the mutants.
+
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -9,15 +11,15 @@ use anyhow::{Context as _, Result, bail};
 use super::{
     manifest,
     mutant::{Mutant, Simulator},
-    weave::{at_run_time, weave},
+    weave::{remove_const, weave},
 };
 use crate::shell::{cargo, root, run, target};
 
-/// What is copied: the machines and what judges them.
+/// The members to copy for the main simulator: the state machines, their monitor and the simulator.
 const MEMBERS: [&str; 4] =
     ["core", "adapters/dialects", "tests/verification/proof/monitor", "tests/verification/sim"];
 
-/// What is copied for the simulator of shared locks.
+/// The members to copy for the simulator of shared locks.
 const SHARING_MEMBERS: [&str; 6] = [
     "core",
     "adapters/dialects",
@@ -45,20 +47,20 @@ const RANDOM: &str = "tests/verification/sim/src/random.rs";
 const ETCD_ATTEMPTS: &str = "adapters/etcd/src/attempts";
 
 /// A small workspace with one simulator and all of its mutants.
-pub(super) struct Copy {
+pub(super) struct MutatedCopy {
     folder: PathBuf,
     pub(super) simulator: Simulator,
 }
 
-impl Copy {
-    /// Not built yet.
+impl MutatedCopy {
+    /// Writes the copy without building it.
     pub(super) fn prepare(simulator: Simulator, mutants: &[Mutant]) -> Result<Self> {
         let folder = match simulator {
             Simulator::Machines => "sabotage",
             Simulator::Sharing => "sabotage-sharing",
         };
         let copy = Self { folder: target().join(folder), simulator };
-        let own: Vec<_> = mutants.iter().filter(|one| one.simulator == simulator).collect();
+        let own: Vec<_> = mutants.iter().filter(|mutant| mutant.simulator == simulator).collect();
         copy.write(&own)?;
         Ok(copy)
     }
@@ -72,7 +74,7 @@ impl Copy {
         Ok(copy)
     }
 
-    /// The simulator, for more arguments.
+    /// Returns the command that runs the simulator.
     pub(super) fn sim(&self) -> Command {
         Command::new(self.folder.join("target/debug").join(self.package()))
     }
@@ -85,7 +87,7 @@ impl Copy {
     fn cargo<'a>(&self, args: impl IntoIterator<Item = &'a str>) -> Command {
         let mut cargo = cargo(args);
         cargo.current_dir(&self.folder).env("CARGO_TARGET_DIR", self.folder.join("target"));
-        // What was woven in need not be pretty.
+        // The inserted code causes warnings, which do not matter here.
         cargo.env("RUSTFLAGS", "--cap-lints=allow");
         cargo
     }
@@ -98,63 +100,94 @@ impl Copy {
     }
 
     fn write(&self, mutants: &[&Mutant]) -> Result<()> {
-        let machines = self.simulator == Simulator::Machines;
-        let (members, mut files) = match self.simulator {
-            Simulator::Machines => (&MEMBERS[..], Vec::new()),
-            Simulator::Sharing => (&SHARING_MEMBERS[..], vec![PathBuf::from(RANDOM)]),
-        };
-        for member in members.iter().chain((!machines).then_some(&ETCD_ATTEMPTS)) {
-            files_below(root(), Path::new(member), &mut files)?;
-            self.remove_what_is_gone(Path::new(member))?;
-        }
-        if let Some(lost) = mutants.iter().find(|one| !files.contains(&one.file)) {
+        let files = self.collect_sources()?;
+        if let Some(lost) = mutants.iter().find(|mutant| !files.contains(&mutant.file)) {
             bail!("mutant {}: {} is not a file that is copied", lost.name, lost.file.display());
         }
         for file in &files {
-            let text = fs::read_to_string(root().join(file))
-                .with_context(|| file.display().to_string())?;
-            let here: Vec<_> = mutants.iter().copied().filter(|one| one.file == *file).collect();
-            let mut text = weave(&text, &here)?;
-            if machines && NOT_CONST.iter().any(|path| file.starts_with(path)) {
-                text = at_run_time(&text);
-            }
-            if file == Path::new("adapters/tokio/Cargo.toml") {
-                text = manifest::without_stores(&text)?;
-            }
-            let manifest = file.ends_with("Cargo.toml");
-            self.put(file, &if manifest { manifest::with_switch(&text)? } else { text })?;
+            self.write_source(file, mutants)?;
         }
-        let workspace = fs::read_to_string(root().join("Cargo.toml"))?;
-        self.put(Path::new("Cargo.toml"), &manifest::of_workspace(&workspace, members)?)?;
-        self.put(Path::new("Cargo.lock"), &fs::read_to_string(root().join("Cargo.lock"))?)?;
-        self.put(&Path::new(manifest::SWITCH).join("Cargo.toml"), manifest::OF_SWITCH)?;
-        let switch = include_str!("../../../tests/verification/mutants/switch.rs");
-        self.put(&Path::new(manifest::SWITCH).join("src/lib.rs"), switch)
+        self.write_workspace()
     }
 
-    /// Writes what is not there already, so that only what changed is built again.
-    fn put(&self, file: &Path, text: &str) -> Result<()> {
+    const fn members(&self) -> &'static [&'static str] {
+        match self.simulator {
+            Simulator::Machines => &MEMBERS,
+            Simulator::Sharing => &SHARING_MEMBERS,
+        }
+    }
+
+    /// Lists the files to copy, and removes those of an earlier copy that no longer exist.
+    fn collect_sources(&self) -> Result<Vec<PathBuf>> {
+        let mut folders = self.members().to_vec();
+        let mut files = Vec::new();
+        if self.simulator == Simulator::Sharing {
+            folders.push(ETCD_ATTEMPTS);
+            files.push(PathBuf::from(RANDOM));
+        }
+        for folder in folders {
+            files_below(root(), Path::new(folder), &mut files)?;
+            self.remove_deleted_files(Path::new(folder))?;
+        }
+        Ok(files)
+    }
+
+    /// Copies one file, with its mutants inserted.
+    fn write_source(&self, file: &Path, mutants: &[&Mutant]) -> Result<()> {
+        let original =
+            fs::read_to_string(root().join(file)).with_context(|| file.display().to_string())?;
+        let own: Vec<_> = mutants.iter().copied().filter(|mutant| mutant.file == file).collect();
+        let mut text = weave(&original, &own)?;
+
+        let needs_run_time = NOT_CONST.iter().any(|path| file.starts_with(path));
+        if self.simulator == Simulator::Machines && needs_run_time {
+            text = remove_const(&text);
+        }
+        if file == Path::new("adapters/tokio/Cargo.toml") {
+            text = manifest::without_stores(&text)?;
+        }
+        if file.ends_with("Cargo.toml") {
+            text = manifest::with_switch(&text)?;
+        }
+        self.write_file(file, &text)
+    }
+
+    /// Writes the workspace's manifest and lock file, and the switch crate.
+    fn write_workspace(&self) -> Result<()> {
+        let workspace = fs::read_to_string(root().join("Cargo.toml"))?;
+        let workspace = manifest::of_workspace(&workspace, self.members())?;
+        self.write_file(Path::new("Cargo.toml"), &workspace)?;
+        self.write_file(Path::new("Cargo.lock"), &fs::read_to_string(root().join("Cargo.lock"))?)?;
+
+        let switch = Path::new(manifest::SWITCH);
+        let source = include_str!("../../../tests/verification/mutants/switch.rs");
+        self.write_file(&switch.join("Cargo.toml"), manifest::SWITCH_MANIFEST)?;
+        self.write_file(&switch.join("src/lib.rs"), source)
+    }
+
+    /// Writes a file unless it is unchanged, so that Cargo rebuilds only what has changed.
+    fn write_file(&self, file: &Path, text: &str) -> Result<()> {
         let file = self.folder.join(file);
-        if fs::read_to_string(&file).is_ok_and(|there| there == text) {
+        if fs::read_to_string(&file).is_ok_and(|existing| existing == text) {
             return Ok(());
         }
-        fs::create_dir_all(file.parent().context("a file lies in a folder")?)?;
+        fs::create_dir_all(file.parent().context("the file has no parent folder")?)?;
         Ok(fs::write(file, text)?)
     }
 
-    fn remove_what_is_gone(&self, member: &Path) -> Result<()> {
+    fn remove_deleted_files(&self, folder: &Path) -> Result<()> {
         let mut files = Vec::new();
-        if self.folder.join(member).exists() {
-            files_below(&self.folder, member, &mut files)?;
+        if self.folder.join(folder).exists() {
+            files_below(&self.folder, folder, &mut files)?;
         }
-        for gone in files.iter().filter(|file| !root().join(file).exists()) {
-            fs::remove_file(self.folder.join(gone))?;
+        for deleted in files.iter().filter(|file| !root().join(file).exists()) {
+            fs::remove_file(self.folder.join(deleted))?;
         }
         Ok(())
     }
 }
 
-/// Every file below a folder, from `base`.
+/// Appends every file below `folder` to `files`. All paths are relative to `base`.
 fn files_below(base: &Path, folder: &Path, files: &mut Vec<PathBuf>) -> Result<()> {
     for entry in fs::read_dir(base.join(folder)).with_context(|| folder.display().to_string())? {
         let entry = entry?;

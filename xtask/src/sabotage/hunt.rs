@@ -1,3 +1,5 @@
+//! Enables one mutant at a time, and looks for a seed or a test that detects it.
+
 use std::{
     collections::BTreeSet,
     process::{Command, Stdio},
@@ -6,28 +8,28 @@ use std::{
 use anyhow::{Result, bail};
 
 use super::{
-    copy::{CORE, Copy, DIALECTS},
+    copy::{CORE, DIALECTS, MutatedCopy},
     mutant::{Mutant, Simulator},
 };
 use crate::shell::run;
 
-/// Seeds that a mutant may take.
+/// The number of seeds within which a mutant must be detected.
 const SEEDS: u64 = 20_000;
 
-/// Seeds that must pass with no mutant chosen.
-const CONTROL: u64 = 2_000;
+/// The number of seeds that must pass with no mutant enabled.
+const CONTROL_SEEDS: u64 = 2_000;
 
-/// Both numbers for the simulator of shared locks, whose seeds take much longer.
+/// Replaces both numbers for the simulator of shared locks, whose seeds take much longer.
 const SHARING_SEEDS: u64 = 200;
 
-/// Both numbers for its simulation of waiters.
+/// Replaces both numbers for that simulator with `--waiting`.
 const WAITING_SEEDS: u64 = 2_000;
 
-/// Both numbers for its table of loads.
+/// Replaces both numbers for that simulator with `--scenarios`.
 const SCENARIO_SEEDS: u64 = 2;
 
-/// Seeds that may break something else before the hunt is called off.
-const ASTRAY: usize = 100;
+/// The search gives up after this many seeds that break only other invariants than the expected.
+const MAX_OTHER_FAILURES: usize = 100;
 
 /// Code that the main simulation does not run, and the flag of the one that does.
 const OWN_SIMULATIONS: [(&str, &str); 4] = [
@@ -37,58 +39,61 @@ const OWN_SIMULATIONS: [(&str, &str); 4] = [
     ("core/src/lease/detach.rs", "--hand-over"),
 ];
 
-/// How a mutant came to its end.
+/// How a mutant was detected.
 pub(super) struct Kill {
     pub(super) invariant: String,
+    /// The seed or the test.
     pub(super) how: String,
 }
 
-/// With no mutant chosen everything passes.
-pub(super) fn control(copy: &Copy) -> Result<()> {
+/// Checks that the simulations and the tests pass with no mutant enabled.
+pub(super) fn control(copy: &MutatedCopy) -> Result<()> {
     if copy.simulator == Simulator::Sharing {
         run(copy.sim().args(["--waiting", "--seeds", &WAITING_SEEDS.to_string()]))?;
         run(copy.sim().args(["--scenarios", "--seeds", &SCENARIO_SEEDS.to_string()]))?;
         return run(copy.sim().args(["--seeds", &SHARING_SEEDS.to_string()]));
     }
-    run(copy.sim().args(["--seeds", &CONTROL.to_string()]))?;
+
+    run(copy.sim().args(["--seeds", &CONTROL_SEEDS.to_string()]))?;
     for (_, flag) in OWN_SIMULATIONS {
-        run(copy.sim().args([flag, "--seeds", &CONTROL.to_string()]))?;
+        run(copy.sim().args([flag, "--seeds", &CONTROL_SEEDS.to_string()]))?;
     }
-    run(copy.sim().args(["--drivers", "--seeds", &CONTROL.to_string()]))?;
+    run(copy.sim().args(["--drivers", "--seeds", &CONTROL_SEEDS.to_string()]))?;
     run(copy.tests(DIALECTS).args(["--quiet", "redis_client::"]))?;
     run(copy.tests(CORE).arg("--quiet"))
 }
 
-/// The mutant breaks an invariant that its entry names; or else why it is not killed.
-pub(super) fn kill(copy: &Copy, mutant: &Mutant) -> Result<Kill> {
+/// Finds a seed or a test on which the mutant breaks one of its `killed_by` invariants.
+pub(super) fn kill(copy: &MutatedCopy, mutant: &Mutant) -> Result<Kill> {
     match &mutant.test {
         Some(test) => by_test(copy, mutant, test),
         None => by_simulation(copy, mutant),
     }
 }
 
-/// Goes on after a seed that broke another invariant: what a mutant breaks first may change with
-/// every change of the simulator.
-fn by_simulation(copy: &Copy, mutant: &Mutant) -> Result<Kill> {
-    let mut others = BTreeSet::new();
-    let mut astray = 0;
-    let mut first = 0;
-    while let Some((broken, seed)) = next_failure(copy, mutant, first)? {
-        if let Some(invariant) = broken.iter().find(|one| mutant.killed_by.contains(one)) {
+/// Continues after a seed that breaks only other invariants, because any change to the simulator
+/// can change which invariant a mutant breaks first.
+fn by_simulation(copy: &MutatedCopy, mutant: &Mutant) -> Result<Kill> {
+    let mut other_invariants = BTreeSet::new();
+    let mut other_failures = 0;
+    let mut first_seed = 0;
+    while let Some((broken, seed)) = next_failure(copy, mutant, first_seed)? {
+        if let Some(invariant) = broken.iter().find(|number| mutant.killed_by.contains(number)) {
             return Ok(Kill { invariant: invariant.clone(), how: format!("seed {seed}") });
         }
-        others.extend(broken);
-        astray += 1;
-        first = seed + 1;
-        if astray == ASTRAY {
+        other_invariants.extend(broken);
+        other_failures += 1;
+        first_seed = seed + 1;
+        if other_failures == MAX_OTHER_FAILURES {
             break;
         }
     }
-    let by = mutant.killed_by.join(" or ");
-    if others.is_empty() {
-        bail!("{} seeds broke nothing; {by} was to be broken", seeds(mutant));
+
+    let expected = mutant.killed_by.join(" or ");
+    if other_invariants.is_empty() {
+        bail!("{} seeds broke nothing; expected {expected}", seeds(mutant));
     }
-    bail!("{astray} seeds broke {others:?}; {by} was to be broken")
+    bail!("{other_failures} seeds broke {other_invariants:?}; expected {expected}")
 }
 
 const fn seeds(mutant: &Mutant) -> u64 {
@@ -101,22 +106,29 @@ const fn seeds(mutant: &Mutant) -> u64 {
 }
 
 /// Returns the invariants that the next failing seed breaks, and that seed.
-fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(Vec<String>, u64)>> {
+fn next_failure(
+    copy: &MutatedCopy,
+    mutant: &Mutant,
+    first: u64,
+) -> Result<Option<(Vec<String>, u64)>> {
     let seeds = seeds(mutant).saturating_sub(first);
     let mut sim = copy.sim();
     sim.args(["--expect-failure", "--first", &first.to_string(), "--seeds", &seeds.to_string()]);
-    let own = OWN_SIMULATIONS.iter().filter(|(path, _)| mutant.file.starts_with(path));
-    sim.args(own.map(|(_, flag)| flag));
+    for (path, flag) in OWN_SIMULATIONS {
+        if mutant.file.starts_with(path) {
+            sim.arg(flag);
+        }
+    }
     sim.args(mutant.waiting.then_some("--waiting"));
     sim.args(mutant.scenarios.then_some("--scenarios"));
     sim.args(mutant.drivers.then_some("--drivers"));
-    if mutant.by_harm_alone {
-        sim.arg("--by-harm-alone");
-    }
-    let (code, told) = told(&mut sim, mutant)?;
-    let failures = told.lines().filter_map(|line| line.split_once(" broken by seed "));
+    sim.args(mutant.by_harm_alone.then_some("--by-harm-alone"));
+
+    let (code, stdout) = run_with_mutant(&mut sim, mutant)?;
+    let failures = stdout.lines().filter_map(|line| line.split_once(" broken by seed "));
     let (broken, seeds): (Vec<_>, Vec<_>) =
-        failures.map(|(one, seed)| (one.to_owned(), seed)).unzip();
+        failures.map(|(invariant, seed)| (invariant.to_owned(), seed)).unzip();
+    // With `--expect-failure`, the simulator exits with 0 if a seed fails, and with 1 if none does.
     match (code, seeds.first()) {
         (Some(0), Some(seed)) => Ok(Some((broken, seed.parse()?))),
         (Some(1), None) => Ok(None),
@@ -124,22 +136,22 @@ fn next_failure(copy: &Copy, mutant: &Mutant, first: u64) -> Result<Option<(Vec<
     }
 }
 
-fn by_test(copy: &Copy, mutant: &Mutant, test: &str) -> Result<Kill> {
+fn by_test(copy: &MutatedCopy, mutant: &Mutant, test: &str) -> Result<Kill> {
     let mut tests = copy.tests(if mutant.file.starts_with("core") { CORE } else { DIALECTS });
     tests.args(["--quiet", "--", "--exact", test]);
-    let (_, told) = told(&mut tests, mutant)?;
-    if told.contains("test result: FAILED. 0 passed; 1 failed") {
+    let (_, stdout) = run_with_mutant(&mut tests, mutant)?;
+    if stdout.contains("test result: FAILED. 0 passed; 1 failed") {
         let invariant = mutant.killed_by.join(", ");
         return Ok(Kill { invariant, how: format!("`{test}`") });
     }
-    if told.contains("test result: ok. 1 passed") {
+    if stdout.contains("test result: ok. 1 passed") {
         bail!("the test {test} passes");
     }
     bail!("the test {test} does not exist, or does not end");
 }
 
-/// How the command ends with this mutant chosen, and what it writes to standard output.
-fn told(command: &mut Command, mutant: &Mutant) -> Result<(Option<i32>, String)> {
+/// Runs the command with the mutant enabled, and returns its exit code and standard output.
+fn run_with_mutant(command: &mut Command, mutant: &Mutant) -> Result<(Option<i32>, String)> {
     command.env("TENURE_SABOTAGE", mutant.number.to_string());
     let output = command.stdin(Stdio::null()).output()?;
     Ok((output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned()))

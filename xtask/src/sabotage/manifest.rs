@@ -1,18 +1,18 @@
-//! The manifests of the copy: the project's own, with the switch among their dependencies.
+//! Adapts the project's manifests for the mutated copy, in which every crate depends on the switch.
 
 use anyhow::{Context as _, Result};
 use toml::{Table, Value};
 
-/// The folder of the crate that tells which mutant was chosen.
+/// The folder of the switch: the crate that reports which mutant is enabled.
 pub(super) const SWITCH: &str = "switch";
 
-pub(super) const OF_SWITCH: &str = "\
+pub(super) const SWITCH_MANIFEST: &str = "\
 [package]
 name = \"tenure-sabotage\"
 edition = \"2024\"
 ";
 
-/// The workspace's, with these members and the switch.
+/// Returns the workspace's manifest with only these members and the switch.
 pub(super) fn of_workspace(manifest: &str, members: &[&str]) -> Result<String> {
     let mut manifest: Table = toml::from_str(manifest)?;
     let workspace = table(&mut manifest, "workspace")?;
@@ -24,7 +24,7 @@ pub(super) fn of_workspace(manifest: &str, members: &[&str]) -> Result<String> {
     Ok(toml::to_string(&manifest)?)
 }
 
-/// A member's, depending on the switch.
+/// Returns a member's manifest with a dependency on the switch.
 pub(super) fn with_switch(manifest: &str) -> Result<String> {
     let mut manifest: Table = toml::from_str(manifest)?;
     let inherited = Table::from_iter([("workspace".to_owned(), Value::from(true))]);
@@ -32,19 +32,25 @@ pub(super) fn with_switch(manifest: &str) -> Result<String> {
     Ok(toml::to_string(&manifest)?)
 }
 
-/// The library's, without the store crates, which are not copied.
+/// Returns the manifest of the crate `tenure` without the store crates, which are not copied.
 pub(super) fn without_stores(manifest: &str) -> Result<String> {
     let mut manifest: Table = toml::from_str(manifest)?;
     for part in ["features", "example", "dev-dependencies"] {
         manifest.remove(part);
     }
-    let drop_optional = |parent: &mut Table| {
-        table(parent, "dependencies").map(|all| all.retain(|_, it| it.get("optional").is_none()))
-    };
-    drop_optional(&mut manifest)?;
-    let targets = table(&mut manifest, "target")?.iter_mut();
-    targets.filter_map(|(_, target)| target.as_table_mut()).try_for_each(drop_optional)?;
+
+    remove_optional_dependencies(&mut manifest)?;
+    for (_, target) in table(&mut manifest, "target")?.iter_mut() {
+        if let Some(target) = target.as_table_mut() {
+            remove_optional_dependencies(target)?;
+        }
+    }
     Ok(toml::to_string(&manifest)?)
+}
+
+fn remove_optional_dependencies(parent: &mut Table) -> Result<()> {
+    table(parent, "dependencies")?.retain(|_, dependency| dependency.get("optional").is_none());
+    Ok(())
 }
 
 fn table<'a>(parent: &'a mut Table, name: &str) -> Result<&'a mut Table> {

@@ -1,9 +1,9 @@
-//! The machines, broken on purpose in one place at a time. A check that cannot fail is a defect.
+//! Mutation tests of the protocol: checks that the simulators detect deliberate bugs.
 //!
-//! `tests/verification/mutants` lists the mutants. They are woven into a copy of the code for each
-//! simulator, each behind a choice at run time, so that the shipped code knows nothing of them and
-//! two builds serve all. Then each is chosen once, and must be killed by an invariant that its entry
-//! names. With none chosen everything must pass.
+//! `tests/verification/mutants` lists the mutants. They are all inserted into a copy of the code,
+//! one copy per simulator, each behind a run-time switch. The shipped code is therefore unchanged,
+//! and two builds serve all mutants. Each mutant is then enabled in its own run, and must break one
+//! of the invariants that its entry names. With no mutant enabled, everything must pass.
 
 mod copy;
 mod hunt;
@@ -22,44 +22,50 @@ use std::{
 use anyhow::{Context as _, Result, bail};
 
 use self::{
-    copy::Copy,
+    copy::MutatedCopy,
     hunt::Kill,
     mutant::{Mutant, Simulator},
 };
 use crate::report::Report;
 
-/// Every mutant must be killed.
+/// Adds the step that tests every mutant.
 pub(crate) fn steps(report: &mut Report) {
     report.step("sabotage: every mutant is killed", || run(&[]));
 }
 
-/// Whether every mutant has its place in the text, as the text is now.
-pub(crate) fn finds_every_place() -> Result<()> {
+/// Checks that every mutant's `find` text is in its source file. This builds nothing.
+pub(crate) fn mutants_match_their_sources() -> Result<()> {
     let mutants = mutant::list()?;
-    Simulator::ALL.into_iter().try_for_each(|one| Copy::prepare(one, &mutants).map(drop))
+    for simulator in Simulator::ALL {
+        MutatedCopy::prepare(simulator, &mutants)?;
+    }
+    Ok(())
 }
 
-/// The mutants of these names must be killed; all of them where none is named.
+/// Tests the named mutants, or all if `names` is empty. Fails if any survives.
 pub(crate) fn run(names: &[&str]) -> Result<()> {
     let mutants = mutant::list()?;
     let chosen = choose(&mutants, names)?;
-    let (mut hunted, mut outcomes) = (Vec::new(), Vec::new());
+    let mut tested = Vec::new();
+    let mut outcomes = Vec::new();
     for simulator in Simulator::ALL {
-        let own: Vec<_> = chosen.iter().copied().filter(|one| one.simulator == simulator).collect();
+        let own: Vec<_> =
+            chosen.iter().copied().filter(|mutant| mutant.simulator == simulator).collect();
         if own.is_empty() {
             continue;
         }
-        let copy = Copy::build(simulator, &mutants)?;
+
+        let copy = MutatedCopy::build(simulator, &mutants)?;
         hunt::control(&copy)?;
-        outcomes.extend(side_by_side(&own, |mutant| {
+        outcomes.extend(parallel_map(&own, |mutant| {
             let outcome = hunt::kill(&copy, mutant);
-            let end = if outcome.is_ok() { "killed" } else { "NOT KILLED" };
-            eprintln!("{end} {}", mutant.name);
+            let verdict = if outcome.is_ok() { "killed" } else { "NOT KILLED" };
+            eprintln!("{verdict} {}", mutant.name);
             outcome
         }));
-        hunted.extend(own);
+        tested.extend(own);
     }
-    report(&hunted, &outcomes)
+    report(&tested, &outcomes)
 }
 
 fn choose<'a>(mutants: &'a [Mutant], names: &[&str]) -> Result<Vec<&'a Mutant>> {
@@ -73,14 +79,14 @@ fn choose<'a>(mutants: &'a [Mutant], names: &[&str]) -> Result<Vec<&'a Mutant>> 
     names.iter().map(named).collect()
 }
 
-/// The outcome of each item, in their order. As many are worked on at once as there are processors.
-fn side_by_side<T: Sync, R: Send + Sync>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+/// Applies `work` to each item, on one thread per processor. Returns the results in order.
+fn parallel_map<T: Sync, R: Send + Sync>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let outcomes: Vec<OnceLock<R>> = items.iter().map(|_| OnceLock::new()).collect();
     let worker = || {
         let take = || {
-            let at = next.fetch_add(1, Ordering::Relaxed);
-            items.get(at).zip(outcomes.get(at))
+            let index = next.fetch_add(1, Ordering::Relaxed);
+            items.get(index).zip(outcomes.get(index))
         };
         while let Some((item, outcome)) = take() {
             outcome.get_or_init(|| work(item));
@@ -94,7 +100,7 @@ fn side_by_side<T: Sync, R: Send + Sync>(items: &[T], work: impl Fn(&T) -> R + S
     outcomes.into_iter().filter_map(OnceLock::into_inner).collect()
 }
 
-/// Prints how each came to its end. An error where one did not, or not by what it should.
+/// Prints how each mutant was killed. Fails if one survived or broke only unexpected invariants.
 fn report(mutants: &[&Mutant], outcomes: &[Result<Kill>]) -> Result<()> {
     let mut survivors = Vec::new();
     println!("\n| mutant | killed by | how |\n|---|---|---|");
@@ -106,7 +112,7 @@ fn report(mutants: &[&Mutant], outcomes: &[Result<Kill>]) -> Result<()> {
     }
     println!("\n{} mutants, {} survivors", mutants.len(), survivors.len());
     if !survivors.is_empty() {
-        bail!("not killed, or not by what should kill them:{}", survivors.concat());
+        bail!("these mutants were not killed by an expected invariant:{}", survivors.concat());
     }
     Ok(())
 }

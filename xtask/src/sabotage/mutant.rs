@@ -1,3 +1,5 @@
+//! Reads and validates the lists of mutants.
+
 use std::{fs, path::PathBuf};
 
 use anyhow::{Context as _, Result, bail};
@@ -11,26 +13,27 @@ pub(super) const FOLDER: &str = "tests/verification/mutants";
 /// The files in [`FOLDER`] that list mutants.
 const LISTS: [&str; 2] = ["mutants.toml", "client.toml"];
 
-/// One mistake in the protocol.
+/// A deliberate bug in the protocol.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Mutant {
-    /// Its place in the list, which is what a process is told to choose it by.
+    /// Its index in the list. A process enables the mutant whose number is in `TENURE_SABOTAGE`.
     #[serde(skip)]
     pub(super) number: usize,
     pub(crate) name: String,
-    /// Who made the mistake, or why one might.
+    /// Who has made this mistake, or why someone might.
     pub(crate) why: String,
-    /// Where it is made, from the root of the workspace.
+    /// The file to change, relative to the root of the workspace.
     pub(super) file: PathBuf,
-    /// What stands there: once in the file, or else the first time after `after`.
+    /// The text to replace. It must occur once in the file, unless `after` is set.
     pub(super) find: String,
+    /// Selects the first occurrence of `find` after this text.
     pub(super) after: Option<String>,
-    /// What stands there instead. Of the same kind: an expression, or statements.
+    /// The replacement. Like `find`, it is either an expression or statements.
     pub(super) replace: String,
-    /// The invariants that may kill it, by number.
+    /// The numbers of the invariants that may kill it.
     pub(super) killed_by: Vec<String>,
-    /// Whether the simulator must not look at how deadlines were reckoned, only at what they do.
+    /// Whether the simulator must detect it by its effects, without checking the deadline formula.
     #[serde(default)]
     pub(super) by_harm_alone: bool,
     /// The simulator that must detect it.
@@ -45,7 +48,7 @@ pub(crate) struct Mutant {
     /// Whether the simulator needs `--drivers` to detect it.
     #[serde(default)]
     pub(super) drivers: bool,
-    /// The test of its crate that kills it, as `file::name`; otherwise the simulator does.
+    /// The test of its crate that kills it, as `file::name`. Without one, the simulator must.
     pub(crate) test: Option<String>,
 }
 
@@ -56,7 +59,8 @@ pub(super) enum Simulator {
     /// `tests/verification/sim`, which runs the core's machines.
     #[default]
     Machines,
-    /// `tests/verification/sim-client`, which runs the crate `tenure`. Its mutants cannot be in a `const fn`.
+    /// `tests/verification/sim-client`, which runs the crate `tenure`. Its mutants cannot be in a
+    /// `const fn`.
     Sharing,
 }
 
@@ -87,14 +91,14 @@ pub(crate) fn list() -> Result<Vec<Mutant>> {
     Ok(mutants)
 }
 
-fn check(one: &Mutant, all: &[Mutant]) -> Result<()> {
-    if all.iter().any(|other| other.name == one.name && other.number != one.number) {
+fn check(mutant: &Mutant, all: &[Mutant]) -> Result<()> {
+    if all.iter().any(|other| other.name == mutant.name && other.number != mutant.number) {
         bail!("two mutants have this name");
     }
-    if one.why.is_empty() || one.killed_by.is_empty() {
-        bail!("say why, and what kills it");
+    if mutant.why.is_empty() || mutant.killed_by.is_empty() {
+        bail!("`why` and `killed_by` must not be empty");
     }
-    for number in &one.killed_by {
+    for number in &mutant.killed_by {
         if !invariants::is_documented(number)? {
             bail!("docs/invariants.md has no {number}");
         }

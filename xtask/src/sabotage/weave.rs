@@ -1,49 +1,54 @@
-use std::ops::Range;
+//! Inserts mutants into source text, each as `if is_enabled { mutant } else { original }`.
+
+use std::{cmp::Reverse, ops::Range};
 
 use anyhow::{Context as _, Result, bail};
 
 use super::mutant::Mutant;
 
-/// The source text with every mutant of this file in it, each behind a choice at run time.
+/// Returns `source` with all of its mutants inserted. Mutants may be nested, but must not overlap.
 pub(super) fn weave(source: &str, mutants: &[&Mutant]) -> Result<String> {
     let mut edits = Vec::new();
     for mutant in mutants {
-        let place = place_of(mutant, source)
+        let span = locate(mutant, source)
             .with_context(|| format!("mutant {} in {}", mutant.name, mutant.file.display()))?;
-        edits.push(Edit { place, mutant });
+        edits.push(Edit { span, mutant });
     }
-    // From the outermost to the innermost, so that one choice encloses the next.
-    edits.sort_by_key(|edit| (edit.place.start, usize::MAX - edit.place.end, edit.mutant.number));
+    // Put an outer edit before the edits that it encloses.
+    edits.sort_by_key(|edit| (edit.span.start, Reverse(edit.span.end), edit.mutant.number));
+
+    // The edits whose `else` block is still open, from the outermost to the innermost.
     let mut open: Vec<&Edit<'_>> = Vec::new();
     let mut woven = String::new();
-    let mut at = 0;
+    let mut copied = 0;
     let mut copy_to = |end: usize, woven: &mut String| {
-        woven.push_str(source.get(at..end).unwrap_or_default());
-        at = end;
+        woven.push_str(source.get(copied..end).unwrap_or_default());
+        copied = end;
     };
     for edit in &edits {
-        while let Some(outer) = open.pop_if(|outer| outer.place.end <= edit.place.start) {
-            copy_to(outer.place.end, &mut woven);
-            woven.push_str(outer.after());
+        while let Some(outer) = open.pop_if(|outer| outer.span.end <= edit.span.start) {
+            copy_to(outer.span.end, &mut woven);
+            woven.push_str(outer.suffix());
         }
-        if let Some(outer) = open.last().filter(|outer| outer.place.end < edit.place.end) {
+        if let Some(outer) = open.last().filter(|outer| outer.span.end < edit.span.end) {
             bail!("mutants {} and {} overlap", outer.mutant.name, edit.mutant.name);
         }
-        copy_to(edit.place.start, &mut woven);
-        woven.push_str(&edit.before());
+        copy_to(edit.span.start, &mut woven);
+        woven.push_str(&edit.prefix());
         open.push(edit);
     }
+
     while let Some(outer) = open.pop() {
-        copy_to(outer.place.end, &mut woven);
-        woven.push_str(outer.after());
+        copy_to(outer.span.end, &mut woven);
+        woven.push_str(outer.suffix());
     }
     copy_to(source.len(), &mut woven);
     Ok(woven)
 }
 
-/// The same text with functions that are not evaluated at compile time, when nothing is chosen yet.
-pub(super) fn at_run_time(source: &str) -> String {
-    // Constants and `const fn`s of the core and the dialects need these.
+/// Turns each `const fn` into a plain `fn`, because it cannot call the run-time switch.
+pub(super) fn remove_const(source: &str) -> String {
+    // These stay `const`, because constants and `const fn`s of the core and the dialects call them.
     const FOR_CONSTANTS: [&str; 10] = [
         "from_ppm(",
         "from_bytes(",
@@ -65,56 +70,65 @@ pub(super) fn at_run_time(source: &str) -> String {
     text
 }
 
+/// A mutant, and the bytes of the source that it replaces.
 struct Edit<'a> {
-    place: Range<usize>,
+    span: Range<usize>,
     mutant: &'a Mutant,
 }
 
 impl Edit<'_> {
-    fn before(&self) -> String {
+    /// Returns the text to insert before the original code.
+    fn prefix(&self) -> String {
         let Mutant { number, replace, .. } = self.mutant;
         let open = if self.is_expression() { "(" } else { "" };
         format!("{open}if tenure_sabotage::is({number}) {{ {replace} }} else {{ ")
     }
 
-    fn after(&self) -> &'static str {
+    /// Returns the text to insert after the original code.
+    fn suffix(&self) -> &'static str {
         if self.is_expression() { " })" } else { " }" }
     }
 
-    /// Statements need no parentheses, and may not have them.
+    /// Returns whether the edit replaces an expression. That needs parentheses, and statements must
+    /// not have them.
     fn is_expression(&self) -> bool {
         !self.mutant.find.trim_end().ends_with([';', '}'])
     }
 }
 
-fn place_of(mutant: &Mutant, source: &str) -> Result<Range<usize>> {
-    let Some(after) = &mutant.after else { return only(places(&mutant.find, source), "find") };
-    let from = only(places(after, source), "after")?.end;
-    let mut places = places(&mutant.find, source).into_iter();
-    places.find(|place| place.start >= from).context("`find` does not follow `after`")
+/// Returns the span of `source` that the mutant replaces.
+fn locate(mutant: &Mutant, source: &str) -> Result<Range<usize>> {
+    let Some(after) = &mutant.after else {
+        return exactly_one(find_all(&mutant.find, source), "find");
+    };
+    let from = exactly_one(find_all(after, source), "after")?.end;
+    let mut spans = find_all(&mutant.find, source).into_iter();
+    spans.find(|span| span.start >= from).context("`find` does not follow `after`")
 }
 
-fn only(mut places: Vec<Range<usize>>, what: &str) -> Result<Range<usize>> {
-    match (places.pop(), places.len()) {
-        (Some(place), 0) => Ok(place),
-        (None, _) => bail!("there is no `{what}`"),
-        (Some(_), others) => bail!("`{what}` must be there once, and is {} times", others + 1),
+fn exactly_one(spans: Vec<Range<usize>>, field: &str) -> Result<Range<usize>> {
+    match spans.as_slice() {
+        [span] => Ok(span.clone()),
+        [] => bail!("`{field}` does not occur"),
+        _ => bail!("`{field}` must occur once, but occurs {} times", spans.len()),
     }
 }
 
-/// Where the words stand in the text, whatever the space between them.
-fn places(words: &str, text: &str) -> Vec<Range<usize>> {
-    let words: Vec<&str> = words.split_whitespace().collect();
+/// Returns every span of `text` that matches `pattern`. Any whitespace matches any other.
+fn find_all(pattern: &str, text: &str) -> Vec<Range<usize>> {
+    let words: Vec<&str> = pattern.split_whitespace().collect();
     let first = words.first().copied().unwrap_or_default();
     let starts = text.match_indices(first).map(|(start, _)| start);
-    starts.filter_map(|start| Some(start..end_of(&words, text, start)?)).collect()
+    starts.filter_map(|start| Some(start..match_end(&words, text, start)?)).collect()
 }
 
-fn end_of(words: &[&str], text: &str, start: usize) -> Option<usize> {
+/// Returns where the words end, if they appear at `start` with whitespace between them.
+fn match_end(words: &[&str], text: &str, start: usize) -> Option<usize> {
     let mut rest = text.get(start..)?;
-    for (number, word) in words.iter().enumerate() {
+    for (index, word) in words.iter().enumerate() {
         let trimmed = rest.trim_start();
-        if number > 0 && trimmed.len() == rest.len() {
+        let follows_whitespace = trimmed.len() < rest.len();
+        if index > 0 && !follows_whitespace {
             return None;
         }
         rest = trimmed.strip_prefix(word)?;
@@ -139,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn an_expression_is_put_into_parentheses_and_a_statement_is_not() {
+    fn only_expressions_get_parentheses() {
         let source = "a(1 +\n    2);";
         assert_eq!(
             woven(source, &[mutant("1 + 2", "3")]).unwrap(),
@@ -152,17 +166,15 @@ mod tests {
     }
 
     #[test]
-    fn one_place_may_have_many_and_one_may_lie_in_another() {
+    fn mutants_can_share_a_span_or_nest() {
         let mutants = [mutant("b", "c"), mutant("a + b", "d"), mutant("b", "e")];
-        let (inner, outer) = (
-            "(if tenure_sabotage::is(0) { c } else { (if tenure_sabotage::is(0) { e } else { b }) })",
-            "(if tenure_sabotage::is(0) { d } else { a + ",
-        );
+        let inner = "(if tenure_sabotage::is(0) { c } else { (if tenure_sabotage::is(0) { e } else { b }) })";
+        let outer = "(if tenure_sabotage::is(0) { d } else { a + ";
         assert_eq!(woven("(a + b)", &mutants).unwrap(), format!("({outer}{inner} }}))"));
     }
 
     #[test]
-    fn what_is_not_there_or_there_twice_is_refused_by_its_name() {
+    fn missing_ambiguous_or_overlapping_text_is_rejected() {
         for source in ["c", "a b a b", "ab"] {
             let error = woven(source, &[mutant("a b", "c")]).unwrap_err();
             assert!(error.to_string().contains("a b to c"), "{error}");
@@ -171,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_before_it_tells_which_is_meant() {
+    fn after_selects_the_next_occurrence() {
         let second = Mutant { after: Some("fn g".into()), ..mutant("a", "b") };
         let woven = woven("fn f { a } fn g { a } fn h { a }", &[second]).unwrap();
         assert_eq!(
@@ -181,8 +193,8 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_chosen_at_compile_time() {
-        assert_eq!(at_run_time("const fn f() {} const A: u8"), "fn f() {} const A: u8");
-        assert_eq!(at_run_time("const fn from_ppm(p)"), "const fn from_ppm(p)");
+    fn const_is_removed_except_from_listed_functions() {
+        assert_eq!(remove_const("const fn f() {} const A: u8"), "fn f() {} const A: u8");
+        assert_eq!(remove_const("const fn from_ppm(p)"), "const fn from_ppm(p)");
     }
 }
