@@ -1,4 +1,4 @@
-//! The tests of one store, and the behaviour suite on real servers.
+//! Runs the tests of one store, and the behaviour suite on real servers.
 
 use std::process::Command;
 
@@ -50,6 +50,7 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
             }
         });
     }
+
     let store = store_of(name).with_context(|| {
         let names = [STORES, &CURRENT_SERVERS.map(|server| server.name)].concat();
         format!("unknown store `{name}`; the stores are {}", names.join(", "))
@@ -83,7 +84,9 @@ pub(crate) fn store_steps(report: &mut Report, store: &str) {
 /// Runs [`LOAD_CASE`] on every store, holding the leases for `seconds` if that is given.
 pub(crate) fn load(report: &mut Report, seconds: Option<&str>) {
     let mut suite = cargo_test(&shell::selection(&["--package=tenure-catalogue".into()]));
-    suite.envs(seconds.map(|seconds| ("TENURE_BEHAVIOUR_SECONDS", seconds)));
+    if let Some(seconds) = seconds {
+        suite.env("TENURE_BEHAVIOUR_SECONDS", seconds);
+    }
     report.tests("behaviour: a thousand leases", suite.args(["--test=stores", LOAD_CASE]));
 }
 

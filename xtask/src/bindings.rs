@@ -1,4 +1,5 @@
-//! The suites that need a build of their own: the bindings, the drivers, and the command as on macOS.
+//! The suites that need a build of their own: the bindings, the drivers, and the command as on
+//! macOS.
 
 use anyhow::{Context as _, Result};
 
@@ -11,7 +12,7 @@ use crate::{
     wasm,
 };
 
-/// A suite in two halves, so that CI can run them at different priorities.
+/// A suite whose build and tests are separate, so that CI can run them at different priorities.
 pub(crate) struct Binding {
     pub(crate) name: &'static str,
     /// Compiles it.
@@ -42,8 +43,12 @@ impl Binding {
     pub(crate) fn steps(&self, report: &mut Report) {
         (self.build)(report);
         let mut queues = Queues::default();
-        self.add_tests(&mut queues).unwrap_or_else(|failed| report.add(failed));
-        queues.into_jobs().into_iter().for_each(|job| report.add(job.run().step));
+        if let Err(failed) = self.add_tests(&mut queues) {
+            report.add(failed);
+        }
+        for job in queues.into_jobs() {
+            report.add(job.run().step);
+        }
     }
 
     /// Adds its jobs, or returns the failed step if they cannot be listed.

@@ -1,4 +1,4 @@
-//! Processes that write under a lock through every kind of fault.
+//! Runs processes that write under a lock, while faults of every kind are injected.
 
 use anyhow::Result;
 
@@ -7,15 +7,15 @@ use crate::{
     shell::{build, command, target},
 };
 
-/// Passes the arguments on: `[sharing] [--store NAME] [--seed N] [--seconds N]`.
+/// Runs `cargo xtask chaos [sharing] [--store NAME] [--seed N] [--seconds N]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     report::of(|report| steps(report, args))
 }
 
-/// Runs it with these arguments; without any, for every store.
+/// Adds the chaos tests. Without arguments, they run on every store.
 pub(crate) fn steps(report: &mut Report, args: &[&str]) {
     report.step("chaos: what it needs", || build(&["tenure-chaos"]));
     let mut chaos = command(target().join("debug/tenure-chaos"));
-    let who = if args.first() == Some(&"sharing") { "readers and writers" } else { "writers" };
-    report.tests(&format!("chaos: {who} under faults"), chaos.args(args));
+    let clients = if args.first() == Some(&"sharing") { "readers and writers" } else { "writers" };
+    report.tests(&format!("chaos: {clients} under faults"), chaos.args(args));
 }

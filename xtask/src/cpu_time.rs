@@ -1,4 +1,4 @@
-//! The processor time that child processes have used. Only Linux reports it.
+//! Measures the processor time of child processes. This works only on Linux.
 
 use std::{
     collections::HashMap,
@@ -25,7 +25,9 @@ pub(crate) fn of_process_tree() -> Option<Duration> {
     let entries = fs::read_dir("/proc").ok()?.flatten();
     let ids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
     let mut all: HashMap<u32, Usage> = ids.filter_map(|id| Some((id, read(id)?))).collect();
-    let (mut total, mut pending) = (Duration::ZERO, vec![process::id()]);
+
+    let mut total = Duration::ZERO;
+    let mut pending = vec![process::id()];
     while let Some(id) = pending.pop() {
         let usage = all.remove(&id)?;
         total += usage.own + usage.ended_children;
@@ -34,8 +36,8 @@ pub(crate) fn of_process_tree() -> Option<Duration> {
     Some(total)
 }
 
-/// Waits until `child` has exited, and returns its time and that of its descendants. The caller still
-/// has to wait for it.
+/// Waits until `child` has exited, and returns its time and that of its descendants. The caller
+/// still has to wait for it.
 #[cfg(unix)]
 pub(crate) fn at_exit(child: &Child) -> Option<Duration> {
     use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
@@ -55,6 +57,7 @@ fn read(process: u32) -> Option<Usage> {
     // proc_pid_stat(5) numbers the fields. The one after the program's name is 3.
     let fields: Vec<_> = stat.rsplit_once(") ")?.1.split(' ').collect();
     let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
+    // The fields are ppid, utime and stime, and cutime and cstime.
     Some(Usage {
         parent: field(4)?.try_into().ok()?,
         own: from_ticks(field(14)? + field(15)?)?,

@@ -1,4 +1,4 @@
-//! The crates without `std`, built for targets that have none.
+//! Builds the `no_std` crates for targets that have no standard library.
 
 use std::{env, fs, path::Path, process::Command};
 
@@ -18,12 +18,12 @@ pub(crate) const TARGETS: [&str; 2] = ["thumbv7m-none-eabi", WASM];
 pub(crate) const CRATES: [&str; 6] =
     ["-p", "tenure-core", "-p", "tenure-dialects", "-p", "tenure-embassy"];
 
-/// Whose compiler builds for a foreign target.
+/// The compiler to cross-compile with.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Compiler {
-    /// The one in use, with the targets that rustup added.
+    /// The compiler in use, with the targets that rustup added.
     Rustup,
-    /// A second one from Debian (`rustc-web`), which builds `core` from source.
+    /// Debian's compiler (`rustc-web`), which builds `core` from source.
     Distribution,
 }
 
@@ -51,9 +51,9 @@ impl Compiler {
             Self::Rustup => cargo([name]),
             Self::Distribution => {
                 let mut cargo = command("/usr/bin/cargo");
-                // What rustup and the cargo that runs us put here belongs to another compiler.
+                // rustup and the outer cargo set the library path for the other compiler.
                 cargo.env_remove("LD_LIBRARY_PATH").env("RUSTC", "/usr/bin/rustc");
-                // `-Zbuild-std` is unstable; a released compiler takes it only when told so.
+                // `-Zbuild-std` is unstable, so a stable compiler needs `RUSTC_BOOTSTRAP`.
                 cargo.env("RUSTC_BOOTSTRAP", "1").args([name, "-Zbuild-std=core"]);
                 cargo
             }
@@ -61,7 +61,7 @@ impl Compiler {
     }
 }
 
-/// Whether some compiler can build for the targets.
+/// Returns whether either compiler can build for the targets.
 pub(crate) fn is_installed() -> bool {
     Compiler::find().is_installed()
 }
@@ -74,30 +74,37 @@ pub(crate) fn add_targets() -> Vec<&'static str> {
     vec!["rustc-web", "cargo-web", "rust-web-src", "rust-web-llvm"]
 }
 
-/// Returns the package of the linker that `rust-web-llvm` links to, such as `lld-22`, if it is needed
-/// and missing. No package depends on it.
+/// Returns the package of the linker that `rust-web-llvm` links to, such as `lld-22`, if it is
+/// needed and missing. No package depends on it.
 pub(crate) fn missing_linker() -> Option<String> {
-    let package = fs::read_link(LINKER).ok().filter(|_| !is_installed())?;
+    let package = fs::read_link(LINKER).ok()?;
+    if is_installed() {
+        return None;
+    }
     Some(package.file_name()?.to_str()?.to_owned())
 }
 
-/// Asks the compiler in use, because it may not be one of rustup's.
+/// Returns whether the compiler in use has a target. This asks the compiler instead of rustup,
+/// which may not have installed it.
 pub(crate) fn has_target(target: &str) -> bool {
     let mut rustc = command(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
     let printed = rustc.args(["--print=target-libdir", "--target", target]).output();
     printed.is_ok_and(|it| Path::new(String::from_utf8_lossy(&it.stdout).trim()).is_dir())
 }
 
-/// Whether the distribution's compiler, its linker and the source of its `core` are installed.
+/// Returns whether Debian's compiler, its linker and the source of its `core` are installed.
 fn distribution_has_compiler() -> bool {
     let library = "/usr/lib/rustlib/src/rust/library/core/Cargo.toml";
     succeeds(command("/usr/bin/cargo").arg("--version"))
         && [library, LINKER].iter().all(|file| Path::new(file).exists())
 }
 
-/// Builds for every target, without features and with all of them. The C library has only one, for `std`.
+/// Builds for every target, without features and with all of them. The C library is built only
+/// without, because its one feature is `std`.
 pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
-    TARGETS.iter().for_each(|target| step(report, compiler, target));
+    for target in TARGETS {
+        step(report, compiler, target);
+    }
 }
 
 /// Builds the `no_std` crates for one target.

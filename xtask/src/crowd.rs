@@ -1,4 +1,4 @@
-//! Five hundred at one lock, a tenth of them killed, and what remains of them in the store.
+//! Runs 500 waiters on one lock, kills a tenth of them, and checks what they leave in the store.
 
 use anyhow::Result;
 
@@ -7,12 +7,12 @@ use crate::{
     shell::{build, command, target},
 };
 
-/// Passes the arguments on: `[--store NAME] [--seed N]`.
+/// Runs `cargo xtask crowd [--store NAME] [--seed N]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     report::of(|report| steps(report, args))
 }
 
-/// Runs it with these arguments; without any, for every store.
+/// Adds the crowd tests. Without arguments, they run on every store.
 pub(crate) fn steps(report: &mut Report, args: &[&str]) {
     report.step("crowd: what it needs", || build(&["tenure-chaos"]));
     let mut chaos = command(target().join("debug/tenure-chaos"));

@@ -1,4 +1,4 @@
-//! The same traces give the same bytes on every target (S30).
+//! Checks that the same traces produce the same bytes on every target (S30).
 
 use std::process::Command;
 
@@ -14,20 +14,21 @@ const PACKAGE: [&str; 4] = ["--package", "tenure-determinism", "--release", "--l
 const WASM: &str = "wasm32-unknown-unknown";
 const THUMB: &str = "thumbv7m-none-eabi";
 
-/// Replays the recorded traces natively, on wasm32 and on thumbv7m, and compares what came.
+/// Replays the recorded traces natively, on wasm32 and on thumbv7m, and compares the outputs.
 pub(crate) fn step(report: &mut Report, compiler: Compiler) {
-    report.step("determinism: x86-64, wasm32 and thumbv7m", || same_everywhere(compiler));
+    report.step("determinism: x86-64, wasm32 and thumbv7m", || compare_targets(compiler));
 }
 
-fn same_everywhere(compiler: Compiler) -> Result<()> {
+fn compare_targets(compiler: Compiler) -> Result<()> {
     let native = output(crate::shell::cargo(["run", "--quiet"]).args(PACKAGE))?;
     let traces = native.lines().count();
     if traces == 0 {
         bail!("no trace was replayed");
     }
+
     for (name, other) in [(WASM, on_wasm(compiler)?), (THUMB, on_thumb(compiler)?)] {
-        if let Some((here, there)) = native.lines().zip(other.lines()).find(|(a, b)| a != b) {
-            bail!("{name} differs: \"{there}\" where it is \"{here}\" natively");
+        if let Some((expected, actual)) = native.lines().zip(other.lines()).find(|(a, b)| a != b) {
+            bail!("{name} differs: it printed \"{actual}\" instead of \"{expected}\"");
         }
         if other.lines().count() != traces {
             bail!("{name} replayed {} of {traces} traces", other.lines().count());

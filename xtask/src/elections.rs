@@ -1,4 +1,4 @@
-//! `tenure elect` on real stores, while its leaders are killed, stopped and cut off.
+//! Tests `tenure elect` on real stores, while its leaders are killed, stopped and disconnected.
 
 use anyhow::Result;
 
@@ -7,12 +7,12 @@ use crate::{
     shell::{build, command, target},
 };
 
-/// Passes the arguments on: `[--store NAME] [--rounds N]`.
+/// Runs `cargo xtask elections [--store NAME] [--rounds N]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     report::of(|report| steps(report, args))
 }
 
-/// Runs it with these arguments; without any, for every store.
+/// Adds the election tests. Without arguments, they run on every store.
 pub(crate) fn steps(report: &mut Report, args: &[&str]) {
     report.step("elections: what they need", || build(&["tenure", "tenure-chaos"]));
     let programs = target().join("debug");

@@ -1,4 +1,5 @@
-//! `tenure run` on replicated deployments, during their ordinary operations.
+//! Tests `tenure run` on replicated deployments during switchovers, restarts and similar
+//! operations.
 
 use anyhow::Result;
 
@@ -8,13 +9,13 @@ use crate::{
     shell::{build, command, target},
 };
 
-/// Passes the arguments on: `[--deployment NAME] [--operation NAME] [--command PATH]`.
+/// Runs `cargo xtask failover [--deployment NAME] [--operation NAME] [--command PATH]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     setup::require("failover")?;
     report::of(|report| steps(report, args))
 }
 
-/// Runs it with these arguments; without any, every operation on every deployment.
+/// Adds the failover tests. Without arguments, they run every operation on every deployment.
 pub(crate) fn steps(report: &mut Report, args: &[&str]) {
     report.step("build: the command and its test", || build(&["tenure", "tenure-chaos"]));
     let mut failover = command(target().join("debug/tenure-chaos"));

@@ -15,7 +15,8 @@ const FOLDER: &str = "docs/figures";
 pub(crate) fn record(name: &str, commands: &[&str]) -> Result<()> {
     let mut log = format!("# {}\n", origin()?);
     for arguments in commands {
-        let (started, mut xtask) = (now(), command(env::current_exe()?));
+        let started = now();
+        let mut xtask = command(env::current_exe()?);
         writeln!(log, "\n$ cargo xtask {arguments}")?;
         let status = follow(xtask.args(arguments.split(' ')), |line| log.extend([line, "\n"]))?;
         success(&xtask, status)?;
@@ -40,7 +41,7 @@ pub(crate) fn write(name: &str, text: &str) -> Result<()> {
     fs::write(path(name), text).with_context(|| format!("{FOLDER}/{name}.txt"))
 }
 
-/// The commit that is run, and how many processors run it.
+/// Describes the current commit and the number of processors, for the first line of a log.
 pub(crate) fn origin() -> Result<String> {
     let commit = output(command("git").args(["log", "-1", "--format=%h (%cs)"]))?;
     let code = ["status", "--porcelain", "--", ":!docs"];

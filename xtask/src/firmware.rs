@@ -1,4 +1,4 @@
-//! Firmware with a lock: its sizes, and its life on an emulated microcontroller.
+//! Builds the example firmware, measures its size, and runs it on an emulated microcontroller.
 
 use std::{fmt::Write as _, fs, path::PathBuf};
 
@@ -14,10 +14,10 @@ use crate::{
 
 const TARGET: &str = "thumbv7m-none-eabi";
 
-/// What a lease, a fence and the Redis dialect may take of the flash, beyond an empty program; in bytes.
-const FLASH: u64 = 28 * 1024;
-/// What one lease may take of the RAM, in bytes.
-const RAM: u64 = 528;
+/// The bytes of flash that a lease, a fence and the Redis dialect may add to an empty program.
+const MAX_FLASH: u64 = 28 * 1024;
+/// The bytes of RAM that one lease may use.
+const MAX_RAM: u64 = 528;
 
 /// A program of `tests/system/firmware`.
 struct Program {
@@ -54,16 +54,20 @@ pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
 /// Measures each program's stack, and its flash and RAM beyond an empty one, as a Markdown table.
 pub(crate) fn flash(figures: &mut String) -> Result<()> {
     build(Compiler::find())?;
-    let (empty, stacks) = (size("empty")?, run_scenarios()?);
+    let empty = size("empty")?;
+    let stacks = run_scenarios()?;
+
     writeln!(figures, "| Program | flash, KiB | RAM, KiB | stack, KiB |")?;
     writeln!(figures, "|---|---|---|---|")?;
     figures.push_str(&own_shares()?);
     for (Program { title, file, .. }, stack) in PROGRAMS.iter().zip(stacks) {
         let size = size(file)?;
-        let (flash, ram) = (kib(size.flash - empty.flash), kib(size.ram - empty.ram));
+        let flash = kib(size.flash - empty.flash);
+        let ram = kib(size.ram - empty.ram);
         let stack = stack.map_or_else(|| "not run".into(), |bytes| format!("{:.1}", kib(bytes)));
         writeln!(figures, "| {title} | {flash:.1} | {ram:.1} | {stack} |")?;
     }
+
     let titles = ["A lock in C", "**Tenure's own share** of that"];
     for (title, used) in titles.iter().zip(c::firmware::measure(Compiler::find())?) {
         let [flash, ram, stack] = [used.flash, used.ram, used.stack].map(kib);
@@ -73,13 +77,15 @@ pub(crate) fn flash(figures: &mut String) -> Result<()> {
     Ok(())
 }
 
-/// Returns table rows of what Tenure adds to a program that already has an executor, a clock and a link.
+/// Returns table rows of what Tenure adds to a program that already has an executor, a clock and a
+/// link.
 fn own_shares() -> Result<String> {
     let measure = |file: &str| -> Result<_> {
         let Size { flash, ram } = size(file)?;
         Ok([flash, ram, run_scenario("share", file)?].map(kib))
     };
-    let (without, mut rows) = (measure("share")?, String::new());
+    let without = measure("share")?;
+    let mut rows = String::new();
     for (method, feature) in SHARES {
         let with = measure(&format!("share-{feature}"))?;
         let [flash, ram, stack] = [0, 1, 2].map(|column| with[column] - without[column]);
@@ -122,10 +128,10 @@ fn run_scenarios() -> Result<Vec<Option<u64>>> {
 
 fn run_scenario(name: &str, file: &str) -> Result<u64> {
     let mut host = command(target().join("debug/tenure-firmware"));
-    let ended = host.arg(name).arg(built(file)).output()?;
-    let text = String::from_utf8([ended.stdout, ended.stderr].concat())?;
+    let result = host.arg(name).arg(built(file)).output()?;
+    let text = String::from_utf8([result.stdout, result.stderr].concat())?;
     println!("scenario {name}:\n{text}");
-    shell::success(&host, ended.status)?;
+    shell::success(&host, result.status)?;
     let stack = text.lines().find_map(|line| line.strip_prefix("bytes of stack: "));
     Ok(stack.context("the stack was not reported")?.parse()?)
 }
@@ -133,25 +139,28 @@ fn run_scenario(name: &str, file: &str) -> Result<u64> {
 /// Checks that only the program `election` has the symbols and the scripts of elections.
 fn elections_cost_nothing() -> Result<()> {
     let script = |name| fs::read_to_string(root().join("adapters/dialects/src/redis").join(name));
-    let signs = ["election", &script("proclaim.lua")?, &script("look.lua")?];
+    let markers = ["election", &script("proclaim.lua")?, &script("look.lua")?];
     for Program { file, .. } in PROGRAMS {
         let image = fs::read(built(file))?;
-        for sign in signs {
-            let is_linked = memchr::memmem::find(&image, sign.as_bytes()).is_some();
+        for marker in markers {
+            let is_linked = memchr::memmem::find(&image, marker.as_bytes()).is_some();
             let verb = if is_linked { "contains" } else { "lacks" };
-            ensure!(is_linked == (*file == "election"), "the program {file} {verb} {sign:?}");
+            ensure!(is_linked == (*file == "election"), "the program {file} {verb} {marker:?}");
         }
     }
     Ok(())
 }
 
 fn sizes() -> Result<()> {
-    let (empty, lease) = (size("empty")?, size("lease")?);
+    let empty = size("empty")?;
+    let lease = size("lease")?;
     let flash = lease.flash - empty.flash;
     let ram = lease.ram - empty.ram;
-    println!("a lease, a fence and the Redis dialect: {flash} bytes of flash; {FLASH} are allowed");
-    println!("one lease: {ram} bytes of RAM; {RAM} are allowed");
-    ensure!(flash <= FLASH && ram <= RAM, "too large");
+    println!(
+        "a lease, a fence and the Redis dialect: {flash} bytes of flash; {MAX_FLASH} are allowed"
+    );
+    println!("one lease: {ram} bytes of RAM; {MAX_RAM} are allowed");
+    ensure!(flash <= MAX_FLASH && ram <= MAX_RAM, "too large");
     Ok(())
 }
 
@@ -161,14 +170,14 @@ struct Size {
 }
 
 fn size(program: &str) -> Result<Size> {
-    let told = output(command("size").arg(built(program)))?;
-    let numbers: Vec<u64> = told
+    let table = output(command("size").arg(built(program)))?;
+    let numbers: Vec<u64> = table
         .lines()
         .nth(1)
         .into_iter()
         .flat_map(|line| line.split_whitespace().map_while(|word| word.parse().ok()))
         .collect();
-    let [text, data, bss, ..] = numbers[..] else { bail!("`size` said: {told}") };
+    let [text, data, bss, ..] = numbers[..] else { bail!("cannot parse `size`'s output: {table}") };
     Ok(Size { flash: text + data, ram: data + bss })
 }
 

@@ -1,8 +1,9 @@
-//! The fuzz targets. The ordinary test run only replays what they found: see tests/verification/fuzz-replay.
+//! Runs the fuzz targets. The ordinary tests only replay the inputs that fuzzing has found; see
+//! `tests/verification/fuzz-replay`.
 
 use std::{
     fs::{self, File},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Command,
 };
 
@@ -44,11 +45,15 @@ const TARGETS: [&str; 22] = [
 /// Five minutes for each target.
 pub(crate) const SOAK_SECONDS: u64 = 300 * TARGETS.len() as u64;
 
-/// What a target may keep in the repository.
-const CORPUS: usize = 40;
+/// The maximum number of inputs in a target's committed corpus.
+const CORPUS_INPUTS: usize = 40;
+/// The maximum total size of those inputs.
 const CORPUS_BYTES: u64 = 100_000;
 
-/// `--seconds N [TARGET]`, or `--minimise [TARGET]`.
+/// How much of libFuzzer's log to print after a failure.
+const LOG_LINES: usize = 40;
+
+/// Runs `cargo xtask fuzz` with `--seconds N [TARGET]` or `--minimise [TARGET]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     match *args {
         ["--seconds", seconds] => {
@@ -65,12 +70,12 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
             }
         }),
         ["--minimise", target] if TARGETS.contains(&target) => merge(target),
-        _ => bail!("say `fuzz --seconds N [TARGET]` or `fuzz --minimise [TARGET]`"),
+        _ => bail!("usage: `fuzz --seconds N [TARGET]` or `fuzz --minimise [TARGET]`"),
     }
 }
 
-/// Runs the targets, each for its share of `seconds`. An input that fails is kept among those that
-/// the tests replay.
+/// Runs each target for an equal share of `seconds`. A failing input is saved in `fuzz/crashes`,
+/// which the tests replay.
 pub(crate) fn steps(report: &mut Report, seconds: u64) {
     for target in TARGETS {
         step(report, target, seconds.div_ceil(TARGETS.len() as u64));
@@ -92,6 +97,7 @@ fn fuzz(target: &str, seconds: u64) -> Result<()> {
     }
     let origin = figures::origin()?;
     build(target)?;
+
     let mut fuzz = Command::new(program(target));
     fuzz.arg(found(target)).arg(corpus(target)).arg(longest_input(target));
     fuzz.arg(format!("-max_total_time={seconds}")).arg("-print_final_stats=1");
@@ -99,15 +105,17 @@ fn fuzz(target: &str, seconds: u64) -> Result<()> {
     let mut fuzzer = fuzz.stderr(File::create(&log)?).spawn()?;
     let cpu_seconds = cpu_time::at_exit(&fuzzer).unwrap_or_default().as_secs();
     let status = fuzzer.wait()?;
+
     let log = fs::read(&log)?;
     let log = String::from_utf8_lossy(&log);
     if !status.success() {
-        let last = log.lines().rev().take(40).collect::<Vec<_>>();
+        let last = log.lines().rev().take(LOG_LINES).collect::<Vec<_>>();
         for line in last.into_iter().rev() {
             eprintln!("{line}");
         }
         success(&fuzz, status)?;
     }
+
     let executions =
         log.lines().find_map(|line| line.strip_prefix("stat::number_of_executed_units:"));
     let executions = executions.context("libFuzzer printed no figures")?.trim().parse()?;
@@ -115,7 +123,7 @@ fn fuzz(target: &str, seconds: u64) -> Result<()> {
     fuzz_log::record(target, Run { executions, seconds, cpu_seconds, origin })
 }
 
-/// Puts the best of what was found in the place of the committed corpus.
+/// Replaces the committed corpus with a small selection from it and from the inputs found since.
 fn merge(target: &str) -> Result<()> {
     let merged = folder().join("merged").join(target);
     if merged.exists() {
@@ -125,6 +133,7 @@ fn merge(target: &str) -> Result<()> {
     fs::create_dir_all(found(target))?;
     fs::create_dir_all(corpus(target))?;
     build(target)?;
+
     let mut merge = Command::new(program(target));
     merge.args(["-set_cover_merge=1", longest_input(target)]).arg(&merged);
     merge.arg(found(target)).arg(corpus(target));
@@ -132,8 +141,13 @@ fn merge(target: &str) -> Result<()> {
         merge.stderr(File::create(folder().join(format!("{target}.merge.log")))?).status()?;
     success(&merge, status)?;
 
+    replace_corpus(target, &merged)
+}
+
+/// Copies a sample of the inputs in `merged` to the committed corpus, within its limits.
+fn replace_corpus(target: &str, merged: &Path) -> Result<()> {
     let mut inputs: Vec<(u64, PathBuf)> = Vec::new();
-    for input in fs::read_dir(&merged)? {
+    for input in fs::read_dir(merged)? {
         let input = input?;
         inputs.push((input.metadata()?.len(), input.path()));
     }
@@ -141,21 +155,25 @@ fn merge(target: &str) -> Result<()> {
         bail!("nothing was found yet: run `cargo xtask fuzz --seconds N {target}` first");
     }
     inputs.sort();
+
     fs::remove_dir_all(corpus(target))?;
     fs::create_dir_all(corpus(target))?;
-    // Of every size some, the long ones only as far as there is room.
-    let every = inputs.len().div_ceil(CORPUS);
-    let mut room = CORPUS_BYTES;
-    for (size, input) in inputs.into_iter().step_by(every) {
-        let Some(left) = room.checked_sub(size) else { break };
-        room = left;
-        let name = input.file_name().context("an input has a name")?;
+    // Sample evenly across the sizes, from the shortest up, until the byte limit is reached.
+    let stride = inputs.len().div_ceil(CORPUS_INPUTS);
+    let mut bytes_left = CORPUS_BYTES;
+    for (size, input) in inputs.into_iter().step_by(stride) {
+        if size > bytes_left {
+            break;
+        }
+        bytes_left -= size;
+        let name = input.file_name().context("an input has no file name")?;
         fs::copy(&input, corpus(target).join(name))?;
     }
     Ok(())
 }
 
-/// Without a sanitiser: nothing here is `unsafe`, and what else they find costs half the speed.
+/// Builds a target without a sanitiser. The fuzzed code has no `unsafe`, and a sanitiser would
+/// halve the speed.
 fn build(name: &str) -> Result<()> {
     let mut fuzz = command(setup::CARGO_FUZZ.program()?);
     fuzz.args(["build", "--fuzz-dir", "fuzz", "--sanitizer", "none", name]);
@@ -163,7 +181,7 @@ fn build(name: &str) -> Result<()> {
     if name == "readers" {
         fuzz.arg("--no-trace-compares");
     }
-    // libFuzzer's instrumentation is unstable; a released compiler takes it only when told so.
+    // libFuzzer's instrumentation is unstable, so a stable compiler needs `RUSTC_BOOTSTRAP`.
     run(fuzz.env("RUSTC_BOOTSTRAP", "1").env("CARGO_TARGET_DIR", folder()))
 }
 
@@ -172,7 +190,7 @@ fn program(name: &str) -> PathBuf {
     folder().join(host).join("release").join(name)
 }
 
-/// Longer inputs find nothing that shorter ones do not, and take longer.
+/// Returns the flag that limits an input's length. Longer inputs are slower and find nothing new.
 fn longest_input(target: &str) -> &'static str {
     match target {
         "lease" | "quorum" | "election" | "etcd_gateway" => "-max_len=2048",
@@ -189,7 +207,7 @@ fn corpus(target: &str) -> PathBuf {
     root().join("fuzz/corpus").join(target)
 }
 
-/// What runs on this machine found, of which [`merge`] keeps the best.
+/// Returns the folder of the inputs that were found on this machine. [`merge`] selects from them.
 fn found(target: &str) -> PathBuf {
     folder().join("found").join(target)
 }

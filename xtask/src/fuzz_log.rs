@@ -48,7 +48,9 @@ fn row(line: &str) -> Option<(String, Run)> {
     let mut words = line.split_whitespace();
     let target = words.next()?.to_owned();
     let mut number = || words.next()?.parse().ok();
-    let (executions, seconds, cpu_seconds) = (number()?, number()?, number()?);
+    let executions = number()?;
+    let seconds = number()?;
+    let cpu_seconds = number()?;
     let origin = words.collect::<Vec<_>>().join(" ");
     origin.starts_with("at ").then_some((target, Run { executions, seconds, cpu_seconds, origin }))
 }

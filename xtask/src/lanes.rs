@@ -1,8 +1,9 @@
-//! Runs a bounded number of tasks at once.
+//! Runs tasks on a fixed number of threads, called lanes.
 
 use std::{iter, panic, sync::Mutex, thread};
 
-/// Calls `task` for each of `items`, on `lanes` threads, and returns the results in the items' order.
+/// Calls `task` for each of `items`, on `lanes` threads, and returns the results in the items'
+/// order.
 pub(crate) fn map<T: Send, R: Send>(
     lanes: usize,
     items: impl IntoIterator<Item = T, IntoIter: Send>,
@@ -10,12 +11,12 @@ pub(crate) fn map<T: Send, R: Send>(
 ) -> Vec<R> {
     let queue = Mutex::new(items.into_iter().enumerate());
     let next = || queue.lock().ok()?.next();
-    let lane = || iter::from_fn(next).map(|(at, item)| (at, task(item))).collect::<Vec<_>>();
+    let lane = || iter::from_fn(next).map(|(index, item)| (index, task(item))).collect::<Vec<_>>();
     let mut results: Vec<_> = thread::scope(|scope| {
         let threads: Vec<_> = (0..lanes).map(|_| scope.spawn(lane)).collect();
         threads.into_iter().flat_map(join).collect()
     });
-    results.sort_by_key(|(at, _)| *at);
+    results.sort_by_key(|(index, _)| *index);
     results.into_iter().map(|(_, result)| result).collect()
 }
 

@@ -12,7 +12,7 @@ use crate::shell::{root, source_files};
 
 /// Checks every Markdown file but the templates in xtask, whose results are checked instead.
 pub(crate) fn check() -> Result<()> {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     for file in source_files()? {
         let path = root().join(&file);
         if !file.ends_with(".md") || file.starts_with("xtask/") || !path.exists() {
@@ -20,12 +20,12 @@ pub(crate) fn check() -> Result<()> {
         }
         let text = fs::read_to_string(&path)?;
         if is_published(&file) {
-            wrong.extend(unpublishable(root(), &text).map(|fault| format!("{file}: {fault}")));
+            problems.extend(unpublishable(root(), &text).map(|fault| format!("{file}: {fault}")));
         }
         let broken = links(&text).into_iter().filter(|link| !resolves(&path, link));
-        wrong.extend(broken.map(|link| format!("{file}: broken link {link}")));
+        problems.extend(broken.map(|link| format!("{file}: broken link {link}")));
     }
-    ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
+    ensure!(problems.is_empty(), "{}", problems.join("\n"));
     Ok(())
 }
 
@@ -36,9 +36,11 @@ fn is_published(file: &str) -> bool {
     folder.starts_with("bindings-") || manifest.is_ok_and(|text| !text.contains("publish = false"))
 }
 
-/// Describes the links that would break on a registry's page, and the named pages that do not exist.
+/// Describes the links that would break on a registry's page, and the named pages that do not
+/// exist.
 fn unpublishable(root: &Path, text: &str) -> impl Iterator<Item = String> {
-    let relative = links(text).into_iter().filter(|it| !it.starts_with('#') && !it.contains("://"));
+    let is_relative = |link: &String| !link.starts_with('#') && !link.contains("://");
+    let relative = links(text).into_iter().filter(is_relative);
     let missing = Parser::new_ext(text, Options::ENABLE_TABLES).filter_map(|event| {
         let Event::Code(code) = event else { return None };
         let is_path = code.split('#').next()?.ends_with(".md")
@@ -51,7 +53,7 @@ fn unpublishable(root: &Path, text: &str) -> impl Iterator<Item = String> {
 }
 
 fn resolves(page: &Path, link: &str) -> bool {
-    // Other sites, and rustdoc's links to items, which rustdoc checks.
+    // Skip links to other sites, and links to Rust items, which rustdoc checks.
     if link.contains(':') {
         return true;
     }
@@ -75,7 +77,8 @@ fn links(text: &str) -> Vec<String> {
 
 /// Returns the anchor that GitHub gives each heading.
 fn anchors(text: &str) -> Vec<String> {
-    let (mut anchors, mut heading) = (Vec::new(), String::new());
+    let mut anchors = Vec::new();
+    let mut heading = String::new();
     for event in Parser::new(text) {
         if let Event::Start(Tag::Heading { .. }) = event {
             heading.clear();

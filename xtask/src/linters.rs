@@ -1,4 +1,4 @@
-//! The formatters and linters of other languages than Rust, as far as they compile nothing.
+//! Runs the formatters and linters of languages other than Rust, except those that must compile.
 
 use std::{
     fs,
@@ -32,7 +32,7 @@ const LINTERS: [(&str, Find, Lint); 7] = [
 /// Besides its own files, the Python package's settings apply to this one.
 const PYTHON_EXAMPLE: &str = "../examples/embedding/driver.py";
 
-/// Runs those that are installed, and names the others. CI requires all of them beforehand.
+/// Runs the linters that are installed, and lists the others as skipped. CI installs all of them.
 pub(crate) fn steps(report: &mut Report) {
     let mut missing = Vec::new();
     for (name, find, lint) in LINTERS {

@@ -1,4 +1,4 @@
-//! `tenure-lite` beyond its own tests: its lints for other targets, its examples, and its size.
+//! Lints `tenure-lite` for other targets, tests its examples, and measures its size.
 
 use std::{
     fs,
@@ -86,7 +86,7 @@ fn build(name: &str, features: &[&str], output: &Path) -> Result<()> {
     run(bindgen.arg(target().join(format!("lite/{WASM}/release/example_{name}.wasm"))))
 }
 
-/// Debian's compiler has no clippy, so it only checks the types.
+/// Lints the crate in `folder`. Debian's compiler has no clippy, so it only checks the types.
 fn lint(libraries: &str, args: &[&str], folder: &Path) -> Result<()> {
     let (subcommand, flags) = match Compiler::find() {
         Compiler::Rustup => ("clippy", &["--", "-D", "warnings"][..]),
@@ -95,11 +95,14 @@ fn lint(libraries: &str, args: &[&str], folder: &Path) -> Result<()> {
     run(cross(subcommand, libraries).current_dir(folder).args(args).args(flags))
 }
 
-/// Debian's compiler builds the standard `libraries` from source.
+/// Returns a cargo command for cross-compiling. Debian's compiler builds the standard `libraries`
+/// from source.
 fn cross(subcommand: &str, libraries: &str) -> Command {
     let compiler = Compiler::find();
     let mut cargo = compiler.subcommand(subcommand);
-    cargo.args((compiler == Compiler::Distribution).then(|| format!("-Zbuild-std={libraries}")));
+    if compiler == Compiler::Distribution {
+        cargo.arg(format!("-Zbuild-std={libraries}"));
+    }
     cargo.args(["--quiet", "--locked"]).env("CARGO_TARGET_DIR", target().join("lite"));
     cargo
 }

@@ -1,4 +1,4 @@
-//! The model checker.
+//! Runs the model checker.
 
 use anyhow::Result;
 

@@ -1,4 +1,5 @@
-//! cargo-mutants over the core: a second opinion, by a tool that knows nothing of the protocol.
+//! Runs cargo-mutants on the core. It complements `sabotage` with mutants from a tool that knows
+//! nothing about the protocol.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,21 +18,21 @@ use crate::{
 const FIGURES: &str = "mutants";
 const SURVIVORS: &str = "tests/mutants-survivors.md";
 
-/// Runs it, or takes the output folders of runs that together tried everything, and keeps what came of
-/// it.
+/// Runs cargo-mutants and records the results. With `--from`, it instead reads the output folders
+/// of earlier runs, which together must have tried every mutant.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     let folders = match *args {
-        [] => vec![try_all()?],
+        [] => vec![run_cargo_mutants()?],
         ["--from", ref folders @ ..] if !folders.is_empty() => {
             folders.iter().map(PathBuf::from).collect()
         }
-        _ => bail!("say `mutants` or `mutants --from FOLDER…`, the `mutants.out` of each run"),
+        _ => bail!("usage: `mutants`, or `mutants --from FOLDER…` with each run's `mutants.out`"),
     };
     figures::write(FIGURES, &Figures::of(&folders)?.to_string())?;
     every_survivor_is_explained()
 }
 
-/// What is missed has a row in `tests/mutants-survivors.md`, and nothing else has.
+/// Checks that `tests/mutants-survivors.md` lists exactly the mutants that the tests missed.
 pub(crate) fn every_survivor_is_explained() -> Result<()> {
     let missed: Vec<String> = recorded()?.missed.into_keys().collect();
     let page = fs::read_to_string(root().join(SURVIVORS))?;
@@ -40,50 +41,52 @@ pub(crate) fn every_survivor_is_explained() -> Result<()> {
         bail!("{SURVIVORS} does not explain: {mutant}");
     }
     if let Some(mutant) = explained.iter().find(|mutant| !missed.contains(mutant)) {
-        bail!("{SURVIVORS} explains what no longer survives: {mutant}");
+        bail!("{SURVIVORS} lists a mutant that no longer survives: {mutant}");
     }
     Ok(())
 }
 
-/// What the last recorded run came to.
+/// Returns the results of the last recorded run.
 pub(crate) fn recorded() -> Result<Figures> {
     let text = figures::read(FIGURES)?;
-    Figures::parse(&text).context("docs/figures/mutants.txt cannot be read; record it anew")
+    Figures::parse(&text).context("cannot parse docs/figures/mutants.txt; record it again")
 }
 
+/// The number of mutants with each outcome.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Figures {
     pub(crate) origin: String,
     pub(crate) caught: u64,
-    /// Caught too: a test that runs for ever does not pass.
+    /// Mutants that made a test hang. They count as detected.
     pub(crate) timeout: u64,
-    /// Does not compile, so nobody can make that mistake.
+    /// Mutants that do not compile, and so are not possible mistakes.
     pub(crate) unviable: u64,
-    /// Each mutant that no test noticed, without its line, and how often there is one like it.
+    /// The mutants that no test detected, by name without the line number, with their counts.
     pub(crate) missed: BTreeMap<String, u64>,
 }
 
-/// Runs it; returns the folder with the outcome.
-fn try_all() -> Result<PathBuf> {
+/// Runs cargo-mutants, and returns its output folder.
+fn run_cargo_mutants() -> Result<PathBuf> {
     let folder = target().join("mutants");
     let mut mutants = command(setup::CARGO_MUTANTS.program()?);
     mutants.args(["mutants", "--package", "tenure-core", "--all-features", "--timeout", "25"]);
-    // Built six hundred times and run for a second: not worth the optimiser.
-    for quick in ["profile.dev.package.tenure-core.opt-level=0", "profile.dev.debug=false"] {
-        mutants.arg(format!("--cargo-arg=--config={quick}"));
+    // The core is built hundreds of times and tested for a second, so optimising does not pay.
+    for config in ["profile.dev.package.tenure-core.opt-level=0", "profile.dev.debug=false"] {
+        mutants.arg(format!("--cargo-arg=--config={config}"));
     }
     mutants.arg("--cargo-test-arg=--tests");
-    // It builds in copies of the tree, each with a target folder of its own.
+    // It builds in copies of the tree, and each copy needs its own target folder.
     mutants.env_remove("CARGO_TARGET_DIR");
+
     let status = mutants.arg("--output").arg(&folder).status()?;
-    // 2: some were missed; 3: some timed out.
+    // Exit code 2 means that some mutants were missed, and 3 that some timed out.
     if !matches!(status.code(), Some(0 | 2 | 3)) {
         success(&mutants, status)?;
     }
     Ok(folder.join("mutants.out"))
 }
 
-/// `outcomes.json`, as far as it is of use here.
+/// The parts of `outcomes.json` that are used here.
 #[derive(Deserialize)]
 struct Run {
     outcomes: Vec<Outcome>,
@@ -98,7 +101,7 @@ struct Outcome {
 
 #[derive(Deserialize)]
 enum Scenario {
-    /// The tests on the code as it is.
+    /// The tests on the unmodified code.
     Baseline,
     Mutant(Mutant),
 }
@@ -124,7 +127,7 @@ fn read<T: DeserializeOwned>(file: &Path) -> Result<T> {
 }
 
 impl Figures {
-    /// What the runs came to; of a mutant that more than one tried, the last counts.
+    /// Combines the results of the runs. If several runs tried a mutant, the last one counts.
     fn of(folders: &[PathBuf]) -> Result<Self> {
         let mut wanted = BTreeSet::new();
         let mut tried = BTreeMap::new();
@@ -141,8 +144,9 @@ impl Figures {
             }
         }
         if let Some(mutant) = wanted.iter().find(|mutant| !tried.contains_key(*mutant)) {
-            bail!("not all were tried: {mutant}");
+            bail!("no run tried the mutant {mutant}");
         }
+
         let origin = format!("cargo-mutants {version}, {}", figures::origin()?);
         let mut figures = Self { origin, ..Self::default() };
         for (name, summary) in tried {
@@ -151,9 +155,9 @@ impl Figures {
                 Summary::Timeout => figures.timeout += 1,
                 Summary::Unviable => figures.unviable += 1,
                 Summary::MissedMutant => {
-                    *figures.missed.entry(without_place(&name)?).or_default() += 1;
+                    *figures.missed.entry(without_line_number(&name)?).or_default() += 1;
                 }
-                Summary::Success | Summary::Failure => bail!("the tool itself failed at {name}"),
+                Summary::Success | Summary::Failure => bail!("cargo-mutants failed at {name}"),
             }
         }
         Ok(figures)
@@ -164,14 +168,14 @@ impl Figures {
         let mut figures =
             Self { origin: lines.next()?.strip_prefix("# ")?.into(), ..Self::default() };
         for line in lines {
-            let (number, what) = line.trim_start().split_once(' ')?;
+            let (number, label) = line.trim_start().split_once(' ')?;
             let number = number.parse().ok()?;
-            match what {
+            match label {
                 "caught" => figures.caught = number,
                 "timeout" => figures.timeout = number,
                 "unviable" => figures.unviable = number,
                 _ => {
-                    figures.missed.insert(what.strip_prefix("missed: ")?.into(), number);
+                    figures.missed.insert(label.strip_prefix("missed: ")?.into(), number);
                 }
             }
         }
@@ -184,8 +188,8 @@ impl fmt::Display for Figures {
         writeln!(f, "# {}", self.origin)?;
         let counts =
             [("caught", self.caught), ("timeout", self.timeout), ("unviable", self.unviable)];
-        for (what, count) in counts {
-            writeln!(f, "{count:>4} {what}")?;
+        for (label, count) in counts {
+            writeln!(f, "{count:>4} {label}")?;
         }
         for (mutant, count) in &self.missed {
             writeln!(f, "{count:>4} missed: {mutant}")?;
@@ -194,14 +198,14 @@ impl fmt::Display for Figures {
     }
 }
 
-/// `core/src/a.rs:1:2: replace …` without line and column, which change with every edit.
-fn without_place(line: &str) -> Result<String> {
-    let (place, what) = line.split_once(": ").context("a mutant has a place")?;
-    let file = place.split(':').next().unwrap_or(place);
-    Ok(format!("{file}: {what}"))
+/// Removes the line and column from `core/src/a.rs:1:2: replace …`, since they change with edits.
+fn without_line_number(line: &str) -> Result<String> {
+    let (location, change) = line.split_once(": ").context("a mutant's name has no location")?;
+    let file = location.split(':').next().unwrap_or(location);
+    Ok(format!("{file}: {change}"))
 }
 
-/// The mutants in the first column of the page's table; more than one in a row stand below each other.
+/// Returns the mutants in the first column of the page's table. `<br>` separates those in one cell.
 fn explained(page: &str) -> Vec<String> {
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `"));
     let mutants = rows.filter_map(|row| row.split("` | ").next());
@@ -213,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_are_read_as_they_were_written() {
+    fn figures_round_trip_through_text() {
         let missed = [("core/src/a.rs: replace |= with &= in b".to_owned(), 2)].into();
         let figures =
             Figures { origin: "at abc".into(), caught: 5, timeout: 1, unviable: 0, missed };
@@ -221,16 +225,16 @@ mod tests {
     }
 
     #[test]
-    fn a_mutant_is_known_without_its_line() {
+    fn line_and_column_are_removed_from_names() {
         let line = "core/src/nonce.rs:70:31: replace | with ^ in Nonce::from_hex";
         assert_eq!(
-            without_place(line).unwrap(),
+            without_line_number(line).unwrap(),
             "core/src/nonce.rs: replace | with ^ in Nonce::from_hex"
         );
     }
 
     #[test]
-    fn a_row_may_explain_more_than_one() {
+    fn one_row_can_list_several_mutants() {
         let page = "| mutant | why |\n|---|---|\n| `a: x \\| y`<br>`b: z` | because |\n";
         assert_eq!(explained(page), ["a: x | y", "b: z"]);
     }

@@ -1,4 +1,4 @@
-//! `tenure run` and the npm package, behind a network that drops and delays packets.
+//! Tests `tenure run` and the npm package behind a network that drops and delays packets.
 
 use anyhow::Result;
 
@@ -9,13 +9,13 @@ use crate::{
     wasm,
 };
 
-/// Passes the arguments on: `[--deployment NAME] [--operation NAME] [--command PATH]`.
+/// Runs `cargo xtask network [--deployment NAME] [--operation NAME] [--command PATH]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     setup::require("network")?;
     report::of(|report| steps(report, args))
 }
 
-/// Runs it with these arguments; without any, every fault on every deployment.
+/// Adds the network tests. Without arguments, they run every fault on every deployment.
 pub(crate) fn steps(report: &mut Report, args: &[&str]) {
     report.step("build: the command and its test", || build(&["tenure", "tenure-chaos"]));
     if !args.contains(&"--deployment") || args.contains(&"redis-node") {

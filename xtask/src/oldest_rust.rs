@@ -1,5 +1,5 @@
-//! The oldest compiler that the workspace supports, from conda-forge, with the standard libraries of
-//! Windows and macOS.
+//! The oldest compiler that the workspace supports, from conda-forge, with the standard libraries
+//! of Windows and macOS.
 
 use std::{
     env::{self, consts::ARCH},
@@ -30,7 +30,7 @@ pub(crate) fn install() -> Result<()> {
     let packages = libraries.chain(["rust".into(), "rust-src".into()]);
     let mut create = command("micromamba");
     create.args(["create", "--quiet", "--yes", "--override-channels", "--channel", "conda-forge"]);
-    // The system's C compiler serves.
+    // The system's C compiler is sufficient.
     create.arg("--no-deps").arg("--prefix").arg(prefix());
     run(create.args(packages.map(|package| format!("{package}={VERSION}"))))
 }
@@ -49,7 +49,7 @@ pub(crate) fn cargo(subcommand: &str, name: &str) -> Result<Command> {
 pub(crate) fn program(name: &str) -> Result<Command> {
     ensure!(is_installed(), "Rust {VERSION} is missing: run `cargo xtask setup portability`");
     let mut program = command(prefix().join("bin").join(name));
-    // What rustup and the cargo that runs xtask put there belongs to another compiler.
+    // rustup and the outer cargo set the library path for another compiler.
     program.env_remove("LD_LIBRARY_PATH");
     Ok(program)
 }

@@ -57,7 +57,7 @@ pub(crate) fn published() -> Result<Vec<Crate>> {
 /// Packages every published crate into `target/package`, and returns the crates.
 pub(crate) fn all() -> Result<Vec<Crate>> {
     let crates = published()?;
-    // `steps` builds them together, which takes a fraction of verifying each alone.
+    // `steps` verifies them in one build, which is much faster than verifying each alone.
     let mut package = cargo(["package", "--locked", "--allow-dirty", "--no-verify"]);
     run(package.args(crates.iter().map(|package| format!("--package={}", package.name))))?;
     Ok(crates)
@@ -72,9 +72,11 @@ pub(crate) fn steps(report: &mut Report) {
 fn from_packages() -> Result<()> {
     let outside = tempfile::tempdir()?;
     let outside = outside.path();
-    let (mut patches, mut everything) = ("[patch.crates-io]\n".to_owned(), String::new());
+    let mut patches = "[patch.crates-io]\n".to_owned();
+    let mut everything = String::new();
     for package in all()? {
-        let (name, folder) = (&package.name, unpack(&package, outside)?);
+        let name = &package.name;
+        let folder = unpack(&package, outside)?;
         patches += &format!("{name} = {{ path = '{}' }}\n", folder.display());
         if !matches!(&**name, "tenure-cli" | "tenure-driver-check") {
             everything += &format!("{name} = '={}'\n", package.version);
@@ -83,17 +85,20 @@ fn from_packages() -> Result<()> {
     // The crates are in no registry, so they find each other through patches.
     fs::create_dir(outside.join(".cargo"))?;
     fs::write(outside.join(".cargo/config.toml"), patches)?;
+
     let version = env!("CARGO_PKG_VERSION");
     installed_command_runs(outside, &["--path", &format!("tenure-cli-{version}")])?;
     let check = format!("--path=tenure-driver-check-{version}");
     run(cargo_in(outside).args(["install", "--quiet", "--debug", "--root=installed", &check]))?;
     library_takes_a_lock(outside, &format!("tenure = '={version}'"))?;
+
     // Compiling each crate shows that its package has every file that it includes.
     run(cargo_in(&new_crate(outside, "everything", &everything)?).args(["check", "--quiet"]))?;
     has_no_warnings_with_the_newest_dependencies(&new_crate(outside, "newest", &everything)?)
 }
 
-/// A new project has no lock file, and sees the warnings of crates that it gets by path or from git.
+/// Checks the crates without a lock file, as a new project does. Such a project sees the warnings
+/// of crates that it gets by path or from git.
 fn has_no_warnings_with_the_newest_dependencies(project: &Path) -> Result<()> {
     fs::remove_file(project.join("Cargo.lock"))?;
     let messages = output(cargo_in(project).args(["check", "--quiet", "--message-format=json"]))?;
@@ -114,7 +119,7 @@ fn from_git() -> Result<()> {
 
 fn unpack(package: &Crate, into: &Path) -> Result<PathBuf> {
     let name = format!("{}-{}", package.name, package.version);
-    // With the present time, since cargo judges by file times whether its last build is current.
+    // `-m` gives the files the current time, since cargo decides by file times what to rebuild.
     run(command("tar").arg("-xmf").arg(package.file()).current_dir(into))?;
     let folder = into.join(&name);
     for file in ["LICENSE-MIT", "LICENSE-APACHE", "README.md"] {
@@ -153,7 +158,7 @@ fn new_crate(outside: &Path, name: &str, dependencies: &str) -> Result<PathBuf> 
     );
     fs::write(folder.join("Cargo.toml"), manifest)?;
     fs::write(folder.join("src/main.rs"), CONSUMER)?;
-    // The versions that the workspace is tested with.
+    // Start from the versions that the workspace is tested with.
     fs::copy(root().join("Cargo.lock"), folder.join("Cargo.lock"))?;
     Ok(folder)
 }

@@ -42,7 +42,7 @@ pub(crate) fn steps(report: &mut Report) {
                 [&["--all-features"][..], &["--package=tenure-c", "--no-default-features"]]
             {
                 let mut build = cargo("build", name)?;
-                // `-Zbuild-std` is unstable, and a released compiler accepts it only with this variable.
+                // `-Zbuild-std` is unstable, so a stable compiler needs `RUSTC_BOOTSTRAP`.
                 build.env("RUSTC_BOOTSTRAP", "1").arg("-Zbuild-std=core");
                 run(build.args(CRATES).args(features))?;
             }
@@ -55,12 +55,12 @@ pub(crate) fn steps(report: &mut Report) {
 fn refuses_the_command() -> Result<()> {
     let mut check = check(WINDOWS)?;
     let outcome = check.args([COMMAND, "--no-default-features", "--color=never"]).output()?;
-    let said = String::from_utf8_lossy(&outcome.stderr);
+    let stderr = String::from_utf8_lossy(&outcome.stderr);
     let summaries = ["error: could not compile", "error: build script logged errors"];
     let is_summary = |line: &&str| summaries.iter().any(|summary| line.starts_with(summary));
-    let errors = said.lines().filter(|line| line.starts_with("error") && !is_summary(line));
+    let errors = stderr.lines().filter(|line| line.starts_with("error") && !is_summary(line));
     let is_one = matches!(*errors.collect::<Vec<_>>(), [error] if error.contains("Windows"));
-    ensure!(is_one && !outcome.status.success(), "expected one error about Windows:\n{said}");
+    ensure!(is_one && !outcome.status.success(), "expected one error about Windows:\n{stderr}");
     Ok(())
 }
 
@@ -70,12 +70,14 @@ fn check(system: &str) -> Result<Command> {
     check.arg(format!("--config=target.{system}.rustflags=['-Dwarnings']"));
     // The stable ABI needs no interpreter of the target.
     check.env("PYO3_NO_PYTHON", "1");
-    // These scripts compile C for the target, which needs its SDK. A type check needs no C.
+    // The build scripts of these libraries compile C, which needs the target's SDK. A type check
+    // does not need their output, so the scripts are overridden.
     for library in native_libraries()? {
         // `universal` selects the bindings that aws-lc-sys ships for every target.
         check.args(["--config", &format!("target.{system}.{library}.rustc-cfg=['universal']")]);
     }
-    // Other scripts also generate Rust, or cannot be overridden. They run without compiling their C.
+    // Other scripts also generate Rust, or cannot be overridden. They run without compiling their
+    // C.
     let no_compiler = root().join("xtask/no-c-compiler.sh");
     check.envs(["CC", "AR"].map(|tool| (format!("{tool}_{system}"), &no_compiler)));
     Ok(check)
@@ -101,7 +103,7 @@ fn native_libraries() -> Result<Vec<String>> {
         .collect())
 }
 
-/// zig has the C headers of macOS.
+/// Checks that the embedding examples compile for macOS, with the C headers that zig has for it.
 fn embedding_examples() -> Result<()> {
     run(check(MACOS)?.args(["--package=tenure-drivers", "--bin=embedding-driver"]))?;
 

@@ -1,4 +1,4 @@
-//! The command as macOS gets it, built and tested on Linux with `--cfg tenure_portable`.
+//! Builds and tests the macOS variant of the command on Linux, with `--cfg tenure_portable`.
 
 use std::{fs, path::PathBuf, process::Command};
 
@@ -15,7 +15,8 @@ use crate::{
 /// The modules of `tests/system/cli` that exercise signals, terminals and deadlines.
 const WITH_SERVERS: [&str; 3] = ["redis::", "signals::", "terminal::"];
 
-/// Their tests whose job starts a new session. Those of `cli/tests` are marked `ignore` instead.
+/// The tests in those modules whose job starts a new session, which the variant cannot follow. Such
+/// tests in `cli/tests` are marked `ignore` instead.
 const NEED_LINUX: [&str; 4] = [
     "redis::a_silent_server_ends_the_command_by_the_deadline",
     "redis::a_stopped_tenure_does_not_outlive_its_lease",
@@ -30,8 +31,10 @@ pub(crate) fn build(report: &mut Report) {
         make_portable(own_tests.args(shell::selection(&own.map(String::from))));
         let mut with_servers = cargo(["test", "--locked", "--test=command"]);
         with_servers.args(shell::selection(&["--package=tenure-cli-tests".into()]));
-        let (own, with_servers) = (compile(own_tests)?, compile(with_servers)?);
-        // The tests would also pass on the Linux variant.
+
+        let own = compile(own_tests)?;
+        let with_servers = compile(with_servers)?;
+        // The tests would also pass on the Linux variant, so check which one was built.
         let is_portable = own.contains(r#""cfgs":["tenure_portable"]"#);
         ensure!(is_portable, "cli/build.rs did not select the portable variant");
         let built =
@@ -50,17 +53,19 @@ pub(crate) fn make_portable(cargo: &mut Command) -> &mut Command {
 }
 
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
-    for (name, executable) in serde_json::from_slice::<Vec<(String, PathBuf)>>(&fs::read(list())?)?
-    {
+    let binaries: Vec<(String, PathBuf)> = serde_json::from_slice(&fs::read(list())?)?;
+    for (name, executable) in binaries {
         let has_servers = name == "command";
         let job = Job::new(format!("tests: portable command, {name}"), move || {
-            // Orphans must be reaped, as they are on macOS. A container's process 1 may not do that.
+            // Orphans must be reaped, as they are on macOS. A container's process 1 may not do
+            // that.
             let mut tests = command("tini");
             tests.args(["-s", "--"]).arg(&executable).arg("--test-threads=4");
             tests.current_dir(root().join(if has_servers { "tests/system/cli" } else { "cli" }));
             tests.env("TENURE", target().join("portable/debug/tenure"));
             Ok(tests)
         });
+
         if has_servers {
             let job = job.repeatable(Harness::Libtest, |_| true).select(WITH_SERVERS);
             let timed = timing::WITH_SERVERS.into_iter().filter(|test| !NEED_LINUX.contains(test));
@@ -77,7 +82,8 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
     Ok(())
 }
 
-/// The file in which [`build`] lists the test binaries, so that running them needs no cargo.
+/// Returns the file in which [`build`] lists the test binaries, so that running them needs no
+/// cargo.
 fn list() -> PathBuf {
     target().join("portable/tests.json")
 }
@@ -92,7 +98,8 @@ fn executables(messages: &str, folder: &str) -> Result<Vec<(String, String)>> {
     let manifest = root().join(folder).join("Cargo.toml");
     let built = messages.lines().filter_map(|line| {
         let message: Value = serde_json::from_str(line).ok()?;
-        let (name, path) = (message["target"]["name"].as_str()?, message["executable"].as_str()?);
+        let name = message["target"]["name"].as_str()?;
+        let path = message["executable"].as_str()?;
         let is_wanted = manifest.to_str() == message["manifest_path"].as_str();
         (is_wanted && message["profile"]["test"] == true).then(|| (name.into(), path.into()))
     });

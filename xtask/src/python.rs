@@ -1,4 +1,4 @@
-//! The Python package: its tests, on a debug build and as users install it.
+//! Tests the Python package, on a debug build and as users install it.
 
 use std::{
     env::{self, consts},
@@ -24,7 +24,9 @@ const DEBUG_PACKAGE: &str = "python-package";
 /// Assembles the package with the library of a debug build.
 pub(crate) fn build(report: &mut Report) {
     report.step("python: the package and the command", || {
-        debug_package().and_then(|_| debug_command()).map(drop)
+        debug_package()?;
+        debug_command()?;
+        Ok(())
     });
 }
 

@@ -1,4 +1,4 @@
-//! The README's first commands, as a newcomer would run them.
+//! Tests the README's first commands as a new user would run them.
 
 use std::fs;
 
@@ -10,29 +10,31 @@ use crate::{
     shell::{command, output, root},
 };
 
-/// Runs what the README promises. Its second command is the one that runs this.
+/// Tests the README's first command. Its second command is `cargo xtask test`, which runs this.
 pub(crate) fn steps(report: &mut Report) {
     report.step("readme: the first command", first_command);
 }
 
 fn first_command() -> Result<()> {
     let readme = fs::read_to_string(root().join("README.md"))?;
-    let command_line = first_of_two(&readme)?;
-    // Neither a lock that the user holds nor a store that the user chose has a part in this.
+    let command_line = parse_first_command(&readme)?;
+
+    // Isolate the command from the user's own locks and from their choice of store.
     let state = TempDir::new()?;
     let mut shell = command("sh");
     shell.args(["-c", command_line]).env("XDG_STATE_HOME", state.path());
-    let said = output(shell.env_remove("TENURE_STORE"))?;
-    if said != "only one of me\n" {
-        bail!("`{command_line}` wrote {said:?}");
+    let stdout = output(shell.env_remove("TENURE_STORE"))?;
+    if stdout != "only one of me\n" {
+        bail!("`{command_line}` wrote {stdout:?}");
     }
     Ok(())
 }
 
-/// The first of the two commands for a fresh machine; the other must be the one that tests.
-fn first_of_two(readme: &str) -> Result<&str> {
+/// Returns the first of the two commands in the README's first code block. The second must be
+/// `cargo xtask test`.
+fn parse_first_command(readme: &str) -> Result<&str> {
     let block = readme.split("```").nth(1).and_then(|block| block.strip_prefix("sh\n"));
-    let block = block.context("the README's first block of code is not a shell's")?;
+    let block = block.context("the README's first code block is not marked `sh`")?;
     let mut lines = block.lines();
     match (lines.next(), lines.next(), lines.next()) {
         (Some(first), Some("cargo xtask test"), None) => Ok(first),

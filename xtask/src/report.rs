@@ -9,24 +9,24 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::{cpu_time, shell};
 
-/// Runs steps one after another, then lists them. An error when one of them failed.
+/// Runs steps one after another, and then lists them. Fails if any of them failed.
 pub(crate) fn of(steps: impl FnOnce(&mut Report)) -> Result<()> {
     let mut report = Report::default();
     steps(&mut report);
     report.finish()
 }
 
-/// The steps so far. A step that fails does not keep the next from running.
+/// The results of the steps so far. A failed step does not stop the later ones.
 #[derive(Default)]
 pub(crate) struct Report {
     steps: Vec<Step>,
     phases: Vec<Phase>,
-    /// What follows the table: flaky tests, and checks that did not run.
+    /// Printed after the table: flaky tests, and checks that did not run.
     notes: Vec<String>,
 }
 
 impl Report {
-    /// A step that passes or fails as one.
+    /// Runs a step that counts as one test.
     pub(crate) fn step(&mut self, name: &str, step: impl FnOnce() -> Result<()>) {
         self.counted(name, |count| {
             step()?;
@@ -35,7 +35,7 @@ impl Report {
         });
     }
 
-    /// A step that runs tests, which are counted one by one.
+    /// Runs a command that runs tests, and counts them individually.
     pub(crate) fn tests(&mut self, name: &str, command: &mut Command) {
         self.counted(name, |count| {
             let status = shell::follow(command, |line| count.add_summary(line))?;
@@ -62,9 +62,11 @@ impl Report {
         self.notes.push(format!("not run: {name}; {remedy}\n"));
     }
 
-    /// Runs one phase of CI, and records its wall time and the CPU time of everything that ran meanwhile.
+    /// Runs one phase of CI, and records its wall time and the CPU time of everything that ran
+    /// meanwhile.
     pub(crate) fn phase<T>(&mut self, name: &'static str, run: impl FnOnce(&mut Self) -> T) -> T {
-        let (started, before) = (now(), cpu_time::of_process_tree());
+        let started = now();
+        let before = cpu_time::of_process_tree();
         let outcome = run(self);
         let cpu = cpu_time::of_process_tree().zip(before);
         let cpu = cpu.map(|(after, before)| after.saturating_sub(before));
@@ -79,16 +81,25 @@ impl Report {
         self.steps.iter().skip(before).all(|step| step.count.failed == 0)
     }
 
-    /// Lists the steps, the phases and the totals. Failed steps come last, so the end of a log names
-    /// them all.
+    /// Lists the steps, the phases and the totals. Failed steps come last, so the end of a log
+    /// names them all.
     pub(crate) fn finish(self) -> Result<()> {
         let (passed, failed): (Vec<_>, Vec<_>) =
             self.steps.iter().partition(|step| step.count.failed == 0);
         println!("\n{:6} {:>9} {:>9}", "", "wall", "CPU");
-        passed.into_iter().for_each(Step::print);
-        self.phases.iter().for_each(|phase| print_row("phase", phase.took, phase.cpu, phase.name));
-        failed.into_iter().for_each(Step::print);
-        self.notes.iter().for_each(|note| print!("\n{note}"));
+        for step in passed {
+            step.print();
+        }
+        for phase in &self.phases {
+            print_row("phase", phase.took, phase.cpu, phase.name);
+        }
+        for step in failed {
+            step.print();
+        }
+        for note in &self.notes {
+            print!("\n{note}");
+        }
+
         let passed: u32 = self.steps.iter().map(|step| step.count.passed).sum();
         let failed: u32 = self.steps.iter().map(|step| step.count.failed).sum();
         println!("\n{passed} passed, {failed} failed");
@@ -132,9 +143,12 @@ pub(crate) struct Step {
 
 impl Step {
     pub(crate) fn run(name: &str, step: impl FnOnce(&mut Count) -> Result<()>) -> Self {
-        let (started, mut count) = (now(), Count::default());
+        let started = now();
+        let mut count = Count::default();
         let error = step(&mut count).err();
-        count.failed = count.failed.max(error.is_some().into());
+        if error.is_some() && count.failed == 0 {
+            count.failed = 1;
+        }
         Self { name: name.to_owned(), took: started.elapsed(), cpu: None, count, error }
     }
 
@@ -162,12 +176,14 @@ impl Count {
         });
         total.or_else(|| {
             let mut count = Self::default();
-            output.lines().for_each(|line| count.add_summary(line));
+            for line in output.lines() {
+                count.add_summary(line);
+            }
             output.contains("test result: ").then_some(count)
         })
     }
 
-    /// Adds a line like `test result: ok. 3 passed; 0 failed; 0 ignored; …`; others count nothing.
+    /// Adds a line like `test result: ok. 3 passed; 0 failed; …`, and ignores any other line.
     pub(crate) fn add_summary(&mut self, line: &str) {
         let Some(summary) = line.strip_prefix("test result: ") else { return };
         let words: Vec<&str> = summary.split_whitespace().collect();
@@ -177,7 +193,7 @@ impl Count {
             Ok(number.parse()?)
         };
         self.passed += before("passed;").unwrap_or(0);
-        // A summary that cannot be read must not pass for one without failures.
+        // A summary that cannot be parsed counts as a failure.
         self.failed += before("failed;").unwrap_or(1);
     }
 }
@@ -192,7 +208,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn summaries_add_up_and_other_lines_do_not_count() {
+    fn count_adds_up_only_summary_lines() {
         let mut count = Count::default();
         for line in [
             "running 3 tests",
@@ -205,14 +221,14 @@ mod tests {
     }
 
     #[test]
-    fn a_summary_that_cannot_be_read_counts_as_a_failure() {
+    fn unparsable_summary_counts_as_a_failure() {
         let mut count = Count::default();
         count.add_summary("test result: something new");
         assert_eq!(count, Count { passed: 0, failed: 1 });
     }
 
     #[test]
-    fn one_failed_step_fails_the_whole() {
+    fn failed_step_fails_the_report_and_later_steps_run() {
         let mut ran = 0;
         let outcome = of(|report| {
             report.step("first", || bail!("broken"));

@@ -1,4 +1,4 @@
-//! Servers for hand-made trials.
+//! Starts a store's server for manual experiments and benchmarks.
 
 use std::io;
 
@@ -7,11 +7,11 @@ use tenure_servers::{Server, azurite, cosmos, etcd, mariadb, postgres, redis, s3
 
 use crate::shell::{self, command};
 
-/// Starts the server, prints where it is, and stops it at the end of standard input.
+/// Starts the server and prints its URL. Stops it after one line of input, or the end of input.
 pub(crate) fn wait(name: &str) -> Result<()> {
     let (_server, url) = start(name)?;
     println!("TENURE_STORE={url}");
-    eprintln!("Enter stops it.");
+    eprintln!("Press Enter to stop the server.");
     io::stdin().read_line(&mut String::new())?;
     Ok(())
 }
@@ -22,7 +22,7 @@ pub(crate) fn run(name: &str, program: &str, args: &[&str]) -> Result<()> {
     shell::run(command(program).args(args).env("TENURE_STORE", url))
 }
 
-/// The server, and its URL as `tenure --store` takes it.
+/// Starts a server, and returns it with its URL for `tenure --store`.
 pub(crate) fn start(name: &str) -> Result<(Server, String)> {
     let (server, scheme) = match name {
         "redis" => (redis::start(&[])?, "redis"),

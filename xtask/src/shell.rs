@@ -1,4 +1,4 @@
-//! Running other programs, and saying which.
+//! Builds and runs commands, and prints each one before it runs.
 
 use std::{
     collections::BTreeMap,
@@ -16,18 +16,18 @@ use std::{
 use anyhow::{Context as _, Result, bail};
 use serde::{Deserialize, de::IgnoredAny};
 
-/// The root of the workspace.
+/// Returns the root of the workspace.
 pub(crate) fn root() -> &'static Path {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     here.parent().unwrap_or(here)
 }
 
-/// The folder that everything is built into.
+/// Returns Cargo's target folder.
 pub(crate) fn target() -> PathBuf {
     root().join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
-/// The folder that `cargo xtask setup` installs into.
+/// Returns the folder that `cargo xtask setup` installs into.
 pub(crate) fn tools() -> PathBuf {
     target().join("tools")
 }
@@ -38,7 +38,7 @@ pub(crate) fn source_files() -> Result<Vec<String>> {
     Ok(output(command("git").args(list))?.split_terminator('\0').map(String::from).collect())
 }
 
-/// A command that runs in the root of the workspace.
+/// Returns a command that runs in the root of the workspace.
 pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.current_dir(root());
@@ -61,7 +61,7 @@ pub(crate) fn under(program: &str, args: &[&str], inner: &Command) -> Command {
     outer
 }
 
-/// The cargo that runs us.
+/// Returns a command for the same `cargo` that runs xtask.
 pub(crate) fn cargo<'a>(args: impl IntoIterator<Item = &'a str>) -> Command {
     let mut command = command(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     forget_own_package(&mut command);
@@ -69,19 +69,19 @@ pub(crate) fn cargo<'a>(args: impl IntoIterator<Item = &'a str>) -> Command {
     command
 }
 
-/// Removes the variables that `cargo run` sets for xtask. The build script of `ring` watches them, so
-/// each change between `cargo xtask` and plain `cargo` would compile every store again.
+/// Removes the variables that `cargo run` sets for xtask. The build script of `ring` watches them,
+/// so each change between `cargo xtask` and plain `cargo` would compile every store again.
 pub(crate) fn forget_own_package(command: &mut Command) {
     for (name, _) in env::vars_os() {
-        if ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|it| name.to_string_lossy().starts_with(it))
-        {
-            command.env_remove(name);
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            command.env_remove(&name);
         }
     }
 }
 
-/// `cargo test` for these packages. A test binary that hangs is stopped, with the servers that it
-/// started, and the others still run.
+/// Returns `cargo test` for these packages. On Linux, a test binary that hangs is killed together
+/// with the servers that it started, and the other binaries still run.
 pub(crate) fn cargo_test(packages: &[impl AsRef<OsStr>]) -> Command {
     let mut test = cargo(["test", "--no-fail-fast", "--locked", "--config"]);
     test.arg("target.'cfg(target_os = \"linux\")'.runner = ['timeout', '--kill-after=9', '900']");
@@ -89,8 +89,8 @@ pub(crate) fn cargo_test(packages: &[impl AsRef<OsStr>]) -> Command {
     test
 }
 
-/// Every crate, with every feature except `defmt`, whose symbol names a shared library cannot export.
-/// The lints and the cross builds cover that feature.
+/// Every crate, with every feature except `defmt`, whose symbol names a shared library cannot
+/// export. The lints and the cross builds cover that feature.
 pub(crate) static WORKSPACE: LazyLock<Vec<String>> = LazyLock::new(|| {
     let mut features = workspace_features().expect("cannot list the workspace's features");
     features.retain(|feature| !feature.ends_with("/defmt"));
@@ -116,7 +116,7 @@ fn workspace_features() -> Result<Vec<String>> {
     Ok(features.collect())
 }
 
-/// The environment variable that does what [`share_one_build`] does.
+/// An environment variable with the same effect as [`share_one_build`].
 pub(crate) const SHARED_BUILD: &str = "TENURE_SHARED_BUILD";
 
 /// The value of [`SHARED_BUILD`] in a job of the CI tier, which has built everything in advance.
@@ -148,7 +148,7 @@ pub(crate) fn selection(own: &[String]) -> Vec<String> {
     if is_build_shared() { WORKSPACE.clone() } else { own.into() }
 }
 
-/// Builds these programs of ours into `target/debug`.
+/// Builds these programs of the workspace into `target/debug`.
 pub(crate) fn build(programs: &[&str]) -> Result<()> {
     let package = |program: &&str| match *program {
         "tenure" => "--package=tenure-cli".to_owned(),
@@ -159,6 +159,7 @@ pub(crate) fn build(programs: &[&str]) -> Result<()> {
         // It runs the command on SQL Server too.
         own.push("--all-features".into());
     }
+
     let mut build = cargo(["build", "--quiet", "--locked"]);
     build.args(selection(&own));
     if is_build_shared() {
@@ -168,13 +169,14 @@ pub(crate) fn build(programs: &[&str]) -> Result<()> {
     run_build(build.args(programs.iter().flat_map(|program| ["--bin", program])))
 }
 
-/// Whether a probe succeeds, in silence. A program that is not there does not.
+/// Runs a command silently, and returns whether it succeeded. A missing program counts as a
+/// failure.
 pub(crate) fn succeeds(command: &mut Command) -> bool {
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.status().is_ok_and(|status| status.success())
 }
 
-/// Prints the command and runs it; anything but success is an error.
+/// Prints the command and runs it. Fails unless it exits with 0.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
     announce(command);
     let status = command.status().with_context(|| cannot_start(command))?;
@@ -190,8 +192,9 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-/// Runs the command, shows its standard output line by line as it comes, and hands each line on.
-pub(crate) fn follow(command: &mut Command, mut line: impl FnMut(&str)) -> Result<ExitStatus> {
+/// Runs the command. Prints each line of its standard output as it arrives, and passes the line to
+/// `on_line`.
+pub(crate) fn follow(command: &mut Command, mut on_line: impl FnMut(&str)) -> Result<ExitStatus> {
     announce(command);
     let mut child =
         command.stdout(Stdio::piped()).spawn().with_context(|| cannot_start(command))?;
@@ -199,13 +202,13 @@ pub(crate) fn follow(command: &mut Command, mut line: impl FnMut(&str)) -> Resul
         for text in BufReader::new(stdout).lines() {
             let text = text?;
             println!("{text}");
-            line(&text);
+            on_line(&text);
         }
     }
     Ok(child.wait()?)
 }
 
-/// The error of a command that ran and failed.
+/// Converts a command's unsuccessful exit status to an error.
 pub(crate) fn success(command: &Command, status: ExitStatus) -> Result<()> {
     if !status.success() {
         bail!("{} ended with {status}", name(command));
@@ -213,6 +216,7 @@ pub(crate) fn success(command: &Command, status: ExitStatus) -> Result<()> {
     Ok(())
 }
 
+/// Prints the command with its environment variables, as a shell would show it.
 fn announce(command: &Command) {
     let variables = command.get_envs().filter_map(|(key, value)| {
         value.map(|value| format!("{}='{}' ", key.display(), value.display()))

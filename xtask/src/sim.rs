@@ -1,4 +1,4 @@
-//! The simulator.
+//! Builds and runs the simulators.
 
 use std::path::PathBuf;
 
@@ -9,19 +9,19 @@ use crate::{
     shell::{build, command, run, target},
 };
 
-/// Passes the arguments on to it.
+/// Runs the main simulator with these arguments.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     build(&["tenure-sim"])?;
     run(command(target().join("debug/tenure-sim")).args(args))
 }
 
-/// Runs that many seeds; every invariant must hold in each.
+/// Simulates `seeds` seeds. Every invariant must hold in each.
 pub(crate) fn step(report: &mut Report, seeds: u32) {
-    report
-        .step(&format!("simulation: {seeds} seeds"), || run_with(&["--seeds", &seeds.to_string()]));
+    let name = format!("simulation: {seeds} seeds");
+    report.step(&name, || run_with(&["--seeds", &seeds.to_string()]));
 }
 
-/// Runs that many seeds of the simulations of periods, time limits, hand-overs and drivers.
+/// Runs `seeds` seeds of the simulations of periods, time limits, transfers and drivers.
 pub(crate) fn rule_steps(report: &mut Report, seeds: u32) {
     for flag in ["--periods", "--time-limits", "--hand-over", "--drivers"] {
         let name = format!("simulation: {flag}, {seeds} seeds");
@@ -29,7 +29,7 @@ pub(crate) fn rule_steps(report: &mut Report, seeds: u32) {
     }
 }
 
-/// Passes the arguments on to the simulator of shared locks, semaphores and multi-locks.
+/// Runs the simulator of shared locks, semaphores and multi-locks with these arguments.
 pub(crate) fn sharing_with(args: &[&str]) -> Result<()> {
     run(command(build_sharing()?).args(args))
 }

@@ -77,8 +77,8 @@ pub(crate) fn quick(strict: bool) -> Result<()> {
     outcome
 }
 
-/// The documentation's examples lock in a fixed folder below `temporary`. In `/tmp`, it could belong
-/// to another user.
+/// Adds the quick tests. The documentation's examples lock in a fixed folder below `temporary`,
+/// because one in `/tmp` could belong to another user.
 fn quick_steps(report: &mut Report, temporary: &Path) {
     if cfg!(unix) {
         readme::steps(report);
@@ -167,8 +167,9 @@ const LONG: [(&str, Steps); 30] = [
         protocol(report, length);
     }),
     ("servers", |report, _| {
-        let others = CURRENT_SERVERS.iter().filter(|server| server.name != setup::MYSQL.name);
-        others.for_each(|server| behaviour::on_current_server(report, server));
+        for server in CURRENT_SERVERS.iter().filter(|server| server.name != setup::MYSQL.name) {
+            behaviour::on_current_server(report, server);
+        }
         command_tests(report, "proxies::", "tests: the command behind Pgpool-II and etcd's proxy");
     }),
     ("embedded", |report, _| embedded(report)),
@@ -213,14 +214,20 @@ pub(crate) fn long(names: &[&str]) -> Result<()> {
     };
     let names = if names.is_empty() { &all } else { names };
     let parts = names.iter().map(steps).collect::<Result<Vec<_>>>()?;
+
     let setups: Vec<_> = names.iter().copied().filter_map(setup_for).collect();
     if setups.contains(&"long") {
         setup::require("long")?;
     } else {
         setups.into_iter().try_for_each(setup::require)?;
     }
+
     shell::share_one_build();
-    report::of(|report| parts.iter().for_each(|steps| steps(report, NORMAL)))
+    report::of(|report| {
+        for steps in parts {
+            steps(report, NORMAL);
+        }
+    })
 }
 
 /// Returns the part of `cargo xtask setup` that a part of the long suite needs.
@@ -239,7 +246,9 @@ pub(crate) fn soak() -> Result<()> {
     setup::require("soak")?;
     shell::share_one_build();
     report::of(|report| {
-        LONG.iter().for_each(|(_, steps)| steps(report, SOAK));
+        for (_, steps) in LONG {
+            steps(report, SOAK);
+        }
         check::dependencies(report);
         fuzz::steps(report, fuzz::SOAK_SECONDS);
         bench::steps(report);

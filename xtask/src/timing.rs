@@ -1,11 +1,11 @@
-//! The Rust tests that put a tight upper bound on real time, because that bound is the kill-switch's
-//! promise. Each runs while nothing else does, and is never repeated.
+//! The Rust tests that put a tight upper bound on real time, because that bound is the
+//! kill-switch's promise. Each runs while nothing else does, and is never repeated.
 
-/// Those of `cli/tests`.
+/// The timing tests in `cli/tests`.
 pub(crate) const WITHOUT_SERVERS: [&str; 1] =
     ["ending::a_killed_holders_command_is_gone_before_the_next_holder_starts"];
 
-/// Those of `tests/system/cli`.
+/// The timing tests in `tests/system/cli`.
 pub(crate) const WITH_SERVERS: [&str; 6] = [
     "redis::a_silent_server_ends_the_command_by_the_deadline",
     "redis::a_silent_server_ends_a_process_group_by_the_deadline",
@@ -15,7 +15,7 @@ pub(crate) const WITH_SERVERS: [&str; 6] = [
     "redis::a_stopped_watchdogs_process_group_is_killed_by_the_deadline",
 ];
 
-/// Returns those of a package's test target.
+/// Returns the timing tests in a package's test target.
 pub(crate) fn tests_of(package: &str, target: &str) -> &'static [&'static str] {
     match (package, target) {
         ("tenure-cli", "integration") => &WITHOUT_SERVERS,

@@ -1,4 +1,4 @@
-//! The npm package: built, packed, and tested as its users get it.
+//! Builds the npm package, and tests it as installed from its tarball.
 
 use std::{
     fs,
@@ -19,13 +19,13 @@ use crate::{
     shell::{self, command, root, run, target},
 };
 
-/// The modules. Each has the feature of its name, except for `tenure`, which has `full`.
+/// The WebAssembly modules. Each is built with the feature of its name, but `tenure` with `full`.
 const MODULES: [&str; 14] = [
     "tenure", "lease", "admin", "azure", "election", "etcd", "postgres", "readers", "records",
     "redis", "redlock", "server", "testing", "ticket",
 ];
 
-/// What the compiler uses of WebAssembly beyond its first version.
+/// The WebAssembly extensions that the compiler uses, which `wasm-opt` must be told about.
 const FEATURES: [&str; 6] = [
     "--enable-bulk-memory",
     "--enable-multivalue",
@@ -43,14 +43,15 @@ const RUSTFLAGS: [&str; 3] = [
     "-Ctarget-feature=-reference-types",
 ];
 
-/// The passes of `wasm-opt`. Inlining and reordering functions would make the module compress worse.
+/// The passes of `wasm-opt`. Inlining and reordering functions would make the module compress
+/// worse.
 const SHRINK: &str =
     "--one-caller-inline-max-function-size 0 --low-memory-unused --flatten --rereloop -Oz -Oz";
 
 /// wasm-bindgen needs the names of functions, so that `tenure` and `lease` can share their glue.
 const KEEP_NAMES: &str = r#"profile.wasm.strip = "debuginfo""#;
 
-/// Where `npm pack` leaves it, in the target folder.
+/// The output of `npm pack`, relative to the target folder.
 pub(crate) const TARBALL: &str = concat!("wasm/tenure-", env!("CARGO_PKG_VERSION"), ".tgz");
 
 /// The recorded traces of `tests/vectors`, for the tests to replay.
@@ -67,7 +68,7 @@ pub(crate) fn pack() -> Result<()> {
     Ok(())
 }
 
-/// Builds the page, and opens each preset as a reader does.
+/// Builds the demonstration page, and tests each of its presets.
 pub(crate) fn site() -> Result<()> {
     package()?;
     page()?;
@@ -86,7 +87,9 @@ pub(crate) fn build(report: &mut Report) {
 
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
     let job = Job::with_servers("tests: wasm", || {
-        let (etcd, redis, mut tests) = (etcd::start(&[])?, redis::start(&[])?, node_tests());
+        let etcd = etcd::start(&[])?;
+        let redis = redis::start(&[])?;
+        let mut tests = node_tests();
         tests.env("TENURE_ETCD", etcd.port().to_string());
         tests.env("TENURE_REDIS", redis.port().to_string());
         tests.env("TENURE_PROGRAM", target().join("debug/tenure"));
@@ -113,8 +116,9 @@ pub(crate) fn firefox_steps(report: &mut Report) {
 pub(crate) fn program(script: &Path) -> Result<Command> {
     package()?;
     // Node resolves imports from the script's folder.
-    let (mut node, copy) = (command("node"), folder().join("tests/node_modules/.program.mjs"));
+    let copy = folder().join("tests/node_modules/.program.mjs");
     fs::copy(script, &copy)?;
+    let mut node = command("node");
     node.arg(copy);
     Ok(node)
 }
@@ -130,7 +134,7 @@ pub(crate) fn record(release: &Path) -> Result<()> {
     node("record-exchange.mjs", "endpoint.jsonl")
 }
 
-/// Runs the tests of the installed package that are named, or all.
+/// Returns the command that tests the installed package. Any added arguments select test files.
 pub(crate) fn node_tests() -> Command {
     let mut tests = command("node");
     tests.current_dir(folder().join("tests")).args(["--expose-gc", "--test"]);
@@ -222,7 +226,8 @@ fn compile_module(name: &str) -> Result<()> {
     Ok(())
 }
 
-/// Generates the glue of a compiled module in `wasm/NAME/`, and shrinks the module to `wasm/NAME.wasm`.
+/// Generates the glue of a compiled module in `wasm/NAME/`, and shrinks the module to
+/// `wasm/NAME.wasm`.
 fn bind(name: &str) -> Result<()> {
     let glue = target().join("wasm").join(name);
     let mut bindgen = command(target().join("bindgen/debug/tenure-bindgen"));

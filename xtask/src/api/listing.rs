@@ -18,6 +18,7 @@ const AUTO_TRAITS: [&str; 3] = ["Send", "Sync", "Unpin"];
 /// The JSON of each of our crates, by name.
 pub(super) type Crates = BTreeMap<String, Value>;
 
+/// Returns one line for each public item of the crate in `json`.
 pub(super) fn of<'j>(json: &'j Value, crates: &'j Crates) -> BTreeSet<String> {
     let mut listing = Listing { json, crates, lines: BTreeSet::new() };
     let root = listing.get(&json["root"]);
@@ -36,6 +37,7 @@ impl<'j> Listing<'j> {
         &self.json["index"][id.to_string()]
     }
 
+    /// Lists the items with these IDs, and follows any that are re-exports.
     fn members(&mut self, ids: &Value, prefix: &str) {
         for id in elements(ids) {
             let item = self.get(id);
@@ -44,7 +46,8 @@ impl<'j> Listing<'j> {
                 self.item(item, &format!("{prefix}{}", text(&item["name"])));
                 continue;
             }
-            let (name, item) = (text(&import["name"]), self.get(&import["id"]));
+            let name = text(&import["name"]);
+            let item = self.get(&import["id"]);
             if import["is_glob"] == true {
                 self.members(&item["inner"]["module"]["items"], prefix);
                 self.glob_of_crate(text(&import["source"]), prefix);
@@ -129,6 +132,8 @@ impl<'j> Listing<'j> {
         }
     }
 
+    /// Adds one line with the names of all `ids` that `keep` accepts, so that adding one changes
+    /// it.
     fn whole(&mut self, name: &str, label: &str, ids: &Value, keep: impl Fn(&Value) -> bool) {
         let items = elements(ids).map(|id| self.get(id)).filter(|item| keep(item));
         let names: Vec<_> = items.map(|item| text(&item["name"])).collect();

@@ -1,4 +1,4 @@
-//! How long `tenure run NAME -- true` takes, beside flock(1).
+//! Compares the run time of `tenure run NAME -- true` with that of flock(1).
 
 use std::{ffi::OsStr, fmt::Write as _, process::Stdio};
 
@@ -10,13 +10,15 @@ use crate::{
     shell::{cargo, command, run, success, target},
 };
 
-/// Odd, so that there is a median.
+/// The number of runs of each command. It is odd, so that there is a median.
 const RUNS: usize = 501;
 
 pub(super) fn compare(figures: &mut String) -> Result<()> {
     run(&mut cargo(["build", "--release", "--quiet", "--locked", "--package", "tenure-cli"]))?;
     let (_redis, url) = servers::start("redis")?;
-    let (tenure, folder) = (target().join("release/tenure"), tempfile::tempdir()?);
+    let tenure = target().join("release/tenure");
+    let folder = tempfile::tempdir()?;
+
     let prepare = |program: &OsStr, arguments: &[&str], store: &str| {
         let mut command = command(program);
         command.args(arguments).current_dir(&folder).stdin(Stdio::null()).stdout(Stdio::null());
@@ -25,7 +27,8 @@ pub(super) fn compare(figures: &mut String) -> Result<()> {
         command.env_remove("LD_LIBRARY_PATH");
         command
     };
-    let (tenure, job) = (tenure.as_os_str(), ["run", "job", "--", "true"]);
+    let tenure = tenure.as_os_str();
+    let job = ["run", "job", "--", "true"];
     let mut commands = [
         ("`flock FILE true`", prepare("flock".as_ref(), &["file", "true"], "")),
         ("`tenure run NAME -- true`, Redis", prepare(tenure, &job, &url)),

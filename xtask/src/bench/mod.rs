@@ -20,7 +20,8 @@ use crate::{
 /// A benchmark appends its figures, as Markdown, to the string.
 type Benchmark = fn(&mut String) -> Result<()>;
 
-/// Each name marks the place of its figures on the page. The list has the servers that it uses.
+/// Each benchmark's name, which marks its figures on the page, the servers that it uses, and its
+/// code.
 const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("pairs", &["redis"], |figures| on_server("redis", "tenure-bench", figures)),
     ("names", &["redis"], |figures| on_server("redis", "names", figures)),
@@ -60,18 +61,25 @@ pub(crate) fn run_with(names: &[&str]) -> Result<()> {
     let all: Vec<_> = BENCHMARKS.iter().map(|(name, ..)| *name).collect();
     ensure!(names.iter().all(|name| all.contains(name)), "the benchmarks are {}", all.join(", "));
     let chosen = BENCHMARKS.iter().filter(|(name, ..)| names.contains(name));
-    report::of(|report| chosen.for_each(|benchmark| step(report, *benchmark)))
+    report::of(|report| {
+        for benchmark in chosen {
+            step(report, *benchmark);
+        }
+    })
 }
 
 /// Runs every benchmark.
 pub(crate) fn steps(report: &mut Report) {
-    BENCHMARKS.iter().for_each(|benchmark| step(report, *benchmark));
+    for benchmark in BENCHMARKS {
+        step(report, *benchmark);
+    }
     report.step("bench: instructions for one renewal", renewal);
 }
 
 fn step(report: &mut Report, (name, servers, benchmark): (&str, &[&str], Benchmark)) {
     report.step(&format!("bench: {name}"), || {
-        let (mut figures, origin) = (String::new(), origin::line(servers)?);
+        let origin = origin::line(servers)?;
+        let mut figures = String::new();
         let outcome = benchmark(&mut figures);
         if !figures.is_empty() {
             page::write(name, &format!("{}\n\n{origin}", figures.trim_end()))?;
@@ -104,14 +112,14 @@ fn on_server(server: &str, name: &str, printed: &mut String) -> Result<()> {
     record(program(name).env("TENURE_STORE", url), printed)
 }
 
-/// The npm package and two other libraries, in one process and on one Redis.
+/// Compares the npm package with two other libraries, in one process and on one Redis.
 fn in_node(printed: &mut String) -> Result<()> {
     wasm::package()?;
     let (_redis, url) = servers::start("redis")?;
     record(command("node").arg(root().join("bindings-wasm/tests/bench.mjs")).arg(url), printed)
 }
 
-/// A fenced transaction beside a plain one, on several clients.
+/// Compares a fenced transaction with a plain one, on several database clients.
 fn fenced(printed: &mut String) -> Result<()> {
     wasm::package()?;
     let (_postgres, url) = servers::start("postgres")?;
@@ -119,19 +127,19 @@ fn fenced(printed: &mut String) -> Result<()> {
     record(command("node").arg(script).arg(url), printed)
 }
 
-/// What a bundler emits for the npm package's examples and entry points.
+/// Measures the bundles of the npm package's examples and entry points.
 fn downloads(printed: &mut String) -> Result<()> {
     wasm::package()?;
     record(command("node").arg(root().join("bindings-wasm/tests/downloads.mjs")), printed)
 }
 
-/// The queue in a Durable Object beside waiters that race, in workerd.
+/// Compares the queue in a Durable Object with waiters that race, in workerd.
 fn durable_object(printed: &mut String) -> Result<()> {
     wasm::package()?;
     record(command("node").arg(root().join("bindings-wasm/tests/bench-object.mjs")), printed)
 }
 
-/// The wheel and two other libraries, on one Redis.
+/// Compares the Python package with two other libraries, on one Redis.
 fn in_python(printed: &mut String) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut bench = python::benchmark(folder.path())?;
@@ -139,7 +147,7 @@ fn in_python(printed: &mut String) -> Result<()> {
     record(bench.arg(url), printed)
 }
 
-/// One lock goes round in Redis's fair queue, and as a PostgreSQL advisory lock.
+/// Measures hand-offs in Redis's fair queue and with a PostgreSQL advisory lock.
 fn hand_offs(printed: &mut String) -> Result<()> {
     let (_redis, redis) = servers::start("redis")?;
     let (_postgres, postgres) = servers::start("postgres")?;
@@ -147,7 +155,7 @@ fn hand_offs(printed: &mut String) -> Result<()> {
     record(bench.args([format!("fair-queue={redis}"), format!("advisory={postgres}")]), printed)
 }
 
-/// One lock goes round on each server.
+/// Measures hand-offs on each server, and compares them with other libraries.
 fn contended(printed: &mut String) -> Result<()> {
     let mut bench = program("contended");
     bench.env("TENURE_PYTHON", setup::python()?);
@@ -162,7 +170,7 @@ fn contended(printed: &mut String) -> Result<()> {
     record(&mut bench, printed)
 }
 
-/// Processes at unequal distances share one lock, without and with reservations.
+/// Measures how processes with unequal latencies share a lock, without and with reservations.
 fn shares(printed: &mut String) -> Result<()> {
     printed.push_str("| | processes | racing: turns | longest wait ");
     printed.push_str("| reserving: turns | longest wait | of the racing rate |\n");
@@ -185,7 +193,7 @@ fn on_redis_and_postgres(binary: &str, printed: &mut String) -> Result<()> {
     Ok(())
 }
 
-/// Semaphores and reader-writer locks, beside redis-semaphore and Curator.
+/// Compares semaphores and reader-writer locks with redis-semaphore and Curator.
 fn sharing(printed: &mut String) -> Result<()> {
     setup::require("ci")?;
     let (redis, _) = servers::start("redis")?;
@@ -195,7 +203,7 @@ fn sharing(printed: &mut String) -> Result<()> {
     record(bench.env("NODE_PATH", root().join("bindings-wasm/node_modules")), printed)
 }
 
-/// Many tasks of one process at a lock or a semaphore, beside redis-semaphore.
+/// Measures many tasks of one process on a lock or a semaphore, and compares with redis-semaphore.
 fn crowd(printed: &mut String) -> Result<()> {
     setup::require("ci")?;
     let (redis, _) = servers::start("redis")?;
@@ -204,12 +212,12 @@ fn crowd(printed: &mut String) -> Result<()> {
     record(bench.env("NODE_PATH", root().join("bindings-wasm/node_modules")), printed)
 }
 
-/// The callers that are served under overload, in virtual time.
+/// Counts the callers that are served under overload, in virtual time.
 fn served(printed: &mut String) -> Result<()> {
     record(command(sim::build_sharing()?).arg("--overload"), printed)
 }
 
-/// Many waiters on each server that has a queue, with a CPU limit.
+/// Measures many waiters on each server that has a queue, while the server's CPU is limited.
 fn throttled(printed: &mut String) -> Result<()> {
     printed.push_str("| server | CPU limit | grants in 80 s | time for 50 | time for all 500 |\n");
     printed.push_str("|---|---|---|---|---|\n");
@@ -225,13 +233,14 @@ fn throttled(printed: &mut String) -> Result<()> {
     Ok(())
 }
 
-/// Keeps the figures also if the benchmark then fails.
+/// Runs a benchmark, and appends its output to `printed` even if it then fails.
 fn record(bench: &mut Command, printed: &mut String) -> Result<()> {
     let status = follow(bench, |line| printed.extend([line, "\n"]))?;
     success(bench, status)
 }
 
-/// Two runs that differ only in the number of renewals; start-up and exit cancel out.
+/// Counts the instructions of one renewal. It subtracts two runs that differ only in the number of
+/// renewals, so that start-up and exit cancel out.
 fn renewal() -> Result<()> {
     const RENEWALS: u64 = 100_000;
     let example = ["build", "--release", "--quiet", "--locked", "--package", "tenure-core"];

@@ -1,4 +1,4 @@
-//! The core cases of the behaviour suite, through C and the client libraries that C programs have.
+//! Runs the behaviour suite's core cases through the sans-IO C library and each store's C client.
 
 use std::path::{Path, PathBuf};
 
@@ -19,15 +19,17 @@ pub(super) fn on_every_store() -> Result<Vec<Test>> {
             run_cases(&program, servers.iter().map(|server| server.port().to_string()))
         })
     };
-    let hiredis = |defined| built("hiredis", &["hiredis"], defined);
+    let hiredis = |defines| compile_cases("hiredis", &["hiredis"], defines);
     let queue = ["-DSTORE_WAITING=TENURE_WAITING_QUEUE", "-DSTORE_QUANTUM=1000000"];
-    let libpq = built("libpq", &["libpq"], &[])?;
+    let libpq = compile_cases("libpq", &["libpq"], &[])?;
     Ok(vec![
         on("Redis", hiredis(&[])?, || Ok(vec![redis::start(&[])?])),
         on("a quorum", hiredis(&["-DNODES=3"])?, || (1..=3).map(quorum_node).collect()),
         on("an election", hiredis(&["-DELECTION"])?, || Ok(vec![redis::start(&[])?])),
-        on("MariaDB", built("mariadb", &["libmariadb"], &[])?, || Ok(vec![mariadb::start(&[])?])),
-        on("etcd", built("etcd", &[], &queue)?, || Ok(vec![etcd::start(&[])?])),
+        on("MariaDB", compile_cases("mariadb", &["libmariadb"], &[])?, || {
+            Ok(vec![mariadb::start(&[])?])
+        }),
+        on("etcd", compile_cases("etcd", &[], &queue)?, || Ok(vec![etcd::start(&[])?])),
         test("the sans-IO cases on PostgreSQL", move || {
             let postgres = Store::start(Address::Libpq)?;
             run_cases(&libpq, [postgres.address()])
@@ -49,16 +51,17 @@ fn run_cases(program: &Path, addresses: impl IntoIterator<Item = String>) -> Res
 /// Starts a server, and marks it as a Rust client does when it forms a quorum.
 fn quorum_node(number: u8) -> Result<Server> {
     let server = redis::start(&[])?;
-    let (node, quorum) = (format!("{number:032x}"), format!("{:032x}", 9));
-    let seat = ["HSET", "__tenure:1:quorum", "node", &node, "quorum", &quorum, "nodes", "3"];
-    redis::cli(&server, &seat)?;
+    let node = format!("{number:032x}");
+    let quorum = format!("{:032x}", 9);
+    let join = ["HSET", "__tenure:1:quorum", "node", &node, "quorum", &quorum, "nodes", "3"];
+    redis::cli(&server, &join)?;
     Ok(server)
 }
 
-/// The cases with one of `bindings-c/tests/stores/`.
-fn built(store: &str, libraries: &[&str], defined: &[&str]) -> Result<PathBuf> {
+/// Compiles the cases with one of the drivers in `bindings-c/tests/stores/`.
+fn compile_cases(store: &str, libraries: &[&str], defines: &[&str]) -> Result<PathBuf> {
     let libraries = toolchain::pkg_config(&[&["--libs", "tenure"], libraries].concat())?;
     let others = format!("bindings-c/tests/stores/{store}.c {libraries}");
-    let options = [&toolchain::C[..], &toolchain::SANITISED, defined].concat();
+    let options = [&toolchain::C[..], &toolchain::SANITISED, defines].concat();
     toolchain::compiled("gcc", &options, "bindings-c/tests/behaviour.c", &others)
 }

@@ -27,7 +27,8 @@ const PROCESS: &str = "bindings-c/client/tests/process.c";
 /// ZooKeeper's default limit is below the longest grace period of the cases.
 const LONG_SESSIONS: &str = "maxSessionTimeout=60000";
 
-/// Returns the shared library's tests. The sanitisers see the C code, and the library's heap and leaks.
+/// Returns the shared library's tests. The sanitisers see the C code, and the library's heap and
+/// leaks.
 pub(super) fn shared() -> Result<Vec<Test>> {
     let libraries = pkg_config(&["--libs", "tenure", "tenure-client"])?;
     let sanitised = [&C[..], &SANITISED].concat();
@@ -40,6 +41,7 @@ pub(super) fn shared() -> Result<Vec<Test>> {
     let admin = compiled("gcc", &sanitised, ADMIN, &libraries)?;
     let cpp = [&CPP[..], &SANITISED, &["-std=c++20"]].concat();
     let wrapper = compiled("g++", &cpp, WRAPPER, &libraries)?;
+
     let mut tests = without_a_server(&behaviour, &hostile, &completions);
     for (name, program) in [("completions", completions.clone()), ("administration", admin.clone())]
     {
@@ -57,7 +59,7 @@ pub(super) fn shared() -> Result<Vec<Test>> {
     }
     tests.push(test("the example of a scheduled job", move || runs_once_a_day(&daily)));
     tests.extend(["redis", "postgres", "etcd"].map(|server| on_server(&behaviour, server, "")));
-    tests.push(test("signals, fork and exit", move || as_a_guest(&process)));
+    tests.push(test("signals, fork and exit", move || run_process_tests(&process)));
     tests.push(test("the client exports only its header", exports_only_its_header));
     Ok(tests)
 }
@@ -67,7 +69,7 @@ pub(super) fn linked_statically() -> Result<()> {
         let program = compiled("gcc", &C, PROCESS, &pkg_config_static(&order)?)?;
         let needed = output(command("readelf").arg("--dynamic").arg(&program))?;
         ensure!(!needed.contains("[libtenure"), "not linked statically: {needed}");
-        as_a_guest(&program)?;
+        run_process_tests(&program)?;
     }
     Ok(())
 }
@@ -89,7 +91,7 @@ pub(super) fn on_more_stores() -> Result<()> {
     parallel::all(tests.into_iter().chain([sasl]))
 }
 
-/// The client library finds the mechanism in a list that the linker collects.
+/// Tests SASL, because ZooKeeper's client finds the mechanism in a list that the linker collects.
 fn with_sasl(behaviour: &Path) -> Result<()> {
     let provider = "authProvider.sasl=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
     let users = "Server { org.apache.zookeeper.server.auth.DigestLoginModule required \
@@ -112,14 +114,17 @@ pub(super) fn without_a_server(behaviour: &Path, hostile: &Path, completions: &P
     ]
 }
 
-/// Any other symbol could collide with one of the host's.
+/// Checks that the library exports only the header's functions. Any other symbol could collide with
+/// one of the host program's.
 fn exports_only_its_header() -> Result<()> {
-    let (library, header) = (prefix().join("lib/libtenure_client.so"), CLIENT.header());
+    let library = prefix().join("lib/libtenure_client.so");
+    let header = CLIENT.header();
     let dynamic = output(command("readelf").arg("--dynamic").arg(&library))?;
     ensure!(
         dynamic.contains(&Format::Elf.versioned_name(&CLIENT)?) && dynamic.contains("NODELETE"),
         "{dynamic}"
     );
+
     let header = std::fs::read_to_string(header)?;
     let symbols = output(command("nm").args(["-D", "--defined-only", "-j"]).arg(&library))?;
     // The linker marks the ends of some sections.
@@ -131,7 +136,8 @@ fn exports_only_its_header() -> Result<()> {
     Ok(())
 }
 
-/// `variant` is a suffix of the URL's scheme, or its query.
+/// Returns the test of the core cases on a server. `variant` is a suffix for the URL's scheme, such
+/// as `+advisory`, or a query.
 fn on_server(behaviour: &Path, server: &'static str, variant: &'static str) -> Test {
     let behaviour = behaviour.to_owned();
     test(format!("the core cases on {server}{variant}"), move || {
@@ -154,13 +160,15 @@ fn on_server(behaviour: &Path, server: &'static str, variant: &'static str) -> T
 fn runs_once_a_day(daily: &Path) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let start = || output(command(daily).arg(folder.path()).arg("backup"));
-    let (first, second) = (start()?, start()?);
+    let first = start()?;
+    let second = start()?;
     // The second start prints nothing, or another period if midnight has passed in between.
     ensure!(first.starts_with("backup for") && first != second, "{first:?}, then {second:?}");
     Ok(())
 }
 
-fn as_a_guest(process: &Path) -> Result<()> {
+/// Runs the program that checks that the library leaves its host's signals, forks and exit alone.
+fn run_process_tests(process: &Path) -> Result<()> {
     let server = redis::start(&["--requirepass", "secret"])?;
     let url = |password| format!("redis://:{password}@127.0.0.1:{}", server.port());
     run_program(process, &[&url("secret"), &url("hunter2")])

@@ -1,4 +1,5 @@
-//! The example drivers beside `tenure run`, with a login, a database, a prefix and clock tokens.
+//! Tests that the example drivers and `tenure run` exclude each other, with a login, a database, a
+//! prefix and clock tokens.
 
 use std::{
     fs,
@@ -20,10 +21,16 @@ use crate::{
     shell::{self, command, root, target},
 };
 
+/// The exit code of `tenure run -n` if the lock is held.
+const EXIT_BUSY: i32 = 75;
+
 pub(super) fn beside_the_command() -> Result<[Test; 2]> {
-    let options = (r#""", 0, "", 0, 0, "", 0, 0"#, r#""app", 3, "secret", 6, 2, "shop:", 5, 1"#);
-    let source = edited("driver.c", &[options])?;
-    let (flags, library) = ([&C[..], &SANITISED].concat(), pkg_config(&["--libs", "tenure"])?);
+    // The arguments for the user, the password, the database, the prefix and clock tokens.
+    let default_options = r#""", 0, "", 0, 0, "", 0, 0"#;
+    let options = r#""app", 3, "secret", 6, 2, "shop:", 5, 1"#;
+    let source = edited("driver.c", &[(default_options, options)])?;
+    let flags = [&C[..], &SANITISED].concat();
+    let library = pkg_config(&["--libs", "tenure"])?;
     let c = command(compiled("gcc", &flags, &source.to_string_lossy(), &library)?);
 
     let options = r#"put(b"app", BUFFER + 100), put(b"secret", BUFFER + 200), put(b"shop:", BUFFER + 300), 2"#;
@@ -36,7 +43,7 @@ pub(super) fn beside_the_command() -> Result<[Test; 2]> {
     }))
 }
 
-/// Returns a copy of an example with each first text replaced by the second.
+/// Copies an example, applies each `(old, new)` replacement, and returns the copy's path.
 fn edited(name: &str, edits: &[(&str, &str)]) -> Result<PathBuf> {
     let copy = folder().join(name);
     if !copy.exists() {
@@ -54,7 +61,8 @@ fn exclude(driver: &Command) -> Result<()> {
     let server = redis::start(&[])?;
     redis::cli(&server, &["ACL", "SETUSER", "app", "on", ">secret", "~shop:*", "&*", "+@all"])?;
     redis::cli(&server, &["ACL", "SETUSER", "default", "-@scripting"])?;
-    let (port, state) = (server.port().to_string(), tempfile::tempdir()?);
+    let port = server.port().to_string();
+    let state = tempfile::tempdir()?;
     let run = |script: &str| {
         let mut run = command(target().join("debug/tenure"));
         run.env("TENURE_STORE", format!("redis://app:secret@127.0.0.1:{port}/2?prefix=shop:"));
@@ -62,6 +70,8 @@ fn exclude(driver: &Command) -> Result<()> {
             .args(["run", "-q", "-n", "--ttl=1h", "job", "-c", script]);
         run.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()
     };
+
+    // The command holds the lock, and the driver waits for it.
     let mut holder = run("echo held; cat")?;
     ensure!(lines(&mut holder)?.next().is_some(), "the command got no lock");
     redis::cli(&server, &["CONFIG", "RESETSTAT"])?;
@@ -75,13 +85,16 @@ fn exclude(driver: &Command) -> Result<()> {
         Ok(redis::cli(&server, &["INFO", "commandstats"])?.contains("cmdstat_pttl"))
     })?;
     ensure!(redis::cli(&server, &["-n", "2", "GET", "shop:__tenure:1:token"])? == "1");
+
+    // `wait` closes the command's input, which ends its job. The driver then gets the lock.
     ensure!(holder.wait()?.success(), "the command lost its lock");
     let mut output = lines(&mut driver)?;
     let first = output.next().context("the driver got no lock")?;
     let token: u64 = first.trim_start_matches("step job ").parse()?;
     ensure!(token > 10_u64.pow(15), "{token} is not a clock token");
-    ensure!(run("true")?.wait()?.code() == Some(75), "the command ran beside the driver");
+    ensure!(run("true")?.wait()?.code() == Some(EXIT_BUSY), "the command ran beside the driver");
 
+    // The driver must stop when its lock disappears.
     redis::cli(&server, &["FLUSHALL"])?;
     ensure!(output.last() == Some(format!("stop job {token}")), "the driver did not stop");
     ensure!(driver.wait()?.code() == Some(1), "the driver did not fail after its loss");

@@ -8,14 +8,15 @@ use tenure_servers::{redis, url};
 use super::toolchain::{folder, prefix};
 use crate::shell::{command, output, run};
 
-/// Every target. The tests' own installation lacks the last.
+/// The CMake targets. The installation that CI tests lacks the last one.
 pub(super) const TARGETS: [&str; 4] =
     ["tenure", "tenure_static", "tenure_client", "tenure_client_static"];
 
 /// Links an example to each of `targets` in a copy of the prefix, and runs it.
 pub(super) fn takes_a_lock(targets: &[&str]) -> Result<()> {
-    let place = tempfile::tempdir_in(folder())?;
-    let (moved, build) = (place.path().join("moved prefix"), place.path().join("build"));
+    let temporary = tempfile::tempdir_in(folder())?;
+    let moved = temporary.path().join("moved prefix");
+    let build = temporary.path().join("build");
     run(command("cp").args(["--archive", "--link"]).arg(prefix()).arg(&moved))?;
     let mut cmake = command("cmake");
     cmake.args(["-S", "bindings-c/tests/find-package", "-B"]).arg(&build);

@@ -21,9 +21,11 @@ impl Format {
         }
     }
 
-    /// A program asks the loader for the library by this name, and so for the ABI it was built for.
+    /// Returns the file name with the ABI version. A program asks the loader for this name, and so
+    /// gets the ABI that it was built for.
     pub(crate) fn versioned_name(self, library: &Library) -> Result<String> {
-        let (name, abi) = (library.name, library.number("ABI_VERSION")?);
+        let name = library.name;
+        let abi = library.number("ABI_VERSION")?;
         Ok(match self {
             Self::Elf => format!("lib{name}.so.{abi}"),
             Self::MachO => format!("lib{name}.{abi}.dylib"),

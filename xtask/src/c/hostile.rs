@@ -1,4 +1,4 @@
-//! Calls at random, valid and hostile, with the library and the caller under ASAN.
+//! Makes random valid and invalid calls to the C library, with both sides built with ASan.
 
 use std::{env::consts::ARCH, path::PathBuf, process::Command};
 
@@ -11,13 +11,13 @@ use super::{
 };
 use crate::shell::{command, root, run};
 
-/// Builds the program, and makes so many sequences of calls.
+/// Builds the program, and runs `sequences` sequences of calls.
 pub(super) fn calls(sequences: u64) -> Result<()> {
     build()?;
     run(&mut program(sequences))
 }
 
-/// Returns the command that makes so many sequences of calls. Each is a function of its number.
+/// Returns the command that runs `sequences` sequences of calls. Each is seeded by its index.
 pub(super) fn program(sequences: u64) -> Command {
     let mut program = command(build_folder().join("hostile"));
     program.arg(sequences.to_string());
@@ -28,7 +28,7 @@ pub(super) fn build() -> Result<()> {
     let built = build_folder();
     let target = format!("{ARCH}-unknown-linux-gnu");
     let mut build = SANS_IO.build(Profile::Release, "staticlib");
-    // Sanitisers are unstable; a released compiler takes them only when told so.
+    // Sanitisers are unstable, so a stable compiler needs `RUSTC_BOOTSTRAP`.
     build.env("RUSTC_BOOTSTRAP", "1").env("RUSTFLAGS", "-Zsanitizer=address");
     run(build.env("CARGO_TARGET_DIR", &built).args(["--target", &target]))?;
 

@@ -97,8 +97,8 @@ impl<'a> Options<'a> {
     }
 }
 
-/// Installs the shared library that cargo builds for the client's tests. In a suite that has run the
-/// workspace's tests, this builds nothing.
+/// Installs the shared library that cargo builds for the client's tests. In a suite that has run
+/// the workspace's tests, this builds nothing.
 pub(crate) fn client_of_the_tests(prefix: &Path) -> Result<()> {
     let mut build = cargo(["test", "--locked", "--no-run", "--test", "client_header"]);
     run_build(build.args(selection(&[format!("--package={}", CLIENT.package)])))?;
@@ -134,7 +134,8 @@ impl Library {
         build
     }
 
-    /// Installs the header, the pkg-config and CMake files, and the shared library in the folder `built`.
+    /// Installs the header, the pkg-config and CMake files, and the shared library from the folder
+    /// `built`. `private` has the linker options that only the static library needs.
     fn copy_shared(
         &self,
         format: Format,
@@ -143,15 +144,19 @@ impl Library {
         private: &str,
     ) -> Result<()> {
         let Self { name, artifact, .. } = self;
-        let (include, lib) = (prefix.join("include"), prefix.join("lib"));
-        let (versioned, extension) = (format.versioned_name(self)?, format.extension());
+        let include = prefix.join("include");
+        let lib = prefix.join("lib");
+        let versioned = format.versioned_name(self)?;
+        let extension = format.extension();
         for folder in [&include, &lib.join("pkgconfig"), &lib.join("cmake").join(name)] {
             fs::create_dir_all(folder).with_context(|| format!("cannot create {folder:?}"))?;
         }
+
         fs::copy(self.header(), include.join(format!("{name}.h")))?;
         let shared = built.join(format!("{artifact}.{extension}"));
         replace(&lib.join(&versioned), |place| fs::copy(shared, place).map(drop))?;
         replace(&lib.join(format!("lib{name}.{extension}")), |place| symlink(&versioned, place))?;
+
         for (path, text) in cmake::files(self, &format!("lib/{versioned}"), private)? {
             fs::write(prefix.join(path), text)?;
         }
@@ -182,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_library_is_installed_under_the_name_that_the_loader_asks_for() -> Result<()> {
+    fn library_is_installed_under_its_versioned_name() -> Result<()> {
         for (format, plain, versioned, option) in [
             (Format::Elf, "libtenure_client.so", "libtenure_client.so.1", "-soname,"),
             (
@@ -193,7 +198,8 @@ mod tests {
             ),
         ] {
             assert_eq!(format.name_option(&CLIENT)?, format!("-Clink-arg=-Wl,{option}{versioned}"));
-            let (built, prefix) = (tempfile::tempdir()?, tempfile::tempdir()?);
+            let built = tempfile::tempdir()?;
+            let prefix = tempfile::tempdir()?;
             fs::write(built.path().join(plain), "code")?;
             CLIENT.copy_shared(format, prefix.path(), built.path(), "")?;
             let lib = prefix.path().join("lib");

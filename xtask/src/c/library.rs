@@ -41,7 +41,8 @@ impl Library {
 
     /// Returns the pkg-config file. `private` has the linker options that the static library needs.
     pub(crate) fn pkg_config(&self, private: &str) -> Result<String> {
-        let (Self { name, description, .. }, module) = (self, self.module());
+        let Self { name, description, .. } = self;
+        let module = self.module();
         let version = self.version()?;
         Ok(format!(
             "prefix=${{pcfiledir}}/../..\n\

@@ -1,5 +1,5 @@
-//! What every example must handle: a lease that it releases, one that is taken from it, and a server
-//! that stops answering.
+//! Tests the three cases that every example must handle: a lease that it releases, a lease that it
+//! loses, and a server that stops answering.
 //!
 //! An example takes an address, a lock name and the seconds to work. It prints "acquired with token
 //! N", and then either "released", or "stopped: " with the cause and exits with 1.
@@ -78,7 +78,8 @@ impl Program {
         Ok(())
     }
 
-    /// The work ends before the first renewal.
+    /// Checks a loss that only the release can find, because the work ends before the first
+    /// renewal.
     fn reports_a_late_loss(&self, store: &Store) -> Result<()> {
         let run = self.run(store, Duration::from_secs(3), || store.free("lock"))?;
         ensure!(run.cause()?.contains("the store no longer has it"), "{run:?}");
@@ -107,7 +108,11 @@ impl Program {
             .stdout(writer.try_clone()?)
             .stderr(writer)
             .spawn()?;
-        let (mut lines, mut disturbed, mut stopped_after) = (Vec::new(), None, None);
+
+        let mut lines = Vec::new();
+        let mut disturbed = None;
+        let mut stopped_after = None;
+        // An error is returned only after the process has been waited for.
         let outcome = BufReader::new(output).lines().try_for_each(|line| {
             let line = line?;
             if line.starts_with("acquired with token ") {

@@ -1,4 +1,4 @@
-//! The C libraries: installed, found by pkg-config or CMake, and used from C and C++.
+//! Installs the C libraries, and tests them from C and C++ through pkg-config and CMake.
 
 mod behaviour;
 mod client;
@@ -43,7 +43,7 @@ use crate::{
     shell::{command, output, run},
 };
 
-/// Sequences of hostile calls for every change.
+/// The number of sequences of hostile calls that CI runs.
 pub(crate) const CALLS: u64 = 100_000;
 
 /// Runs `cargo xtask c PART`.
@@ -92,7 +92,7 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
 /// Adds the jobs of `cargo xtask programs BINDING`.
 pub(crate) fn add_programs(queues: &mut Queues, binding: &str) {
     let job = Job::xtask(format!("programs {binding}"));
-    // These sleep, and have seconds to spare, so they run beside each other.
+    // These mostly sleep and have seconds of slack, so they can run in parallel with each other.
     let mut timed = job.clone().select([TIMED]);
     timed.name += ": the kill-switch's timing";
     queues.alone.push(timed);
@@ -104,14 +104,14 @@ pub(crate) fn test_programs(args: &[&str]) -> Result<()> {
     parallel::selected(all_tests()?, args)
 }
 
-/// The steps that need a build of their own.
+/// Adds the steps that need a separate build.
 pub(crate) fn long_steps(report: &mut Report, calls: u64) {
     report.step(&format!("c: {calls} sequences of hostile calls"), || hostile::calls(calls));
     installed_steps(report, Profile::Release);
     sanitiser_steps(report);
 }
 
-/// `profile` is that of the sans-IO library.
+/// Installs both libraries for the tests. `profile` applies to the sans-IO library.
 fn install_libraries(profile: Profile) -> Result<()> {
     clean()?;
     SANS_IO.install(&prefix(), profile, &[])?;
@@ -160,15 +160,16 @@ fn sanitiser_steps(report: &mut Report) {
     report.step("c: the client, built with TSan", || Sanitiser::Thread.test());
 }
 
-/// Firmware cannot recover from a panic. What the compiler cannot prove away calls the panic handler, which
-/// is then in the library.
+/// Checks that the library cannot panic without `std`, because firmware cannot recover from that.
+/// If the compiler cannot rule out a panic, the library contains the panic handler.
 fn nothing_panics() -> Result<()> {
     let mut build = SANS_IO.build(Profile::Release, "cdylib");
     build.arg("--no-default-features");
     let folder = folder().with_file_name("c-without-std");
     run(build.env("RUSTFLAGS", "-Cpanic=abort").env("CARGO_TARGET_DIR", &folder))?;
     let symbols = output(command("nm").arg(folder.join("release/libtenure_c.so")))?;
-    ensure!(symbols.contains("tenure_lease_poll"), "nm tells no symbols");
+
+    ensure!(symbols.contains("tenure_lease_poll"), "nm lists no symbols");
     let is_hook =
         |symbol: &str| symbol.ends_with("tenure_set_panic_hook") || symbol.contains("HOOK");
     let panics: Vec<_> =

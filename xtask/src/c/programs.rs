@@ -15,10 +15,13 @@ pub(super) const REDIS: &str = "bindings-c/examples/redis.c";
 pub(super) const POSTGRES: &str = "bindings-c/examples/postgres.c";
 pub(super) const HOLD: &str = "bindings-c/client/examples/hold.c";
 
+/// Builds the sans-IO library's examples with each compiler.
 pub(super) fn sans_io() -> Result<Vec<Program>> {
-    let (shared, archive) = (pkg_config(&["--libs", "tenure"])?, pkg_config_static(&["tenure"])?);
+    let shared = pkg_config(&["--libs", "tenure"])?;
+    let archive = pkg_config_static(&["tenure"])?;
     let libpq = pkg_config(&["--libs", "tenure", "libpq"])?;
-    let (sanitised, cpp) = ([&C[..], &SANITISED].concat(), [&CPP[..], &["-std=c++11"]].concat());
+    let sanitised = [&C[..], &SANITISED].concat();
+    let cpp = [&CPP[..], &["-std=c++11"]].concat();
 
     let gcc = compiled("gcc", &C, REDIS, &shared)?;
     let on_redis = [
@@ -35,7 +38,7 @@ pub(super) fn sans_io() -> Result<Vec<Program>> {
     Ok(on_redis.into_iter().chain([Program::new("libpq", Address::Libpq, libpq)]).collect())
 }
 
-/// The client's examples in C and C++.
+/// Builds the client's examples in C and C++.
 pub(super) fn client() -> Result<Vec<Program>> {
     let shared = pkg_config(&["--libs", "tenure-client"])?;
     let c = compiled("clang", &C, HOLD, &shared)?;

@@ -1,4 +1,4 @@
-//! What the C examples must refuse: an unsafe server, a wrong password, and a URL that they cannot honour.
+//! Tests that the C examples refuse an unsafe server, a wrong password and an unsupported URL.
 
 use std::path::Path;
 
@@ -15,7 +15,9 @@ use crate::shell::command;
 pub(super) fn of_the_examples() -> Result<Test> {
     let libraries = pkg_config(&["--libs", "tenure", "tenure-client", "libpq"])?;
     let compile = |source| compiled("gcc", &C, source, &libraries);
-    let (sans_io, client, libpq) = (compile(REDIS)?, compile(HOLD)?, compile(POSTGRES)?);
+    let sans_io = compile(REDIS)?;
+    let client = compile(HOLD)?;
+    let libpq = compile(POSTGRES)?;
     Ok(test("the examples' refusals", move || check(&sans_io, &client, &libpq)))
 }
 
@@ -37,14 +39,15 @@ fn check(sans_io: &Path, client: &Path, libpq: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Checks that the example exits with 2 and gives `reason`, without printing the password.
 fn refuses(example: &Path, address: &str, reason: &str) -> Result<()> {
-    let ended =
+    let output =
         command("timeout").arg("60").arg(example).args([address, "refused", "0"]).output()?;
-    let said = String::from_utf8_lossy(&ended.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(
-        ended.status.code() == Some(2) && said.contains(reason) && !said.contains("hunter"),
-        "expected a refusal with {reason:?}, but got {}: {said}",
-        ended.status
+        output.status.code() == Some(2) && stderr.contains(reason) && !stderr.contains("hunter"),
+        "expected a refusal with {reason:?}, but got {}: {stderr}",
+        output.status
     );
     Ok(())
 }

@@ -1,4 +1,5 @@
-//! Builds programs as the libraries' users do: with a compiler, and pkg-config to find the libraries.
+//! Builds programs as the libraries' users do: with a compiler, and pkg-config to find the
+//! libraries.
 
 use std::{ffi::OsStr, fs, path::PathBuf, process::Command};
 
@@ -12,7 +13,7 @@ pub(super) const CPP: [&str; 5] = ["-xc++", "-Wall", "-Wextra", "-Werror", "-ped
 pub(super) const SANITISED: [&str; 3] =
     ["-g", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"];
 
-/// Where the tests install and compile.
+/// Returns the folder in which the tests install the libraries and compile their programs.
 pub(super) fn folder() -> PathBuf {
     target().join("c")
 }
@@ -29,7 +30,8 @@ pub(super) fn prefix() -> PathBuf {
     folder().join("prefix")
 }
 
-/// Returns the path of a program, which it first compiles and links unless [`folder`] already has it.
+/// Returns the path of a program, which it first compiles and links unless [`folder`] already has
+/// it.
 pub(super) fn compiled(
     compiler: &str,
     options: &[&str],

@@ -1,4 +1,4 @@
-//! The test binaries of the one workspace build.
+//! Builds the workspace's test binaries, and checks that they include every test.
 
 use std::{
     collections::HashSet,
@@ -11,7 +11,8 @@ use serde::Deserialize;
 
 use crate::shell::{WORKSPACE, cargo, output, root, source_files};
 
-/// The tests that a build for Linux leaves out. `test portable` runs the first, and `wine` the others.
+/// The tests that a build for Linux leaves out. `test portable` runs the first, and `wine` the
+/// others.
 const OTHER_PLATFORMS: [&str; 3] = [
     "cli/tests/process_group.rs",
     "adapters/file/src/platform/windows/",
@@ -56,8 +57,8 @@ struct Profile {
     test: bool,
 }
 
-/// Builds every test binary, and every program and library that the jobs run. Fails if the workspace
-/// has a test that is in none of the binaries.
+/// Builds every test binary, and every program and library that the jobs run. Fails if the
+/// workspace has a test that is in none of the binaries.
 pub(super) fn build() -> Result<Vec<Binary>> {
     let mut build = cargo(["build", "--locked", "--message-format=json-render-diagnostics"]);
     build.args(&*WORKSPACE).args(["--tests", "--lib", "--examples"]);
@@ -68,7 +69,8 @@ pub(super) fn build() -> Result<Vec<Binary>> {
     let artifacts = messages.lines().filter_map(|line| serde_json::from_str::<Artifact>(line).ok());
     let artifacts: Vec<_> = artifacts.filter(|artifact| artifact.profile.test).collect();
 
-    let (mut binaries, packages) = (Vec::new(), packages()?);
+    let mut binaries = Vec::new();
+    let packages = packages()?;
     for package in &packages {
         let folder = package.manifest_path.parent().context("a manifest is in no folder")?;
         for target in &package.targets {
@@ -122,6 +124,7 @@ fn check_coverage(binaries: &[Binary], packages: &[Package]) -> Result<()> {
     for binary in binaries {
         compiled.extend(binary.sources()?);
     }
+
     let mut missing = Vec::new();
     let is_for_linux = |name: &String| !OTHER_PLATFORMS.iter().any(|path| name.starts_with(path));
     for name in source_files()?.into_iter().filter(is_for_linux) {

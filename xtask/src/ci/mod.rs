@@ -42,7 +42,8 @@ pub(crate) fn quick_selection(windows: bool) -> Vec<String> {
     packages.chain(["--no-default-features".into(), features.into()]).collect()
 }
 
-/// Builds the workspace, and runs the tests of [`QUICK_PACKAGES`] and the behaviour suite without servers.
+/// Builds the workspace, and runs the tests of [`QUICK_PACKAGES`] and the behaviour suite without
+/// servers.
 pub(crate) fn quick_steps(report: &mut Report, strict: bool) {
     let Some(binaries) = build(report) else { return };
     let mut queues = Queues::default();
@@ -62,8 +63,8 @@ pub(crate) fn quick_steps(report: &mut Report, strict: bool) {
     }
 }
 
-/// Builds the workspace, and runs the tests and checks that `options` select. `quick_has_run` continues
-/// the run that [`prepare`] and [`quick_steps`] began.
+/// Builds the workspace, and runs the tests and checks that `options` select. With `quick_has_run`,
+/// it continues the run that [`prepare`] and [`quick_steps`] began.
 pub(crate) fn steps(report: &mut Report, options: Options<'_>, quick_has_run: bool, seeds: u32) {
     if options.is_whole_tier() && !quick_has_run && !report.passes(check::quick_steps) {
         return;
@@ -74,6 +75,7 @@ pub(crate) fn steps(report: &mut Report, options: Options<'_>, quick_has_run: bo
     } else if options.is_whole_tier() {
         remove_logs();
     }
+
     let is_selected = |name| options.filter.is_none_or(|filter| filter == name);
     let bindings: Vec<_> =
         bindings::ALL.iter().filter(|binding| is_selected(binding.name)).collect();
@@ -81,18 +83,22 @@ pub(crate) fn steps(report: &mut Report, options: Options<'_>, quick_has_run: bo
     if options.filter.is_none() || bindings.is_empty() {
         report.step("select the Rust tests", || select(&mut queues, &binaries, options.filter));
     }
+
     let finished = schedule::run(report, queues, &bindings, options);
-    let used = fs::read_to_string(quick_timeouts()).ok().and_then(|text| text.parse().ok());
-    let allowed = flaky::LIMIT.saturating_sub(used.filter(|_| quick_has_run).unwrap_or(0));
-    flaky::report(report, finished, if options.strict { 0 } else { allowed });
+    let used = if quick_has_run { read_quick_timeouts() } else { 0 };
+    let allowed = if options.strict { 0 } else { flaky::LIMIT.saturating_sub(used) };
+    flaky::report(report, finished, allowed);
 }
 
+/// Builds the test binaries, and returns them with the slowest first. Returns `None` if that fails.
 fn build(report: &mut Report) -> Option<Vec<Binary>> {
     let mut built = None;
     let build = || {
-        // The longest come first. The behaviour suite's example is one of them.
-        let is_long = |it: &Binary| it.is_integration || it.package == "tenure-behaviour";
-        built.insert(binaries::build()?).sort_by_key(|binary| !is_long(binary));
+        let mut binaries = binaries::build()?;
+        // Besides the integration tests, the behaviour suite's example is slow.
+        let is_slow = |it: &Binary| it.is_integration || it.package == "tenure-behaviour";
+        binaries.sort_by_key(|binary| !is_slow(binary));
+        built = Some(binaries);
         Ok(())
     };
     report.phase("the workspace's build", |report| {
@@ -101,7 +107,8 @@ fn build(report: &mut Report) -> Option<Vec<Binary>> {
     built
 }
 
-/// The C headers are generated, so they are compared before anything is built with them.
+/// Returns whether a binary belongs to the quick tests. Those of the C libraries do, so that the
+/// generated headers are compared before anything is built with them.
 fn is_quick(binary: &Binary) -> bool {
     QUICK_PACKAGES.contains(&&*binary.package)
         || ["tenure-c", "tenure-c-client"].contains(&&*binary.package)
@@ -124,15 +131,17 @@ fn select(queues: &mut Queues, binaries: &[Binary], filter: Option<&str>) -> Res
 
 /// Returns the jobs that belong to no test binary or binding.
 fn checks(seeds: u32) -> Queues {
-    let (sim, sharing) =
-        (format!("sim --seeds {seeds}"), format!("sim-sharing --seeds {}", seeds / 50));
+    // The simulator of shared locks is much slower, so it gets fewer seeds.
+    let sim = format!("sim --seeds {seeds}");
+    let sharing = format!("sim-sharing --seeds {}", seeds / 50);
     let waiting = format!("sim-sharing --waiting --seeds {}", (seeds / 3).min(30_000));
     let scenarios = "sim-sharing --scenarios";
     let background =
         ["check --compiling", "proof", &sim, &sharing, &waiting, scenarios, "docs --pages"]
             .map(Job::xtask)
             .into();
-    // rustdoc compiles these while it runs them.
+
+    // These run alone, because rustdoc compiles them while it runs them.
     let doc_tests = Job::new("tests: the documentation", || {
         let mut tests = cargo_test(&WORKSPACE);
         // The examples' lock folders in `/tmp` could belong to another user.
@@ -143,10 +152,15 @@ fn checks(seeds: u32) -> Queues {
 }
 
 fn remove_logs() {
-    let _first_run = fs::remove_dir_all(jobs::logs());
+    // The folder does not exist before the first run.
+    let _ = fs::remove_dir_all(jobs::logs());
 }
 
-/// The file that says how many of the quick tests timed out. They count towards the run's limit.
+fn read_quick_timeouts() -> usize {
+    fs::read_to_string(quick_timeouts()).ok().and_then(|text| text.parse().ok()).unwrap_or(0)
+}
+
+/// Returns the file that says how many quick tests timed out. They count towards the run's limit.
 fn quick_timeouts() -> PathBuf {
     jobs::logs().join("quick-timeouts")
 }

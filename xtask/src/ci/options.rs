@@ -18,7 +18,8 @@ pub(crate) struct Options<'a> {
 
 impl<'a> Options<'a> {
     pub(crate) fn parse(args: &[&'a str]) -> Result<Self> {
-        let (mut options, mut args) = (Self::default(), args.iter().copied());
+        let mut options = Self::default();
+        let mut args = args.iter().copied();
         while let Some(arg) = args.next() {
             let mut number = || {
                 let number = args.next().and_then(|text| text.parse().ok()).map(NonZeroUsize::get);
@@ -37,7 +38,9 @@ impl<'a> Options<'a> {
             }
         }
         ensure!(options.copies.is_none() || options.repeat.is_some(), "--copies needs --repeat");
-        options.strict |= options.repeat.is_some();
+        if options.repeat.is_some() {
+            options.strict = true;
+        }
         Ok(options)
     }
 

@@ -25,9 +25,10 @@ const REAL_TIME: [&str; 5] = ["catalogue", "cli", "cli-tests", "compat", "guide"
 pub(super) fn add(queues: &mut Queues, binary: &Binary) {
     let all = job(binary, false);
     if binary.package == BEHAVIOUR_SUITE && binary.is_integration {
-        queues.heavy.extend(
-            [all, job(binary, true)].map(|job| job.select(["--skip", LOAD_CASE]).limit(2_400)),
-        );
+        let on_mysql = job(binary, true);
+        for job in [all, on_mysql] {
+            queues.heavy.push(job.select(["--skip", LOAD_CASE]).limit(2_400));
+        }
     } else if SIMULATORS.contains(&&*binary.package) {
         queues.background.push(all);
     } else {
@@ -38,8 +39,8 @@ pub(super) fn add(queues: &mut Queues, binary: &Binary) {
     }
 }
 
-/// If `binary` is the behaviour suite, adds its cases on the stores that need no server. The CI tier
-/// runs them too, but not under the quick tests' limit of open files.
+/// If `binary` is the behaviour suite, adds its cases on the stores that need no server. The CI
+/// tier runs them too, but not under the quick tests' limit of open files.
 pub(super) fn add_quick_behaviour(queues: &mut Queues, binary: &Binary) {
     if binary.package != BEHAVIOUR_SUITE || !binary.is_integration {
         return;
@@ -58,6 +59,7 @@ pub(super) fn add_matching(queues: &mut Queues, binary: &Binary, text: &str) -> 
     let names = names.filter(|name| !name.contains(LOAD_CASE));
     let timed = timing::tests_of(&binary.package, &binary.target);
     let (alone, others): (Vec<_>, Vec<_>) = names.partition(|name| timed.contains(name));
+
     let job = job(binary, false);
     queues.alone.extend(alone.into_iter().map(|test| job.only(test)));
     if !others.is_empty() {
@@ -69,11 +71,12 @@ pub(super) fn add_matching(queues: &mut Queues, binary: &Binary, text: &str) -> 
     Ok(())
 }
 
-/// With `on_mysql`, MySQL takes the place of MariaDB.
+/// Returns the job that runs a binary. With `on_mysql`, MySQL takes the place of MariaDB.
 fn job(binary: &Binary, on_mysql: bool) -> Job {
     let target = if binary.is_integration { &binary.target } else { "unit tests" };
     let server = if on_mysql { format!(", on {}", MYSQL.name) } else { String::new() };
-    let (to_run, to_inspect) = (binary.clone(), binary.clone());
+    let to_run = binary.clone();
+    let to_inspect = binary.clone();
     let job = Job::new(format!("tests: {}, {target}{server}", binary.package), move || {
         let mut command = test_command(&to_run);
         if on_mysql {
@@ -88,10 +91,13 @@ fn test_command(binary: &Binary) -> Command {
     let mut command = command(&binary.executable);
     command.current_dir(&binary.folder).env("TENURE_PYTHON", setup::python_program());
     // The behaviour suite sets its own number of threads.
-    command.args((binary.package != BEHAVIOUR_SUITE).then_some("--test-threads=4"));
+    if binary.package != BEHAVIOUR_SUITE {
+        command.arg("--test-threads=4");
+    }
     command
 }
 
+/// Returns whether a test depends on the real clock, so that a slow machine can make it time out.
 fn uses_real_time(binary: &Binary, test: &str) -> bool {
     let package = binary.package.trim_start_matches("tenure-");
     let is_virtual =

@@ -1,7 +1,7 @@
 //! The order in which CI runs its jobs. Nothing compiles at a test's priority.
 //!
-//! The background runs at the lowest priority, beside all tests but those that run alone. It builds the
-//! bindings, and then runs the lints, the proofs and the simulators.
+//! The background runs at the lowest priority, beside all tests but those that run alone. It builds
+//! the bindings, and then runs the lints, the proofs and the simulators.
 
 use std::{
     iter,
@@ -22,7 +22,7 @@ const BACKGROUND_LANES: usize = 2;
 /// The outcome of a binding's build.
 struct Built {
     build: Finished,
-    /// The failure to list its tests.
+    /// The failed step, if its tests could not be listed.
     unlisted: Option<Step>,
     /// Its jobs that have not been sent to the test lanes.
     queues: Queues,
@@ -36,36 +36,45 @@ pub(super) fn run(
     options: Options<'_>,
 ) -> Vec<Finished> {
     let Queues { heavy, waiting, mut background, mut alone } = queues;
-    let (sender, of_bindings) = mpsc::channel();
+    let (sender, binding_tests) = mpsc::channel();
     let mut finished = thread::scope(|scope| {
-        let thread = scope.spawn(|| {
+        let background_thread = scope.spawn(|| {
             let mut built = build_all(bindings, sender);
-            background.extend(built.iter_mut().flat_map(|it| it.queues.background.drain(..)));
+            for binding in &mut built {
+                background.append(&mut binding.queues.background);
+            }
             let jobs = background.into_iter().map(Job::in_background);
             (run_all(BACKGROUND_LANES, jobs, options), built)
         });
+
         let lanes = |default| options.copies.unwrap_or(default);
         let mut finished = Vec::new();
         if !heavy.is_empty() {
             finished = report.phase("the behaviour suite", |_| run_all(lanes(1), heavy, options));
         }
         finished.extend(report.phase("the tests that run side by side", |_| {
-            run_all(lanes(test_lanes()), merged(of_bindings, waiting), options)
+            run_all(lanes(test_lanes()), merged(binding_tests, waiting), options)
         }));
-        let (computed, built) = report.phase("the rest of the background", |_| lanes::join(thread));
+
+        let (background_jobs, built) =
+            report.phase("the rest of the background", |_| lanes::join(background_thread));
         for Built { build, unlisted, queues } in built {
             finished.push(build);
-            unlisted.into_iter().for_each(|step| report.add(step));
+            if let Some(step) = unlisted {
+                report.add(step);
+            }
             alone.extend(queues.into_jobs());
         }
-        finished.extend(computed);
+        finished.extend(background_jobs);
         finished
     });
+
     finished.extend(report.phase("the tests that run alone", |_| run_all(1, alone, options)));
     finished
 }
 
-/// Returns how many jobs run at once that mostly wait. Three keep two cores busy, and overload one.
+/// Returns how many of the jobs that mostly wait run at once. Three keep two cores busy, but would
+/// overload a single core.
 fn test_lanes() -> usize {
     if thread::available_parallelism().is_ok_and(|cores| cores.get() > 1) { 3 } else { 2 }
 }
@@ -79,13 +88,14 @@ fn run_all(
     lanes::map(lanes, runs, Job::run)
 }
 
-/// Builds `bindings` in the background, and sends each one's tests to `tests` as soon as it is built.
+/// Builds `bindings` in the background, and sends each one's tests to `tests` as soon as it is
+/// built.
 fn build_all(bindings: &[&Binding], tests: Sender<Job>) -> Vec<Built> {
     lanes::map(BACKGROUND_LANES, bindings, |binding| {
         let build = Job::xtask(format!("build {}", binding.name)).in_background().run();
         let mut queues = Queues::default();
         let is_built = build.step.error.is_none();
-        let unlisted = is_built.then(|| binding.add_tests(&mut queues).err()).flatten();
+        let unlisted = if is_built { binding.add_tests(&mut queues).err() } else { None };
         for job in queues.waiting.drain(..) {
             let _receiver_panicked = tests.send(job);
         }
@@ -93,8 +103,8 @@ fn build_all(bindings: &[&Binding], tests: Sender<Job>) -> Vec<Built> {
     })
 }
 
-/// Yields the items of both, and prefers those that have arrived: the bindings have the longest jobs.
-/// It ends only when every sender is gone.
+/// Yields the items of both, and prefers those that have arrived: the bindings have the longest
+/// jobs. It ends only when every sender is gone.
 fn merged<T>(arriving: Receiver<T>, ready: Vec<T>) -> impl Iterator<Item = T> {
     let mut ready = ready.into_iter();
     iter::from_fn(move || {

@@ -47,7 +47,8 @@ pub(super) fn build(platform: Platform) -> Result<()> {
 /// Builds the archive of the sans-IO library as a WebAssembly module.
 pub(super) fn build_wasm() -> Result<()> {
     let name = Name(format!("tenure-c-{}-{}", env!("CARGO_PKG_VERSION"), wasm::TARGET));
-    let (module, mut archive) = (wasm::build()?, Archive::create(name)?);
+    let module = wasm::build()?;
+    let mut archive = Archive::create(name)?;
     archive.file("lib/tenure.wasm", &module)?;
     archive.file("include/tenure.h", &SANS_IO.header())?;
     // The module's dependencies are among those of a native build.
@@ -63,19 +64,22 @@ fn compile(library: &Library, compiler: &Compiler, system: System) -> Result<Str
     build.args(["--crate-type=cdylib,staticlib", "--", "-Cstrip=symbols"]);
     build.arg(format!("--print=native-static-libs={}", needed.display()));
     build.args(compiler.system_unwinder()?);
-    build.args(format_of(system).map(|format| format.name_option(library)).transpose()?);
+    if let Some(format) = format_of(system) {
+        build.arg(format.name_option(library)?);
+    }
     run(&mut build)?;
     Ok(fs::read_to_string(needed)?)
 }
 
-/// Returns the shared library's path in the archive.
+/// Adds the shared and the static library, and returns the shared library's path in the archive.
 fn add_binaries(
     archive: &mut Archive,
     library: &Library,
     compiler: &Compiler,
     system: System,
 ) -> Result<String> {
-    let (Library { name, artifact, .. }, built) = (library, compiler.output("release"));
+    let Library { name, artifact, .. } = library;
+    let built = compiler.output("release");
     let Some(format) = format_of(system) else {
         // The import library names the DLL, which therefore keeps cargo's name.
         let stem = artifact.trim_start_matches("lib");
@@ -85,7 +89,9 @@ fn add_binaries(
         archive.file(&format!("lib/{name}_static.lib"), &file("lib"))?;
         return Ok(format!("bin/{stem}.dll"));
     };
-    let (versioned, extension) = (format.versioned_name(library)?, format.extension());
+
+    let versioned = format.versioned_name(library)?;
+    let extension = format.extension();
     let file = |extension| built.join(format!("{artifact}.{extension}"));
     archive.executable(&format!("lib/{versioned}"), &file(extension))?;
     archive.symlink(&format!("lib/lib{name}.{extension}"), &versioned)?;

@@ -45,10 +45,12 @@ pub(crate) fn steps(report: &mut Report) {
     report.tests("dist: the command's tests, on the static executable", &mut tests);
 }
 
-/// Builds only the file store, without optimisation. Cargo reads every crate's manifest all the same.
+/// Builds only the file store, without optimisation. Cargo reads every crate's manifest all the
+/// same.
 fn sdist_builds() -> Result<()> {
     let sdist = folders::release().join(format!("tenure-{VERSION}.tar.gz"));
-    let (outside, built) = (tempfile::tempdir()?, target().join("outside"));
+    let outside = tempfile::tempdir()?;
+    let built = target().join("outside");
     let variables = [
         ("MATURIN_PEP517_ARGS", "--profile dev --no-default-features --features file".as_ref()),
         ("CARGO_TARGET_DIR", built.as_os_str()),
@@ -69,13 +71,16 @@ fn wheel_passes_its_tests(tenure: &Path) -> Result<()> {
 }
 
 fn unpack_the_command() -> Result<PathBuf> {
-    let (name, folder) = (command::name(X86_64_MUSL), folders::build().join("unpacked"));
+    let name = command::name(X86_64_MUSL);
+    let folder = folders::build().join("unpacked");
     fs::create_dir_all(&folder)?;
     run(shell::command("tar").arg("-xzf").arg(name.path()).current_dir(&folder))?;
     Ok(folder.join(name.0).join("bin/tenure"))
 }
 
-/// Fills a folder that can replace `PATH`. Rust may share its folder with programs that are needed.
+/// Links every program on `PATH` except Rust's into `folder`, which can then replace `PATH`.
+/// Removing Rust's folder from `PATH` is not enough, because it may also hold programs that are
+/// needed.
 pub(crate) fn link_all_programs_but_rust(folder: &Path) -> Result<()> {
     let mut programs = BTreeMap::new();
     let path = env::var_os("PATH").unwrap_or_default();
@@ -86,7 +91,7 @@ pub(crate) fn link_all_programs_but_rust(folder: &Path) -> Result<()> {
             programs.entry(name).or_insert_with(|| entry.path());
         }
     }
-    // Not `run`, which would print thousands of names.
+    // This avoids `run`, which would print thousands of names.
     let mut link = shell::command("ln");
     let status = link.arg("-s").args(programs.values()).arg(folder).status()?;
     shell::success(&link, status)

@@ -67,13 +67,14 @@ impl Compiler {
 
     /// Returns the rustc argument that links a shared library to the system's unwinder.
     ///
-    /// zig would link its own. But glibc unwinds an exiting thread with libgcc, and the other unwinder
-    /// crashes on libgcc's frames. CPython ends its daemon threads that way.
+    /// zig would link its own. But glibc unwinds an exiting thread with libgcc, and the other
+    /// unwinder crashes on libgcc's frames. CPython ends its daemon threads that way.
     pub(super) fn system_unwinder(&self) -> Result<Option<String>> {
         if self.platform.system != System::Glibc {
             return Ok(None);
         }
-        let (folder, name) = (folders::build().join(self.platform.triple()), "libgcc_s.so.1");
+        let folder = folders::build().join(self.platform.triple());
+        let name = "libgcc_s.so.1";
         fs::create_dir_all(&folder)?;
         let mut zig = command(DIST_TOOLS.program("python"));
         zig.args(["-m", "ziglang", "cc", "-shared", "-nostdlib", &format!("-Wl,-soname,{name}")]);
@@ -105,14 +106,16 @@ impl Compiler {
             .chain([&format!("{}=rust", self.sysroot.display())])
             .map(|pair| format!("--remap-path-prefix={pair}"))
             .collect();
+
         if self.builds_std {
-            // A released compiler accepts the unstable option only with this variable. The library
+            // A stable compiler accepts the unstable option only with this variable. The library
             // path belongs to the other toolchain.
             build.arg("-Zbuild-std").env("RUSTC_BOOTSTRAP", "1").env_remove("LD_LIBRARY_PATH");
             // Only rustup's standard library comes with the C runtime's start files.
             flags.push("-Clink-self-contained=no".into());
         }
         build.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"));
+
         if self.platform.system != System::Windows {
             // The variable is split at spaces.
             let renamed = renamed.iter().filter(|pair| !pair.contains(' '));
@@ -125,12 +128,15 @@ impl Compiler {
         Ok(build)
     }
 
+    /// Makes the build compile and link with zig, against the oldest supported glibc.
+    ///
     /// cargo-zigbuild and maturin can each do this, but with scripts at different paths, so cargo
     /// would compile every dependency once for the wheel and again for the C client.
     fn use_old_glibc(&self, build: &mut Command) -> Result<()> {
         let target = format!("{}-linux-gnu.2.{GLIBC_MINOR}", self.platform.arch());
-        let cc = format!("cc -- -g0 -fno-sanitize=all -target {target}");
-        let (cc, ar) = (zig_script(&format!("{target}-cc"), &cc)?, zig_script("ar", "ar --")?);
+        let cc_arguments = format!("cc -- -g0 -fno-sanitize=all -target {target}");
+        let cc = zig_script(&format!("{target}-cc"), &cc_arguments)?;
+        let ar = zig_script("ar", "ar --")?;
         let triple = self.platform.triple().replace('-', "_");
         build.env(format!("CC_{triple}"), &cc).env(format!("AR_{triple}"), ar);
         build.env(format!("CARGO_TARGET_{}_LINKER", triple.to_uppercase()), cc);

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use crate::shell::target;
 
-/// Holds the release files, and nothing else.
+/// Returns the folder that holds the release files, and nothing else.
 pub(super) fn release() -> PathBuf {
     target().join("dist")
 }
 
-/// Cargo's target folder for them. Their compiler flags differ from those of every other build.
+/// Returns Cargo's target folder for them. Their compiler flags differ from every other build's.
 pub(super) fn build() -> PathBuf {
     target().join("dist-build")
 }

@@ -26,7 +26,8 @@ pub(super) fn build() -> Result<()> {
     let exists = |platform: &Platform| c_libraries::name(*platform).path().exists();
     let platforms: Vec<_> = KNOWN.into_iter().filter(exists).collect();
     ensure!(!platforms.is_empty(), "there is no C archive yet: run `cargo xtask dist TARGET`");
-    let (unpacked, runtimes) = (tempdir()?, tempdir()?);
+    let unpacked = tempdir()?;
+    let runtimes = tempdir()?;
     for platform in platforms {
         let name = c_libraries::name(platform);
         tar::Archive::new(GzDecoder::new(File::open(name.path())?))
@@ -63,7 +64,8 @@ fn pack_for_this_machine(folder: &Path, options: &[&str]) -> Result<()> {
     tools.push(build_tools::DOTNET);
     build_tools::require(&tools)?;
 
-    let (prefix, runtimes) = (tempdir()?, tempdir()?);
+    let prefix = tempdir()?;
+    let runtimes = tempdir()?;
     install::client(prefix.path(), &options)?;
     add_runtime(runtimes.path(), platform, prefix.path(), &options.cargo_features())?;
     dotnet::pack(runtimes.path(), folder)

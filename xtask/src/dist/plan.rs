@@ -34,11 +34,15 @@ pub(crate) fn write(targets: &[&str]) -> Result<()> {
         Compiler::find(platform)?;
     }
     setup::require(tools_for(&products))?;
-    [folders::build(), folders::release()].iter().try_for_each(fs::create_dir_all)?;
+    fs::create_dir_all(folders::build())?;
+    fs::create_dir_all(folders::release())?;
+
     let built = products.into_iter().try_for_each(Product::build);
-    // Also after a failure, because the files before it have changed.
+    // The checksums are updated even after a failure, because the files built before it have
+    // changed.
     checksums::write(&folders::release())?;
     built?;
+
     println!("The release files are in {}:", folders::release().display());
     for name in checksums::files(&folders::release())? {
         let bytes = fs::metadata(folders::release().join(&name))?.len();
@@ -84,7 +88,7 @@ fn products(targets: &[&str]) -> Result<Vec<Product>> {
             }
         }
     }
-    // It packs what the others have built.
+    // NuGet goes last, because it packs what the others have built.
     products.sort_by_key(|product| *product == Product::NuGet);
     Ok(products)
 }
@@ -130,7 +134,8 @@ mod tests {
 
     #[test]
     fn both_spellings_of_linux_share_the_static_command() {
-        let (musl, gnu) = ("x86_64-unknown-linux-musl", "x86_64-unknown-linux-gnu");
+        let musl = "x86_64-unknown-linux-musl";
+        let gnu = "x86_64-unknown-linux-gnu";
         let all = [Command(X86_64_MUSL), Wheel(X86_64_GLIBC), CLibraries(X86_64_GLIBC)];
         assert_eq!(products(&[musl]).unwrap(), all[..1]);
         assert_eq!(products(&[gnu]).unwrap(), all);

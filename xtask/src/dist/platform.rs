@@ -78,7 +78,8 @@ impl Platform {
 
     /// Fails for another operating system than this one, whose SDK would be missing.
     pub(super) fn ensure_buildable(self) -> Result<()> {
-        let (triple, os) = (self.triple(), self.os());
+        let triple = self.triple();
+        let os = self.os();
         ensure!(os == OS, "the files for {triple} can only be built on {os}, and this is {OS}");
         Ok(())
     }

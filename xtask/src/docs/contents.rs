@@ -20,8 +20,9 @@ enum Line {
 }
 
 impl Contents {
-    /// Reads the list. A page that it lacks goes below the README of its folder, if that is a listed
-    /// index, and otherwise into a last group. The latter is an error for a page under `docs`.
+    /// Reads the list. A page that it lacks goes below the README of its folder, if that is a
+    /// listed index, and otherwise into a last group. The latter is an error for a page under
+    /// `docs`.
     pub(super) fn read(files: &BTreeSet<String>) -> Result<Self> {
         let text = fs::read_to_string(root().join(SUMMARY))?;
         let listed = Self(text.lines().map(Line::parse).collect());
@@ -30,17 +31,14 @@ impl Contents {
 
         let mut lines = Vec::new();
         for line in listed.0 {
-            let mut below = Vec::new();
-            if let Line::Entry { start, file } = &line
-                && let Some(folder) = file.strip_suffix("/README.md").filter(|it| *it != "docs")
-            {
-                let depth = (start.len() - start.trim_start().len()) / 2 + 1;
-                let is_beside = |it: &mut &String| page::folder(it) == folder;
-                below.extend(unlisted.extract_if(.., is_beside).map(|it| Line::titled(depth, it)));
-            }
+            let children = match &line {
+                Line::Entry { start, file } => take_children(start, file, &mut unlisted)?,
+                Line::Text(_) => Vec::new(),
+            };
             lines.push(line);
-            lines.extend(below.into_iter().collect::<Result<Vec<_>>>()?);
+            lines.extend(children);
         }
+
         let lost: Vec<_> = unlisted.iter().filter(|file| file.starts_with("docs/")).collect();
         ensure!(lost.is_empty(), "{SUMMARY} does not list {lost:?}");
         lines.push(Line::Text("- [Crates and tests]()".into()));
@@ -65,6 +63,18 @@ impl Contents {
         };
         self.0.iter().chain([&group]).chain(&sources).map(text).collect()
     }
+}
+
+/// If the entry for `file` is a folder's README, removes that folder's pages from `unlisted` and
+/// returns entries for them, one level deeper.
+fn take_children(start: &str, file: &str, unlisted: &mut Vec<&String>) -> Result<Vec<Line>> {
+    let Some(folder) = file.strip_suffix("/README.md").filter(|folder| *folder != "docs") else {
+        return Ok(Vec::new());
+    };
+    let indent = start.len() - start.trim_start().len();
+    let depth = indent / 2 + 1;
+    let children = unlisted.extract_if(.., |other| page::folder(other) == folder);
+    children.map(|child| Line::titled(depth, child)).collect()
 }
 
 impl Line {

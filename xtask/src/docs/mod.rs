@@ -1,4 +1,4 @@
-//! The manual as a site. mdBook builds it from a prepared copy of the repository's Markdown files.
+//! Builds the manual as a site. mdBook runs on a prepared copy of the repository's Markdown files.
 
 mod built;
 mod contents;
@@ -30,13 +30,14 @@ pub(crate) fn build() -> Result<()> {
     build_pages()
 }
 
-/// Builds the site into `target/docs`, and checks its links. The npm package and the interactive page
-/// must have been built.
+/// Builds the site into `target/docs`, and checks its links. The npm package and the interactive
+/// page must have been built.
 pub(crate) fn build_pages() -> Result<()> {
     let mdbook = MDBOOK.program()?;
     let fencing = fs::read_to_string(target().join(wasm::PAGE))
         .context("the interactive page is not built: run `cargo xtask docs` once")?;
-    let (book, site) = (target().join("docs-source"), target().join("docs"));
+    let book = target().join("docs-source");
+    let site = target().join("docs");
     if book.exists() {
         fs::remove_dir_all(&book)?;
     }
@@ -44,6 +45,7 @@ pub(crate) fn build_pages() -> Result<()> {
     for file in ["book.toml", "style.css"] {
         fs::copy(root().join(SETTINGS).join(file), book.join(file))?;
     }
+
     run(command(mdbook).arg("build").arg(&book).arg("--dest-dir").arg(&site))?;
     fs::write(site.join(page::html(FENCING)), link_into_site(&fencing))?;
     built::check_links(&site)?;
@@ -66,11 +68,14 @@ fn prepare(folder: &Path) -> Result<()> {
         let text = page::prepare(file, &text, &files, &mut linked);
         write(&folder.join(page::chapter(file)), text.as_bytes())?;
     }
+
     let (images, mut sources): (BTreeSet<_>, BTreeSet<_>) =
         linked.into_iter().partition(|file| page::is_image(file));
     for image in images {
         write(&folder.join(&image), &fs::read(root().join(&image))?)?;
     }
+
+    // A linked folder's page links to its files, so those need pages too.
     let inside = sources.iter().flat_map(|folder| source::files_in(folder, &files));
     sources.extend(inside.filter(|file| !page::is_page(file)).cloned().collect::<Vec<_>>());
     for file in &sources {
@@ -94,10 +99,12 @@ fn api_listing(file: &str) -> Result<String> {
 /// Redirects the interactive page's links, which lead to the checkout's Markdown files.
 fn link_into_site(html: &str) -> String {
     let mut parts = html.split("href=\"../../");
-    let start = parts.next().unwrap_or_default().to_owned();
-    parts.filter_map(|part| part.split_once('"')).fold(start, |html, (file, rest)| {
-        format!("{html}href=\"{}\"{rest}", page::relative(FENCING, &page::html(file)))
-    })
+    let mut result = parts.next().unwrap_or_default().to_owned();
+    for (file, rest) in parts.filter_map(|part| part.split_once('"')) {
+        let link = page::relative(FENCING, &page::html(file));
+        result += &format!("href=\"{link}\"{rest}");
+    }
+    result
 }
 
 fn existing_files() -> Result<BTreeSet<String>> {
@@ -105,6 +112,8 @@ fn existing_files() -> Result<BTreeSet<String>> {
 }
 
 fn write(path: &Path, contents: &[u8]) -> Result<()> {
-    path.parent().map(fs::create_dir_all).transpose()?;
+    if let Some(folder) = path.parent() {
+        fs::create_dir_all(folder)?;
+    }
     Ok(fs::write(path, contents)?)
 }

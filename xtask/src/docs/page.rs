@@ -1,11 +1,12 @@
-//! Prepares a Markdown file for mdBook. Paths are relative to the root of the repository, or of the site.
+//! Prepares a Markdown file for mdBook. Paths are relative to the root of the repository, or of the
+//! site.
 
 use std::{collections::BTreeSet, ops::Range};
 
 use pulldown_cmark::{BrokenLink, CodeBlockKind, Event, LinkType, Options, Parser, Tag, TagEnd};
 
-/// Returns `text` with links that work in the site, and without the hidden lines of its Rust examples.
-/// Adds the files and folders that it links to, other than pages, to `linked`.
+/// Returns `text` with links that work in the site, and without the hidden lines of its Rust
+/// examples. Adds the files and folders that it links to, other than pages, to `linked`.
 ///
 /// A link to a Rust item, which only rustdoc resolves, becomes its text. A path in code, by which a
 /// package's README names a page or an example, becomes a link.
@@ -24,12 +25,16 @@ pub(super) fn prepare(
         }
         relative(file, &chapter(path)) + anchor
     };
+
+    // A reference such as [`Lock`] has no destination. It gets `::`, which marks a Rust item below.
     let rust_item = |link: BrokenLink<'_>| {
         link.reference.starts_with('`').then(|| ("::".into(), String::new().into()))
     };
     let parser =
         Parser::new_with_broken_link_callback(text, Options::ENABLE_TABLES, Some(rust_item));
-    let (mut edits, mut in_link) = (Vec::<(Range<usize>, String)>::new(), false);
+
+    let mut edits = Vec::new();
+    let mut in_link = false;
     for (event, range) in parser.into_offset_iter() {
         let source = &text[range.clone()];
         if let Event::Start(
@@ -37,14 +42,14 @@ pub(super) fn prepare(
         ) = &event
         {
             in_link = true;
+            // The label includes its opening bracket, but not its closing one.
             let label = &source[..source.rfind("](").unwrap_or(source.len() - 1)];
-            if dest_url.contains("::") && !dest_url.contains("://") {
+            let is_rust_item = dest_url.contains("::") && !dest_url.contains("://");
+            let is_path = !dest_url.contains(':') && !dest_url.starts_with('#');
+            if is_rust_item {
                 edits.push((range, label[1..].to_owned()));
-            } else if *link_type == LinkType::Inline
-                && !dest_url.contains(':')
-                && !dest_url.starts_with('#')
-            {
-                let destination = range.start + label.len() + 2..range.end - 1;
+            } else if *link_type == LinkType::Inline && is_path {
+                let destination = range.start + label.len() + "](".len()..range.end - ")".len();
                 edits.push((destination, link_to(&resolve(file, dest_url))));
             }
         } else if let Event::End(TagEnd::Link | TagEnd::Image) = event {
@@ -60,6 +65,11 @@ pub(super) fn prepare(
             edits.push((range, without_hidden_lines(source)));
         }
     }
+    apply_edits(text, edits)
+}
+
+/// Replaces each range of `text`, from the last to the first so that the ranges stay valid.
+fn apply_edits(text: &str, mut edits: Vec<(Range<usize>, String)>) -> String {
     edits.sort_by_key(|(range, _)| range.start);
     let mut prepared = text.to_owned();
     for (range, replacement) in edits.into_iter().rev() {
@@ -104,7 +114,9 @@ pub(super) fn resolve(file: &str, link: &str) -> String {
     for part in folder(file).split('/').chain(link.split('/')) {
         match part {
             "" | "." => {}
-            ".." if path.last().is_some_and(|last| *last != "..") => drop(path.pop()),
+            ".." if path.last().is_some_and(|last| *last != "..") => {
+                path.pop();
+            }
             _ => path.push(part),
         }
     }
@@ -116,6 +128,7 @@ pub(super) fn relative(file: &str, target: &str) -> String {
     "../".repeat(file.matches('/').count()) + target
 }
 
+/// Returns whether `file` is a package's README, and `code` in it names a file or folder.
 fn is_named_path(file: &str, code: &str, files: &BTreeSet<String>) -> bool {
     let path = code.split('#').next().unwrap_or_default();
     let is_folder = path.ends_with('/') && files.iter().any(|file| file.starts_with(path));

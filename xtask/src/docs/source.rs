@@ -1,4 +1,5 @@
-//! Pages for the source files and folders that the manual links to, so that the site needs no repository.
+//! Pages for the source files and folders that the manual links to, so that the site needs no
+//! repository.
 
 use std::{collections::BTreeSet, fs};
 
@@ -21,6 +22,7 @@ pub(super) fn page(path: &str, files: &BTreeSet<String>) -> Result<String> {
             text.trim_end()
         ));
     }
+
     let own = page::chapter(path);
     let link = |file| format!("- [`{file}`]({})\n", page::relative(&own, &page::chapter(file)));
     let links: String = files_in(path, files).map(|file| link(file)).collect();

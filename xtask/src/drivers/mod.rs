@@ -1,4 +1,5 @@
-//! `tenure-driver-check` on the example drivers, on planted mistakes and on each language's library.
+//! Runs `tenure-driver-check` on the example drivers, on planted mistakes and on each language's
+//! library.
 
 mod variants;
 
@@ -36,9 +37,10 @@ struct Test {
 pub(crate) fn build(report: &mut Report) {
     report.step("drivers: the check and the Rust programs", || {
         shell::build(&[CHECK])?;
-        ["embedding-driver", "embassy-driver", "lite-driver"]
-            .iter()
-            .try_for_each(|name| rust(name, "").map(drop))
+        for name in ["embedding-driver", "embassy-driver", "lite-driver"] {
+            rust(name, "")?;
+        }
+        Ok(())
     });
     report.step("drivers: the WebAssembly module", || c::wasm::build().map(drop));
     report.step("drivers: the C programs", || {
@@ -48,7 +50,7 @@ pub(crate) fn build(report: &mut Report) {
 }
 
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
-    // Its leases last only seconds.
+    // It runs alone, because its leases last only seconds.
     queues.alone.push(Job::xtask("programs drivers"));
     Ok(())
 }
@@ -67,6 +69,7 @@ pub(crate) fn long_steps(report: &mut Report) {
             run_all(embedded(IN_CI.iter().chain(OTHERS), seed)?)
         });
     }
+
     let mut library = |name, program: &dyn Fn() -> Result<Command>| {
         report.step(&format!("drivers: the {name} library"), || {
             let program = program()?;
@@ -131,10 +134,10 @@ fn run_all(tests: Vec<Test>) -> Result<()> {
             None => (0, "Passed".to_owned()),
             Some(mistake) => (1, format!("Likely mistake: {mistake}.")),
         };
-        let ended = check.output()?;
-        let text = String::from_utf8([ended.stdout, ended.stderr].concat())?;
-        let is_right = ended.status.code() == Some(code) && text.contains(&expected);
-        ensure!(is_right, "{name}: expected `{expected}`, but got {}:\n{text}", ended.status);
+        let output = check.output()?;
+        let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+        let is_right = output.status.code() == Some(code) && text.contains(&expected);
+        ensure!(is_right, "{name}: expected `{expected}`, but got {}:\n{text}", output.status);
         println!("ok: {name}: {expected}");
         Ok(())
     });

@@ -12,6 +12,7 @@ const ON_LEASES: &str = "tests/system/drivers/lease_driver.c";
 /// Text of the source, and its replacement.
 type Edit = (&'static str, &'static str);
 
+/// A C driver with some edits, which usually plant a mistake.
 pub(super) struct Variant {
     pub(super) name: &'static str,
     source: &'static str,
@@ -103,7 +104,7 @@ const fn variant(
     Variant { name, source, edits, mistake }
 }
 
-/// Where the programs are compiled, and the prefix of the C library that they use.
+/// Returns the folder of the compiled programs, which is also the prefix of their C library.
 pub(super) fn folder() -> PathBuf {
     target().join("drivers")
 }
@@ -114,7 +115,8 @@ impl Variant {
     }
 
     pub(super) fn compile(&self) -> Result<()> {
-        let (source, lib) = (self.program().with_extension("c"), folder().join("lib"));
+        let source = self.program().with_extension("c");
+        let lib = folder().join("lib");
         fs::write(&source, self.text()?)?;
         let mut gcc = command("gcc");
         if self.edits.is_empty() {
@@ -124,12 +126,15 @@ impl Variant {
         run(gcc.arg(format!("-Wl,-rpath,{}", lib.display())).arg("-L").arg(lib).arg("-ltenure"))
     }
 
+    /// Returns the source with the edits applied.
     fn text(&self) -> Result<String> {
         let Self { name, source, edits, .. } = self;
-        edits.iter().try_fold(fs::read_to_string(root().join(source))?, |text, (old, new)| {
+        let mut text = fs::read_to_string(root().join(source))?;
+        for (old, new) in *edits {
             ensure!(text.matches(old).count() == 1, "{name}: `{old}` must occur once in {source}");
-            Ok(text.replace(old, new))
-        })
+            text = text.replace(old, new);
+        }
+        Ok(text)
     }
 }
 

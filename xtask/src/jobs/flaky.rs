@@ -13,8 +13,8 @@ pub(crate) const LIMIT: usize = 3;
 /// How often in a row such a test must pass.
 const PASSES: usize = 3;
 
-/// Adds the jobs to `report`. If at most `allowed` tests timed out, it first repeats those, so nothing
-/// else may be running. Returns how many timed out.
+/// Adds the jobs to `report`, and returns how many tests timed out. If there are at most `allowed`,
+/// it first repeats them, so call it only when nothing else is running.
 pub(crate) fn report(report: &mut Report, jobs: Vec<Finished>, allowed: usize) -> usize {
     let total = jobs.iter().flat_map(timed_out).count();
     for mut finished in jobs {
@@ -29,6 +29,7 @@ pub(crate) fn report(report: &mut Report, jobs: Vec<Finished>, allowed: usize) -
     total
 }
 
+/// Returns the job's failed tests that may be repeated, and that failed only by timeouts.
 fn timed_out(finished: &Finished) -> impl Iterator<Item = &Failure> {
     finished.failures.iter().filter(|failure| {
         let messages = failure.messages();
@@ -38,6 +39,7 @@ fn timed_out(finished: &Finished) -> impl Iterator<Item = &Failure> {
     })
 }
 
+/// Repeats each test that timed out, alone. The job passes if all of its failures were flaky.
 fn repeat(report: &mut Report, finished: &mut Finished) {
     let mut flaky = 0;
     for Failure { test, output } in timed_out(finished) {
@@ -50,6 +52,7 @@ fn repeat(report: &mut Report, finished: &mut Finished) {
             flaky += 1;
         }
     }
+
     let step = &mut finished.step;
     if flaky > 0 && flaky == finished.failures.len() {
         step.count.passed += std::mem::take(&mut step.count.failed);
@@ -72,14 +75,15 @@ mod tests {
     fn failing(messages: &[&str]) -> String {
         let list =
             messages.iter().enumerate().map(|(n, text)| format!("\n---- t{n} ----\n{text}\n"));
-        let (list, failed) = (list.collect::<String>(), messages.len());
+        let list = list.collect::<String>();
+        let failed = messages.len();
         format!(
             "echo '\nfailures:\n{list}\ntest result: FAILED. 0 passed; {failed} failed;'; exit 101"
         )
     }
 
-    /// Runs a job that executes the next of `scripts` each time, and then passes. Returns whether the
-    /// run is green, and the arguments of the repetitions.
+    /// Runs a job that executes the next of `scripts` each time, and then passes. Returns whether
+    /// the run is green, and the arguments of the repetitions.
     fn outcome(scripts: &[&str], allowed: usize, adjust: fn(Job) -> Job) -> (bool, Vec<String>) {
         let folder = tempfile::tempdir().unwrap();
         let cases = (1..).zip(scripts).map(|(n, script)| format!("{n}) {script};; "));
@@ -93,14 +97,17 @@ mod tests {
             Ok(shell)
         });
         let job = adjust(job.repeatable(Harness::Libtest, |_| true));
-        let result = crate::report::of(|it| _ = report(it, vec![job.run()], allowed));
+        let result = crate::report::of(|steps| {
+            report(steps, vec![job.run()], allowed);
+        });
         let runs = fs::read_to_string(folder.path().join("runs")).unwrap_or_default();
         (result.is_ok(), runs.lines().skip(1).map(String::from).collect())
     }
 
     #[test]
     fn a_test_that_timed_out_must_pass_three_times_alone() {
-        let (timeout, thrice) = (&*failing(&[TIMEOUT]), vec!["--exact t0".to_owned(); 3]);
+        let timeout = &*failing(&[TIMEOUT]);
+        let thrice = vec!["--exact t0".to_owned(); 3];
         assert_eq!(outcome(&[timeout], LIMIT, |job| job), (true, thrice.clone()));
         assert_eq!(outcome(&[timeout, PASS, PASS, timeout], LIMIT, |job| job), (false, thrice));
         let nothing = "echo 'test result: ok. 0 passed; 0 failed; 9 filtered out'";

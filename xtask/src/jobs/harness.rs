@@ -7,7 +7,7 @@ use crate::report::Count;
 /// A test runner. All but Go's list their failures and totals in libtest's format.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Harness {
-    /// Rust's, and ours for C and .NET.
+    /// Rust's test runner, and Tenure's own for C and .NET.
     Libtest,
     /// `node --test`. A test is named `FILE::TITLE`.
     Node,
@@ -40,7 +40,8 @@ impl Harness {
         }
     }
 
-    /// Returns whether a successful run found no test. Only an unfiltered Rust binary may have none.
+    /// Returns whether a successful run found no test. Only an unfiltered Rust binary may have
+    /// none.
     pub(super) fn matched_nothing(self, output: &str) -> bool {
         if self == Self::Go {
             return output.contains("no tests to run");
@@ -84,7 +85,8 @@ fn libtest_failures(output: &str) -> Option<Vec<Failure>> {
     (u32::try_from(failures.len()) == Ok(Count::of_output(output)?.failed)).then_some(failures)
 }
 
-/// A failure is a top-level test with its subtests. Any other output, such as a data race, is unknown.
+/// Parses Go's failures, each a top-level test with its subtests. Returns `None` if there is any
+/// other output, such as a data race.
 fn go_failures(output: &str) -> Option<Vec<Failure>> {
     let list = output.strip_prefix("--- FAIL: ")?.strip_suffix("\nFAIL\n")?;
     let sections = list.split("\n--- FAIL: ").map(|section| {

@@ -76,7 +76,8 @@ impl Job {
     pub(crate) fn xtask(args: impl Into<String>) -> Self {
         let args = args.into();
         Self::new(format!("xtask {args}"), move || {
-            // Cargo may have replaced the running program, so `current_exe` can name a deleted file.
+            // Cargo may have replaced the running program, so `current_exe` can name a deleted
+            // file.
             let program = env::args_os().next().context("xtask has no name")?;
             let mut command = shell::command(std::path::absolute(program)?);
             command.args(args.split(' ')).env(shell::SHARED_BUILD, shell::ALREADY_BUILT);
@@ -125,18 +126,23 @@ impl Job {
 
     pub(crate) fn run(self) -> Finished {
         eprintln!("== started: {}", self.name);
-        let (mut cpu, mut failures) = (None, Vec::new());
+        let mut cpu = None;
+        let mut failures = Vec::new();
         let mut step = Step::run(&self.name, |count| {
             let (command, _servers) = (self.launch)()?;
-            let (mut command, (log, path)) = (self.wrap(command), self.new_log()?);
+            let mut command = self.wrap(command);
+            let (log, path) = self.new_log()?;
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
             let mut child = command.spawn()?;
             cpu = cpu_time::at_exit(&child);
             let status = child.wait()?;
+
             let output = String::from_utf8_lossy(&fs::read(&path)?).into_owned();
             println!("\n== {}\n{output}", self.name);
+            // A job that prints no totals counts as one test.
             let as_one = Count { passed: status.success().into(), failed: 0 };
             *count = Count::of_output(&output).unwrap_or(as_one);
+
             let log = path.display();
             if status.code() == Some(TIMED_OUT) {
                 bail!("stopped after {} s; see {log}", self.limit_seconds);

@@ -1,4 +1,4 @@
-//! Jobs, sorted by what may run beside them.
+//! Sorts jobs by what may run at the same time as them.
 
 use super::job::Job;
 
@@ -15,7 +15,7 @@ pub(crate) struct Queues {
 }
 
 impl Queues {
-    /// Adds a job with libtest's arguments, of which each of the tests `alone` becomes a job of its own.
+    /// Adds a job that takes libtest's arguments. Each test in `alone` becomes a separate job.
     pub(crate) fn split(&mut self, job: Job, alone: &[&str]) {
         self.alone.extend(alone.iter().map(|test| job.only(test)));
         self.waiting.push(job.select(alone.iter().flat_map(|test| ["--skip", test])));

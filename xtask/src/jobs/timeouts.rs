@@ -1,7 +1,7 @@
-//! The few failures that an overloaded machine can cause in a correct product.
+//! Recognises the few failures that an overloaded machine can cause in a correct product.
 //!
-//! A message must consist of one of them. It is not enough to contain one: the assertion that finds two
-//! holders or a late stop often quotes a log or a lease's status.
+//! The whole message must be such a failure. It is not enough to contain one, because an assertion
+//! that finds two holders or a late stop often quotes a log or a lease's status.
 
 use regex_lite::Regex;
 
@@ -28,7 +28,7 @@ const TIMEOUTS: &[&str] = &[
     r"[\w -]+ ended before it served, \d+ times|[\w-]+ ended:\n(?s:.*)",
 ];
 
-/// What is put before an error while it is passed on.
+/// The prefixes that an error gets as it is passed up through callers.
 const WRAPPERS: &[&str] = &[
     r"(test panicked: )?called `Result::unwrap\(\)` on an `Err` value: ",
     // Rust's debug format.
@@ -51,7 +51,8 @@ const WRAPPERS: &[&str] = &[
 
 /// Returns whether `message` is one of the [`TIMEOUTS`], and says nothing else.
 pub(super) fn is_timeout(message: &str) -> bool {
-    let (wrappers, timeouts) = (WRAPPERS.join("|"), TIMEOUTS.join("|"));
+    let wrappers = WRAPPERS.join("|");
+    let timeouts = TIMEOUTS.join("|");
     // A store with several servers lists the error of each.
     let pattern = Regex::new(&format!(r#"^(({wrappers})*({timeouts})(; )?)+[")}} ]*$"#));
     pattern.is_ok_and(|pattern| pattern.is_match(message))

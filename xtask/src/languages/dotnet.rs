@@ -1,4 +1,4 @@
-//! The .NET packages.
+//! Builds and tests the .NET packages.
 
 use std::{ffi::OsStr, fs, path::Path, process::Command};
 
@@ -16,7 +16,8 @@ use crate::{
 const SOURCE: &str = "bindings-dotnet";
 const PLACE: Workplace = Workplace("dotnet");
 
-/// With these variables, the SDK sends its makers no requests, creates no certificate and needs no ICU.
+/// With these variables, the SDK sends no telemetry or update checks, creates no certificate and
+/// needs no ICU.
 pub(crate) const SETTINGS: [(&str, &str); 5] = [
     ("DOTNET_CLI_TELEMETRY_OPTOUT", "true"),
     ("DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE", "true"),
@@ -29,6 +30,7 @@ pub(crate) const SETTINGS: [(&str, &str); 5] = [
 /// which must not need a later .NET than the analyser does.
 const PREFER_SDK_8: &str = r#"{ "sdk": { "version": "8.0.100", "rollForward": "major" } }"#;
 
+/// Code that the package's analyser must warn about.
 const MISSING_AWAIT: &str =
     "class Slip { void Run(Tenure.DistributedLock job) { using (job.AcquireAsync()) { } } }";
 
@@ -68,6 +70,7 @@ pub(crate) fn follow_readme(packages: &Path, variables: &[(&str, &OsStr)]) -> Re
         dotnet.envs(variables.iter().copied()).current_dir(&app);
         anyhow::Ok(dotnet)
     };
+
     fs::create_dir(&app)?;
     fs::copy(root().join(SOURCE).join("nuget.config"), app.join("nuget.config"))?;
     run(dotnet()?.args(["new", "console", "--no-restore", "--no-update-check"]))?;
@@ -75,6 +78,7 @@ pub(crate) fn follow_readme(packages: &Path, variables: &[(&str, &OsStr)]) -> Re
     for package in ["Tenure", "Tenure.Hosting"] {
         run(dotnet()?.args(["add", "package", package, "--source"]).arg(packages))?;
     }
+
     fs::write(app.join("Slip.cs"), MISSING_AWAIT)?;
     let log = output(dotnet()?.args(["build", "--disable-build-servers", "--output=built"]))?;
     ensure!(log.contains("warning TENURE001"), "the package's analyser did not warn: {log}");
@@ -92,7 +96,8 @@ pub(crate) fn record(release: &Path) -> Result<()> {
     run(built("Tenure.Tests")?.arg("ReleasedApi").env("TENURE_RECORD", release))
 }
 
-/// Writes both packages to `folder`. `runtimes` has `RID/native/LIBRARY` for each runtime identifier.
+/// Writes both packages to `folder`. `runtimes` has `RID/native/LIBRARY` for each runtime
+/// identifier.
 pub(crate) fn pack(runtimes: &Path, folder: &Path) -> Result<()> {
     run(of_the_solution("pack")?
         .arg(format!("-p:TenureRuntimes={}", runtimes.display()))
@@ -121,9 +126,10 @@ fn built(name: &str) -> Result<Command> {
     Ok(program)
 }
 
-/// Returns `dotnet`, with a home folder of its own and no requests to its makers.
+/// Returns `dotnet`, with its own home folder and the [`SETTINGS`].
 fn dotnet() -> Result<Command> {
-    let (mut dotnet, home) = (PLACE.command(setup::DOTNET.program()?), PLACE.path("home"));
+    let mut dotnet = PLACE.command(setup::DOTNET.program()?);
+    let home = PLACE.path("home");
     fs::create_dir_all(&home)?;
     dotnet.env("DOTNET_CLI_HOME", &home).envs(SETTINGS);
     // NuGet keeps its own state there.

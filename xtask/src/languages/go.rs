@@ -1,4 +1,4 @@
-//! The Go module.
+//! Builds and tests the Go module.
 
 use std::{fs, path::Path, process::Command};
 
@@ -20,24 +20,20 @@ const PLACE: Workplace = Workplace("go");
 pub(crate) fn build(report: &mut Report) {
     report.step("go: the C client and the command", || PLACE.prepare());
     report.step("go: go vet", || {
-        // With the tests' flag, so that both use one build of the standard library.
+        // `-race` matches the tests, so that both use one build of the standard library.
         run(tool("go")?.args(["vet", "-race", "./..."]))
     });
     report.step("go: a build without cgo names the cause", || {
         let built = tool("go")?.arg("build").env("CGO_ENABLED", "0").output()?;
-        let said = String::from_utf8(built.stderr)?;
-        ensure!(said.contains("CGO_ENABLED=1") && !said.contains("undefined"), "{said}");
+        let errors = String::from_utf8(built.stderr)?;
+        ensure!(errors.contains("CGO_ENABLED=1") && !errors.contains("undefined"), "{errors}");
         Ok(())
     });
     report.step("go: the tests and the example, with the race detector", || {
-        run(tool("go")?
-            .args(["test", "-race", "-c", "-o"])
-            .arg(PLACE.emptied("tests")?)
-            .arg("./..."))?;
-        run(tool("go")?
-            .args(["build", "-race", "-o"])
-            .arg(PLACE.path("hold"))
-            .arg("./examples/hold"))
+        let mut tests = tool("go")?;
+        run(tests.args(["test", "-race", "-c", "-o"]).arg(PLACE.emptied("tests")?).arg("./..."))?;
+        let mut example = tool("go")?;
+        run(example.args(["build", "-race", "-o"]).arg(PLACE.path("hold")).arg("./examples/hold"))
     });
 }
 
@@ -47,7 +43,8 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
         let (package, folder) = line.split_once(' ').context("go listed no folder")?;
         let name = package.rsplit('/').next().unwrap_or(package);
         let job = |title: &str, filter: String| {
-            let (program, folder) = (PLACE.path(&format!("tests/{name}.test")), folder.to_owned());
+            let program = PLACE.path(&format!("tests/{name}.test"));
+            let folder = folder.to_owned();
             let job = Job::new(format!("tests: go, {title}"), move || {
                 let mut tests = in_module(&program);
                 tests.current_dir(&folder).args([
@@ -59,7 +56,9 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
             });
             job.repeatable(Harness::Go, |_| true)
         };
-        // Go's runtime and the file store start more threads when other processes delay theirs.
+
+        // These tests count threads, so they run alone. Go's runtime and the file store start more
+        // threads when other processes delay theirs.
         let alone = "NeedFewThreads";
         queues.waiting.push(job(package, format!("-test.skip={alone}")));
         if package == "tenure" {
@@ -94,18 +93,22 @@ pub(crate) fn install_step(report: &mut Report) {
     report.step("go: the README's static executable", static_executable);
 }
 
+/// Builds the example with the README's command for a static executable, and runs it.
 fn static_executable() -> Result<()> {
     let readme = fs::read_to_string(root().join(SOURCE).join("README.md"))?;
     let recipe =
         readme.lines().find(|line| line.starts_with("go build") && line.contains("-static"));
     let recipe = recipe.context("the README has no static build")?;
-    let (outside, prefix) = (new_module()?, PLACE.emptied("static")?);
+
+    let outside = new_module()?;
+    let prefix = PLACE.emptied("static")?;
     c::install::client(&prefix, &c::install::Options::parse(&[])?)?;
     let mut build = in_module(Path::new("sh"));
     build.args(["-c", &recipe.replacen("go", "\"$0\"", 1)]).arg(setup::GO.program()?);
     // Go's cache would keep what pkg-config said about the other prefix.
     build.env("GOCACHE", prefix.join("cache")).env("PKG_CONFIG_PATH", prefix.join("lib/pkgconfig"));
     run(build.current_dir(&outside))?;
+
     let program = outside.path().join("nightly");
     let headers = output(command("readelf").args(["--segments", "--dynamic"]).arg(&program))?;
     ensure!(!headers.contains("INTERP") && !headers.contains("NEEDED"), "not static: {headers}");

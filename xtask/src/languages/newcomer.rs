@@ -1,4 +1,4 @@
-//! Runs the first example of a package's README beside `tenure run`.
+//! Tests the first example in a package's README against a lock that `tenure run` holds.
 
 use std::{
     fs,
@@ -23,7 +23,8 @@ pub(crate) fn example(folder: &str, language: &str) -> Result<String> {
 
 /// Checks that the example, which takes a store's URL, waits for a job that holds "nightly".
 pub(super) fn waits_for_the_command(example: impl Fn() -> Result<Command>) -> Result<()> {
-    let (folder, (_server, redis)) = (tempfile::tempdir()?, servers::start("redis")?);
+    let folder = tempfile::tempdir()?;
+    let (_server, redis) = servers::start("redis")?;
     for url in [folder.path().join("locks").display().to_string(), redis] {
         waits_on(&url, example()?.arg(&url))?;
     }
@@ -48,11 +49,12 @@ pub(crate) fn waits_on(url: &str, example: &mut Command) -> Result<()> {
     thread::sleep(hold_time);
     let waited = waiter.try_wait()?.is_none();
     // This closes the job's input, which ends it.
-    let (job, output) = (job.wait()?, waiter.wait_with_output()?);
-    let said = String::from_utf8(output.stdout)?;
-    ensure!(waited && job.success() && output.status.success(), "on {url}: {said}");
+    let job = job.wait()?;
+    let output = waiter.wait_with_output()?;
+    let stdout = String::from_utf8(output.stdout)?;
+    ensure!(waited && job.success() && output.status.success(), "on {url}: {stdout}");
 
-    let second = said.split_whitespace().rev().find_map(|word| word.parse::<u64>().ok());
+    let second = stdout.split_whitespace().rev().find_map(|word| word.parse::<u64>().ok());
     let second = second.context("the example printed no token")?;
     ensure!(second > first.trim().parse()?, "token {second} after {first}");
     Ok(())

@@ -36,7 +36,8 @@ impl Workplace {
 
     /// Returns a command that finds the C client, and the `tenure` command in `TENURE`.
     pub(super) fn command(self, program: impl AsRef<OsStr>) -> Command {
-        let (mut command, lib) = (command(program), self.path("prefix/lib"));
+        let mut command = command(program);
+        let lib = self.path("prefix/lib");
         command.env("PKG_CONFIG_PATH", lib.join("pkgconfig")).env("LD_LIBRARY_PATH", lib);
         command.env("TENURE", target().join("debug/tenure"));
         command

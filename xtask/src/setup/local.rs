@@ -51,7 +51,8 @@ fn python_stamp() -> PathBuf {
     tools().join("python/.installed")
 }
 
-/// A stamp holds the list that was installed, so that a changed list is installed again.
+/// Returns whether a stamp file has the `wanted` list. A stamp records the list that was installed,
+/// so that a changed list is installed again.
 fn is_stamped(stamp: &Path, wanted: &[u8]) -> bool {
     fs::read(stamp).is_ok_and(|installed| installed == wanted)
 }
@@ -67,7 +68,7 @@ pub(super) enum NpmTree {
     Package,
     /// The larger ORMs, on which the long suite runs fenced transactions.
     Orms,
-    /// Only what builds the npm package. The tests add several runtimes, with nearly a gigabyte.
+    /// Only what builds the npm package, without the tests' runtimes, which take nearly a gigabyte.
     TypeScript,
 }
 
@@ -97,7 +98,8 @@ impl NpmTree {
     }
 
     pub(super) fn install(self) -> Result<()> {
-        let (list, folder) = (root().join(self.list()), self.folder());
+        let list = root().join(self.list());
+        let folder = self.folder();
         if list != folder {
             fs::create_dir_all(&folder)?;
             for file in ["package.json", "package-lock.json"] {
@@ -127,7 +129,8 @@ pub(crate) fn install_typescript() -> Result<PathBuf> {
     Ok(tree.folder().join("node_modules"))
 }
 
-/// `npm ci` then takes the versions from the whole lock file, and skips its other packages.
+/// Removes all other packages from a `package.json`. `npm ci` then takes the versions from the
+/// whole lock file, and skips its other packages.
 fn keep_only_typescript(manifest: &Path) -> Result<()> {
     let mut json: Value = serde_json::from_slice(&fs::read(manifest)?)?;
     let packages = json["devDependencies"].as_object_mut().context("no devDependencies")?;
@@ -169,9 +172,9 @@ impl CargoTool {
     pub(crate) fn program(self) -> Result<PathBuf> {
         let Self { name, version } = self;
         let program = tools().join("bin").join(name.trim_end_matches("-cli"));
-        let said = command(&program).args(name.strip_prefix("cargo-")).arg("--version").output();
+        let output = command(&program).args(name.strip_prefix("cargo-")).arg("--version").output();
         ensure!(
-            said.is_ok_and(|said| String::from_utf8_lossy(&said.stdout).contains(version)),
+            output.is_ok_and(|output| String::from_utf8_lossy(&output.stdout).contains(version)),
             "{name} {version} is missing; `cargo xtask setup soak` installs every tool"
         );
         Ok(program)

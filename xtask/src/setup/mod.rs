@@ -1,5 +1,5 @@
-//! What each suite needs. Only `cargo xtask setup` and `prepare` install that; other commands name what
-//! is missing.
+//! Lists and installs what each suite needs. Only `cargo xtask setup` and `prepare` install
+//! anything; other commands report what is missing.
 
 mod actionlint;
 mod conda;
@@ -74,6 +74,7 @@ const CI: [&str; 19] = [
     "proof",
 ];
 
+/// Returns what a part needs, including the needs of the parts that it includes.
 fn needs(part: &str) -> Result<Vec<Need>> {
     use Need::{Cargo, CrossTargets, Npm, Python, Server, System};
     use system::{
@@ -228,7 +229,8 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
     if needs.iter().any(|need| matches!(need, Need::CrossTargets)) {
         system::install(cross::missing_linker().as_deref().into_iter().collect())?;
     }
-    // npm takes about as long as the rest, and uses one core.
+
+    // npm takes about as long as the rest and uses one core, so it runs in parallel.
     let (npm, others): (Vec<_>, Vec<_>) =
         needs.into_iter().partition(|need| matches!(need, Need::Npm(_)));
     thread::scope(|scope| {

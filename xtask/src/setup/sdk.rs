@@ -1,4 +1,5 @@
-//! The .NET SDK, Go and mdBook, from conda-forge. Debian 12 has no .NET or mdBook, and its Go is too old.
+//! The .NET SDK, Go and mdBook, from conda-forge. Debian 12 has no .NET or mdBook, and its Go is
+//! too old.
 
 use std::{env, path::PathBuf};
 
@@ -7,6 +8,7 @@ use anyhow::{Result, ensure};
 use super::conda;
 use crate::shell::{command, succeeds, tools};
 
+/// A toolchain that `cargo xtask setup` can install.
 #[derive(Clone, Copy)]
 pub(crate) struct Sdk {
     /// The name of its program, and of its part of `cargo xtask setup`.
@@ -17,7 +19,7 @@ pub(crate) struct Sdk {
     /// The folder of the program in the environment.
     folder: &'static str,
     /// A path that shows that all packages are installed.
-    last: &'static str,
+    marker: &'static str,
     /// Returns whether the program on the `PATH` can be used instead.
     is_on_path: fn() -> bool,
 }
@@ -27,7 +29,7 @@ pub(crate) const DOTNET: Sdk = Sdk {
     installation: "TENURE_DOTNET",
     packages: &["dotnet-sdk=8", "dotnet-aspnetcore=8"],
     folder: "lib/dotnet",
-    last: "lib/dotnet/shared/Microsoft.AspNetCore.App",
+    marker: "lib/dotnet/shared/Microsoft.AspNetCore.App",
     is_on_path: has_dotnet_8,
 };
 
@@ -37,7 +39,7 @@ pub(crate) const GO: Sdk = Sdk {
     // It can use the system's C compiler, whereas `go-cgo` installs another.
     packages: &["go-nocgo=1.26"],
     folder: "bin",
-    last: "bin/go",
+    marker: "bin/go",
     is_on_path: || false,
 };
 
@@ -46,7 +48,7 @@ pub(crate) const MDBOOK: Sdk = Sdk {
     installation: "TENURE_MDBOOK",
     packages: &["mdbook=0.5"],
     folder: "bin",
-    last: "bin/mdbook",
+    marker: "bin/mdbook",
     is_on_path: || false,
 };
 
@@ -59,7 +61,7 @@ impl Sdk {
             return Ok(program);
         }
         let own = tools().join(name);
-        if own.join(self.last).exists() {
+        if own.join(self.marker).exists() {
             return Ok(own.join(self.folder).join(name));
         }
         ensure!(
@@ -81,7 +83,8 @@ impl Sdk {
     }
 }
 
-/// A later SDK alone lacks the reference assemblies of .NET 8, for which the packages are built.
+/// Returns whether SDK 8 is installed. A later SDK alone lacks the reference assemblies of .NET 8,
+/// for which the packages are built.
 fn has_dotnet_8() -> bool {
     let Ok(sdks) = command("dotnet").arg("--list-sdks").output() else { return false };
     String::from_utf8_lossy(&sdks.stdout).lines().any(|sdk| sdk.starts_with("8."))

@@ -1,4 +1,4 @@
-//! System packages, by Debian's names.
+//! The system packages that the tests need, by their Debian names.
 
 use std::{path::Path, process::Command};
 
@@ -10,6 +10,8 @@ use crate::shell::{self, command, output, succeeds};
 /// A package's name, and how to tell that it is installed.
 pub(crate) type Package = (&'static str, Probe);
 
+/// A test for whether a package is installed: a command succeeds, a file exists, or pkg-config
+/// finds a library.
 #[derive(Clone, Copy)]
 pub(crate) enum Probe {
     Runs(&'static str, &'static [&'static str]),
@@ -111,8 +113,8 @@ pub(super) fn install(mut packages: Vec<&str>) -> Result<()> {
     }
     shell::run(privileged("apt-get")?.arg("update"))?;
     let mut apt = privileged("env")?;
-    // At run level 1 sysvinit starts no service of a package; systemd may. Tests start their own
-    // servers on ports of their own, and never use the system's.
+    // At run level 1, sysvinit does not start a new package's service, although systemd may. The
+    // tests start their own servers on separate ports, and never use the system's.
     apt.args(["DEBIAN_FRONTEND=noninteractive", "RUNLEVEL=1", "apt-get", "install", "--yes"]);
     shell::run(apt.arg("--no-install-recommends").args(packages))
 }

@@ -51,11 +51,14 @@ impl Executable {
             let found = memmem::find(&self.original, text.as_bytes()).is_some();
             ensure!(found, "the test executable does not contain this text");
         }
+
         self.write(patches.iter().map(|(old, new)| (old, new)))?;
         let mut run = command("timeout");
         run.args(["--kill-after=9", "120"]).arg(&self.copy).args(["--exact", test]);
         let output = run.arg("--include-ignored").current_dir(&self.crate_folder).output();
+        // Restore the original texts for the next mutant.
         self.write(patches.iter().map(|(old, _)| (old, old)))?;
+
         let output = String::from_utf8_lossy(&output?.stdout).into_owned();
         if output.contains("test result: ok. 1 passed") {
             return Ok(true);
@@ -68,7 +71,7 @@ impl Executable {
         Ok(false)
     }
 
-    /// Writes each second text wherever the original has the first.
+    /// For each `(old, new)`, writes `new` into the copy wherever the original has `old`.
     fn write<'a>(&self, texts: impl Iterator<Item = (&'a String, &'a String)>) -> Result<()> {
         let mut file = File::options().write(true).open(&self.copy)?;
         for (old, new) in texts {

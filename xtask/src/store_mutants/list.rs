@@ -1,4 +1,5 @@
-//! Reads the lists in `tests/verification/mutants/stores`, and turns each mutant into replacements of text.
+//! Reads the lists in `tests/verification/mutants/stores`, and turns each mutant into replacements
+//! of text.
 
 use std::{
     fs,
@@ -123,8 +124,12 @@ fn digests(folder: &Path, source: &str, mutated: &str) -> Result<Vec<Patch>> {
     let read = |extension| -> Result<Vec<String>> {
         files(folder, extension)?.iter().map(|path| Ok(fs::read_to_string(path)?)).collect()
     };
-    let (rust, mut parts) = (read("rs")?.concat(), read("lua")?);
+    let rust = read("rs")?.concat();
+    let mut parts = read("lua")?;
+    // An empty part stands for a script with fewer than three files.
     parts.push(String::new());
+
+    // Try every combination of files, and keep those whose digest appears in the Rust source.
     let digest = |text: &str| sha1_smol::Sha1::from(text).digest().to_string();
     let mut patches = Vec::new();
     for (a, b) in parts.iter().flat_map(|a| parts.iter().map(move |b| (a, b))) {

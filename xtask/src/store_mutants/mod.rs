@@ -1,9 +1,10 @@
 //! Mutation testing of the Lua scripts and SQL statements, on real servers.
 //!
-//! `tests/verification/mutants/stores/STORE.toml` lists the mutants. Each drops or flips one condition, and
-//! names the test that must then fail. Scripts and statements are constants, so a mutant is made by
-//! overwriting its text in a copy of the test executable: one build serves all mutants, and the
-//! product has no hook for them. This needs a system that runs unsigned executables, such as Linux.
+//! `tests/verification/mutants/stores/STORE.toml` lists the mutants. Each drops or flips one
+//! condition, and names the test that must then fail. Scripts and statements are constants, so a
+//! mutant is made by overwriting its text in a copy of the test executable: one build serves all
+//! mutants, and the product has no hook for them. This needs a system that runs unsigned
+//! executables, such as Linux.
 
 mod executable;
 mod list;
@@ -37,7 +38,9 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
         _ => bail!("usage: cargo xtask store-mutants [STORE [TEXT]]"),
     };
     match_their_sources()?;
-    let (mut count, mut failures) = (0, Vec::new());
+
+    let mut count = 0;
+    let mut failures = Vec::new();
     for list in list::lists()? {
         if store.is_none_or(|store| store == list.store) {
             count += run_list(&list, filter, &mut failures)?;
@@ -51,7 +54,10 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
 
 /// Runs the mutants whose name or test contains `filter`, and returns their number.
 fn run_list(list: &List, filter: &str, failures: &mut Vec<String>) -> Result<usize> {
-    let (mut executables, mut passing, mut count) = (BTreeMap::new(), BTreeSet::new(), 0);
+    let mut executables = BTreeMap::new();
+    // The tests that are known to pass without a mutant.
+    let mut passing = BTreeSet::new();
+    let mut count = 0;
     for mutant in &list.mutants {
         let name = mutant.name();
         let Some(test) = &mutant.test else { continue };
@@ -59,6 +65,7 @@ fn run_list(list: &List, filter: &str, failures: &mut Vec<String>) -> Result<usi
             continue;
         }
         count += 1;
+
         let (target, test_name) = test.split_once("::").context("write a test as TARGET::NAME")?;
         let executable = match executables.entry(target) {
             Entry::Occupied(entry) => entry.into_mut(),

@@ -1,4 +1,4 @@
-//! The firmware shares a lock with `tenure run`.
+//! Tests that the C firmware and `tenure run` exclude each other.
 
 use std::{path::Path, process::Stdio, time::Duration};
 
@@ -12,10 +12,12 @@ use crate::shell::{self, command, output, target};
 const TTL: Duration = Duration::from_secs(30);
 const EXIT_BUSY: i32 = 75;
 
-/// Returns the bytes of stack that `main` uses itself, and the most that were ever in use.
+/// Runs the test. Returns the bytes of stack that `main` uses itself, and the peak use of the
+/// stack.
 pub(super) fn run(firmware: &Path) -> Result<[u32; 2]> {
     shell::build(&["tenure"])?;
-    let (server, state) = (redis::start(&["--requirepass", "secret"])?, tempfile::tempdir()?);
+    let server = redis::start(&["--requirepass", "secret"])?;
+    let state = tempfile::tempdir()?;
     let admin = |words: &[&str]| redis::cli(&server, &[&["-a", "secret"], words].concat());
     let store = format!("redis://:secret@127.0.0.1:{}?prefix=plant:", server.port());
     let run = |name, script| {
@@ -32,7 +34,7 @@ pub(super) fn run(firmware: &Path) -> Result<[u32; 2]> {
     let first = device.reports("acquired")?;
     // The first renewal must connect and log in again.
     admin(&["CLIENT", "KILL", "TYPE", "normal"])?;
-    // Six fifths of the TTL, so the lease must be renewed.
+    // The device holds the lock for six fifths of the TTL, so it must renew its lease.
     for _ in 0..6 {
         device.stays_silent(TTL / 5)?;
         let ended = rival.output()?;
@@ -44,7 +46,7 @@ pub(super) fn run(firmware: &Path) -> Result<[u32; 2]> {
     device.reports("stack")?;
 
     let second: u32 = output(&mut rival)?.trim().parse()?;
-    // It waits for another name, until a wake-up.
+    // The device then waits for another lock, until the release wakes it.
     let mut holder = run("pump", "cat").stdin(Stdio::piped()).spawn()?;
     tenure_servers::until(
         "the rival holds",

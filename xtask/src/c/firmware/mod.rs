@@ -16,7 +16,7 @@ use crate::{
     shell::{command, output},
 };
 
-/// In bytes.
+/// The memory that a program uses, in bytes.
 #[derive(Debug)]
 pub(crate) struct Usage {
     pub(crate) flash: u64,
@@ -40,8 +40,8 @@ pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
     report.step("C firmware: rebuilds, and the panic hook", || rebuild::with_a_panic(compiler));
 }
 
-/// Builds the firmware and runs it against Redis, which takes about a minute. Returns what all of it
-/// uses, and Tenure's share, which includes the routines that it takes from the toolchain.
+/// Builds the firmware and runs it against Redis, which takes about a minute. Returns what all of
+/// it uses, and Tenure's share, which includes the routines that it takes from the toolchain.
 pub(crate) fn measure(compiler: Compiler) -> Result<[Usage; 2]> {
     let project = Project::with_the_kit(compiler)?;
     let firmware = project.build("lock")?;

@@ -43,7 +43,8 @@ impl Device {
         qemu.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut qemu = qemu.spawn().context("cannot start qemu-system-arm")?;
         let (input, output) = qemu.stdin.take().zip(qemu.stdout.take()).context("no pipes")?;
-        let (uart, (sender, reports)) = (Arc::new(input), mpsc::channel());
+        let uart = Arc::new(input);
+        let (sender, reports) = mpsc::channel();
         let device = Self { qemu, uart: uart.clone(), reports };
         thread::spawn(move || serve(output, &uart, port, &sender));
         device.reports("started")?;
@@ -91,12 +92,21 @@ fn serve(
         let [kind, number, length] = header.map(u32::from_le_bytes);
         let mut bytes = vec![0; length.try_into()?];
         output.read_exact(&mut bytes)?;
+
         let text = String::from_utf8_lossy(&bytes);
         match kind.try_into()? {
             OPEN => socket = open(uart, port, number)?,
-            // The socket's reader reports a failure.
-            DATA => drop(socket.as_ref().map(|mut socket| socket.write_all(&bytes))),
-            CLOSE => drop(socket.take().map(|socket| socket.shutdown(Shutdown::Both))),
+            // These two ignore errors, because the socket's reader thread reports a failure.
+            DATA => {
+                if let Some(socket) = &mut socket {
+                    let _ = socket.write_all(&bytes);
+                }
+            }
+            CLOSE => {
+                if let Some(socket) = socket.take() {
+                    let _ = socket.shutdown(Shutdown::Both);
+                }
+            }
             REPORT => {
                 println!("    device: {text} {number}");
                 reports.send((text.into(), number))?;
@@ -109,10 +119,12 @@ fn serve(
 /// Connects, and starts a thread that passes the socket's bytes to the device.
 fn open(uart: &Arc<ChildStdin>, port: Option<u16>, number: u32) -> io::Result<Option<TcpStream>> {
     let Some(Ok(socket)) = port.map(|port| TcpStream::connect((Ipv4Addr::LOCALHOST, port))) else {
-        return send(uart, CLOSE, number, &[]).map(|()| None);
+        send(uart, CLOSE, number, &[])?;
+        return Ok(None);
     };
     send(uart, OPEN, number, &[])?;
-    let (mut reader, uart) = (socket.try_clone()?, uart.clone());
+    let mut reader = socket.try_clone()?;
+    let uart = uart.clone();
     thread::spawn(move || {
         let mut bytes = [0; 256];
         while let Ok(length @ 1..) = reader.read(&mut bytes) {
@@ -123,7 +135,7 @@ fn open(uart: &Arc<ChildStdin>, port: Option<u16>, number: u32) -> io::Result<Op
     Ok(Some(socket))
 }
 
-/// A pipe takes up to 512 bytes atomically, so the frames of two threads do not mix.
+/// Sends one frame. A pipe takes up to 512 bytes atomically, so frames of two threads do not mix.
 fn send(mut uart: &ChildStdin, kind: u8, number: u32, bytes: &[u8]) -> io::Result<()> {
     let header = [kind.into(), number, bytes.len() as u32].map(u32::to_le_bytes);
     uart.write_all(&[header.as_flattened(), bytes].concat())

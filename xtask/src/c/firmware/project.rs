@@ -54,7 +54,8 @@ impl Project {
         Ok(self.build.join(program))
     }
 
-    /// Any other symbol, such as `memset`, could replace the C library's.
+    /// Checks that the library exports only its API. Any other symbol, such as `memset`, could
+    /// replace the C library's.
     pub(super) fn exports_only_its_api(&self) -> Result<()> {
         let mut nm = command("arm-none-eabi-nm");
         // Without a format, nm skips the objects that also contain LLVM bitcode.

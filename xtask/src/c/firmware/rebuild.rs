@@ -1,4 +1,5 @@
-//! Plants a panic in a copy of the source. CMake must rebuild the firmware, whose hook must then run.
+//! Plants a panic in a copy of the source. CMake must rebuild the firmware, whose hook must then
+//! run.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -22,7 +23,8 @@ const HOOK: u32 = 1;
 const REMOVED_HOOK: u32 = 2;
 
 pub(super) fn with_a_panic(compiler: Compiler) -> Result<()> {
-    let (copy, source) = (folder().join("source copy"), fs::read_to_string(root().join(FILE))?);
+    let copy = folder().join("source copy");
+    let source = fs::read_to_string(root().join(FILE))?;
     ensure!(source.contains(FUNCTION), "{FILE} lacks `{FUNCTION}`");
     let planted = format!("{FUNCTION} assert!(core::hint::black_box(false));");
     for generator in ["Unix Makefiles", "Ninja"] {
@@ -54,13 +56,15 @@ fn call(firmware: &Path, mode: u32) -> Result<Device> {
     Ok(device)
 }
 
-/// Copies the repository afresh. Only [`FILE`] gets a new time, so that cargo rebuilds little.
+/// Replaces the copy of the repository. Only [`FILE`] gets a new time, so that cargo rebuilds
+/// little.
 fn update(copy: &Path) -> Result<()> {
     if copy.exists() {
         fs::remove_dir_all(copy)?;
     }
     for file in source_files()?.iter().filter(|file| root().join(file).is_file()) {
-        let (from, to) = (root().join(file), copy.join(file));
+        let from = root().join(file);
+        let to = copy.join(file);
         fs::create_dir_all(to.parent().unwrap_or(copy))?;
         fs::copy(&from, &to)?;
         if file != FILE {

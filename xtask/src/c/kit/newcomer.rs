@@ -56,8 +56,8 @@ fn excludes_the_command(program: &Path) -> Result<()> {
 
     let mut holder =
         rival("echo held; cat").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-    let mut said = BufReader::new(holder.stdout.take().context("no output")?).lines();
-    ensure!(said.next().is_some(), "the command got no lock");
+    let mut lines = BufReader::new(holder.stdout.take().context("no output")?).lines();
+    ensure!(lines.next().is_some(), "the command got no lock");
     redis::cli(&server, &["CONFIG", "RESETSTAT"])?;
 
     let mut hold = command("timeout");
@@ -73,7 +73,8 @@ fn excludes_the_command(program: &Path) -> Result<()> {
     let first = steps.next().context("the program got no lock")??;
     ensure!(first == "step 0 with token 2", "the program printed {first}");
 
-    // Stopped, the program cannot finish before the command has tried. `timeout` leads its group.
+    // The program is paused, so it cannot finish before the command has tried. `timeout` leads its
+    // process group.
     let signal = |name| run(command("kill").args([name, "--", &format!("-{}", hold.id())]));
     signal("-STOP")?;
     let refused = rival("true").status();
