@@ -1,4 +1,4 @@
-// Clients of a Worker that hang up while it waits for a lock or holds it.
+// Clients of a Worker that hang up while it waits for a lock or holds it (L22).
 import assert from "node:assert/strict";
 import { get } from "node:http";
 import { join } from "node:path";

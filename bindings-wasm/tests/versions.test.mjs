@@ -1,4 +1,4 @@
-// A Durable Object's class is deployed apart from its clients, so versions meet.
+// A Durable Object's class is deployed apart from its clients, so versions meet (L22).
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";

@@ -30,7 +30,7 @@ const IN_GUIDES: [(&str, &[&str], &str); 3] = [
         "acquire",
         &["Examples", "Tickets"],
         "**Nothing stops the work when the lease ends, and two processes with one ticket are two \
-         holders.** See [Hand-over](../guide/hand-over.md).",
+         holders.** See [Transferring a lease](../guide/hand-over.md).",
     ),
     (
         "break",

@@ -169,7 +169,7 @@ mod tests {
         for refused in [assess(&no_leases, Tenancy::Term), assess(&no_counters, Tenancy::Session)] {
             let text = refused.unwrap_err().to_string();
             assert!(
-                text.contains("no right") && text.contains("`tenure store init URL`"),
+                text.contains("no permission") && text.contains("`tenure store init URL`"),
                 "{text}"
             );
         }

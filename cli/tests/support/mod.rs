@@ -214,11 +214,6 @@ impl Running {
         panic!("standard error ended without {text:?}: {seen:#?}");
     }
 
-    /// An alias of [`expect_stderr`](Self::expect_stderr).
-    pub fn tells(&mut self, text: &str) -> String {
-        self.expect_stderr(text)
-    }
-
     /// Waits for the JSON event `event`, and checks its fields with [`assert_fields`].
     pub fn expect_event(&mut self, event: &str, fields: &str) {
         let line = self.expect_stderr(&format!(r#""event":"{event}""#));

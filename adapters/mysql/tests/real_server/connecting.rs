@@ -265,7 +265,7 @@ async fn the_documented_privileges_are_sufficient() {
     admin.query_drop(format!("CREATE USER{}", statements.next().unwrap())).await.unwrap();
     let url = database.url().replace("root@", "locker:password@");
     let error = MySqlStore::connect(&url).await.unwrap_err().to_string();
-    assert!(error.contains("no right to the database"), "{error}");
+    assert!(error.contains("no access to the database"), "{error}");
     for statement in statements {
         admin.query_drop(statement).await.unwrap();
     }
@@ -295,7 +295,7 @@ async fn the_documented_privileges_are_sufficient() {
     store.fences().unwrap().install(b"orders", token(1)).await.unwrap();
     get_lock.fences().unwrap().admit(b"orders", token(1)).await.unwrap();
     let Err(ConnectError::Unreachable(error)) = init(&url).await else { panic!() };
-    assert!(error.to_string().contains("lacks a right"), "{error}");
+    assert!(error.to_string().contains("lacks a privilege"), "{error}");
 }
 
 #[tokio::test]

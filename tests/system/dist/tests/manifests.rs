@@ -45,7 +45,7 @@ fn the_deployment_has_one_leader_and_hands_over_when_its_pod_is_deleted() {
     let mut first = Running::of(&mut pod.command());
     assert_eq!(first.line(), "leading with 1");
     let mut second = Running::of(&mut pod.command());
-    second.tells("waiting for");
+    second.expect_stderr("waiting for");
 
     // The kubelet sends TERM to process 1, which is the only child of `unshare`.
     let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", first.pid())).unwrap();

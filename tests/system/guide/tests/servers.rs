@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use tenure::{
-    AcquireError, Election, FenceError, Lock, MultiLock, RwLock, Semaphore, Token,
+    AcquireError, Election, Lock, MultiLock, RwLock, Semaphore, Token,
     postgres::{FencedError, PostgresStore, init},
     redis::RedisStore,
     testing::{ExplorationError, Outcome, Report, explore_pauses},
@@ -109,7 +109,7 @@ async fn each_kind_of_guard_chooses_its_fences() -> Result<()> {
 }
 
 mod readme {
-    use super::{Lock, redis, url};
+    use super::{redis, url};
 
     /// Replaces the program's address.
     static URL: std::sync::OnceLock<String> = std::sync::OnceLock::new();
@@ -125,7 +125,7 @@ mod readme {
         main()?;
 
         tokio::runtime::Runtime::new()?.block_on(async {
-            let lock = Lock::new(tenure::connect(url).await?, "nightly")?;
+            let lock = tenure::Lock::new(tenure::connect(url).await?, "nightly")?;
             let guard = lock.try_acquire().await?;
             assert_eq!(guard.token().get(), 3);
             Ok(())
