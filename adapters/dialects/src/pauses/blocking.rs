@@ -4,17 +4,20 @@ use core::time::Duration;
 
 use super::{Action, Options};
 
-/// The pause between two questions to the user's callback.
+/// The pause between two calls of the user's callback.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// It is shorter than one wait of a fenced transaction, whose retry would look like progress.
+/// How long a side may make no progress before it counts as blocked. This is shorter than one wait
+/// of a fenced transaction, whose retry would look like progress.
 const DEFAULT_BLOCKED_AFTER: Duration = Duration::from_millis(500);
 
-/// The most that one wait counts for. A longer one shows that the whole process stood still.
+/// The cap on the time counted for one wait. A longer wait means that the whole process stalled.
 const MAX_COUNTED_WAIT: Duration = Duration::from_millis(50);
 
+/// Detects a blocked side, through the user's callback or by a timeout.
 #[derive(Debug)]
 pub(super) struct BlockDetector {
+    /// Whether the user has supplied a callback.
     can_ask: bool,
     blocked_after: Option<Duration>,
     /// The time for which neither side has done anything.
@@ -32,10 +35,11 @@ enum State {
 }
 
 impl BlockDetector {
-    /// `slowest_step` is the longest time between two points when neither side could be blocked.
+    /// Creates a detector. `slowest_step` is the longest time between two points when neither side
+    /// could be blocked.
     pub(super) fn new(options: &Options, slowest_step: Duration) -> Self {
         // With a callback, the verdict must not depend on the machine's speed.
-        let default = (!options.can_ask).then_some(DEFAULT_BLOCKED_AFTER);
+        let default = if options.can_ask { None } else { Some(DEFAULT_BLOCKED_AFTER) };
         let blocked_after = options.blocked_after.or(default);
 
         Self {
@@ -55,12 +59,13 @@ impl BlockDetector {
         self.longest_silence
     }
 
-    /// Forgets everything, including a question that is open, because a side has made progress.
+    /// Resets the detection, because a side has made progress. A pending answer will be ignored.
     pub(super) const fn reset(&mut self) {
         self.silence = Duration::ZERO;
         self.state = State::Unknown;
     }
 
+    /// Records the callback's answer.
     pub(super) fn answered(&mut self, is_blocked: bool) {
         if is_blocked && self.state == State::Asked {
             self.state = State::Blocked;

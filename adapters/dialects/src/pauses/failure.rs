@@ -66,7 +66,7 @@ impl Failure {
         } else {
             ("max_schedules", "is_blocked", "blocked_after")
         };
-        let running = run.turn.letter();
+        let running = run.running_side.letter();
 
         match self {
             Self::Check(_) => format!("the check failed {}", situation(run)),
@@ -116,7 +116,7 @@ impl Failure {
             ),
             Self::TimedOut(limit) => format!(
                 "not every schedule was tested, because the timeout of {limit:?} passed at \
-                 {running}'s turn: raise it, or if {running} waits for something that \
+                 {running}'s step: raise it, or if {running} waits for something that \
                  {is_blocked} does not see, such as a pool or a mutex, set {blocked_after}"
             ),
         }

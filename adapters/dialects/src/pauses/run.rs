@@ -1,7 +1,7 @@
 //! One run of the two sides.
 //!
-//! Only the side that has the turn passes its points, and the other one stops at its next. So the
-//! order of their steps depends on the schedule, and not on the machine's speed.
+//! Only the running side passes its points, and the other one stops at its next. So the order of
+//! their steps depends on the schedule, and not on the machine's speed.
 
 use alloc::{collections::VecDeque, format, string::String, vec::Vec};
 use core::time::Duration;
@@ -14,6 +14,7 @@ use super::{
     timeline::{Timeline, one_line},
 };
 
+/// The state of one run, which decides the driver's next action.
 #[derive(Debug)]
 pub(super) struct Run {
     pub(super) plan: Plan,
@@ -21,7 +22,8 @@ pub(super) struct Run {
     pub(super) rival: Party,
     pub(super) timeline: Timeline,
     pub(super) detector: BlockDetector,
-    pub(super) turn: Side,
+    /// The side that may pass its points.
+    pub(super) running_side: Side,
     /// What the first side held at its pause.
     pub(super) expired: Vec<Grant>,
     pub(super) has_paused_first: bool,
@@ -56,7 +58,7 @@ impl Run {
             rival: Party::default(),
             timeline: Timeline::default(),
             detector,
-            turn: Side::First,
+            running_side: Side::First,
             expired: Vec::new(),
             has_paused_first: false,
             has_paused_rival: false,
@@ -74,9 +76,9 @@ impl Run {
         }
     }
 
-    /// Returns whether the side that has the turn is probably in a loop that never ends.
+    /// Returns whether the running side is probably in a loop that never ends.
     pub(super) const fn has_too_many_points(&self) -> bool {
-        self.party(self.turn).points_passed >= self.max_points
+        self.party(self.running_side).points_passed >= self.max_points
     }
 
     /// Returns whether each side has been refused a lock, and holds another one.
@@ -85,14 +87,15 @@ impl Run {
         is_stuck(&self.first) && is_stuck(&self.rival)
     }
 
-    /// Returns whether the side may go on at once. Otherwise it waits for [`Action::Resume`].
+    /// Records that a side is at a point. Returns whether it may go on at once; otherwise it waits
+    /// for [`Action::Resume`].
     pub(super) fn reach(&mut self, side: Side, label: &str) -> bool {
         self.detector.reset();
         let party = self.party_mut(side);
         party.waits_for_lock = false;
         party.waiting_at.push_back(one_line(label));
 
-        let is_next = side == self.turn && self.party(side).waiting_at.len() == 1;
+        let is_next = side == self.running_side && self.party(side).waiting_at.len() == 1;
         let must_stop = self.is_at_pause() || self.has_too_many_points() || self.needs_settling();
         let may_continue = is_next && !must_stop;
         if may_continue {
@@ -101,6 +104,7 @@ impl Run {
         may_continue
     }
 
+    /// Records an event of one side.
     pub(super) fn handle(&mut self, side: Side, event: Event) {
         match event {
             Event::Granted(grant) => self.granted(side, grant),
@@ -108,7 +112,7 @@ impl Run {
                 self.log(side, format!(" releases {}", quoted(&grant)));
                 self.party_mut(side).grants.retain(|held| *held != grant);
             }
-            // A waiter asks again and again, which is no progress.
+            // A waiter's repeated attempts do not count as progress.
             Event::Busy if self.party(side).waits_for_lock => return,
             Event::Busy => {
                 self.party_mut(side).waits_for_lock = true;
@@ -127,8 +131,9 @@ impl Run {
         self.actions.pop_front()
     }
 
+    /// Takes one step for the running side, which may queue actions for the driver.
     fn advance(&mut self, now: Duration) {
-        let side = self.turn;
+        let side = self.running_side;
         let party = self.party(side);
 
         if !party.has_started {
@@ -145,22 +150,25 @@ impl Run {
         }
     }
 
+    /// Ends the run or switches sides, after the running side has ended.
     fn after_end(&mut self) {
         let has_failed = self.first.ending == Some(Ending::Failed);
         let needs_rival = self.plan == Plan::InSequence && !has_failed;
-        let is_last = self.party(self.turn.other()).ending.is_some();
+        let is_last = self.party(self.running_side.other()).ending.is_some();
 
         if is_last || (self.phase == Phase::Lead && !needs_rival) {
             self.phase = Phase::Ended;
         } else {
-            self.pass_turn(Phase::Finish);
+            self.switch_sides(Phase::Finish);
         }
     }
 
+    /// Waits for the running side to reach a point, and switches sides if it is blocked.
     fn watch_running_side(&mut self, now: Duration) {
-        let side = self.turn;
+        let side = self.running_side;
 
-        // Otherwise the turn would not help the other side, and a blocked statement may be its own.
+        // Switching helps only if the other side waits at a point. Otherwise a blocked statement
+        // may be the other side's own.
         if !self.party(side.other()).is_at_point() {
             self.actions.push_back(self.detector.measure(now));
             return;
@@ -175,11 +183,12 @@ impl Run {
         }
 
         self.was_blocked = true;
-        self.pass_turn(Phase::Finish);
+        self.switch_sides(Phase::Finish);
     }
 
+    /// Pauses the running side and switches sides. The first side's leases expire at its pause.
     fn pause(&mut self) {
-        let side = self.turn;
+        let side = self.running_side;
         let party = self.party(side);
         let label = party.waiting_at.front().map_or("", String::as_str);
         self.log(side, format!(" is paused at point {}: {label}", party.next_point()));
@@ -187,7 +196,7 @@ impl Run {
 
         if side == Side::Rival {
             self.has_paused_rival = true;
-            return self.pass_turn(Phase::Finish);
+            return self.switch_sides(Phase::Finish);
         }
 
         self.has_paused_first = true;
@@ -196,7 +205,7 @@ impl Run {
             self.log(side, "'s lease expires".into());
             self.actions.push_back(Action::Expire);
         }
-        self.pass_turn(Phase::Takeover);
+        self.switch_sides(Phase::Takeover);
     }
 
     fn resume_once_settled(&mut self, now: Duration) {
@@ -207,7 +216,7 @@ impl Run {
             return;
         }
 
-        let side = self.turn;
+        let side = self.running_side;
         if self.party(side).is_paused && side == Side::First && self.learns_of_loss() {
             self.actions.push_back(Action::RevealLoss);
         }
@@ -220,7 +229,7 @@ impl Run {
     ///
     /// Without the user's callback this would cost a timeout at each point, so it is left out.
     fn needs_settling(&self) -> bool {
-        let other = self.party(self.turn.other());
+        let other = self.party(self.running_side.other());
         self.detector.can_ask() && other.is_running() && !other.waits_for_lock
     }
 
@@ -238,7 +247,7 @@ impl Run {
     }
 
     fn pass_point(&mut self) {
-        let side = self.turn;
+        let side = self.running_side;
         let label = self.party_mut(side).waiting_at.pop_front().unwrap_or_default();
         self.log(side, self.describe_passing(&label));
 
@@ -249,10 +258,10 @@ impl Run {
     }
 
     fn describe_passing(&self, label: &str) -> String {
-        let party = self.party(self.turn);
+        let party = self.party(self.running_side);
         if !party.is_paused {
             format!(" passes point {}: {label}", party.next_point())
-        } else if self.turn == Side::Rival || self.expired.is_empty() {
+        } else if self.running_side == Side::Rival || self.expired.is_empty() {
             " resumes".into()
         } else if self.learns_of_loss() {
             " resumes, and learns of its loss".into()
@@ -261,9 +270,9 @@ impl Run {
         }
     }
 
-    const fn pass_turn(&mut self, phase: Phase) {
+    const fn switch_sides(&mut self, phase: Phase) {
         self.phase = phase;
-        self.turn = self.turn.other();
+        self.running_side = self.running_side.other();
         self.detector.reset();
     }
 
