@@ -1,3 +1,5 @@
+//! A store configuration of the catalogue, and its running deployment.
+
 use std::{env, path::Path};
 
 use anyhow::{Context as _, Result};

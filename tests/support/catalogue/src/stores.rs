@@ -1,3 +1,5 @@
+//! The store configurations that the tests run on, each with its servers, URL and traits.
+
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
@@ -51,7 +53,7 @@ pub fn find(name: &str) -> Result<&'static Entry> {
     })
 }
 
-/// One durable server that grants leases with a TTL.
+/// The traits of one durable server that grants leases with a TTL.
 const SERVER: Traits = Traits {
     fencing: Fencing::Durable,
     // A request times out after a sixth of this, which ends a session lock.
@@ -68,7 +70,7 @@ const SERVER: Traits = Traits {
     ..Traits::BASIC
 };
 
-/// A server that has readers, and everything for operators.
+/// The traits of a server that also supports readers and all administrative operations.
 const FULL: Traits = Traits {
     readers: true,
     read_fences: true,
@@ -78,8 +80,10 @@ const FULL: Traits = Traits {
     ..SERVER
 };
 
+/// The traits of a SQL store that keeps its leases in a table.
 const LEASE_TABLE: Traits = Traits { prunes: true, ..FULL };
 
+/// The traits of a SQL store whose locks last as long as a session.
 const SESSION_LOCKS: Traits = Traits {
     tenancy: Tenancy::Session,
     outlives_restart: false,
@@ -89,7 +93,7 @@ const SESSION_LOCKS: Traits = Traits {
     ..FULL
 };
 
-/// An emulator is slow, and loses its data when it is killed.
+/// The traits of a cloud service's emulator, which is slow and loses its data when it is killed.
 const EMULATOR: Traits = Traits {
     fencing: Fencing::LostWithData,
     failover: Failover::MayLose,

@@ -10,7 +10,7 @@ use tenure_behaviour::{Subject, Traits, case_names};
 use tenure_catalogue::{Entry, KVROCKS_STORES, STORES};
 use tenure_servers::chosen;
 
-/// How many cases each configuration has. A wrong trait would otherwise drop cases in silence.
+/// How many cases each configuration has. A wrong trait would otherwise skip cases unnoticed.
 const CASE_COUNTS: &str = include_str!("case_counts.txt");
 
 /// The URL of a real SQL Server database, which is then tested instead of the stand-in.
@@ -24,6 +24,7 @@ fn main() -> Result<ExitCode> {
     if tenure_mock_sqlserver::served() {
         return Ok(ExitCode::SUCCESS);
     }
+
     let mut subjects = Vec::new();
     if is_selected("memory", "memory") {
         subjects.push(counted("memory", memory())?);
@@ -41,11 +42,13 @@ fn main() -> Result<ExitCode> {
             });
         }
     }
+
     let names: Vec<_> = entries.iter().map(|entry| entry.name).collect();
     ensure!(!subjects.is_empty(), "no such store; the stores are memory, {}", names.join(", "));
     Ok(tenure_behaviour::run(&subjects))
 }
 
+/// Returns whether the environment selects this configuration.
 fn is_selected(name: &str, feature: &str) -> bool {
     let allows = |variable, value| env::var(variable).ok().is_none_or(|only| only == value);
     allows("TENURE_TEST_STORE", name) && allows("TENURE_TEST_FEATURE", feature)
@@ -68,6 +71,7 @@ fn memory() -> Subject {
     })
 }
 
+/// Returns the test subject for `entry`, which starts its own servers.
 fn subject(entry: &'static Entry) -> Subject {
     let subject = Subject::new(entry.name, |url| async move { tenure::connect(&url).await });
     let tickets = ["redis", "postgres", "mysql", "sqlserver", "sqlite"].contains(&entry.feature)
@@ -78,6 +82,7 @@ fn subject(entry: &'static Entry) -> Subject {
     if entry.feature == "etcd" && env::var_os(chosen::ETCD).is_some_and(|it| !it.is_empty()) {
         traits.fencing = Fencing::Durable;
     }
+
     subject.tickets(tickets).traits(traits).rig(move || {
         let deployment = entry.start()?;
         init(&deployment.url())?;
@@ -85,7 +90,7 @@ fn subject(entry: &'static Entry) -> Subject {
     })
 }
 
-/// The server is not ours, so it is neither killed nor pruned.
+/// Points `subject` at an external server, which the tests neither kill nor prune.
 fn on_real_server(subject: Subject, entry: &Entry, url: &str) -> Subject {
     let url = url.replacen("sqlserver", &entry.name.replace('-', "+"), 1);
     let traits = Traits { served: false, prunes: false, ..entry.traits };

@@ -1,19 +1,21 @@
+//! Fuzzes the parsers of store addresses and URLs.
+
 use tenure_store::{AtAfterSlash, StoreAddress, StoreUrl};
 
 /// Stands for a password in the seed inputs.
 const PASSWORD: &str = "hunter2";
 
-/// The address parser: its result is stable and bounded, and is printed without the password.
+/// Checks that a parsed address is stable and bounded, and is printed without the password.
 pub(crate) fn target(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
-    parses_as_url(&text);
+    check_url(&text);
     match StoreAddress::parse(&text) {
         Ok(address) => {
             assert!(address.expose().len() <= StoreAddress::MAX_LEN);
             let again = StoreAddress::parse(address.expose()).expect("a clean address is accepted");
             assert_eq!(again.expose(), address.expose());
             assert_eq!(again.folder(), address.folder());
-            parses_as_url(address.expose());
+            check_url(address.expose());
         }
         Err(error) => {
             let message = error.to_string();
@@ -22,7 +24,8 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
-fn parses_as_url(text: &str) {
+/// Checks that the URL parser does not panic, and that its output hides the password.
+fn check_url(text: &str) {
     let redacted = StoreUrl::redact(text);
     let _ = StoreUrl::parse_with(text, AtAfterSlash::EndsLogin);
     let Ok(mut url) = StoreUrl::parse(text) else { return };

@@ -1,3 +1,5 @@
+//! Fuzzes the Azure Blob Storage dialect.
+
 use tenure_core::{Leader, Token};
 use tenure_dialects::{
     azure_blob::{
@@ -9,7 +11,7 @@ use tenure_dialects::{
 
 use crate::script::{NONCE, Script, check_reply, may_free};
 
-/// Arbitrary responses of Azure Blob Storage to every operation.
+/// Feeds arbitrary responses to a lock request, a fence operation or the response parsers.
 pub(crate) fn target(bytes: &[u8]) {
     let script = &mut Script::new(bytes);
     match script.choose(3) {
@@ -42,6 +44,7 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
+/// Answers each operation of a conversation with the script's next response.
 fn run<R>(
     script: &mut Script<'_>,
     mut step: Step<R>,
@@ -57,7 +60,7 @@ fn run<R>(
     }
 }
 
-/// Text from a response, such as an `ETag`, must not add a header to the next request.
+/// Checks that text from a response, such as an `ETag`, adds no header to the next request.
 fn check_headers(operation: &Operation) {
     let headers = operation.headers().to_string();
     let is_ours = |line: &str| {
@@ -71,12 +74,17 @@ fn check_parsers(status: u16, answer: Answer<'_>) {
     if Observation::read(answer) == Ok(Observation::Free) {
         assert!(matches!(status, 200 | 404), "status {status} means a free lock");
     }
-    let _ = (leader::leads(answer), leader::is_shown(answer), DialectError::of(answer).to_string());
+
+    // These parsers must not panic.
+    let _ = leader::leads(answer);
+    let _ = leader::is_shown(answer);
+    let _ = DialectError::of(answer).to_string();
     if let Ok(published) = leader::read(answer) {
         let newest = Leader { nonce: NONCE, token: Token::MAX, edition: u32::MAX };
         check_headers(&leader::show(newest, published).expect("no value is newer"));
     }
     let _ = mark::read(record::Operation::Read, answer);
+
     let mut settings = Settings::default();
     settings.read_account(answer);
     settings.read_probe(answer);

@@ -1,3 +1,5 @@
+//! Fuzzes the validation of `LeaseConfig`.
+
 use std::time::Duration;
 
 use tenure_core::{
@@ -78,6 +80,7 @@ pub(crate) fn check_config(config: &LeaseConfig) {
     assert_eq!(LeaseConfigBuilder::from(*config).build(), Ok(*config), "rebuilding changed it");
 }
 
+/// Checks that the usable part of a TTL never exceeds what D1 allows, and grows with the TTL.
 fn check_usable_time(config: &LeaseConfig, deductions: Deductions, other: Duration) {
     for ttl in [config.term(), other, Duration::ZERO, Duration::MAX] {
         let usable = config.usable(ttl);

@@ -1,3 +1,5 @@
+//! Fuzzes the Redis dialect: the commands that it sends, and how it reads the responses.
+
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind};
 use tenure_dialects::redis::{
     Answer, CHANNEL, Command, Conversation, DialectError, Layout, Observation, Script, Step, fence,
@@ -6,7 +8,7 @@ use tenure_dialects::redis::{
 
 use crate::{script::may_free, source::Source};
 
-/// Arbitrary Redis responses to lock, inspect and fence requests.
+/// Feeds arbitrary Redis responses to a lock, inspect or fence request.
 pub(crate) fn target(bytes: &[u8]) {
     let mut source = Source::new(bytes);
     match source.below(8) {
@@ -16,6 +18,7 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
+/// Starts an arbitrary lock request, and checks its command and its result.
 fn fuzz_request(mut source: Source<'_>) {
     let layout = source.pick(&[Layout::Standalone, Layout::Cluster]);
     let nonce = Nonce::from_bytes(source.nonce_bytes());
@@ -32,6 +35,7 @@ fn fuzz_request(mut source: Source<'_>) {
         RequestKind::Disconnect { nonce },
     ]);
     let lock = source.text();
+
     let (mut conversation, step) = start(layout, lock, kind);
     match step {
         Step::Done(result) => check_unsent(kind, lock, result),
@@ -70,10 +74,13 @@ fn check_command(layout: Layout, lock: &[u8], kind: RequestKind, command: &Comma
         assert_eq!(args, [b"SUBSCRIBE", CHANNEL.as_bytes()]);
         return;
     }
+
     let nonce = kind.nonce().to_string();
+    // The arguments are `EVALSHA`, the script's hash, the number of keys, and then the keys.
     assert!(args[0] == b"EVALSHA" && args[3] == lock && args.contains(&nonce.as_bytes()));
     let releases = args[1] == Script::RELEASE.sha1.as_bytes();
     assert!(may_free(kind) || !releases, "S47: {kind:?} sends a release");
+
     if let RequestKind::Acquire { term: ttl, .. } | RequestKind::Renew { term: ttl, .. } = kind {
         let millis: u128 =
             std::str::from_utf8(args[args.len() - 1]).expect("digits").parse().expect("a number");

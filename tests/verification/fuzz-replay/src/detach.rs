@@ -1,4 +1,4 @@
-//! `Lease::detach` between any inputs at any times (S45).
+//! Fuzzes `Lease::detach`, by calling it between any inputs and at any times (S45).
 
 use std::task::Poll;
 
@@ -44,11 +44,13 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
+/// Drives a lease, and records what the checks of a detach need.
 struct Host {
     lease: Lease,
     monitor: Monitor,
     now: Instant,
     timer: Option<Instant>,
+    /// The ID and the nonce of each request so far.
     sent: Vec<(OpId, Nonce)>,
     /// The last renewal of the held lease and its timeout, unless it succeeded.
     renewal: Option<(OpId, Instant)>,
@@ -57,7 +59,9 @@ struct Host {
 }
 
 impl Host {
+    /// Passes an arbitrary input to the lease. `step` makes an acquisition's entropy unique.
     fn handle(&mut self, source: &mut Source<'_>, step: u64) {
+        // Usually the input refers to the latest request.
         let age = if source.one_in(3) { source.any::<u8>() } else { 0 };
         let input = match (source.below(12), self.sent.iter().rev().nth(age.into())) {
             (0, _) | (_, None) => {
@@ -74,6 +78,7 @@ impl Host {
                 Input::Reply { op, reply: self.reply(source, nonce), as_of: None }
             }
         };
+
         self.lease.handle(self.now, input);
         self.monitor.handled(self.now, input, self.lease.held(self.now)).expect("monitor");
         if let Input::Reply { op, reply: Reply::Renewed { .. }, .. } = input
@@ -98,6 +103,7 @@ impl Host {
         ])
     }
 
+    /// Calls `detach` and checks its result. Returns the grant if it succeeded.
     fn detach(&mut self) -> Option<Detached> {
         let before = self.lease.held(self.now);
         let result = self.lease.detach(self.now);
@@ -123,6 +129,7 @@ impl Host {
         Some(grant)
     }
 
+    /// Polls until `Wait`, and checks that no output continues a detached lease.
     fn poll(&mut self) {
         self.timer = loop {
             let output = self.lease.poll();

@@ -1,3 +1,5 @@
+//! Fuzzes the dialect of the HTTP endpoint.
+
 use std::time::Duration;
 
 use serde_json::Value;
@@ -6,8 +8,8 @@ use tenure_dialects::endpoint::Request;
 
 const ID: Nonce = Nonce::from_bytes([0x11; 16]);
 
-/// Any name gives valid JSON. A response counts only if it has the request's ID and answers its
-/// kind, and every error is safe to print.
+/// Checks that any name gives valid JSON, that a response is accepted only if it has the request's
+/// ID and fits its kind, and that every error is safe to print.
 pub(crate) fn check(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     let nonce = Nonce::from_bytes([2; 16]);
@@ -28,6 +30,7 @@ pub(crate) fn check(bytes: &[u8]) {
     }
 }
 
+/// Returns whether `reply` is a possible reply to a request of this kind.
 fn answers(kind: RequestKind, reply: Reply) -> bool {
     matches!(
         (kind, reply),

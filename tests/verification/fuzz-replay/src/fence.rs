@@ -1,3 +1,5 @@
+//! Fuzzes `Fence` and `FenceMap`.
+
 use std::collections::BTreeMap;
 
 use tenure_core::{Fence, FenceMap, FenceMapError, Token, WriteRefused};
@@ -57,6 +59,7 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
+/// Returns a token that is usually between 1 and 8, so that equal tokens are likely.
 fn token(source: &mut Source<'_>) -> Token {
     if source.one_in(8) {
         source.token()
@@ -72,6 +75,7 @@ struct ReferenceFence {
 }
 
 impl ReferenceFence {
+    /// Raises the fence to `token` if that is higher. Returns whether the token is admitted.
     fn raise(&mut self, token: Token) -> bool {
         if self.highest.is_none_or(|highest| token > highest) {
             *self = Self { highest: Some(token), write: None };
@@ -79,6 +83,7 @@ impl ReferenceFence {
         Some(token) == self.highest
     }
 
+    /// Returns whether the write numbered `write` is admitted, and records it if so.
     fn write(&mut self, token: Token, write: u64) -> bool {
         let admitted = self.raise(token) && self.write.is_none_or(|last| write > last);
         if admitted {

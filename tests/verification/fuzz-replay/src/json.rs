@@ -1,9 +1,11 @@
+//! Fuzzes the dialects' JSON reader and encoders.
+
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 
 use crate::dialect_json::{Decoder, Encoded, Json, write_text};
 
-/// Our JSON reader agrees with `serde_json` on every valid document, and survives any other input.
+/// Checks that our reader matches `serde_json` on a valid document, and never panics.
 pub(crate) fn target(bytes: &[u8]) {
     round_trips(bytes);
     crate::endpoint::check(bytes);
@@ -11,23 +13,27 @@ pub(crate) fn target(bytes: &[u8]) {
         let _ = (json.get("a"), json.items().count(), json.number(), json.is_true());
         let _ = Decoder(&mut vec![0; bytes.len()]).decode(json);
     }
+
     let Ok(value) = serde_json::from_slice::<Value>(bytes) else { return };
     let compact = value.to_string();
-    agrees(Json::read(compact.as_bytes()), &value);
-    agrees(Json::read(format!("{value:#}").as_bytes()), &value);
+    assert_agrees(Json::read(compact.as_bytes()), &value);
+    assert_agrees(Json::read(format!("{value:#}").as_bytes()), &value);
+
     // Our reader takes the first of two members with one name, and does not unescape names.
     let colons = |text: &[u8]| text.iter().filter(|&&byte| byte == b':').count();
     let is_plain = !bytes.contains(&b'\\') || value.is_string();
     if is_plain && colons(bytes) == colons(compact.as_bytes()) {
-        agrees(Json::read(bytes), &value);
+        assert_agrees(Json::read(bytes), &value);
     }
+
     if value.is_object() || value.is_array() {
         let cut = compact.as_bytes().split_last().expect("not empty").1;
         assert!(Json::read(cut).is_none(), "a truncated document was accepted");
     }
 }
 
-fn agrees(json: Option<Json<'_>>, value: &Value) {
+/// Checks recursively that `json` reads as `value`.
+fn assert_agrees(json: Option<Json<'_>>, value: &Value) {
     let json = json.unwrap_or_else(|| panic!("{value} was not found"));
     assert_eq!(json.is_true(), *value == Value::Bool(true));
     assert_eq!(json.text().is_some(), value.is_string());
@@ -46,12 +52,14 @@ fn agrees(json: Option<Json<'_>>, value: &Value) {
             }
         }
         Value::Array(items) => {
-            json.items().zip(items).for_each(|(it, item)| agrees(Some(it), item))
+            for (read, item) in json.items().zip(items) {
+                assert_agrees(Some(read), item);
+            }
         }
         Value::Object(members) => {
             for (name, member) in members {
                 let written = Value::from(name.as_str()).to_string();
-                agrees(json.get(&written[1..written.len() - 1]), member);
+                assert_agrees(json.get(&written[1..written.len() - 1]), member);
             }
             assert_eq!(json.get("absent").is_some(), members.contains_key("absent"));
         }

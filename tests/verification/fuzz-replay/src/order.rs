@@ -1,3 +1,5 @@
+//! The check of event order that the oracles of leases and quorums share.
+
 use tenure_core::{DenyReason, Event, Held, Instant, Token};
 
 /// Checks the order of events in each generation (C1), and that `held` agrees with them.
@@ -12,10 +14,12 @@ pub(crate) struct EventOrder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Reported {
     acquired: bool,
+    /// The deadline in the `Stopping` event, if there was one.
     at_risk: bool,
     stopping: Option<Instant>,
     /// Whether the application has released the lease. `Released` may not have been reported yet.
     released: bool,
+    /// Whether `Lost`, `Released` or `Denied` has been reported.
     ended: bool,
     closed: bool,
 }
@@ -132,6 +136,7 @@ impl EventOrder {
         assert!(held.is_none() || !over, "S5: {held:?} after {:?}", self.reported);
     }
 
+    /// Returns whether the application holds the lease, according to the events.
     pub(crate) const fn holds(&self) -> bool {
         self.reported.acquired && !self.reported.released && !self.reported.ended
     }

@@ -1,4 +1,4 @@
-//! [`PeriodCheck`] with any schedule, clock and record (S40, S42, S43).
+//! Fuzzes [`PeriodCheck`] with any schedule, clock and record (S40, S42, S43).
 
 use std::time::Duration;
 
@@ -19,6 +19,8 @@ pub(crate) fn target(bytes: &[u8]) {
 /// Panics if a rule is violated.
 pub fn walk(bytes: &[u8]) -> Option<((Schedule, Duration), Vec<PeriodCall>)> {
     let mut source = Source::new(bytes);
+
+    // Decode a schedule. The meaning of the first two times depends on its kind.
     let one = time(&mut source);
     let other = time(&mut source);
     let created = time(&mut source);
@@ -40,11 +42,13 @@ pub fn walk(bytes: &[u8]) -> Option<((Schedule, Duration), Vec<PeriodCall>)> {
     let end = check.end();
     assert!((start..end).contains(&scheduled) || scheduled == u64::MAX, "{check:?}");
 
+    // Choose the stored record, often at a boundary of this period.
     let choices = [0, scheduled, scheduled.saturating_add(1), end, time(&mut source).as_secs()];
     let before = source.pick(&choices).clamp(1, Token::MAX.get());
     let mut fence = Fence::from_highest(Token::new(before));
     let mut calls = vec![PeriodCall::Poll];
 
+    // Run the check, and then the job if it is due.
     let now = created.saturating_add(source.duration());
     let (step, record) = answer(&mut check, now, &mut fence, &mut calls);
     // Token 1 is admitted by a record of 1, which therefore reads as no record.
@@ -67,6 +71,7 @@ pub fn walk(bytes: &[u8]) -> Option<((Schedule, Duration), Vec<PeriodCall>)> {
         assert!(is_interval || silent == (before == end), "S43: {check:?}");
     }
 
+    // Further calls, in any order, must still give valid steps.
     while !source.is_empty() {
         let call = any_call(&mut source);
         let (pause, step, ..) = check.call(call);

@@ -24,8 +24,8 @@ const BUDGET: usize = 3 * MAX_READERS;
 /// What a round costs besides its entries.
 const ROUND_COST: usize = 16;
 
-/// The first line is a stored value, and the rest are requests. The value decodes only if it is
-/// canonical, and each request changes only its own entry (S35).
+/// Reads the first line as a stored value, and the rest as requests. Checks that the value decodes
+/// only if it is canonical, and that each request changes only its own entry (S35).
 pub(crate) fn target(bytes: &[u8]) {
     let mut lines = bytes.splitn(2, |&byte| byte == b'\n');
     let stored = lines.next().unwrap_or_default();
@@ -41,6 +41,7 @@ pub(crate) fn target(bytes: &[u8]) {
     let mut spent = 0;
     let mut filled = false;
     while !source.is_empty() && spent < BUDGET {
+        // Advance the time, and encode and decode the list as a store would.
         now = now.saturating_add(u64::from(source.below(4)).pow(3));
         model.retain(|entry| entry.expires_at > now);
         let text = list.to_string();

@@ -1,3 +1,5 @@
+//! Fuzzes the record dialect of Cosmos DB and Azure Tables.
+
 use tenure_core::{Instant, Reply, Token};
 use tenure_dialects::record::{
     Answer, DialectError, Exchange, Id, Operation, Service, Step, fence, leader::Value, start,
@@ -5,7 +7,7 @@ use tenure_dialects::record::{
 
 use crate::script::{LOCK, NONCE, Script, check_reply, may_free};
 
-/// Arbitrary responses of Cosmos DB and Azure Tables to every record operation.
+/// Feeds arbitrary responses to a fence operation or a lock request.
 pub(crate) fn target(bytes: &[u8]) {
     let script = &mut Script::new(bytes);
     let service = [Service::Cosmos, Service::AzureTable][usize::from(script.choose(2))];
@@ -14,6 +16,7 @@ pub(crate) fn target(bytes: &[u8]) {
         let _ = run(script, service, step, |answer| offer.next(answer));
         return;
     }
+
     let request = script.request();
     let (mut conversation, step) = start(request, None, Instant::ZERO);
     let mut last_read = None;
@@ -29,6 +32,8 @@ pub(crate) fn target(bytes: &[u8]) {
         }
         step
     });
+
+    // A new grant's token must exceed the one in the record that it replaced.
     let Ok(reply) = result else { return };
     check_reply(request, reply);
     if let (Reply::Granted { token, .. }, Some(record)) = (reply, last_read) {
@@ -37,6 +42,7 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
+/// Answers each operation of a conversation with the script's next response.
 fn run<R>(
     script: &mut Script<'_>,
     service: Service,

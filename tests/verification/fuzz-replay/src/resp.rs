@@ -1,3 +1,5 @@
+//! Fuzzes the RESP decoder and encoder.
+
 use tenure_dialects::redis::{
     Answer, ErrorReply, Moved,
     resp::{Value, decode, encode, encoded_len},
@@ -6,8 +8,7 @@ use tenure_dialects::redis::{
 
 use crate::source::Source;
 
-/// The RESP decoder and encoder on arbitrary bytes. The first byte chooses where to truncate the
-/// rest.
+/// Decodes and encodes arbitrary bytes. The first byte chooses where to truncate the rest.
 pub(crate) fn target(bytes: &[u8]) {
     let Some((&cut, stream)) = bytes.split_first() else { return };
     check_prefixes(stream, usize::from(cut));
@@ -44,9 +45,15 @@ fn decode_all(mut stream: &[u8]) {
     }
 }
 
+/// Visits every nested value, and checks that each container has as many items as it reports.
 fn walk(value: &Value<'_>) {
     if let Value::Array(items) | Value::Map(items) | Value::Push(items) = value {
-        assert_eq!(items.iter().inspect(walk).count(), items.len());
+        let mut count = 0;
+        for item in items.iter() {
+            walk(&item);
+            count += 1;
+        }
+        assert_eq!(count, items.len());
     }
 }
 
@@ -57,16 +64,20 @@ fn check_encoding(stream: &[u8]) {
     while !source.is_empty() && words.len() < 12 {
         words.push(source.text());
     }
+
     let args = || words.iter().copied();
     let mut buffer = vec![0xff; encoded_len(args()) + 1];
     let written = encode(args(), &mut buffer).expect("the buffer is large enough");
     let written = written.to_vec();
     assert_eq!(written.len() + 1, buffer.len(), "the length was wrong");
     assert_eq!(buffer.last(), Some(&0xff), "written past the end");
+
     let (value, used) = decode(&written).expect("RESP").expect("a complete value");
     assert_eq!(used, written.len());
     let Value::Array(items) = value else { panic!("{value:?}") };
     assert!(items.iter().eq(args().map(Value::Text)));
+
+    // A buffer that is one byte too short must be refused.
     let short = &mut buffer[..written.len() - 1];
     assert_eq!(encode(args(), short).map_err(|error| error.needed), Err(written.len()));
 }

@@ -1,3 +1,5 @@
+//! Fuzzes the suffixes of derived lock names.
+
 use tenure_core::Role;
 
 /// Checks that `Role::split` and appending a role's suffix are inverses, for any name.

@@ -1,3 +1,5 @@
+//! Fuzzes the deserialisation of the core's types.
+
 use std::fmt::Debug;
 
 use serde::{Serialize, de::DeserializeOwned};
@@ -57,6 +59,7 @@ fn read<T: Serialize + DeserializeOwned + PartialEq + Debug>(stored: &[u8]) -> O
     Some(value)
 }
 
+/// Checks that a lease reaches `Wait` after each deserialised input.
 fn inputs(stored: &[u8]) {
     let Some(inputs) = read::<Vec<(Instant, Input)>>(stored) else { return };
     let mut lease = Lease::new(LeaseConfig::default(), 0);
@@ -67,6 +70,7 @@ fn inputs(stored: &[u8]) {
     }
 }
 
+/// Checks that a quorum reaches `Wait` after each deserialised input.
 fn quorum_inputs(stored: &[u8]) {
     let Some(inputs) = read::<Vec<(Instant, QuorumInput)>>(stored) else { return };
     let mut quorum = Quorum::<3>::new(LeaseConfig::default(), 0);

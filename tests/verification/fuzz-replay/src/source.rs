@@ -1,3 +1,5 @@
+//! Turns the fuzzer's bytes into tokens, durations, instants and configurations.
+
 use std::time::Duration;
 
 use arbitrary::{Arbitrary, Unstructured};
@@ -27,6 +29,7 @@ impl<'a> Source<'a> {
         self.any::<u8>() % bound
     }
 
+    /// Returns true for one value in `chances`, and false at the end of the input.
     pub(crate) fn one_in(&mut self, chances: u8) -> bool {
         self.below(chances) == chances - 1
     }
@@ -47,6 +50,7 @@ impl<'a> Source<'a> {
         self.0.take_rest()
     }
 
+    /// Returns the bytes of a nonce. Only two vary, so that the fuzzer can produce equal nonces.
     pub(crate) fn nonce_bytes(&mut self) -> [u8; 16] {
         let mut bytes = [7; 16];
         bytes[..2].copy_from_slice(&self.any::<[u8; 2]>());
@@ -60,6 +64,7 @@ impl<'a> Source<'a> {
         bytes
     }
 
+    /// Returns a token: small, arbitrary, or close to the maximum.
     pub(crate) fn token(&mut self) -> Token {
         let number = match self.below(4) {
             0 => u64::from(self.any::<u8>()),
@@ -136,6 +141,7 @@ impl<'a> Source<'a> {
         ]);
         let ttl = Duration::from_millis(2_000 + u64::from(self.any::<u16>()));
         let store = LeaseConfig::builder().waiting(waiting).assurance(assurance).term(ttl);
+
         let deductions = Deductions {
             ppm: u32::from(self.any::<u8>()) * 200,
             quantum: Duration::from_micros(self.any::<u16>().into()),

@@ -1,3 +1,5 @@
+//! Fuzzes the dialects of PostgreSQL, MySQL and SQL Server.
+
 use std::time::Duration;
 
 use tenure_core::{Leader, Reply, RequestKind, Token};
@@ -95,6 +97,7 @@ fn run_to_end<'a, C: Conversation<'a>>(script: &mut Script<'_>, started: (C, Ste
     run(script, started, |_| {});
 }
 
+/// Answers each statement with the script's next response. Returns the reply, or `None` on error.
 fn run<'a, C: Conversation<'a>>(
     script: &mut Script<'_>,
     (mut conversation, mut step): (C, Step<'a, C::Reply>),

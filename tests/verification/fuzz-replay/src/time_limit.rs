@@ -1,4 +1,4 @@
-//! [`TimeLimit`] under any calls at any times (S44).
+//! Fuzzes [`TimeLimit`] with any calls at any times (S44).
 
 use std::time::Duration;
 
@@ -42,6 +42,7 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
         let (reported, capped, due, end) = limit.call(call);
         let context = || format!("S44: {call:?} gave {reported:?} and left {limit:?}");
 
+        // Check the limit's end. It may move only before the warning is due, or for a new lease.
         let from_now = now.checked_add(length).unwrap_or(Instant::NEVER);
         let too_late = warned || ended || due_before.is_some_and(|due| due <= now);
         let expected_end = match call {
@@ -59,6 +60,7 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
         };
         assert_eq!(end, expected_end, "{}", context());
 
+        // Decide whether the call's result is allowed in the current state.
         let is_expected = match (call, reported) {
             (LimitCall::Poll(_), None) => due.is_none_or(|due| now < due),
             (LimitCall::Poll(_), Some(Event::Lost { .. })) => !ended && now >= end,
@@ -80,6 +82,7 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
             _ => true,
         };
 
+        // Update the expected state.
         if matches!(reported, Some(Event::Stopping { .. })) {
             warned = true;
         }

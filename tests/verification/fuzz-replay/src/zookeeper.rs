@@ -1,3 +1,5 @@
+//! Fuzzes the ZooKeeper dialect.
+
 use tenure_core::Token;
 use tenure_dialects::zookeeper::{
     Answer, Attempt, ErrorCode, Layout, LockPath, Operation, Session, Stat, Step, fence, first,
@@ -8,7 +10,8 @@ use crate::script::{LOCK, Script, TTL, check_reply, may_free};
 
 const SESSION: Session = Session { id: 1, term: TTL };
 
-/// Arbitrary node names, node data, server descriptions and responses to a lock request.
+/// Uses the bytes as responses to a lock request, and as node names, node data and server
+/// descriptions.
 pub(crate) fn target(bytes: &[u8]) {
     run_request(&mut Script::new(bytes));
 
@@ -29,13 +32,16 @@ pub(crate) fn target(bytes: &[u8]) {
     }
     let _ = fence::judge(Some(bytes), Token::MIN);
 
+    // Any lock name must give a valid ZooKeeper path.
     let path = LockPath::of(bytes);
-    let parts = path.as_str().strip_prefix('/').expect("an absolute path").split('/');
+    let mut parts = path.as_str().strip_prefix('/').expect("an absolute path").split('/');
     let is_valid =
         |part: &str| !matches!(part, "" | "." | "..") && !part.contains(char::is_control);
-    assert!(bytes.is_empty() || { parts }.all(is_valid), "{}", path.as_str());
+    assert!(bytes.is_empty() || parts.all(is_valid), "{}", path.as_str());
 }
 
+/// Runs a lock request against the script's responses.
+///
 /// A response is `!CODE` for an error, `+NUMBER` for a created node, `?` for an existing one, `.`
 /// for success, or else the children's names between spaces.
 fn run_request(script: &mut Script<'_>) {

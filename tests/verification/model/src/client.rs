@@ -1,3 +1,5 @@
+//! A client process in a model, and the checks of its machine's outputs.
+
 use tenure_core::{Event, Instant, Leader, LeaseConfig, OpId, Token, Wait};
 
 use crate::{
@@ -19,7 +21,8 @@ pub(crate) struct Client<M: Machine> {
     pub(crate) phase: Phase,
     /// The token of this generation's `Acquired` event.
     pub(crate) token: Option<Token>,
-    /// The highest token of a grant that was complete when this attempt began (S13).
+    /// The highest token of a grant that was complete when this attempt began. The attempt's token
+    /// must exceed it (S13).
     floor: Option<Token>,
     /// Whether the application has released or cancelled in this generation.
     pub(crate) released: bool,
@@ -48,6 +51,7 @@ pub(crate) enum Phase {
     Ended,
 }
 
+/// A message in flight. `K` is the type of requests, and `A` that of replies.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Packet<K, A> {
     pub(crate) store: usize,
@@ -94,21 +98,22 @@ impl<M: Machine> Client<M> {
         self.now = self.timer.map_or(self.now, |timer| self.now.max(timer));
     }
 
-    /// Whether the client has yet to start an acquisition.
+    /// Returns whether the client has yet to start an acquisition.
     pub(crate) const fn is_unused(&self) -> bool {
         self.generation == 0
     }
 
-    /// Whether nothing but a new acquisition can reach the machine.
+    /// Returns whether nothing but a new acquisition can reach the machine.
     pub(crate) fn is_idle(&self) -> bool {
         self.phase == Phase::Closed && self.timer.is_none() && self.packets.is_empty()
     }
 
-    /// Whether the application has acquired the lease, and has neither released nor lost it.
+    /// Returns whether the application has acquired the lease, and has not released or lost it.
     pub(crate) const fn is_using_lease(&self) -> bool {
         matches!(self.phase, Phase::Held | Phase::Stopping) && !self.released
     }
 
+    /// Returns whether the machine's timer is due.
     pub(crate) fn due(&self) -> bool {
         self.timer.is_some_and(|timer| timer <= self.now)
     }
@@ -118,12 +123,12 @@ impl<M: Machine> Client<M> {
         self.machine.holds(self.now).map(|held| held.token)
     }
 
-    /// The leader that the machine currently reports.
+    /// Returns the leader that the machine currently reports.
     pub(crate) fn leader(&self) -> Option<Leader> {
         self.machine.leader(self.now)
     }
 
-    /// Whether `op` was sent since the last restart.
+    /// Returns whether `op` was sent since the last restart.
     pub(crate) fn is_current_instance(&self, op: OpId) -> bool {
         op.instance == u32::from(self.restarts)
     }
@@ -131,7 +136,9 @@ impl<M: Machine> Client<M> {
     /// Simulates a crash and a restart. Requests stay in flight, and replies are lost.
     pub(crate) fn restart(&mut self, config: LeaseConfig, reuses_entropy: bool) {
         self.restarts += 1;
-        self.seed += u8::from(!reuses_entropy);
+        if !reuses_entropy {
+            self.seed += 1;
+        }
         self.machine = M::build(config, self.restarts.into());
         self.timer = None;
         self.phase = Phase::Closed;
@@ -143,6 +150,7 @@ impl<M: Machine> Client<M> {
         self.packets.retain(|packet| matches!(packet.payload, Payload::Request(_)));
     }
 
+    /// Starts a new generation, with entropy from the client's number, seed and generation.
     pub(crate) fn acquire(
         &mut self,
         wait: Wait,
@@ -154,6 +162,7 @@ impl<M: Machine> Client<M> {
         self.token = None;
         self.released = false;
         self.floor = tokens.highest();
+
         let mut entropy = [0; 16];
         for (byte, part) in
             entropy.iter_mut().zip([self.number as u8 + 1, self.seed, self.generation])

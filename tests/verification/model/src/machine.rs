@@ -1,3 +1,5 @@
+//! Adapts the core's machines to one interface, so that a model can run any of them.
+
 use std::{fmt::Debug, hash::Hash, time::Duration};
 
 use tenure_core::{
@@ -18,10 +20,19 @@ pub(crate) trait Machine: Clone + Debug + Hash {
     type Request: Copy + Debug + Hash + PartialEq;
     type Reply: Copy + Debug + Hash + PartialEq;
 
+    /// Creates the machine.
     fn build(config: LeaseConfig, instance: u32) -> Self;
+
+    /// Passes an input to the machine's `handle`.
     fn handle_input(&mut self, now: Instant, input: MachineInput<Self::Reply>);
+
+    /// Returns the next output of the machine's `poll`.
     fn poll_output(&mut self) -> MachineOutput<Self::Request>;
+
+    /// Returns the lease, if it is held at `now`.
     fn holds(&self, now: Instant) -> Option<Held>;
+
+    /// Returns a copy whose times are relative to `now`, for fingerprints.
     fn relative(&self, now: Instant) -> Self;
 
     /// Returns the observed leader. Only an election has one.

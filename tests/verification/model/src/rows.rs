@@ -31,7 +31,8 @@ pub struct Row {
 }
 
 impl Row {
-    /// Explores up to `max_states` states of the model.
+    /// Explores up to `max_states` states of the model. A model that must violate an invariant is
+    /// searched breadth-first, which finds the shortest trace.
     #[must_use]
     pub fn explore(&self, max_states: u64) -> SearchResult {
         match (self.model, self.violates) {
@@ -62,13 +63,15 @@ impl Row {
         }
     }
 
-    /// Whether `found` is the expected result of exploring up to `max_states` states.
+    /// Returns whether `found` is the expected result of exploring up to `max_states` states.
     #[must_use]
     pub fn expects(&self, found: &SearchResult, max_states: u64) -> bool {
         match (&found.outcome, self.violates) {
             (Outcome::Exhausted, None) => true,
             (Outcome::LimitReached, None) => {
-                self.deep_limit > 0 && !(self.must_end && max_states >= self.deep_limit)
+                let has_deep_run = self.deep_limit > 0;
+                let should_have_ended = self.must_end && max_states >= self.deep_limit;
+                has_deep_run && !should_have_ended
             }
             (Outcome::Violated { violation, .. }, Some(violates)) => {
                 violation.invariant == violates
@@ -93,7 +96,8 @@ enum Model {
     Tokens(&'static TokenParameters),
 }
 
-/// All models.
+/// All models. In a `sound` or `large` row every invariant must hold. A `flawed` row breaks an
+/// assumption, and must violate the invariant that it names. Drifts are in parts per million.
 pub const ROWS: &[Row] = &[
     Row {
         name: "lease: 2 clients, TTL 5, clocks at the bound, any one fault",

@@ -1,7 +1,7 @@
 //! Depth-first and breadth-first search of a model's states.
 
 use std::{
-    collections::{HashMap, HashSet, VecDeque},
+    collections::{HashMap, HashSet, VecDeque, hash_map::Entry},
     fmt,
     hash::{BuildHasher as _, Hash},
     panic::{AssertUnwindSafe, catch_unwind},
@@ -23,7 +23,7 @@ pub(crate) trait Model: Clone {
     /// Hashes the state. The search treats states with equal fingerprints as the same state.
     fn fingerprint(&self) -> u64;
 
-    /// Whether a run may end in this state. If not, having no enabled action is a deadlock.
+    /// Returns whether a run may end in this state. If not, having no enabled action is a deadlock.
     fn is_final(&self) -> bool;
 }
 
@@ -82,6 +82,7 @@ pub(crate) fn depth_first<W: Model>(initial: Vec<W>, max_states: u64) -> SearchR
 
 /// Searches breadth-first for the shortest trace that violates safety. Does not check liveness.
 pub(crate) fn breadth_first<W: Model>(initial: Vec<W>, max_states: u64) -> SearchResult {
+    // Each state's fingerprint maps to the step that first reached it, to rebuild the trace.
     let mut parents: HashMap<u64, Step, Fingerprints> = HashMap::default();
     let mut queue = VecDeque::new();
     let mut actions = Vec::new();
@@ -90,6 +91,7 @@ pub(crate) fn breadth_first<W: Model>(initial: Vec<W>, max_states: u64) -> Searc
         parents.insert(fingerprint, Step { before: None, number });
         queue.push_back((Box::new(model.clone()), fingerprint, 0));
     }
+
     let mut deepest = 0;
     while let Some((model, before, depth)) = queue.pop_front() {
         deepest = deepest.max(depth);
@@ -100,6 +102,7 @@ pub(crate) fn breadth_first<W: Model>(initial: Vec<W>, max_states: u64) -> Searc
             let mut next = W::clone(&model);
             let result = step(&mut next, action, &mut Trace::disabled());
             let states = parents.len() as u64;
+
             if let Err(violation) = result {
                 let trace = replay_path(&initial, &parents, step_to);
                 let outcome = Outcome::Violated { violation, trace };
@@ -108,11 +111,12 @@ pub(crate) fn breadth_first<W: Model>(initial: Vec<W>, max_states: u64) -> Searc
             if states >= max_states {
                 return SearchResult { states, depth, outcome: Outcome::LimitReached };
             }
+
             let fingerprint = next.fingerprint();
-            parents.entry(fingerprint).or_insert_with(|| {
+            if let Entry::Vacant(unseen) = parents.entry(fingerprint) {
                 queue.push_back((Box::new(next), fingerprint, depth + 1));
-                step_to
-            });
+                unseen.insert(step_to);
+            }
         }
     }
     SearchResult { states: parents.len() as u64, depth: deepest, outcome: Outcome::Exhausted }
@@ -126,12 +130,14 @@ pub(crate) fn fingerprint(part: impl Hash) -> u64 {
 
 type Fingerprints = foldhash::fast::FixedState;
 
+/// The state of a depth-first search, shared by all initial states.
 struct Search {
     seen: HashSet<u64, Fingerprints>,
     depth: usize,
 }
 
 impl Search {
+    /// Explores the states that are reachable from `initial`, until `limit` have been seen in all.
     fn explore<W: Model>(&mut self, initial: W, limit: u64) -> Outcome {
         let mut path = Path { frames: Vec::new(), fingerprints: HashSet::default() };
         let mut spare: Vec<Vec<W::Action>> = Vec::new();

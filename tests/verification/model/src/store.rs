@@ -1,3 +1,5 @@
+//! The store that the models' clients send their requests to.
+
 use std::time::Duration;
 
 use tenure_core::{Leader, NodeReply, NodeRequest, Nonce, Promise, Reply, RequestKind, Token};
@@ -14,6 +16,7 @@ pub(crate) struct Store {
     pub(crate) data_state: DataState,
 }
 
+/// The lock's current grant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Record {
     pub(crate) nonce: Nonce,
@@ -50,6 +53,7 @@ impl Store {
         self.counter
     }
 
+    /// Advances the time by one tick, and removes the record if it has expired.
     pub(crate) fn tick(&mut self) {
         if let Some(record) = &mut self.record {
             record.remaining = record.remaining.saturating_sub(TICK);
@@ -127,10 +131,14 @@ impl Store {
     /// Publishes a value if `leader` owns the lock and has published no later edition. Returns
     /// whether it did.
     pub(crate) fn publish(&mut self, leader: Leader) -> bool {
-        let edition = Some(leader.edition);
-        let record = self.record.as_mut();
-        let record = record.filter(|old| old.nonce == leader.nonce && old.edition <= edition);
-        record.map(|record| record.edition = edition).is_some()
+        let Some(record) = &mut self.record else { return false };
+        let is_outdated = record.edition.is_some_and(|published| published > leader.edition);
+        if record.nonce != leader.nonce || is_outdated {
+            return false;
+        }
+
+        record.edition = Some(leader.edition);
+        true
     }
 
     /// Returns the leader and its remaining TTL, if it has published a value.

@@ -1,3 +1,5 @@
+//! The model that checks exclusion and fencing under clock drift and faults.
+
 use tenure_core::{Failure, Fence, Instant, LeaseConfig, Token, Wait};
 
 use crate::{
@@ -44,10 +46,10 @@ pub(crate) struct Timed<M: Machine> {
 #[derive(Debug)]
 pub(crate) struct Parameters {
     pub(crate) clients: usize,
-    /// In ticks.
+    /// The lease's TTL, in ticks.
     pub(crate) ttl: u32,
-    /// In microseconds. Unless it exceeds a tick, a reply is only in time within its request's
-    /// tick.
+    /// The timeout of a request, in microseconds. Unless it exceeds a tick, a reply is only in time
+    /// within its request's tick.
     pub(crate) attempt_timeout: u64,
     /// The possible drifts of a client's clock against the stores', in parts per million.
     pub(crate) rates: &'static [i64],
@@ -62,6 +64,7 @@ pub(crate) struct Parameters {
     /// The length of a run in ticks, or 0 for no limit. Observers poll forever, so they need a
     /// limit.
     pub(crate) ticks: u8,
+    /// The kinds of fault that may occur.
     pub(crate) kinds: &'static [Fault],
     /// The maximum number of messages in flight per client. Further requests are lost.
     pub(crate) packets: usize,
@@ -72,7 +75,7 @@ pub(crate) struct Parameters {
     pub(crate) uses_resource: bool,
     /// Whether a new holder calls `Fence::install` before it reads.
     pub(crate) installs_fence: bool,
-    /// The host mishandles each fault, as [`Fault`] describes.
+    /// Whether the host mishandles each fault, as [`Fault`] describes.
     pub(crate) flawed: bool,
     /// Invariants that are not checked, so that the search reaches the consequences of violating
     /// them.
@@ -84,7 +87,7 @@ impl Parameters {
         config(self.ttl, self.attempt_timeout)
     }
 
-    /// The reply that a flawed host invents for a request that has failed.
+    /// Returns the reply that a flawed host invents for a request that has failed.
     fn false_renewal<M: Machine>(&self) -> Option<M::Reply> {
         if self.flawed { M::renewed(self.config().term()) } else { None }
     }
@@ -119,6 +122,7 @@ struct App {
     has_written: bool,
 }
 
+/// A transition of the model.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Action {
     Acquire {

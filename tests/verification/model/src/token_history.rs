@@ -1,3 +1,5 @@
+//! Checks that tokens are unique and increasing (S13).
+
 use tenure_core::Token;
 
 use crate::violation::{Violation, ensure};
@@ -27,8 +29,9 @@ impl TokenHistory {
         let bit = u32::try_from(token.get()).ok().and_then(|shift| 1_u64.checked_shl(shift));
         let bit = bit.unwrap_or(0);
         ensure(bit != 0, "token limit", || format!("token {token} does not fit the bit set"))?;
+
         ensure(self.bits & bit == 0, "S13", || format!("token {token} was given twice"))?;
-        ensure(floor < Some(token), "S13", || {
+        ensure(floor.is_none_or(|floor| floor < token), "S13", || {
             format!("token {token} is not above the earlier {floor:?}")
         })?;
         self.bits |= bit;

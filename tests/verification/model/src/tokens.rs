@@ -1,3 +1,5 @@
+//! The model that checks the order of a quorum's tokens.
+
 use tenure_core::{Failure, NodeReply, NodeRequest, Quorum, Wait};
 
 use crate::{
@@ -22,7 +24,9 @@ pub(crate) struct Tokens {
     clients: [Client<Quorum<3>>; 2],
     nodes: [Store; 3],
     tokens: TokenHistory,
+    /// How many more times each client's timer may fire.
     wakes: [u8; 2],
+    /// How many more messages may arrive twice.
     duplicates: u8,
     /// Whether a node can still lose its data. That happens at most once in a run.
     data_loss: bool,
@@ -31,6 +35,7 @@ pub(crate) struct Tokens {
 /// The TTL in ticks. The value is arbitrary, because expiry does not depend on it here.
 const TTL: u32 = 5;
 
+/// The initial states of a [`Tokens`] model, and the bounds that keep it finite.
 #[derive(Debug)]
 pub(crate) struct TokenParameters {
     /// The nodes' counters in each initial state.
@@ -46,6 +51,7 @@ pub(crate) struct TokenParameters {
     pub(crate) duplicates: u8,
 }
 
+/// A transition of the model.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Action {
     Acquire {
@@ -91,6 +97,7 @@ impl Tokens {
         parameters.counters.iter().map(new).collect()
     }
 
+    /// Drops a client's messages that cannot affect the tokens, to keep the state space small.
     fn drop_irrelevant_packets(&mut self, number: usize) {
         let client = &mut self.clients[number];
         let done = client.phase != Phase::Acquiring;
@@ -101,6 +108,7 @@ impl Tokens {
         });
     }
 
+    /// Delivers a message of client `number`: a request to its node, or a result to the client.
     fn receive(
         &mut self,
         number: usize,

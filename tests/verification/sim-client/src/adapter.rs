@@ -1,4 +1,4 @@
-//! Runs one request through the dialect of the run's server, and has the oracle for L10.
+//! Executes a client's requests through the dialect of the simulated server, and checks L10.
 
 use std::{
     collections::BTreeMap,
@@ -50,7 +50,8 @@ pub(crate) struct Sent {
     pub(crate) notices: Notices,
     /// When the sender passed the turnstile, or else when it sent the request.
     pub(crate) passed_at: Micros,
-    /// Dangles once the caller has stopped waiting. No further operation is then sent.
+    /// Has no strong reference once the caller has stopped waiting. No further operation is then
+    /// sent.
     pub(crate) caller: Weak<()>,
 }
 
@@ -60,6 +61,7 @@ impl Adapter {
         Self { network, server, etcd, passage: Mutex::default(), sessions: Mutex::default() }
     }
 
+    /// Executes a lock request on this run's server, and logs the reply.
     pub(crate) async fn execute(&self, sent: Sent) -> Result<Answer, StoreError> {
         let reply = match self.server {
             ServerKind::ReaderList => {
@@ -81,6 +83,7 @@ impl Adapter {
         reply
     }
 
+    /// Executes a permit request on the lease table, and logs the reply.
     pub(crate) async fn execute_permit(
         &self,
         name: String,
@@ -106,6 +109,7 @@ impl Adapter {
         execute: impl Fn(&mut State) -> T + Clone + Send + 'static,
     ) -> Result<T, StoreError> {
         if self.network.strikes() {
+            // Execute a duplicate of the request half a TTL later.
             let network = self.network.clone();
             let execute = execute.clone();
             tokio::spawn(async move {
@@ -128,6 +132,7 @@ impl Adapter {
         self.etcd.execute(&(&self.network, sent), mode, call, deadline).await
     }
 
+    /// Runs the request's ZooKeeper conversation on the session of its attempt.
     async fn on_zookeeper(&self, layout: Layout, sent: &Sent) -> Result<Reply, StoreError> {
         let nonce = sent.request.nonce();
         let term = Duration::from_micros(self.network.host.plan.term);

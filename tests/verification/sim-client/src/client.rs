@@ -22,14 +22,17 @@ use crate::{
 /// How often a client must get its lock after the faults have ended.
 const CALM_ROUNDS: u32 = 2;
 
+/// One simulated application.
 pub(crate) struct Client {
     adapter: Arc<Adapter>,
     target: Target,
 }
 
+/// What a client acquires.
 enum Target {
     Reader(RwLock),
     Writer(RwLock),
+    /// A plain lock, which does not know about readers.
     Old(Lock),
     Permit(Semaphore),
     Multi(MultiLock),
@@ -51,11 +54,12 @@ impl Client {
         Self { adapter, target }
     }
 
-    /// Runs until the faults have ended, then for [`CALM_ROUNDS`], and then while `goes_on`.
-    pub(crate) async fn run(&self, goes_on: impl Fn() -> bool) {
+    /// Acquires and holds the target in a loop: until the faults have ended, then for
+    /// [`CALM_ROUNDS`] more grants, and then for as long as `keep_running` returns true.
+    pub(crate) async fn run(&self, keep_running: impl Fn() -> bool) {
         let host = self.host();
         let mut calm_rounds = 0;
-        while calm_rounds < CALM_ROUNDS || goes_on() {
+        while calm_rounds < CALM_ROUNDS || keep_running() {
             // Readers that hardly pause would starve a writer without the turnstile.
             let eager =
                 matches!(self.target, Target::Reader(_)) || host.plan.company == Company::InCrowd;
@@ -87,6 +91,7 @@ impl Client {
         }
     }
 
+    /// Records the guard in the ledger, works under it, and then releases or drops it.
     async fn hold(&self, guard: MultiGuard, began: Micros) {
         let Network { host, world } = &self.adapter.network;
         let Some(until) = self.deadline(&guard) else { return };
@@ -106,6 +111,7 @@ impl Client {
         });
 
         self.work(&guard, index, began, until).await;
+
         world.step(|state, _| state.ledger.stopped(host.id));
         if host.draw(|random| random.coin()) {
             guard.release().await;
@@ -126,6 +132,7 @@ impl Client {
                 installed = true;
             }
 
+            // Report the guard's current validity to the ledger, which checks it.
             let deadline = self.deadline(guard);
             let paused = host.was_paused_since(began);
             let lost = guard.check().is_err();

@@ -12,8 +12,9 @@ use crate::{
 };
 
 /// How often each slot can change hands before a waiter has joined the queue and is seen there.
-const MOST_OVERTAKEN: usize = 5;
+const MAX_OVERTAKES: usize = 5;
 
+/// The record of all guards in a run.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     /// Every guard that was valid when its client got it, in that order.
@@ -22,18 +23,20 @@ pub(crate) struct Ledger {
     current: BTreeMap<usize, usize>,
     /// When a client's request for a name last suffered a fault.
     last_faults: BTreeMap<(usize, String), Micros>,
+    /// The largest limit that any client gives its semaphore.
     largest_limit: u32,
 }
 
-/// One guard.
+/// One guard that a client has acquired.
 #[derive(Debug)]
 pub(crate) struct Holder {
     pub(crate) client: usize,
     pub(crate) parts: Vec<Part>,
     /// Whether the guard is a multi-lock's.
     pub(crate) multi: bool,
-    /// When the client began to acquire it, and when it got it.
+    /// When the client began to acquire the guard.
     pub(crate) began: Micros,
+    /// When the client got the guard.
     pub(crate) acquired: Micros,
     /// The real time until which the client may rely on it.
     pub(crate) until: Micros,
@@ -52,11 +55,13 @@ pub(crate) struct Part {
 pub(crate) enum Kind {
     Shared,
     Exclusive,
+    /// The exclusive hold of a plain lock, which does not know about readers.
     Old,
     Slot,
 }
 
 impl Part {
+    /// Returns whether both parts lock the same name, and at least one does so exclusively.
     pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
         self.name == other.name && (self.kind, other.kind) != (Kind::Shared, Kind::Shared)
     }
@@ -75,6 +80,8 @@ impl Ledger {
     /// Records a new guard, checks its tokens (S36), and returns its index.
     pub(crate) fn acquired(&mut self, holder: Holder, report: &mut Report) -> usize {
         report.note(format_args!("{holder:?}"));
+
+        // A token must be unique, and exceed those granted before this acquisition began.
         for part in &holder.parts {
             let mut previous = None;
             for earlier in &self.holders {
@@ -85,8 +92,8 @@ impl Ledger {
                     previous = Some(other.kind);
                 }
             }
-            let follows = (previous, part.kind) == (Some(Kind::Shared), Kind::Old);
-            report.count_if(follows, Seen::OldClientAfterReader);
+            let follows_reader = previous == Some(Kind::Shared) && part.kind == Kind::Old;
+            report.count_if(follows_reader, Seen::OldClientAfterReader);
         }
 
         let index = self.holders.len();
@@ -119,6 +126,7 @@ impl Ledger {
                     }
                 }
             }
+
             if let Some(name) = part.semaphore() {
                 let why = format_args!("{name} has {permits} valid permits");
                 report.require(permits <= self.largest_limit, "S38", why);
@@ -133,7 +141,7 @@ impl Ledger {
         let since = began.max(SETTLED);
         let overtaken = self.holders.iter().filter(|holder| holder.acquired > since).count();
         let why = format_args!("{overtaken} permits were granted while one waiter waited");
-        report.require(overtaken <= MOST_OVERTAKEN * self.largest_limit as usize, "L13", why);
+        report.require(overtaken <= MAX_OVERTAKES * self.largest_limit as usize, "L13", why);
         report.count_if(began >= SETTLED, Seen::TurnBesideCrowd);
     }
 

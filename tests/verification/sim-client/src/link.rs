@@ -18,11 +18,13 @@ use crate::{
     world::State,
 };
 
+/// A store that forwards each call to the client's [`Adapter`].
 #[derive(Clone, Debug)]
 pub(crate) struct Link {
     adapter: Arc<Adapter>,
     guarantees: Guarantees,
     waiting: Waiting,
+    /// Whether its requests are those of a reader.
     shared: bool,
 }
 
@@ -47,6 +49,7 @@ impl Link {
             let arrive = |state: &mut State, _| {
                 let State { resource, ledger, report, .. } = state;
                 let (index, holder) = ledger.current(network.host.id).expect("a guard");
+                // Find the part of the guard with this token, preferring the one of this name.
                 let named = holder.parts.iter().find(|part| part.name == name);
                 let named = named.filter(|part| part.token == Some(token));
                 let part = named.or_else(|| holder.parts.iter().find(|p| p.token == Some(token)));
@@ -96,7 +99,9 @@ impl Store for Link {
                 (first, now)
             };
             let (first, read_at) = self.adapter.network.round_trip(&name, read).await?;
-            *locked(&self.adapter.passage) = (turnstile && first.is_none()).then_some(read_at);
+            let found_turnstile_free = turnstile && first.is_none();
+            *locked(&self.adapter.passage) = found_turnstile_free.then_some(read_at);
+
             Ok(first.map_or(Inspection::Free, |first| Inspection::Held {
                 token: Some(first.token),
                 remaining: Some(Duration::from_micros(first.until - read_at)),

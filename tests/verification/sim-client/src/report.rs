@@ -1,4 +1,4 @@
-//! What a run found.
+//! The violations, coverage and trace that a run produces.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -20,6 +20,7 @@ pub struct Report {
 }
 
 impl Report {
+    /// Records a violation of `invariant`, unless `holds` is true or one is recorded already.
     pub(crate) fn require(
         &mut self,
         holds: bool,
@@ -48,6 +49,7 @@ impl Report {
         }
     }
 
+    /// Adds a line to the trace, if one was requested.
     pub(crate) fn note(&mut self, line: fmt::Arguments<'_>) {
         if let Some(trace) = &mut self.trace {
             trace.push(format!("{:>10} {line}", self.now));

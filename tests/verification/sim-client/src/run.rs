@@ -1,4 +1,4 @@
-//! One seed's run, and the oracle for liveness (L10, L11, L13).
+//! Runs one seed, and checks that every client finishes (L10, L11, L13).
 
 use std::mem;
 
@@ -74,6 +74,7 @@ fn run_sharing(seed: u64, settings: Settings) -> Report {
     runtime.expect("a runtime without I/O").block_on(simulate(scenario, settings))
 }
 
+/// Runs the scenario's clients until all have finished, or until [`END`].
 async fn simulate(scenario: Scenario, settings: Settings) -> Report {
     let time = RealTime::start();
     let mut report = Report { trace: settings.trace.then(Vec::new), ..Report::default() };
@@ -83,23 +84,25 @@ async fn simulate(scenario: Scenario, settings: Settings) -> Report {
         State { servers: Servers::default(), resource: Resource::default(), ledger, report };
     let world = World::new(time, state);
 
-    // Readers and crowds keep coming for as long as a client that they could starve has a receiver.
-    let exposed = watch::Sender::new(());
+    // Each client that could starve holds a receiver of this channel until it finishes. Readers and
+    // crowds keep acquiring for as long as any receiver exists.
+    let starvable = watch::Sender::new(());
     let mut tasks = Vec::new();
     for (id, plan) in scenario.clients.iter().enumerate() {
         let network = Network { host: Host::new(id, plan.clone(), time), world: world.clone() };
         let client = Client::new(network, scenario.server);
         let beside_crowd = plan.company == Company::BesideCrowd;
-        let waiting = (is_only(plan, Mode::Write) || beside_crowd).then(|| exposed.subscribe());
+        let may_starve = is_only(plan, Mode::Write) || beside_crowd;
+        let receiver = if may_starve { Some(starvable.subscribe()) } else { None };
         let keeps_coming = is_only(plan, Mode::Read) || plan.company == Company::InCrowd;
-        let exposed = exposed.clone();
+        let starvable = starvable.clone();
         tasks.push(tokio::spawn(async move {
-            let goes_on = || {
-                (keeps_coming && exposed.receiver_count() > 0)
+            let keep_running = || {
+                (keeps_coming && starvable.receiver_count() > 0)
                     || (beside_crowd && time.now() < SETTLED + 5 * SECONDS)
             };
-            client.run(goes_on).await;
-            drop(waiting);
+            client.run(keep_running).await;
+            drop(receiver);
         }));
     }
 
@@ -124,6 +127,7 @@ async fn simulate(scenario: Scenario, settings: Settings) -> Report {
     world.step(|state, _| mem::take(&mut state.report))
 }
 
+/// Returns whether the client locks a single name, in this mode.
 fn is_only(plan: &Plan, mode: Mode) -> bool {
     matches!(plan.members[..], [(_, only)] if only == mode)
 }

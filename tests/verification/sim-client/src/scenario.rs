@@ -16,7 +16,7 @@ pub(crate) const CALM: Micros = 12 * SECONDS;
 /// When the leases that the faults left behind have expired.
 pub(crate) const SETTLED: Micros = CALM + 5 * SECONDS;
 
-/// The most slots that a semaphore has.
+/// The largest number of slots of a semaphore.
 pub(crate) const LARGEST_LIMIT: u32 = 3;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -50,9 +50,9 @@ pub(crate) enum Mode {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Company {
     Alone,
-    /// It shares them with the rest of the crowd, and never pauses between two permits.
+    /// The client shares its queues with the rest of the crowd, and never pauses between permits.
     InCrowd,
-    /// It is alone, and must get a permit although a crowd competes for it.
+    /// The client has its own queues, and must get a permit although a crowd competes for it.
     BesideCrowd,
 }
 
@@ -65,6 +65,7 @@ pub(crate) struct Plan {
     /// Whether it takes a permit in one request. Otherwise it is like a client of an earlier
     /// release.
     pub(crate) whole_permits: bool,
+    /// The TTL of its leases.
     pub(crate) term: Micros,
     /// The clock's rate, in parts per million of real time.
     pub(crate) speed: u64,
@@ -85,6 +86,7 @@ impl Scenario {
         let list = ServerKind::ReaderList;
         let server = random.pick(&[list, list, ServerKind::Etcd, zookeeper]);
 
+        // Each workload is paired with whether its clients form a crowd.
         let workloads: [(fn(&mut Random) -> _, _); 4] =
             [(readers_and_writers, false), (permits, false), (multi_locks, false), (crowd, true)];
         let (workload, is_crowd) = random.pick(&workloads);
@@ -112,8 +114,10 @@ impl Scenario {
     }
 }
 
+/// The names that one client locks, each with its mode.
 type Members = Vec<(&'static str, Mode)>;
 
+/// Returns two to four readers and two exclusive clients, all of one name.
 fn readers_and_writers(random: &mut Random) -> Vec<Members> {
     let mut modes = vec![Mode::Read; random.between(2, 4) as usize];
     modes.push(Mode::Write);
@@ -121,6 +125,7 @@ fn readers_and_writers(random: &mut Random) -> Vec<Members> {
     modes.into_iter().map(|mode| vec![(NAMES[0], mode)]).collect()
 }
 
+/// Returns three to five clients of a semaphore, whose limits may differ, and perhaps a writer.
 fn permits(random: &mut Random) -> Vec<Members> {
     let limits = [1, 2, LARGEST_LIMIT].map(|limit| Mode::Permit { limit });
     let limits = [random.pick(&limits), random.pick(&limits)];
@@ -131,11 +136,13 @@ fn permits(random: &mut Random) -> Vec<Members> {
     modes.into_iter().map(|mode| vec![(NAMES[0], mode)]).collect()
 }
 
+/// Returns the clients of a semaphore that has three more clients than slots.
 fn crowd(random: &mut Random) -> Vec<Members> {
     let limit = random.pick(&[1, 1, 2]);
     vec![vec![(NAMES[0], Mode::Permit { limit })]; limit as usize + 3]
 }
 
+/// Returns two to four clients that each lock up to three names, in a random order.
 fn multi_locks(random: &mut Random) -> Vec<Members> {
     const MODES: [Mode; 5] =
         [Mode::Old, Mode::Write, Mode::Write, Mode::Read, Mode::Permit { limit: 2 }];

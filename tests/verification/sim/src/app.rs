@@ -1,3 +1,5 @@
+//! The simulated application on top of a machine.
+
 use tenure_core::{Event, Token};
 
 use crate::{clock::Micros, random::Random, scenario::AppPlan};
@@ -37,6 +39,7 @@ pub(crate) enum Action {
     Install(Token),
 }
 
+/// How long an acquisition may wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WaitPlan {
     Once,
@@ -45,6 +48,7 @@ pub(crate) enum WaitPlan {
 }
 
 impl App {
+    /// Chooses the application's next action.
     pub(crate) fn step(
         &mut self,
         now: Micros,
@@ -52,9 +56,11 @@ impl App {
         faults_stopped: bool,
         random: &mut Random,
     ) -> Action {
+        // Sometimes acquire while the machine is still in use.
         if !faults_stopped && self.stage != Stage::Idle && random.chance(plan.reacquire_chance) {
             return Action::Acquire(WaitPlan::Forever);
         }
+
         match self.stage {
             Stage::Idle if faults_stopped && self.served => Action::Nothing,
             Stage::Idle => {
@@ -62,6 +68,7 @@ impl App {
                 Action::Acquire(match random.between(0, 3) {
                     _ if faults_stopped => WaitPlan::Forever,
                     0 => WaitPlan::Once,
+                    // A tenth of the timeouts are zero.
                     1 => WaitPlan::For(random.between(0, 40_000_000).saturating_sub(4_000_000)),
                     _ => WaitPlan::Forever,
                 })

@@ -1,3 +1,5 @@
+//! The state of one simulated client.
+
 use tenure_core::Token;
 
 use crate::{

@@ -1,3 +1,5 @@
+//! Simulated clocks that drift and jump.
+
 /// A time or a duration in microseconds.
 pub(crate) type Micros = u64;
 
@@ -7,6 +9,7 @@ pub(crate) const SECONDS: Micros = 1_000_000;
 /// The clock of a client or a store: a piecewise linear function of true time.
 #[derive(Clone, Debug)]
 pub(crate) struct Clock {
+    /// The true time of the last change, at which the clock showed `reading`.
     since: Micros,
     reading: Micros,
     /// The drift in parts per million. A positive rate is faster than true time.
@@ -19,6 +22,7 @@ impl Clock {
         Self { since: 0, reading, rate }
     }
 
+    /// Returns what the clock shows at the true time `now`.
     pub(crate) fn read(&self, now: Micros) -> Micros {
         self.reading + (now - self.since) * self.speed() / MILLION
     }

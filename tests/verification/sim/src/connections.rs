@@ -1,3 +1,5 @@
+//! The simulated connections of session locks.
+
 use std::collections::BTreeMap;
 
 use tenure_core::{Nonce, OpId};
@@ -26,6 +28,7 @@ pub(crate) struct Connection {
 }
 
 impl Connections {
+    /// Returns the connection of `nonce`, and opens it if there is none.
     pub(crate) fn of(&mut self, nonce: Nonce, client: usize) -> &mut Connection {
         self.by_nonce.entry(nonce).or_insert(Connection {
             client,
@@ -41,6 +44,7 @@ impl Connections {
         self.by_nonce.get_mut(&nonce)
     }
 
+    /// Records that `op` was sent on the connection of `nonce`.
     pub(crate) fn carry(&mut self, op: OpId, nonce: Nonce) {
         self.requests.insert(op, nonce);
     }

@@ -1,3 +1,5 @@
+//! Counts the situations that runs reach, to show that the simulation exercises each of them.
+
 use std::fmt;
 
 use crate::required_scenarios;

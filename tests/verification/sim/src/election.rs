@@ -23,6 +23,7 @@ use crate::{
 /// The value published in the store, and the history that the election checks need.
 #[derive(Debug, Default)]
 pub(crate) struct ElectionState {
+    /// The leader and the value that the store currently has.
     published: Option<(Leader, u64)>,
     /// The value first sent for each nonce and edition.
     values: BTreeMap<(Nonce, u32), u64>,
@@ -43,7 +44,9 @@ pub(crate) struct Participant {
     value: u64,
     /// When it started to observe.
     observing_since: Option<Micros>,
+    /// The ID of its last `Look`.
     look: Option<OpId>,
+    /// The leader in its last `LeaderChanged`.
     reported: Option<Leader>,
     /// S31 is not checked until this time, because the client's clock went back.
     exempt_until: Micros,
@@ -104,6 +107,7 @@ impl World {
                     format!("client {client} proclaims as {leader:?}, but holds {holds:?}")
                 })?;
 
+                // Each edition must always carry the same value.
                 let first =
                     *self.election.values.entry((leader.nonce, leader.edition)).or_insert(value);
                 require(first == value, "S32", || format!("{leader:?} was used for two values"))

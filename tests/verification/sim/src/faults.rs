@@ -10,6 +10,7 @@ use crate::{
     world::{SimEvent, World},
 };
 
+/// A kind of fault that is injected at random intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     Pause,
@@ -52,6 +53,7 @@ impl Fault {
 }
 
 impl World {
+    /// Schedules the next occurrence of `fault`, unless the scenario disables it.
     pub(crate) fn plan_fault(&mut self, fault: Fault) {
         let faults = &self.scenario.faults;
         let every = match fault {
@@ -72,18 +74,21 @@ impl World {
             Fault::Failover => faults.failover_every,
             Fault::ResourceRestart => faults.resource_restart_every,
         };
+
         if every > 0 {
             let next = self.random.between(1, 2 * every);
             self.after(next, SimEvent::Fault(fault));
         }
     }
 
+    /// Injects `fault` at a random client or site, and schedules its next occurrence.
     pub(crate) fn inject_fault(&mut self, fault: Fault) -> Result<(), Violation> {
         if self.faults_stopped() {
             return Ok(());
         }
         self.plan_fault(fault);
         self.coverage.faults += 1;
+
         let client = self.random.between(0, self.clients.len() as u64 - 1) as usize;
         let site = self.random.between(0, self.sites.len() as u64 - 1) as usize;
         match fault {

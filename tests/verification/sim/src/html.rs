@@ -13,10 +13,13 @@ use crate::{
     world::World,
 };
 
-/// The layout in pixels: width per second, left margin, lane height and top margin.
+/// The width of one second, in pixels.
 const SCALE: f64 = 24.0;
+/// The left margin, in pixels.
 const LEFT: f64 = 132.0;
+/// The height of a lane, in pixels.
 const LANE: f64 = 34.0;
+/// The top margin, in pixels.
 const TOP: f64 = 44.0;
 
 /// Returns the page for the world's trace.
@@ -52,6 +55,7 @@ struct Mark {
     label: String,
 }
 
+/// A timeline with one lane for each client, one for each site, and one for the resource.
 struct Drawing {
     lanes: Vec<String>,
     spans: Vec<Span>,
@@ -69,6 +73,7 @@ struct LaneState {
 }
 
 impl Drawing {
+    /// Builds the timeline from the world's trace.
     fn of(world: &World) -> Self {
         let clients = world.clients.len();
         let sites = world.sites.len();
@@ -78,6 +83,7 @@ impl Drawing {
             _ => format!("node {site}'s owner"),
         }));
         lanes.push("resource".into());
+
         let mut drawing = Self {
             lanes,
             spans: Vec::new(),
@@ -85,10 +91,13 @@ impl Drawing {
             end: world.now,
             faults_stop_at: world.scenario.faults_stop_at.min(world.now),
         };
+
         let mut open = vec![LaneState::default(); clients + sites];
         for entry in world.trace.entries() {
             drawing.note(&mut open, clients, entry.at, entry.what);
         }
+
+        // Close the spans that are still open at the end of the run.
         let end = drawing.end;
         for (lane, state) in open.iter_mut().enumerate() {
             drawing.set_state(state, lane, end, None, String::new());
@@ -96,6 +105,7 @@ impl Drawing {
         drawing
     }
 
+    /// Draws one trace event. `open` has the current span of each client, and then of each site.
     fn note(&mut self, open: &mut [LaneState], clients: usize, at: Micros, what: TraceEvent) {
         let resource = open.len();
         match what {
@@ -143,6 +153,7 @@ impl Drawing {
         }
     }
 
+    /// Draws a machine's event in its client's lane.
     fn event(&mut self, open: &mut [LaneState], client: usize, at: Micros, event: Event) {
         let (class, label) = match event {
             Event::Acquired { token, .. } => (Some("held"), format!("token {token}, held")),

@@ -61,6 +61,7 @@ fn main() -> ExitCode {
     }
 }
 
+/// The parsed command line. [`USAGE`] describes each option.
 struct Options {
     seeds: u64,
     first: u64,
@@ -79,7 +80,7 @@ struct Options {
 }
 
 impl Options {
-    /// Returns `None` for `--help`.
+    /// Parses the arguments. Returns `None` for `--help`.
     fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Option<Self>, String> {
         let mut options = Self {
             seeds: 10_000,
@@ -138,6 +139,7 @@ impl Options {
         Ok(Some(options))
     }
 
+    /// Runs the simulation that the options select.
     fn run(&self) -> ExitCode {
         match self.seed {
             _ if self.records => self.records(),

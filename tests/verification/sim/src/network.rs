@@ -57,6 +57,7 @@ impl World {
             self.answer_pinned(client, op, input);
             return;
         }
+
         let instance = op.instance;
         let cut = self.now < self.clients[client].cut_from[site];
         let copies = if cut { self.cut_off() } else { self.copies() };
@@ -69,6 +70,8 @@ impl World {
         for delay in copies.into_iter().flatten() {
             self.after(delay, SimEvent::ToClient { client, instance, input });
         }
+
+        // A copy of the reply may also reach a random client.
         if self.fault_occurs(self.scenario.faults.misdelivered) {
             self.coverage.note(Covered::Misdelivered);
             let other = self.random.between(0, self.clients.len() as u64 - 1) as usize;
@@ -90,6 +93,7 @@ impl World {
         }
     }
 
+    /// Sends a client a hint that the lock may be free. The hint may be lost.
     pub(crate) fn hint(&mut self, client: usize) {
         let cut = self.now < self.clients[client].cut_from[0];
         if cut || self.fault_occurs(self.scenario.faults.hint_loss) {
@@ -142,6 +146,7 @@ impl World {
         }
     }
 
+    /// Sends a request on the connection that belongs to its session.
     fn send_pinned(&mut self, arrival: Arrival) {
         let Arrival { client, op, request, .. } = arrival;
         let nonce = request.nonce();

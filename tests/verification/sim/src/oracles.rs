@@ -91,6 +91,7 @@ impl World {
         }
     }
 
+    /// Counts the coverage points that a client's event reaches.
     pub(crate) fn note_event(&mut self, client: usize, event: Event) {
         let down = self.sites.iter().filter(|site| site.is_down(self.now)).count();
         let majority_down = self.sites.len() - down < self.scenario.kind.majority();
@@ -135,6 +136,7 @@ impl World {
             state.undrained_until = 0;
             self.after(0, SimEvent::Drain { client });
         }
+
         let each = 3 * self.scenario.max_ttl() + 50 * SECONDS;
         let bound = self.settling_time()
             + self.scenario.rejoin_delay()

@@ -1,3 +1,5 @@
+//! The seeded random number generator of the simulators.
+
 /// SplitMix64. It is implemented here so that no dependency update can change a seed's run.
 #[derive(Clone, Debug)]
 pub(crate) struct Random(u64);
@@ -25,6 +27,7 @@ impl Random {
         low + ((u128::from(self.next()) * span) >> 64) as u64
     }
 
+    /// Returns true with a probability of `ppm` parts per million.
     pub(crate) fn chance(&mut self, ppm: Ppm) -> bool {
         ppm > 0 && self.between(0, 999_999) < u64::from(ppm)
     }

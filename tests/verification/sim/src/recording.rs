@@ -34,7 +34,7 @@ enum Steps {
     Quorum4(Vec<Step<QuorumInput, QuorumOutput>>),
     Quorum5(Vec<Step<QuorumInput, QuorumOutput>>),
     Election(Vec<Step<ElectionInput, ElectionOutput>>),
-    /// With the number of nodes.
+    /// The number of nodes, and the steps.
     QuorumElection(usize, Vec<Step<QuorumElectionInput, QuorumElectionOutput>>),
 }
 
@@ -45,6 +45,7 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
+    /// Starts the recording of a new machine.
     pub(crate) fn add_machine(&mut self, kind: Kind, plan: &ClientPlan, instance: u32) {
         let steps = match kind {
             _ if plan.elects && kind.is_quorum() => Steps::QuorumElection(kind.sites(), Vec::new()),
@@ -66,6 +67,7 @@ impl Recorder {
         }
     }
 
+    /// Starts a new step with this input, unless the machine's type has no such input.
     pub(crate) fn record_input(&mut self, instance: u32, now: Instant, input: AnyInput) {
         let Some(machine) = self.machine(instance) else { return };
         match &mut machine.steps {
@@ -84,6 +86,7 @@ impl Recorder {
         }
     }
 
+    /// Adds an output to the machine's last step.
     pub(crate) fn record_output(&mut self, instance: u32, output: AnyOutput) {
         let Some(machine) = self.machine(instance) else { return };
         match &mut machine.steps {

@@ -52,18 +52,22 @@ pub fn run_records(
     Ok(coverage)
 }
 
+/// A scheduled event of one client.
 enum SimEvent {
     Tick,
     Acquire,
     Release,
     Crash,
+    /// An operation reaches the store.
     Arrives(Box<(OpId, Conversation, Operation)>),
+    /// The store's answer reaches the client.
     Returns(Box<(OpId, Conversation, Answer)>),
 }
 
 struct Client {
     lease: Lease,
     clock: Clock,
+    /// The record that the client saw last.
     seen: Option<Seen>,
     /// Incremented at each crash. Events for an earlier instance are dropped.
     instance: u32,
@@ -80,6 +84,7 @@ struct World<'c> {
     loss: Ppm,
     /// The stored document, and when it was written.
     object: Option<(String, Micros)>,
+    /// Whether the store tells readers how old the document is.
     reports_age: bool,
     /// Every document written so far, for S41. `None` with `outcomes_only`.
     history: Option<BTreeSet<String>>,
@@ -91,6 +96,7 @@ impl<'c> World<'c> {
     fn new(seed: u64, outcomes_only: bool, coverage: &'c mut RecordCoverage) -> Self {
         let mut random = Random::new(seed);
         let clients = (0..random.between(2, 4)).map(|_| {
+            // The clock drifts by up to 400 ppm in either direction.
             let clock = Clock::new(random.between(0, LENGTH), random.between(0, 800) as i32 - 400);
             Client { lease: lease(0), clock, seen: None, instance: 0, wake: None }
         });
@@ -103,12 +109,14 @@ impl<'c> World<'c> {
             queue: BTreeMap::new(),
             scheduled: 0,
             object: None,
-            history: (!outcomes_only).then(BTreeSet::new),
+            history: if outcomes_only { None } else { Some(BTreeSet::new()) },
             last_token: None,
             coverage,
         }
     }
 
+    /// Processes the events in order of time, and checks after each that at most one client holds
+    /// the lock (S1).
     fn run(mut self) -> Result<(), Violation> {
         for client in 0..self.clients.len() {
             self.within(TTL, client, SimEvent::Acquire);
@@ -129,6 +137,7 @@ impl<'c> World<'c> {
         Ok(())
     }
 
+    /// Applies an event that was scheduled for this instance of the client.
     fn dispatch(
         &mut self,
         client: usize,

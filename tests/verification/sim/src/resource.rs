@@ -1,3 +1,5 @@
+//! The fenced resource, and the checks of its fence (S17, S18, S19).
+
 use tenure_core::{Fence, Token, WriteRefused};
 
 use crate::violation::{Violation, require};
@@ -24,6 +26,7 @@ pub(crate) enum Verdict {
     OutOfOrder,
 }
 
+/// The verdict on a write, and the facts about it that coverage counts.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Written {
     pub(crate) verdict: Verdict,

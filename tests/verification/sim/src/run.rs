@@ -1,3 +1,5 @@
+//! Runs seeds of the main simulation: one at a time, in parallel, or with a full trace.
+
 use std::{
     collections::BTreeMap,
     error, fmt,
@@ -105,6 +107,7 @@ impl Replay {
     }
 }
 
+/// Runs the seeds on all cores. With `stop`, no chunk above a failed seed is started.
 fn run_each(
     first: u64,
     seeds: u64,
@@ -115,6 +118,7 @@ fn run_each(
     let next = AtomicU64::new(first);
     // No chunk starts at or above this seed. With `stop`, a failure lowers it.
     let limit = AtomicU64::new(end);
+
     let work = || {
         let mut summary = Summary::default();
         let mut failures = BTreeMap::new();
@@ -137,16 +141,18 @@ fn run_each(
             }
         }
     };
+
     let threads = thread::available_parallelism().map_or(1, NonZero::get);
     thread::scope(|scope| {
         let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
-        let mut all = (Summary::default(), BTreeMap::new());
+        let mut all_summary = Summary::default();
+        let mut all_failures = BTreeMap::new();
         for worker in workers {
             let (summary, failures) = worker.join().expect("a world's panic is caught");
-            all.0.merge(summary);
-            all.1.extend(failures);
+            all_summary.merge(summary);
+            all_failures.extend(failures);
         }
-        all
+        (all_summary, all_failures)
     })
 }
 

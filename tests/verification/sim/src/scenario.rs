@@ -1,3 +1,5 @@
+//! The parameters that a seed chooses before a run: the stores, the clients and the faults.
+
 use std::time::Duration;
 
 use tenure_core::{Assurance, Drift, LeaseConfig, Token, Waiting};
@@ -117,6 +119,7 @@ pub(crate) enum Amnesia {
     Delayed,
 }
 
+/// The parameters of one client.
 #[derive(Clone, Debug)]
 pub(crate) struct ClientPlan {
     pub(crate) config: LeaseConfig,
@@ -128,6 +131,7 @@ pub(crate) struct ClientPlan {
     pub(crate) grace: Micros,
     /// The shortest and the longest pause between two polls.
     pub(crate) poll: (Micros, Micros),
+    /// Whether to skip checking the arithmetic of deadlines.
     pub(crate) outcomes_only: bool,
     /// Whether the client runs an election instead of a plain lock.
     pub(crate) elects: bool,

@@ -1,3 +1,5 @@
+//! The options that change how scenarios are generated and checked.
+
 use std::fmt;
 
 use crate::{
@@ -73,6 +75,7 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// Reduces the scenario's clients, duration and faults as these settings demand.
     pub(crate) fn limit(self, scenario: &mut Scenario) {
         if let Some(clients) = self.clients {
             scenario.clients.truncate(clients.max(2));
@@ -121,12 +124,14 @@ impl Without {
         (0..SWITCHES.len()).map(|number| Self(1 << number))
     }
 
+    /// Returns the union of both sets.
     pub(crate) fn and(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
+    /// Returns whether the set contains the fault at this index of `SWITCHES`.
     fn has(self, number: usize) -> bool {
-        self.0 >> number & 1 == 1
+        (self.0 >> number) & 1 == 1
     }
 
     /// Parses a comma-separated list of fault names.

@@ -1,3 +1,5 @@
+//! Minimises a failing run.
+
 use crate::{
     run::{Failure, run},
     settings::{Settings, Without},
@@ -11,6 +13,7 @@ pub fn shrink(seed: u64, settings: Settings) -> Option<Failure> {
     let mut best = settings;
     loop {
         let before = best;
+        // Applies a change, and keeps it if the run still breaks the same invariant.
         let mut attempt = |change: &dyn Fn(Settings, &Failure) -> Settings| {
             let smaller = change(best, &smallest);
             if smaller == best {
@@ -23,6 +26,7 @@ pub fn shrink(seed: u64, settings: Settings) -> Option<Failure> {
                 smallest = failure;
             }
         };
+
         for fewer in 2..5 {
             attempt(&|best, _| Settings {
                 clients: Some(best.clients.unwrap_or(5).min(fewer)),
@@ -32,13 +36,15 @@ pub fn shrink(seed: u64, settings: Settings) -> Option<Failure> {
         for fault in Without::each() {
             attempt(&|best, _| Settings { without: best.without.and(fault), ..best });
         }
+
         // Try to stop the faults at a fraction of the time of the failure.
-        for (number, of) in [(1, 4), (1, 2), (3, 4), (7, 8), (1, 1)] {
+        for (numerator, denominator) in [(1, 4), (1, 2), (3, 4), (7, 8), (1, 1)] {
             attempt(&|best, failure| {
-                let seconds = (failure.seconds() * number / of).max(1);
+                let seconds = (failure.seconds() * numerator / denominator).max(1);
                 Settings { seconds: Some(best.seconds.map_or(seconds, |s| s.min(seconds))), ..best }
             });
         }
+
         if best == before {
             return Some(smallest);
         }

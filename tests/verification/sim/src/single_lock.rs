@@ -1,3 +1,5 @@
+//! The minimal store that the small simulations share.
+
 use std::time::Duration;
 
 use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
@@ -30,14 +32,17 @@ impl SingleLock {
             RequestKind::Acquire { nonce, term: ttl, .. } if is_holder || self.holder.is_none() => {
                 if !is_holder {
                     self.grants += 1;
+                    self.holder = Some((nonce, expiry(ttl)));
                 }
-                self.holder.get_or_insert_with(|| (nonce, expiry(ttl)));
                 let token = Token::new(self.grants).unwrap_or(Token::MAX);
                 Reply::Granted { nonce, token, promise: Promise::Term(ttl) }
             }
             RequestKind::Acquire { .. } => Reply::Busy { retry_after: None, holder: None },
-            RequestKind::Renew { nonce, term: ttl } if is_holder => {
-                self.holder = self.holder.max(Some((nonce, expiry(ttl))));
+            RequestKind::Renew { term: ttl, .. } if is_holder => {
+                // A renewal never shortens the lease.
+                if let Some((_, expires_at)) = &mut self.holder {
+                    *expires_at = expiry(ttl).max(*expires_at);
+                }
                 Reply::Renewed { term: ttl }
             }
             RequestKind::Release { .. } if is_holder => {

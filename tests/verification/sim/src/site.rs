@@ -60,7 +60,7 @@ impl Site {
         let kept = self.owner(now) == Some(nonce);
         let Store::Node(node) = &self.store else { return kept };
         let votes = node.votes() && !self.is_down(now);
-        kept || !votes && node.lost_owner(self.clock.read(now)) == Some(nonce)
+        kept || (!votes && node.lost_owner(self.clock.read(now)) == Some(nonce))
     }
 
     /// Returns the time until the store's next expiry. For a single lock, this is the holder's
@@ -76,6 +76,7 @@ impl Site {
 }
 
 impl World {
+    /// Handles a request that reaches a site: delays, drops, refuses or executes it.
     pub(crate) fn on_arrival(&mut self, arrival: Arrival) -> Result<(), Violation> {
         let Arrival { client, site: number, op, request, .. } = arrival;
         let site = &self.sites[number];
@@ -90,6 +91,7 @@ impl World {
             }
             return Ok(());
         }
+
         let nonce = request.nonce();
         if self.scenario.kind.is_session() && self.connections.get(nonce).is_none_or(|c| c.dead) {
             return Ok(());
@@ -105,6 +107,7 @@ impl World {
             self.coverage.note(Covered::DuplicateExecuted);
         }
         self.trace.note(self.now, TraceEvent::Executed(client, number, request));
+
         let mut effects = std::mem::take(&mut self.effects);
         let site = &mut self.sites[number];
         let promised = site.store.next();
@@ -119,6 +122,7 @@ impl World {
         {
             connection.idle = true;
         }
+
         if let Some(permanent) = effects.refused {
             let failure = Failure::Refused { permanent, retry_after: None };
             self.answer(client, number, op, AnyInput::Failed { op, failure });
@@ -139,12 +143,12 @@ impl World {
         let Arrival { client, site, op, request, .. } = *arrival;
         let nonce = request.nonce();
         let taken = effects.taken.is_some() || !effects.granted.is_empty();
-        let newly = taken && request.acquires();
+        let is_new_grant = taken && request.acquires();
         let client = &self.clients[client];
-        if newly && (client.instance != op.instance || client.checker.has_abandoned(nonce)) {
+        if is_new_grant && (client.instance != op.instance || client.checker.has_abandoned(nonce)) {
             self.coverage.note(Covered::ExecutedAfterGivenUp);
         }
-        if newly && self.released_early.contains(&(site, nonce)) {
+        if is_new_grant && self.released_early.contains(&(site, nonce)) {
             self.coverage.note(Covered::ReleaseOvertookAcquire);
         }
 
@@ -157,7 +161,7 @@ impl World {
                 self.released_early.insert((site, nonce));
             }
         }
-        if newly {
+        if is_new_grant {
             self.taken.insert((site, nonce));
         }
 

@@ -1,3 +1,5 @@
+//! The log of a run's events.
+
 use std::{collections::VecDeque, fmt};
 
 use tenure_core::Token;
@@ -22,6 +24,7 @@ pub(crate) struct Entry {
     pub(crate) what: TraceEvent,
 }
 
+/// An event in the trace. An unnamed `usize` is the index of a client or a site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TraceEvent {
     /// A machine was given an input, at this reading of its clock.
@@ -47,6 +50,7 @@ pub(crate) enum TraceEvent {
         token: Token,
         accepted: bool,
     },
+    /// A fault's description, the client or site that it affects, and its duration.
     Fault(&'static str, Option<usize>, Micros),
 }
 

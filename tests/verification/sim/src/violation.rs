@@ -7,6 +7,7 @@ pub(crate) struct Violation {
     pub(crate) why: String,
 }
 
+/// Returns a violation of `invariant` unless `holds` is true.
 pub(crate) fn require(
     holds: bool,
     invariant: &'static str,

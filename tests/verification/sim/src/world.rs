@@ -52,6 +52,7 @@ pub(crate) struct World {
     pub(crate) election: ElectionState,
     /// The client, instance and generation that used each nonce (S12).
     pub(crate) nonces: BTreeMap<Nonce, (usize, u32, u32)>,
+    /// The token that was granted to each nonce.
     pub(crate) grants: BTreeMap<Nonce, Token>,
     pub(crate) last_granted: Option<Token>,
     /// For each token, the nodes that accepted it, and the nonce for which each last did.
@@ -71,6 +72,7 @@ pub(crate) struct World {
     /// The events that `queue` refers to. `free` lists the reusable slots.
     slots: Vec<SimEvent>,
     free: Vec<usize>,
+    /// How many events have been scheduled.
     scheduled: u64,
     finishing: bool,
 }
@@ -83,6 +85,7 @@ struct Scheduled {
     slot: usize,
 }
 
+/// A scheduled event of the main simulation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SimEvent {
     Timer { client: usize, timer: u64 },

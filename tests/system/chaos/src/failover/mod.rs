@@ -1,4 +1,4 @@
-//! `tenure run` on replicated deployments, during their ordinary operations.
+//! Tests `tenure run` on replicated deployments during failovers, restarts and password changes.
 //!
 //! Each operation is timed so that a renewal, a release and a new connection fall into its outage.
 
@@ -34,6 +34,7 @@ use crate::{
 /// The first argument of this mode.
 pub(crate) const ROLE: &str = "failover";
 
+/// Tests each deployment that the arguments select.
 pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
     let options = Options::parse(args)?;
     ensure!(
@@ -43,10 +44,12 @@ pub(crate) fn main(args: &[String]) -> Result<ExitCode> {
     options.test_each(&DEPLOYMENTS, test)
 }
 
+/// Starts a deployment, performs its operations while workers hold locks, and judges the history.
 fn test(name: &str, start: Start, options: &Options) -> Result<()> {
     let mut deployment = start()?;
     let operations =
         choose(deployment.operations(), Operation::name, options.operation.as_deref())?;
+
     let folder = tempfile::tempdir()?;
     let password = folder.path().join("password");
     write_password(&password, FIRST_PASSWORD)?;
@@ -70,6 +73,8 @@ fn test(name: &str, start: Start, options: &Options) -> Result<()> {
     println!("{name}\n{}", verdict::table(&verdicts));
     let findings: Vec<_> = verdicts.iter().flat_map(|verdict| &verdict.findings).collect();
     let see = format!("see {}", log.display());
+
+    // The control deployment loses all its data on purpose, so the checks must report violations.
     if name == CONTROL {
         let overlap = findings.iter().any(|finding| matches!(finding, Finding::Overlap(_)));
         let stopped = findings.iter().any(|finding| matches!(finding, Finding::Stopped(_)));

@@ -22,6 +22,7 @@ pub(super) enum Step {
     Wait(Option<Instant>),
 }
 
+/// An election whose every call is also checked by a monitor.
 pub(super) trait Machine {
     fn new(config: LeaseConfig, settings: Settings) -> Self;
     fn handle(&mut self, now: Instant, input: ElectionInput);
@@ -32,6 +33,7 @@ pub(super) trait Machine {
     fn leader(&self, now: Instant) -> Option<Leader>;
 }
 
+/// An election on a single store.
 pub(super) struct OnLease {
     election: Election,
     monitor: Monitor,
@@ -86,6 +88,7 @@ impl Machine for OnLease {
     }
 }
 
+/// An election on a quorum of three nodes.
 pub(super) struct OnQuorum {
     election: QuorumElection<3>,
     monitor: Monitor,

@@ -7,14 +7,17 @@ use tenure_core::{ElectionInput, Event, Input, Instant, Leader, LeaseConfig, OpI
 use super::machines::{INSTANCE, Machine, Step};
 use crate::source::{Deductions, is_near_overflow};
 
+/// Tracks an election's requests and replies, and checks each output against them.
 pub(super) struct Oracle {
     config: LeaseConfig,
     deductions: Deductions,
     now: Instant,
     timer: Option<Instant>,
+    /// The sequence numbers of the requests so far, which must be unique.
     sequences: BTreeSet<u32>,
     /// The IDs of every `Proclaim` and `Look`.
     requests: Vec<OpId>,
+    /// The edition of the value that the leader must publish.
     edition: u32,
     /// Whether the current edition has been sent since the last grant.
     sent: bool,
@@ -65,6 +68,7 @@ impl Oracle {
         &self.requests
     }
 
+    /// Moves the time to `now`, and drops the requests that have timed out.
     pub(super) fn advance(&mut self, now: Instant) {
         if now < self.now {
             self.observation = None;
@@ -81,6 +85,7 @@ impl Oracle {
         }
     }
 
+    /// Records that the request `op` has failed.
     pub(super) fn failed(&mut self, op: OpId) {
         if take_request(&mut self.proclaim, op).is_some() {
             self.retrying = true;
@@ -88,13 +93,19 @@ impl Oracle {
         take_request(&mut self.look, op);
     }
 
+    /// Records an input of the machine.
     pub(super) fn input(&mut self, input: ElectionInput) {
         match input {
             ElectionInput::Lease(Input::Failed { op, .. }) => self.failed(op),
             ElectionInput::Lease(_) => {}
-            ElectionInput::Proclaim => (self.edition, self.sent) = (self.edition + 1, false),
+            ElectionInput::Proclaim => {
+                self.edition += 1;
+                self.sent = false;
+            }
             ElectionInput::Observe => self.observing = true,
-            ElectionInput::Proclaimed { op } => drop(take_request(&mut self.proclaim, op)),
+            ElectionInput::Proclaimed { op } => {
+                take_request(&mut self.proclaim, op);
+            }
             ElectionInput::Seen { op, leader, remaining } => {
                 let Some(look) = take_request(&mut self.look, op) else { return };
                 let usable =
@@ -104,12 +115,14 @@ impl Oracle {
         }
     }
 
+    /// Checks an output of the machine, and records it.
     pub(super) fn output(&mut self, machine: &impl Machine, step: Step) {
         let held = machine.held(self.now);
         if let Some(leader) = machine.leader(self.now) {
             let fresh = |(observation, until)| observation == leader && nanos(self.now) < until;
             assert!(self.observation.is_some_and(fresh), "S31: {leader:?} is not a fresh report");
         }
+
         match step {
             Step::Event(Event::Acquired { .. }) => {
                 self.proclaim = None;
@@ -138,8 +151,10 @@ impl Oracle {
                 self.timer = timer;
                 assert_eq!(machine.leader(self.now), self.reported, "S31: an unreported change");
                 assert!(timer.is_none_or(|timer| timer > self.now), "C4: {timer:?} has passed");
+
                 let published = self.sent || self.proclaim.is_some() || self.retrying;
                 assert!(held.is_none() || published, "L9: the leader's value is not published");
+
                 let wakes_for = |request: Option<InFlight>| {
                     request.is_none_or(|sent| timer.is_some_and(|at| at <= sent.respond_by))
                 };

@@ -1,3 +1,5 @@
+//! The invariants that the fuzzer checks for a `Lease`.
+
 use tenure_core::{
     Basis, Failure, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Promise, Reply,
     RequestKind,
@@ -76,6 +78,7 @@ impl Oracle {
         let went_back = now < self.now;
         let before = lease.held(now);
         let highest = lease.highest_token();
+
         if went_back {
             self.in_flight.clear();
             // The clock went back, so cleanups expire counting from the new time at the latest.
@@ -92,6 +95,7 @@ impl Oracle {
         let after = lease.held(now);
         assert!(lease.highest_token() >= highest, "S13: the highest token went back");
         assert!(!went_back || after.is_none(), "S23: held after the clock went back");
+
         // Any input can end a session lease, because its renewal may have timed out.
         let on_session = |held: Held| matches!(held.basis, Basis::Session { .. });
         let mut may_end = before.is_some_and(on_session);
@@ -110,6 +114,7 @@ impl Oracle {
             Input::Reply { .. } => may_change = answered.is_some(),
             Input::Acquire { .. } | Input::Failed { .. } | Input::Hint | Input::Tick => {}
         }
+
         let unchanged = before == after || (may_end && after.is_none());
         assert!(may_change || unchanged, "{input:?} turned {before:?} into {after:?}");
         self.check_held(after);

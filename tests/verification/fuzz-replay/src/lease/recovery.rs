@@ -1,3 +1,5 @@
+//! Checks that a `Lease` still works after any fuzzed inputs.
+
 use tenure_core::{
     Assurance, Input, Instant, Lease, Output, Promise, Reply, RequestKind, Token, Wait,
 };
@@ -11,6 +13,7 @@ pub(super) fn check_recovery(lease: Lease, oracle: Oracle, now: Instant) {
     if now.as_micros() > u64::MAX - headroom {
         return;
     }
+
     let mut recovery = Recovery { lease, oracle, now };
     recovery.handle(Input::Cancel);
     recovery.run_until("the lease does not close after `Cancel`", closed);
@@ -20,7 +23,7 @@ pub(super) fn check_recovery(lease: Lease, oracle: Oracle, now: Instant) {
     recovery.run_until("the lease does not close after `Release`", closed);
 }
 
-/// Whether the generation has closed and no cleanup is pending.
+/// Returns whether the generation has closed and no cleanup is pending.
 fn closed(oracle: &Oracle) -> bool {
     oracle.order().is_closed() && oracle.timer().is_none()
 }

@@ -1,3 +1,5 @@
+//! Drives a `Lease` with inputs that are decoded from the fuzzer's bytes.
+
 use tenure_core::{
     Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Promise, Reply, RequestKind,
 };
@@ -26,10 +28,12 @@ pub fn walk(bytes: &[u8], mut on_step: impl FnMut(Step)) -> (LeaseConfig, u32) {
     let mut lease = Lease::new(config, INSTANCE);
     let mut oracle = Oracle::new(config, deductions);
     let mut generator = InputGenerator::new();
+
     while !source.is_empty() {
         now = source.instant(now, oracle.timer());
         let input = generator.input(&mut source, now);
         oracle.handle(&mut lease, now, input);
+
         // Sometimes stop polling before `Wait`, so that the next input finds outputs pending.
         let polls = if source.one_in(10) { usize::from(source.below(3)) } else { MAX_POLLS };
         let mut outputs = Vec::new();
@@ -46,6 +50,7 @@ pub fn walk(bytes: &[u8], mut on_step: impl FnMut(Step)) -> (LeaseConfig, u32) {
         }
         on_step((now, input, outputs));
     }
+
     recovery::check_recovery(lease, oracle, now);
     (config, INSTANCE)
 }
@@ -54,6 +59,7 @@ pub fn walk(bytes: &[u8], mut on_step: impl FnMut(Step)) -> (LeaseConfig, u32) {
 pub(crate) struct InputGenerator {
     requests: Vec<(OpId, RequestKind)>,
     nonces: Vec<Nonce>,
+    /// The number of inputs so far, which makes each acquisition's entropy unique.
     inputs: u64,
 }
 
@@ -62,6 +68,7 @@ impl InputGenerator {
         Self { requests: Vec::new(), nonces: vec![Nonce::from_bytes([9; 16])], inputs: 0 }
     }
 
+    /// Records a request of the lease, so that later inputs can refer to it.
     pub(crate) fn record(&mut self, op: OpId, kind: RequestKind) {
         self.requests.push((op, kind));
         // A store cannot grant a nonce that it has seen only in a `Watch`.
@@ -70,6 +77,7 @@ impl InputGenerator {
         }
     }
 
+    /// Generates the next input. The width of each range is that input's weight.
     pub(crate) fn input(&mut self, source: &mut Source<'_>, now: Instant) -> Input {
         self.inputs += 1;
         match source.below(32) {
@@ -88,10 +96,12 @@ impl InputGenerator {
                 } else {
                     self.matching_reply(source)
                 };
-                let as_of = source.one_in(9).then(|| {
+                let as_of = if source.one_in(9) {
                     let ago = u64::from(source.any::<u32>());
-                    Instant::from_micros(now.as_micros().saturating_sub(ago))
-                });
+                    Some(Instant::from_micros(now.as_micros().saturating_sub(ago)))
+                } else {
+                    None
+                };
                 Input::Reply { op, reply, as_of }
             }
             _ => Input::Tick,
@@ -110,6 +120,7 @@ impl InputGenerator {
         }
     }
 
+    /// Picks one of the last three requests, and generates a reply that a store could give to it.
     fn matching_reply(&self, source: &mut Source<'_>) -> (OpId, Reply) {
         let recent = self.requests.len().saturating_sub(3);
         let recent = &self.requests[recent..];
@@ -118,6 +129,7 @@ impl InputGenerator {
         }
         let (op, kind) = source.pick(recent);
         let nonce = kind.nonce();
+
         let reply = match (kind, source.below(8)) {
             (RequestKind::Acquire { .. } | RequestKind::Enqueue { .. }, 0) => {
                 Reply::Busy { retry_after: source.maybe_duration(), holder: Some(source.token()) }

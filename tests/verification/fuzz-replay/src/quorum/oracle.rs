@@ -1,3 +1,5 @@
+//! The invariants that the fuzzer checks for a `Quorum`.
+
 use tenure_core::{
     Basis, Event, Held, Instant, LeaseConfig, NodeReply, NodeRequest, Nonce, OpId, Quorum,
     QuorumInput, QuorumOutput, Token,
@@ -21,6 +23,7 @@ pub(super) struct Oracle<const N: usize> {
     /// The nonce of the last request other than a release.
     current_nonce: Option<Nonce>,
     nodes: [Node; N],
+    /// The highest counter that any node has reported.
     counter: u64,
 }
 
@@ -65,7 +68,7 @@ impl<const N: usize> Oracle<N> {
         &self.order
     }
 
-    /// The highest counter that any node has reported.
+    /// Returns the highest counter that any node has reported.
     pub(super) const fn highest_counter(&self) -> u64 {
         self.counter
     }
@@ -78,8 +81,10 @@ impl<const N: usize> Oracle<N> {
         if let QuorumInput::Reply { op, reply } = input {
             self.record_reply(op, reply);
         }
+
         quorum.handle(now, input);
         self.now = now;
+
         let after = quorum.held(now);
         self.monitor.handled(now, input, after).expect("monitor");
         assert!(quorum.highest_token() >= highest, "S13: the highest token went back");
@@ -134,11 +139,14 @@ impl<const N: usize> Oracle<N> {
         let Some(held) = held else { return };
         let Basis::Term { until } = held.basis else { panic!("no deadline: {held:?}") };
         assert!(until > self.now, "S21: held after its deadline");
+
+        // Find the latest deadline that a majority of the nodes justifies.
         let mut justified = self.nodes.map(|node| node.justified);
         justified.sort_unstable_by(|one, other| other.cmp(one));
         let by_majority = justified[Quorum::<N>::MAJORITY - 1];
         let until = u128::from(until.as_micros()) * 1_000;
         assert!(until <= by_majority, "D5: {held:?} where a majority justifies {by_majority} ns");
+
         let stopped = if self.order.holds() { self.order.stopping() } else { None };
         let moved =
             stopped.is_some_and(|announced| u128::from(announced.as_micros()) * 1_000 != until);

@@ -1,3 +1,5 @@
+//! Drives a `Quorum` with inputs that are decoded from the fuzzer's bytes.
+
 use std::time::Duration;
 
 use tenure_core::{
@@ -29,11 +31,14 @@ pub fn walk<const N: usize>(bytes: &[u8], mut on_step: impl FnMut(Step)) -> (Lea
     let mut oracle = Oracle::<N>::new(&config, deductions);
     let mut requests: Vec<(OpId, NodeRequest)> = Vec::new();
     let mut inputs = 0;
+
     while !source.is_empty() {
         now = source.instant(now, oracle.timer());
         inputs += 1;
         let input = input::<N>(&requests, inputs, &mut source, now);
         oracle.handle(&mut quorum, now, input);
+
+        // Sometimes stop polling before `Wait`, so that the next input finds outputs pending.
         let polls = if source.one_in(10) { usize::from(source.below(3)) } else { MAX_POLLS };
         let mut outputs = Vec::new();
         while outputs.len() < polls {
@@ -49,10 +54,14 @@ pub fn walk<const N: usize>(bytes: &[u8], mut on_step: impl FnMut(Step)) -> (Lea
         }
         on_step((now, input, outputs));
     }
+
     check_recovery(quorum, oracle, now);
     (config, INSTANCE)
 }
 
+/// Generates the next input, usually a reply to one of `requests`. `number` must not repeat.
+///
+/// The width of each range below is that input's weight.
 pub(crate) fn input<const N: usize>(
     requests: &[(OpId, NodeRequest)],
     number: u64,
@@ -81,6 +90,7 @@ pub(crate) fn input<const N: usize>(
 /// The ID of replies and failures that are generated before the first request.
 const UNSENT_OP: OpId = OpId { instance: INSTANCE, generation: 1, sequence: 1 };
 
+/// Picks a request: usually one of the last `N + 1`, and sometimes any.
 fn recent<const N: usize>(
     requests: &[(OpId, NodeRequest)],
     source: &mut Source<'_>,
@@ -90,6 +100,7 @@ fn recent<const N: usize>(
     if recent.is_empty() { None } else { Some(source.pick(recent)) }
 }
 
+/// Generates a node's reply: usually one that fits the request, and sometimes an arbitrary one.
 fn reply(kind: NodeRequest, source: &mut Source<'_>) -> NodeReply {
     let nonce = nonce_of(kind);
     let ttl = |source: &mut Source<'_>, requested: Duration| {
@@ -143,6 +154,7 @@ fn check_recovery<const N: usize>(mut quorum: Quorum<N>, mut oracle: Oracle<N>, 
     if now.as_micros() > u64::MAX - headroom || exhausted {
         return;
     }
+
     let acquire = QuorumInput::Acquire { entropy: [5; 16], wait: Wait::Forever };
     for (input, to_hold) in
         [(QuorumInput::Cancel, false), (acquire, true), (QuorumInput::Release, false)]

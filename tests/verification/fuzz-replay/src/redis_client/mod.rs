@@ -1,4 +1,4 @@
-//! The sans-IO Redis `Connection` and `Lock`.
+//! Fuzzes the sans-IO Redis `Connection` and `Lock` over a faulty network.
 
 mod network;
 

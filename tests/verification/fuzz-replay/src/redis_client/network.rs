@@ -14,9 +14,10 @@ use crate::source::Source;
 pub(super) const PASSWORD: &str = "open-sesame";
 pub(super) const TTL: Duration = Duration::from_secs(12);
 
+/// The simulated sockets and the server behind them.
 #[derive(Default)]
 pub(super) struct Network {
-    /// The socket numbered N is at N - 1.
+    /// Every socket opened so far. Connection N is at index N - 1.
     sockets: Vec<Socket>,
     is_open: bool,
     /// Whether the client has received bytes that the server did not send, which can forge any
@@ -28,10 +29,13 @@ pub(super) struct Network {
     pub(super) grants: Vec<(Nonce, Instant)>,
 }
 
+/// One connection, with the server's state for it.
 #[derive(Default)]
 struct Socket {
     is_connected: bool,
+    /// The bytes received that do not form a whole command yet.
     command: Vec<u8>,
+    /// The bytes that have yet to be delivered to the client.
     reply: Vec<u8>,
     /// How many bytes of `reply` reach to the end of the last reply. The rest are pushes.
     awaited: usize,
@@ -46,12 +50,13 @@ struct Socket {
 }
 
 impl Socket {
+    /// Removes up to `length` pending bytes, for delivery to the client.
     fn take(&mut self, length: usize) -> Delivery {
         self.awaited = self.awaited.saturating_sub(length);
         Delivery::Bytes(self.reply.drain(..self.reply.len().min(length)).collect())
     }
 
-    /// May publish a message. Some look like replies.
+    /// Publishes a message half of the time, if the socket is subscribed. Some look like replies.
     fn publish(&mut self, source: &mut Source<'_>) {
         if let Some(channel) = &self.channel
             && source.one_in(2)
@@ -63,14 +68,17 @@ impl Socket {
     }
 }
 
+/// Encodes a RESP bulk string.
 fn bulk(text: &str) -> String {
     format!("${}\r\n{text}\r\n", text.len())
 }
 
+/// Encodes a RESP3 push message. `payload` must be encoded already.
 fn push(kind: &str, channel: &str, payload: &str) -> String {
     format!(">3\r\n{}{}{payload}", bulk(kind), bulk(channel))
 }
 
+/// What the client observes on a socket.
 pub(super) enum Delivery {
     Connected,
     Bytes(Vec<u8>),
@@ -111,10 +119,12 @@ impl Network {
 
     /// Returns what happens next, and on which socket. An empty source gives no faults.
     pub(super) fn deliver(&mut self, source: &mut Source<'_>) -> Option<(u32, Delivery)> {
+        // Sometimes deliver on the previous socket, which the client has closed.
         let is_old = source.one_in(8);
         let index = self.sockets.len().checked_sub(1 + usize::from(is_old))?;
         let socket = &mut self.sockets[index];
         socket.publish(source);
+
         let delivery = match source.below(32) {
             31 => Delivery::Closed,
             30 => {
@@ -134,10 +144,12 @@ impl Network {
         Some((u32::try_from(index).ok()? + 1, delivery))
     }
 
+    /// Receives bytes from the client, and executes each command that they complete.
     fn send(&mut self, bytes: &[u8], now: Instant, source: &mut Source<'_>) {
         let socket = self.sockets.last_mut().expect("a connect before a send");
         assert!(self.is_open && socket.is_connected && (1..=512).contains(&bytes.len()));
         assert!(self.is_garbled || socket.awaited == 0, "a send before the last reply");
+
         socket.command.extend(bytes);
         let input = std::mem::take(&mut socket.command);
         let mut rest = &input[..];

@@ -1,4 +1,7 @@
-//! The model's client for one nonce. A method that returns [`Checked`] is the step of that name.
+//! The state of one acquisition attempt (one nonce), as the proved model describes it.
+//!
+//! Each method that returns [`Checked`] takes the model's step of the same name, and checks that
+//! step's guard.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,6 +13,7 @@ use crate::{
     settings::Settings,
 };
 
+/// How far an attempt has got.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Phase {
     New,
@@ -25,7 +29,9 @@ pub(crate) enum Phase {
 /// A reply that grants a `Claim`.
 #[derive(Clone, Copy, Debug)]
 enum ClaimGrant {
+    /// The grant keeps the deadline of the queue entry.
     Place,
+    /// The lock was handed off with a TTL, which supports the deadline `until`.
     Handed { until: Instant },
 }
 
@@ -37,12 +43,14 @@ struct Votes {
     accepted: Vec<Token>,
 }
 
+/// An attempt's requests, and what their replies have promised.
 #[derive(Clone, Debug)]
 pub(crate) struct Attempt {
     settings: Settings,
     pub(crate) phase: Phase,
     first_sent: Instant,
-    /// A host cannot see a queue entry's deadline, so for that this is the latest one allowed.
+    /// The deadline of the lease. While the attempt is queued, it is the latest deadline that the
+    /// entry may have, because a host cannot see the real one.
     pub(crate) deadline: Instant,
     token: Option<Token>,
     /// The requests that are not abandoned, and their send times, by instance and sequence number.
@@ -84,13 +92,18 @@ impl Attempt {
         if reply.nonce.is_some_and(|nonce| nonce != request.nonce) {
             return;
         }
+
+        // A grant counts from the attempt's first request, and a renewal from its own request.
         let grant_deadline = |ttl| self.settings.deadline(self.first_sent.min(reply.as_of), ttl);
         let reply_deadline = |ttl| self.settings.deadline(sent_at.min(reply.as_of), ttl);
         let votes = &mut self.votes[request.node];
+
         match (request.kind, reply.outcome) {
             (Kind::Lock { offer }, Outcome::Granted { promise: Promise::Term(ttl), accepted }) => {
                 votes.granted = votes.granted.max(grant_deadline(ttl));
-                votes.accepted.extend(offer.filter(|_| accepted));
+                if accepted && let Some(offer) = offer {
+                    votes.accepted.push(offer);
+                }
             }
             (Kind::Raise { offer }, Outcome::Raised) => votes.accepted.push(offer),
             (Kind::Lock { .. }, Outcome::Enqueued { ttl }) => {
@@ -118,13 +131,14 @@ impl Attempt {
         }
     }
 
-    /// Returns the deadline to which `extend` can move the queue entry's, if that is later.
+    /// Returns the queue entry's new deadline, if it is unexpired and a renewal has extended it.
     pub(crate) fn entry_extension(&self, now: Instant) -> Option<Instant> {
         let renewed = self.votes[0].renewed;
         let is_alive = self.phase == Phase::Queued && now < self.deadline;
         (is_alive && renewed > self.deadline).then_some(renewed)
     }
 
+    /// Returns whether `agrees` is true for more than half of the nodes.
     fn majority(&self, agrees: impl Fn(&Votes) -> bool) -> bool {
         2 * self.votes.iter().filter(|votes| agrees(votes)).count() > self.votes.len()
     }
@@ -135,7 +149,8 @@ impl Attempt {
 
     pub(crate) fn send_lock(&mut self, now: Instant) -> Checked {
         if self.phase == Phase::New {
-            (self.phase, self.first_sent) = (Phase::Trying, now);
+            self.phase = Phase::Trying;
+            self.first_sent = now;
         }
         let is_active = matches!(self.phase, Phase::Trying | Phase::Held);
         check("send_lock", &[(is_active, "the nonce is new, being tried or held")])
@@ -146,7 +161,8 @@ impl Attempt {
             (self.phase == Phase::Trying, "the nonce is being tried"),
             (self.majority(|votes| deadline <= votes.granted), "a majority granted the deadline"),
         ];
-        (self.phase, self.deadline) = (Phase::Held, deadline);
+        self.phase = Phase::Held;
+        self.deadline = deadline;
         check("acquire", &guard)
     }
 

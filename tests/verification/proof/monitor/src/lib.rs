@@ -47,6 +47,7 @@ pub struct Monitor {
     holder: Option<Holder>,
     /// The sequence number of the last request.
     sequence: Option<u32>,
+    /// The names of the guards that the machine has passed at least once.
     passed: BTreeSet<&'static str>,
 }
 
@@ -139,6 +140,7 @@ impl Monitor {
         self.attempts.keys().copied()
     }
 
+    /// Checks an output that reports a deadline or a wake-up time.
     fn report(&mut self, report: Report, held: Option<Held>) -> Result<(), Violation> {
         if let Some(holder) = &mut self.holder {
             self.passed.insert(holder.report(self.now, report)?);

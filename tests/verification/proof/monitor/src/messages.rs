@@ -21,7 +21,7 @@ pub(crate) enum Message {
     Report(Report),
 }
 
-/// An output that tells the host a time.
+/// An output that reports a deadline or a wake-up time to the host.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Report {
     Acquired { until: Instant },
@@ -30,6 +30,7 @@ pub(crate) enum Report {
     Wait { until: Instant },
 }
 
+/// A request to one node. A single store is node 0.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Request {
     pub(crate) op: OpId,
@@ -38,6 +39,7 @@ pub(crate) struct Request {
     pub(crate) kind: Kind,
 }
 
+/// What a request asks for. An `offer` is the token that a quorum proposes to its nodes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Kind {
     Lock { offer: Option<Token> },
@@ -47,11 +49,13 @@ pub(crate) enum Kind {
     Release,
 }
 
+/// A reply that promises something. The model ignores all others.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reply {
     pub(crate) op: OpId,
     /// The nonce that the reply names, if it names one.
     pub(crate) nonce: Option<Nonce>,
+    /// The time from which the promise counts at the latest, or `NEVER` if the reply has none.
     pub(crate) as_of: Instant,
     pub(crate) outcome: Outcome,
 }

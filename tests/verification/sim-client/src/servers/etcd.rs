@@ -15,6 +15,7 @@ const NO_LEASE: Answer<'_> =
 const LEASE_EXISTS: Answer<'_> =
     Answer::Error { code: 9, message: "etcdserver: lease already exists" };
 
+/// A simulated etcd server.
 #[derive(Debug, Default)]
 pub(crate) struct Etcd {
     revision: i64,
@@ -22,6 +23,7 @@ pub(crate) struct Etcd {
     leases: BTreeMap<i64, Lease>,
 }
 
+/// A key's value, its creation and modification revisions, and the ID of its lease.
 #[derive(Clone, Debug)]
 pub(crate) struct Key {
     value: Vec<u8>,
@@ -39,12 +41,14 @@ struct Lease {
 /// The keys that one range has found.
 type Found = Vec<(Vec<u8>, Key)>;
 
+/// A response that owns its data, unlike the dialect's [`Answer`].
 pub(crate) enum Response {
     Plain(Answer<'static>),
     Txn { succeeded: bool, revision: i64, found: Vec<Found> },
 }
 
 impl Response {
+    /// Passes the response to `next` as an [`Answer`].
     pub(crate) fn decode<T>(&self, next: impl FnOnce(Answer<'_>) -> T) -> T {
         match *self {
             Self::Plain(answer) => next(answer),
@@ -118,6 +122,7 @@ impl Etcd {
         Response::Plain(answer)
     }
 
+    /// Returns the token and the expiry of each key under the lock `name`.
     pub(super) fn entries(&self, name: &str) -> Vec<Entry> {
         let own = |key: &[u8]| {
             key.strip_prefix(name.as_bytes()).is_some_and(|rest| rest.starts_with(b"/"))
@@ -129,11 +134,13 @@ impl Etcd {
         entries.collect()
     }
 
+    /// Removes the expired leases and their keys.
     pub(crate) fn expire(&mut self, now: Micros) {
         self.leases.retain(|_, lease| lease.until > now);
         self.keys.retain(|_, key| self.leases.contains_key(&key.lease));
     }
 
+    /// Evaluates a transaction's condition. The revisions of a missing key are 0.
     fn compare(&self, compare: &Compare<'_>) -> bool {
         let key = self.keys.get(&compare.key.parts().concat());
         let order = match (compare.with, key) {

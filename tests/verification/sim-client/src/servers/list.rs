@@ -14,6 +14,7 @@ use crate::{
     time::{Micros, micros},
 };
 
+/// A simulated lease table, with one row for each lock name.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     rows: BTreeMap<String, Row>,
@@ -21,10 +22,13 @@ pub(crate) struct Table {
 
 #[derive(Debug, Default)]
 struct Row {
+    /// The last token granted.
     counter: u64,
+    /// The holder's nonce, or [`MARKER`] if readers hold the lock.
     nonce: Option<Nonce>,
     expires_at: Micros,
-    /// Exclusive clients leave it behind, so it counts only under the marker.
+    /// The encoded reader list. Exclusive clients do not clear it, so it is valid only while
+    /// `nonce` is the marker.
     readers: String,
     /// When the last exclusive holder was granted the lock.
     granted_at: Micros,
@@ -78,6 +82,7 @@ impl Table {
             RequestKind::Renew { term, .. } => (Request::Renew { nonce, term }, term),
             RequestKind::Release { .. } | _ => (Request::Release { nonce }, Duration::ZERO),
         };
+
         let mut list = match row.holder(now) {
             None => ReaderList::new(now),
             Some(MARKER) => ReaderList::decode(row.readers.as_bytes(), now).expect("a list"),
@@ -85,6 +90,7 @@ impl Table {
             Some(_) => return (Reply::Gone, false),
         };
 
+        // Apply the request. It must not change the entry of any other reader (S35).
         let others = |row: &Row| {
             let mut readers = row.readers();
             readers.retain(|(other, entry)| *other != nonce && entry.until > now);
@@ -119,6 +125,8 @@ impl Table {
         let derived = |role: Role| format!("{name}{role}");
         let holder = |role| self.rows.get(&derived(role)).and_then(|row| row.holder(now));
         let own = request.slots().find(|slot| holder(Role::Slot(*slot)) == Some(nonce));
+
+        // A renewal or a release applies to both the shared hold and the slot.
         let RequestKind::Acquire { term, .. } = request.kind else {
             let for_slot = match request.kind {
                 RequestKind::Renew { term, .. } => RequestKind::Renew { nonce, term },

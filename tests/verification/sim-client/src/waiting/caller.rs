@@ -18,6 +18,7 @@ const HIGHER: Token = Token::new(1 << 40).expect("a token");
 /// How far the clock of a caller with [`Settings::OtherClock`] is ahead.
 const OFFSET: Micros = 1_000 * SECONDS;
 
+/// Returns a builder for the lock `name`, with the run's clock and entropy.
 pub(super) fn builder(
     world: &Arc<World>,
     client: &Client,
@@ -55,6 +56,7 @@ pub(super) async fn run(world: Arc<World>, client: Client, mut id: usize) {
     }
 }
 
+/// Plans the call that follows `previous` and returns its ID, or `None` if the caller is done.
 fn plan_next_call(world: &World, previous: usize) -> Option<usize> {
     let mean = world.scenario.loop_hold?;
     let State { history, random, .. } = &mut *world.state();
@@ -82,6 +84,7 @@ async fn call(world: &Arc<World>, client: &Client, id: usize) {
         call.ended = call.ended.min(report.now);
     };
 
+    // Acquire the lock. For a failed wait, record whether the lock reported an obstacle.
     let may_cancel = matches!(caller.wait, Wait::Cancel(_));
     let obstacle = if may_cancel { Some(lock.track_obstacle()) } else { None };
     let guard = match acquire(lock.clone(), other, caller, world.scenario.limit).await {
@@ -102,6 +105,7 @@ async fn call(world: &Arc<World>, client: &Client, id: usize) {
         check_guard(world, id, &lock, &guard);
     }
 
+    // Hold the lock. Only a fault or a time limit may end the lease early (L2).
     let lost = timeout(Duration::from_micros(caller.hold), guard.lost()).await;
     let may_lose = world.scenario.fault != Fault::None || caller.settings == Settings::TimeLimit;
     world.state().report.require(
@@ -112,6 +116,7 @@ async fn call(world: &Arc<World>, client: &Client, id: usize) {
     granted(world.time.now());
 }
 
+/// Builds the lock for the call `id`, with callbacks that write to the call's record.
 fn lock(world: &Arc<World>, client: &Client, id: usize) -> Lock {
     let caller = world.caller(id);
     let busy = Arc::clone(world);
@@ -127,6 +132,7 @@ fn lock(world: &Arc<World>, client: &Client, id: usize) -> Lock {
     lock
 }
 
+/// Acquires `lock` in the caller's mode. `other` is the second member of a [`Mode::Pair`].
 async fn acquire(
     lock: Lock,
     other: LockBuilder,
@@ -142,6 +148,7 @@ async fn acquire(
         Mode::Permit => Semaphore::from_lock(lock, permits).expect("a store with readers").into(),
     };
     let lock = MultiLock::new([member].into_iter().chain(other)).expect("distinct names");
+
     let result = match caller.wait {
         Wait::Forever => lock.acquire().await,
         Wait::Once => lock.try_acquire().await,

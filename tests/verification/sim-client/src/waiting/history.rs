@@ -32,7 +32,9 @@ pub(super) struct CallRecord {
     /// When the wait ended.
     pub(super) ended: Micros,
     pub(super) outcome: Outcome,
+    /// Whether the `on_contended` callback was called.
     pub(super) was_told_busy: bool,
+    /// Whether the `on_failure` callback was called.
     pub(super) was_told_failure: bool,
     /// Whether it was cancelled, and could then report what had blocked it.
     pub(super) was_explained: bool,
@@ -43,13 +45,14 @@ pub(super) enum Outcome {
     Waiting,
     Cancelled,
     Failed(ErrorKind),
-    /// The caller relied on its guard `until` then. Only an exclusive grant's token is kept.
+    /// The caller got the lock, and relied on it up to `until`. Only an exclusive token is kept.
     Granted {
         token: Option<Token>,
         until: Micros,
     },
 }
 
+/// The store's state from `since` until its next change.
 #[derive(Debug)]
 pub(super) struct StoreState {
     pub(super) since: Micros,
@@ -59,10 +62,12 @@ pub(super) struct StoreState {
 }
 
 impl CallRecord {
+    /// Returns the interval in which the call waited.
     pub(super) const fn wait(&self) -> Range<Micros> {
         self.caller.at..self.ended
     }
 
+    /// Returns the interval in which the call held the lock, if it got it.
     pub(super) const fn hold(&self) -> Option<Range<Micros>> {
         let Outcome::Granted { until, .. } = self.outcome else { return None };
         Some(self.ended..until)

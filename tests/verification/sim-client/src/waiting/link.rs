@@ -32,6 +32,7 @@ use crate::{
     servers::quorum::NODES,
 };
 
+/// One process's connection to the simulated store.
 #[derive(Clone, Debug)]
 pub(super) struct Link {
     world: Arc<World>,
@@ -99,6 +100,7 @@ impl Link {
         is_late
     }
 
+    /// Sends a request that the store handles by calling `execute`.
     fn round_trip<T: Send + 'static>(
         &self,
         time_left: Option<Duration>,
@@ -118,6 +120,7 @@ impl Link {
         Ok(reservations::execute(self, waiters, &topic, call, seniority).await?.into())
     }
 
+    /// Answers `call` in the given mode, as this run's kind of store would.
     async fn answer(&self, mode: Mode, call: Call<'_>) -> Result<Answer, StoreError> {
         let Call { request, time_left, .. } = call;
         let kind = self.kind();

@@ -21,6 +21,7 @@ use crate::{
 /// How often an idle store expires its entries.
 pub(super) const TICK: Micros = 250 * MILLIS;
 
+/// Runs a scenario in simulated time, and returns its history and its report.
 pub(super) fn run(scenario: &Scenario, trace: bool) -> (History, Report) {
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
     runtime.expect("a runtime without I/O").block_on(async {
@@ -39,6 +40,7 @@ pub(super) fn run(scenario: &Scenario, trace: bool) -> (History, Report) {
     })
 }
 
+/// Starts the processes and their calls, injects the fault, and waits for the store to settle.
 async fn simulate(world: &Arc<World>) {
     let World { scenario, time, .. } = &**world;
     let mut clients = Vec::new();
@@ -82,7 +84,7 @@ async fn simulate(world: &Arc<World>) {
     world.state().report.require(is_empty, "L17", format_args!("a subscription remains"));
 }
 
-/// Injects the faults that are not the network's.
+/// Injects the scenario's fault, unless it is a network fault.
 async fn inject_fault(world: &Arc<World>, first: &Client, calls: &[JoinHandle<()>]) {
     let fault = &world.scenario.fault;
     let (Fault::Displace { at, .. } | Fault::Break(at) | Fault::Death(at) | Fault::Close(at)) =
@@ -126,9 +128,10 @@ async fn hold_other_locks(world: Arc<World>, client: Client, process: usize) {
         let name = format!("other-{process}-{number}");
         caller::builder(&world, &client, &name, Settings::Usual).build().expect("valid settings")
     });
-    // The library knows a store by its address, so no later run may reuse one whose leases were cut
-    // off.
+    // The library identifies a store by its memory address. Leak the allocation, so that no later
+    // run reuses the address of a store whose leases were cut off.
     mem::forget(Arc::downgrade(locks[0].store()));
+
     let Ok(guards) = try_join_all(locks.iter().map(Lock::acquire)).await else { return };
     world.time.sleep(2 * Settings::Usual.ttl()).await;
     let is_kept = guards.iter().all(|guard| guard.check().is_ok());

@@ -11,10 +11,12 @@ use crate::{
 pub(super) const CALM: Micros = 8 * SECONDS;
 /// The longest poll pause, which is the default.
 pub(super) const POLL: Micros = SECONDS;
+/// The time limit of a caller with [`Settings::TimeLimit`].
 pub(super) const AT_MOST: Micros = 5 * SECONDS;
 /// When the adapter of a store that blocks gives up on a server that has fallen silent.
 pub(super) const SILENCE_LIMIT: Micros = 5 * SECONDS;
 
+/// The parameters of one run.
 #[derive(Clone, Debug)]
 pub(super) struct Scenario {
     pub(super) seed: u64,
@@ -22,14 +24,14 @@ pub(super) struct Scenario {
     pub(super) store: StoreKind,
     /// The longest round trip without a fault.
     pub(super) round_trip: Micros,
-    /// That of each process, if they differ. Its shortest is a tenth less.
+    /// Each process's longest round trip, if they differ. Its shortest is a tenth less.
     pub(super) round_trips: Vec<Micros>,
     /// The semaphore's limit.
     pub(super) limit: u32,
     pub(super) fault: Fault,
     pub(super) processes: usize,
     pub(super) callers: Vec<Caller>,
-    /// The mean of a hold and of the rest after it, if each caller locks in a loop.
+    /// If each caller locks in a loop, the mean length of a hold and of the pause after it.
     pub(super) loop_hold: Option<Micros>,
     /// When the callers of a steady load stop arriving.
     pub(super) arrivals_end: Micros,
@@ -37,7 +39,7 @@ pub(super) struct Scenario {
     pub(super) end: Micros,
 }
 
-/// A seed's last digit selects it.
+/// The pattern of callers in a run. The seed's last digit selects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Workload {
     /// Callers arrive faster than grants, and give up.
@@ -58,6 +60,7 @@ pub(super) enum Workload {
     Load,
 }
 
+/// The kind of store, which determines how callers wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StoreKind {
     Polled,
@@ -70,7 +73,8 @@ pub(super) enum StoreKind {
     Blocking,
 }
 
-/// A run has one kind, so that the oracles allow only for what that can cost.
+/// The fault of a run. Each run has only one kind, so that the oracles allow only for the delay
+/// that this kind can cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
     None,
@@ -103,6 +107,7 @@ pub(super) enum Fault {
     Close(Micros),
 }
 
+/// One planned call: when it starts, how it acquires the lock, and how long it holds it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Caller {
     pub(super) process: usize,
@@ -116,6 +121,7 @@ pub(super) struct Caller {
     pub(super) has_seen_higher: bool,
 }
 
+/// The kind of lock that a caller acquires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
     Plain,
@@ -127,6 +133,7 @@ pub(super) enum Mode {
     Pair,
 }
 
+/// How a caller's lock is configured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Settings {
     Usual,
@@ -136,6 +143,7 @@ pub(super) enum Settings {
     OtherClock,
 }
 
+/// How long a caller waits. `Cancel` drops the future instead of passing a timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wait {
     Forever,

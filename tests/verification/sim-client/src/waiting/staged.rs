@@ -1,5 +1,9 @@
-//! Cases for the rules of the local queue that random callers rarely need, or whose loss stays
-//! within the bounds of the general oracles.
+//! Scripted scenarios for rules of the local queue that random runs do not check: random callers
+//! rarely reach them, or breaking them stays within the bounds of the general oracles.
+//!
+//! `local(at, hold)` is a caller of the process under test, and `rival(at, hold)` is a caller of
+//! another process. Both take milliseconds. `gaps` returns how long the lock was free between
+//! consecutive holders.
 
 use tenure::Token;
 
@@ -22,7 +26,7 @@ pub(super) const CASES: &[fn(&mut Report)] = &[
     holder_is_not_checked_during_its_release,
     local_release_prompts_a_polling_attempt,
     alternating_callers_pause,
-    no_pause_follows_a_turn_of_another_process,
+    no_pause_follows_a_grant_to_another_process,
     first_waiter_finds_a_broken_lease_before_its_timeout,
     try_does_not_queue,
     overtaken_waiter_gets_its_place_back,
@@ -45,6 +49,7 @@ pub(super) const CASES: &[fn(&mut Report)] = &[
 
 /// A round trip that is too short to vary.
 const NEAR: Micros = 2 * MILLIS;
+/// A round trip to a distant store.
 const FAR: Micros = 100 * MILLIS;
 
 /// Each release follows a check of its holder so closely that it may reach the store first.
@@ -66,7 +71,7 @@ fn holder_is_not_checked_during_its_release(report: &mut Report) {
     report.require(acquires == 5, "L17", format_args!("5 grants took {acquires} acquires"));
 }
 
-/// A try takes the lock between two of the queue's polls.
+/// A single attempt takes the lock between two of the queue's polls.
 fn local_release_prompts_a_polling_attempt(report: &mut Report) {
     let callers = [rival(0, 5_000), local(10, 1), Caller { wait: Wait::Once, ..local(5_005, 10) }];
     let history = stage(Polled, NEAR, Fault::None, &callers, report);
@@ -85,7 +90,7 @@ fn alternating_callers_pause(report: &mut Report) {
 }
 
 /// The rival's request arrives between the second release and the queue's next acquire.
-fn no_pause_follows_a_turn_of_another_process(report: &mut Report) {
+fn no_pause_follows_a_grant_to_another_process(report: &mut Report) {
     let callers = [local(0, 100), local(1, 700), rival(807, 10), local(2, 700), local(3, 1)];
     let history = stage(Notifying, NEAR, Fault::None, &callers, report);
 
@@ -293,6 +298,8 @@ const fn rival(at_ms: u64, hold_ms: u64) -> Caller {
     Caller { process: 1, ..local(at_ms, hold_ms) }
 }
 
+/// Runs the callers on a store, adds the general oracles' findings to `report`, and returns the
+/// history.
 fn stage(
     store: StoreKind,
     round_trip: Micros,

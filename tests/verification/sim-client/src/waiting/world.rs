@@ -23,6 +23,7 @@ use crate::{
     time::{MILLIS, Micros, RealTime, SECONDS},
 };
 
+/// The name of the lock that all callers compete for.
 pub(super) const NAME: &str = "a";
 
 thread_local! {
@@ -39,6 +40,7 @@ impl<const OFFSET: u64> Clock for RunClock<OFFSET> {
     }
 }
 
+/// Everything that the tasks of one run share.
 #[derive(Debug)]
 pub(super) struct World {
     pub(super) scenario: Scenario,
@@ -52,9 +54,11 @@ pub(super) struct World {
     state: Mutex<State>,
 }
 
+/// The mutable part of the [`World`].
 #[derive(Debug)]
 pub(super) struct State {
     pub(super) servers: Servers,
+    /// The watched etcd keys, each with the channel that fires when it is deleted.
     pub(super) etcd_watches: Vec<(Vec<u8>, oneshot::Sender<()>)>,
     /// The acquires that may block, and have no reply yet.
     pub(super) blocked: HashSet<Nonce>,
@@ -111,6 +115,7 @@ impl World {
         self.state().history.calls[id].caller
     }
 
+    /// Locks the state, and updates the report's current time.
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
         let mut state = locked(&self.state);
         state.report.now = self.time.now();
@@ -128,12 +133,14 @@ impl World {
         state.servers.etcd.expire(now);
         let result = step(state);
 
+        // Fire the watches of deleted etcd keys.
         let etcd = &state.servers.etcd;
         let fired: Vec<_> = state.etcd_watches.extract_if(.., |(key, _)| !etcd.has(key)).collect();
         for (_, watch) in fired {
             self.wake(state, self.scenario.round_trip, move |_| watch.send(()).unwrap_or_default());
         }
 
+        // Record the token of each name's first entry, if any has changed.
         let head = |name: &String| state.servers.entries(name, now).first().map(|it| it.token);
         let heads: Vec<_> = self.names.iter().map(head).collect();
         let before = match state.history.states.last() {
@@ -145,6 +152,7 @@ impl World {
             state.report.note(format_args!("store: {heads:?}"));
         }
 
+        // Announce each name whose first entry has gone.
         for ((name, head), before) in self.names.iter().zip(heads).zip(before) {
             if head != before && before.is_some() {
                 self.publish(state, name);

@@ -8,8 +8,9 @@ use crate::bounds::MAX_BACKOFF_TTL;
 struct Pause {
     /// In a queue, the pause applies only to this attempt.
     nonce: Nonce,
-    /// The start of the pause. No request may be sent before `until`.
+    /// The start of the pause.
     from: Micros,
+    /// The earliest time at which the request may be sent.
     until: Micros,
     /// The latest allowed wake-up time.
     at_most: Micros,
@@ -23,8 +24,11 @@ struct Pause {
 #[derive(Debug)]
 pub(super) struct Backoff {
     ttl: Micros,
+    /// The shortest and the longest pause between two polls.
     poll: (Micros, Micros),
+    /// Whether a pause applies only to one queue entry.
     per_entry: bool,
+    /// Whether a holder retries after a permanent refusal (L12).
     retry_refusals: bool,
     acquire_or_renew: Option<Pause>,
     claim: Option<Pause>,
@@ -34,7 +38,8 @@ pub(super) struct Backoff {
     hinted: bool,
     /// The lengths of the last three random pauses.
     pauses: [Micros; 3],
-    known: usize,
+    /// How many random pauses this generation has had.
+    pause_count: usize,
 }
 
 impl Backoff {
@@ -49,7 +54,7 @@ impl Backoff {
             last_failure: (0, 0),
             hinted: false,
             pauses: [0; 3],
-            known: 0,
+            pause_count: 0,
         }
     }
 
@@ -57,7 +62,7 @@ impl Backoff {
     pub(super) fn begin(&mut self) {
         self.clear();
         self.hinted = false;
-        self.known = 0;
+        self.pause_count = 0;
     }
 
     /// Drops the current pauses.
@@ -66,6 +71,7 @@ impl Backoff {
         self.claim = None;
     }
 
+    /// Records that the machine has received a hint.
     pub(super) fn hint(&mut self) {
         self.hinted = true;
     }
@@ -108,8 +114,10 @@ impl Backoff {
         holding: bool,
     ) {
         let (until, at_most) = pause_after(failure, self.ttl, holding && self.retry_refusals);
+        // With a TTL of 0 there is no backoff, which leaves only the delay that the store demands.
         let (required, _) = pause_after(failure, 0, holding && self.retry_refusals);
         self.last_failure = (now, now.saturating_add(required));
+
         let pause = Pause {
             nonce: request.nonce(),
             from: now,
@@ -145,6 +153,7 @@ impl Backoff {
         if let Some(claim) = &mut self.claim {
             claim.ends_on_hint = true;
         }
+
         let ttl = ttl.as_micros() as Micros;
         self.acquire_or_renew = Some(Pause {
             nonce: request.nonce(),
@@ -205,8 +214,8 @@ impl Backoff {
         }
         self.pauses.rotate_left(1);
         self.pauses[2] = length;
-        self.known += 1;
-        (self.known >= self.pauses.len()).then_some(self.pauses)
+        self.pause_count += 1;
+        (self.pause_count >= self.pauses.len()).then_some(self.pauses)
     }
 
     fn pause_for(&mut self, request: Request) -> &mut Option<Pause> {

@@ -6,6 +6,7 @@ use tenure_core::{DenyReason, Event, LossReason};
 use crate::machine::AnyOutput;
 
 impl Checker {
+    /// Records that the driver starts to poll, so the next output is the first of this drain.
     pub(crate) fn drain_begins(&mut self) {
         self.first_of_drain = true;
     }
@@ -34,26 +35,31 @@ impl Checker {
                 self.on_request(site, op, request, respond_by.as_micros(), held)
             }
             AnyOutput::Election(_) => Ok(()),
-            AnyOutput::Wait(until) => {
-                require(until.is_none_or(|at| at.as_micros() > self.now), "C4", || {
-                    format!("`Wait({until:?})` is not in the future at {}", self.now)
-                })?;
-                self.wake_at = until.map(Instant::as_micros);
-                self.drained = true;
-                self.check_stop_events(until, held)?;
-                self.check_wake_time(held)?;
-                if self.stage == Stage::Closed && until.is_none() {
-                    self.check_no_leftovers()?;
-                }
-                require(held.is_none() || self.regressed.is_none(), "S13", || {
-                    format!("no `TokenWentBack` for token {:?}", self.regressed)
-                })?;
-                if self.stage == Stage::Waiting && self.grant.is_none() {
-                    self.wait.check_still_waiting(self.now, until)?;
-                }
-                Ok(())
-            }
+            AnyOutput::Wait(until) => self.on_wait(until, held),
         }
+    }
+
+    /// Checks the wake-up time of a `Wait`, and that the machine has nothing left to report.
+    fn on_wait(&mut self, until: Option<Instant>, held: Option<Held>) -> Result<(), Violation> {
+        require(until.is_none_or(|at| at.as_micros() > self.now), "C4", || {
+            format!("`Wait({until:?})` is not in the future at {}", self.now)
+        })?;
+        self.wake_at = until.map(Instant::as_micros);
+        self.drained = true;
+
+        self.check_stop_events(until, held)?;
+        self.check_wake_time(held)?;
+        if self.stage == Stage::Closed && until.is_none() {
+            self.check_no_leftovers()?;
+        }
+
+        require(held.is_none() || self.regressed.is_none(), "S13", || {
+            format!("no `TokenWentBack` for token {:?}", self.regressed)
+        })?;
+        if self.stage == Stage::Waiting && self.grant.is_none() {
+            self.wait.check_still_waiting(self.now, until)?;
+        }
+        Ok(())
     }
 
     /// Checks that the machine wakes in time for its next retry or cleanup, and has no unreported
@@ -66,9 +72,11 @@ impl Checker {
         if only_cleanup && (acquiring || renewing) {
             self.backoff.check_wake_time(now, wake_at)?;
         }
+
         require(!renewing || self.stage != Stage::AtRisk || self.at_risk, "C1", || {
             "no `Recovered` after a successful renewal".into()
         })?;
+
         let result_pending =
             self.app_released && !matches!(self.stage, Stage::Over | Stage::Closed);
         let overflowed = self.releases.is_idle() || self.has_overflowed();
@@ -97,6 +105,8 @@ impl Checker {
             return Ok(());
         }
         require(held.is_some(), "S21", || "the loss was not reported".into())?;
+
+        // The next event is `Stopping`, one grace period before the deadline, and then `Lost`.
         let Some(Held { basis: Basis::Term { until }, .. }) = held else { return Ok(()) };
         let until = until.as_micros();
         let next =
@@ -121,6 +131,7 @@ impl Checker {
         use Stage::{Acquired, AtRisk, Closed, Over, Stopping, Waiting};
         let stage = self.stage;
         let out_of_order = || require(false, "C1", || format!("{event:?} while {stage:?}"));
+
         match (event, stage) {
             (Event::Denied { reason: DenyReason::InUse }, _) => coverage.note(Covered::DeniedInUse),
             (Event::Acquired { token, .. }, Waiting) => {

@@ -48,6 +48,7 @@ impl Leftovers {
         self.note_overflow();
     }
 
+    /// Disables the check if more nonces need a cleanup than the machine must remember.
     fn note_overflow(&mut self) {
         if self.open.len() + self.unconfirmed.len() > self.capacity {
             let nonces: BTreeSet<_> = self.open.values().chain(&self.unconfirmed).collect();

@@ -36,7 +36,9 @@ pub(crate) struct Checker {
     instance: u32,
     deductions: Deductions,
     grace: Micros,
+    /// Whether to skip checking the arithmetic of deadlines.
     outcomes_only: bool,
+    /// Whether the store grants session locks, which have no TTL.
     session: bool,
     now: Micros,
     generation: u32,
@@ -58,6 +60,7 @@ pub(crate) struct Checker {
     counter: Option<Token>,
     /// The nonce and token of the last quorum `Lock`, and the nodes that it was sent to.
     offered: Option<(Nonce, Token, Vec<usize>)>,
+    /// The highest token that the machine has seen.
     highest: Option<Token>,
     /// The machine's `held()` after the last input.
     held: Option<Held>,
@@ -80,6 +83,7 @@ pub(crate) struct Checker {
     in_flight: Vec<Sent>,
     /// The site and send time of recent acquires, in a ring indexed by sequence number.
     recent_acquires: [Option<(OpId, usize, Micros)>; 64],
+    /// The highest sequence number of a successful renewal.
     last_renewed: u32,
     /// How often an acquire with `last_nonce` was sent to site 0.
     send_count: u32,
@@ -89,15 +93,18 @@ pub(crate) struct Checker {
     /// Renewals sent since the last success. `None` if D7 does not promise two attempts, as after a
     /// late timer or a refusal.
     renewal_attempts: Option<u32>,
+    /// The time in the last `Wait`.
     wake_at: Option<Micros>,
     /// The wake-up time that applied before this input. `None` if the machine was not drained.
     planned_wake: Option<Micros>,
+    /// Whether the machine has been polled until `Wait` since the last input.
     drained: bool,
     ttl: Duration,
     renewals_failed: u32,
     recoveries: u32,
     /// Whether no renewal has succeeded since the last `AtRisk`.
     at_risk: bool,
+    /// Whether the next output is the first since the driver started to poll.
     first_of_drain: bool,
 }
 
@@ -113,6 +120,7 @@ enum Stage {
     Over,
 }
 
+/// The grant that the machine holds. A session has no deadline.
 #[derive(Clone, Copy, Debug)]
 struct Grant {
     nonce: Nonce,
@@ -120,6 +128,7 @@ struct Grant {
     until: Option<Micros>,
 }
 
+/// A request in flight. A site is a single store or one node of a quorum.
 #[derive(Clone, Copy, Debug)]
 struct Sent {
     op: OpId,

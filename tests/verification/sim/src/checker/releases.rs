@@ -24,6 +24,7 @@ pub(super) struct Releases {
     app_release: Option<AppRelease>,
 }
 
+/// A release or disconnect of one nonce at one site.
 #[derive(Clone, Copy, Debug)]
 struct Cleanup {
     site: usize,
@@ -45,7 +46,9 @@ struct Cleanup {
 #[derive(Debug)]
 struct AppRelease {
     nonce: Nonce,
+    /// When the application released the lease.
     at: Micros,
+    /// When the first request for it was sent.
     first: Option<Micros>,
     sent: [bool; MAX_SITES],
     acknowledged: [bool; MAX_SITES],
@@ -95,8 +98,13 @@ impl Releases {
             gone: [false; MAX_SITES],
             ambiguous: false,
         });
-        if !self.quorum && self.in_flight[0].take().is_some() {
-            self.pending.iter_mut().for_each(|pending| pending.not_before = 0);
+        if !self.quorum {
+            let preempted = self.in_flight[0].take();
+            if preempted.is_some() {
+                for pending in &mut self.pending {
+                    pending.not_before = 0;
+                }
+            }
         }
     }
 
@@ -109,12 +117,15 @@ impl Releases {
         now: Micros,
     ) -> Result<(), Violation> {
         let nonce = request.nonce();
+
+        // The request replaces any cleanup in flight to this site, which must then be retried.
         if let Some((_, abandoned)) = self.in_flight[site].replace((op, nonce)) {
             let (_, longest) = pause_after(Failure::Unknown, self.ttl, false);
             if let Some(pending) = self.find(site, abandoned) {
                 pending.due = now + longest;
             }
         }
+
         if let Some(app_release) =
             self.app_release.as_mut().filter(|app_release| app_release.nonce == nonce)
         {
@@ -122,6 +133,7 @@ impl Releases {
             app_release.sent[site] = true;
             app_release.copies[site] += 1;
         }
+
         let is_disconnect = !request.releases();
         let max_lifetime = if is_disconnect { Micros::MAX } else { now + self.max_lifetime };
         // If an earlier cleanup of this nonce has expired, this request starts a new one.
@@ -139,6 +151,7 @@ impl Releases {
             });
             return Ok(());
         };
+
         if is_disconnect {
             pending.expires = (max_lifetime, max_lifetime);
         } else if pending.done {

@@ -55,6 +55,8 @@ impl Checker {
         let Request::Store(kind) = sent.request else { return Ok(false) };
         let nonce = kind.nonce();
         let sent_at = as_of.map_or(sent.at, |as_of| as_of.as_micros().min(sent.at));
+
+        // Either reply to a cleanup shows that the store no longer has this nonce.
         if Class::of(sent.request) == Class::Cleanup
             && matches!(reply, Reply::Released | Reply::Gone)
         {
@@ -64,17 +66,18 @@ impl Checker {
                 self.unknown_sessions.retain(|session| *session != nonce);
             }
         }
+
         let awaited = self.awaits(&sent, before);
         match (kind, reply) {
             (
                 RequestKind::Acquire { .. }
                 | RequestKind::Enqueue { .. }
                 | RequestKind::Claim { .. },
-                Reply::Granted { nonce: named, token, promise },
+                Reply::Granted { nonce: reply_nonce, token, promise },
             ) => {
-                if named != nonce {
+                if reply_nonce != nonce {
                     return self
-                        .on_mismatched_grant(before, &sent, named, awaited, held)
+                        .on_mismatched_grant(before, &sent, reply_nonce, awaited, held)
                         .map(|()| false);
                 }
                 match promise {
@@ -92,6 +95,7 @@ impl Checker {
                     Promise::Session => self.justify_session(nonce, sent_at),
                     _ => {}
                 }
+
                 if before.held.is_none() && held.is_some() {
                     self.granted(nonce, token, before.highest, coverage);
                     self.check_usable_on_grant(held)?;
@@ -103,11 +107,11 @@ impl Checker {
                     self.wait.unusable_ttl();
                 }
             }
-            (RequestKind::Enqueue { .. }, Reply::Enqueued { nonce: named, .. })
-                if named != nonce =>
+            (RequestKind::Enqueue { .. }, Reply::Enqueued { nonce: reply_nonce, .. })
+                if reply_nonce != nonce =>
             {
                 return self
-                    .on_mismatched_grant(before, &sent, named, awaited, held)
+                    .on_mismatched_grant(before, &sent, reply_nonce, awaited, held)
                     .map(|()| false);
             }
             (RequestKind::Enqueue { .. }, Reply::Enqueued { term: ttl, retry_after, .. }) => {
@@ -195,12 +199,12 @@ impl Checker {
         &mut self,
         before: &Before,
         sent: &Sent,
-        named: Nonce,
+        reply_nonce: Nonce,
         awaited: bool,
         held: Option<Held>,
     ) -> Result<(), Violation> {
         require_unchanged(before, held, "S6", "a grant for another attempt")?;
-        self.leftovers[sent.site].may_clean_up(named);
+        self.leftovers[sent.site].may_clean_up(reply_nonce);
         self.treat_as_unknown(sent, awaited);
         Ok(())
     }

@@ -24,6 +24,7 @@ pub(super) struct Votes {
     failed: usize,
     /// The send time of the last `Lock`. One node may be asked before the others.
     locking: Micros,
+    /// The nodes whose last `Lock` produced no vote.
     refused: [bool; MAX_NODES],
 }
 
@@ -44,11 +45,13 @@ impl Votes {
         }
     }
 
+    /// Records that a `Lock` is sent to `site`.
     pub(super) fn begin_lock(&mut self, site: usize, now: Micros) {
         self.locking = now;
         self.refused[site] = false;
     }
 
+    /// Resets the votes for a new attempt.
     pub(super) fn begin(&mut self, nonce: Nonce) {
         self.nonce = Some(nonce);
         self.until = [0; MAX_NODES];
@@ -59,14 +62,14 @@ impl Votes {
 
     /// Records a renewal request, and returns whether it starts a new round.
     pub(super) fn begin_renewal(&mut self, nonce: Nonce, now: Micros) -> bool {
-        let another = self.nonce != Some(nonce) || self.renewal != now || self.nodes == 1;
-        if another {
+        let is_new_round = self.nonce != Some(nonce) || self.renewal != now || self.nodes == 1;
+        if is_new_round {
             self.renewal = now;
             self.renewed = [None; MAX_NODES];
             self.gone = [false; MAX_NODES];
             self.failed = 0;
         }
-        another
+        is_new_round
     }
 
     /// Records that `sent` produced no vote. Returns whether it was a `Lock` whose round had
@@ -81,9 +84,12 @@ impl Votes {
         if sent.at != self.locking {
             return true;
         }
+
         self.refused[sent.site] = true;
         let refused = self.refused.iter().filter(|&&refused| refused).count();
-        self.nodes + 1 - refused < self.majority
+        // The round had failed already if it could not reach a majority even with this node.
+        let possible_votes = self.nodes + 1 - refused;
+        possible_votes < self.majority
     }
 
     /// Caps one node's deadline when a renewal is sent (D4), and returns the quorum's deadline.
@@ -92,6 +98,7 @@ impl Votes {
         self.justify()
     }
 
+    /// Returns how many nodes have confirmed the last renewal round.
     fn renewed_by(&self) -> usize {
         self.renewed.iter().flatten().count()
     }
@@ -119,6 +126,7 @@ impl Checker {
         {
             self.counter = self.counter.max(counter);
         }
+
         let Some(sent) = before.answers else {
             self.on_late_node_reply(before, op, reply, held, coverage)?;
             return Ok(false);

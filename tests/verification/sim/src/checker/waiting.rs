@@ -98,15 +98,15 @@ impl WaitState {
         now: Micros,
         wake_at: Option<Instant>,
     ) -> Result<(), Violation> {
-        let on = |ended: bool, invariant: &'static str, why: &str| {
+        let must_not_be = |ended: bool, invariant: &'static str, why: &str| {
             require(!ended, invariant, || format!("still waiting at {now}, though {why}"))
         };
-        on(self.clock_went_back, "S23", "the clock went backwards")?;
-        on(self.cancelled, "C5", "the wait was cancelled")?;
-        on(self.limit.is_some_and(|limit| limit <= now), "C5", "the wait has timed out")?;
-        on(self.once && self.answered, "C5", "its single try has failed")?;
-        on(self.refused_permanently, "L6", "it was refused permanently")?;
-        on(self.ttl_unusable, "L6", "the granted TTL is too short to use")?;
+        must_not_be(self.clock_went_back, "S23", "the clock went backwards")?;
+        must_not_be(self.cancelled, "C5", "the wait was cancelled")?;
+        must_not_be(self.limit.is_some_and(|limit| limit <= now), "C5", "the wait has timed out")?;
+        must_not_be(self.once && self.answered, "C5", "its single try has failed")?;
+        must_not_be(self.refused_permanently, "L6", "it was refused permanently")?;
+        must_not_be(self.ttl_unusable, "L6", "the granted TTL is too short to use")?;
 
         let wakes_in_time =
             self.limit.is_none_or(|limit| wake_at.is_some_and(|at| at.as_micros() <= limit));

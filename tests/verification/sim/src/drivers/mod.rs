@@ -1,4 +1,4 @@
-//! Machines that are used again and again, by drivers with every legal order of calls (C7).
+//! Simulates machines that acquire repeatedly, under drivers with every legal order of calls (C7).
 //!
 //! The main simulation has many faults, and so can demand little progress. Here, clocks are exact
 //! and healthy nodes answer promptly, so every step has a time limit (L18).
@@ -47,19 +47,15 @@ pub fn run_drivers(seeds: impl Iterator<Item = u64>) -> Result<Tally, String> {
 enum Step {
     /// A timer of the machine or of the application fires.
     Wake,
+    /// The driver polls the machine.
     Poll,
     /// A request reaches the store.
-    Execute {
-        op: OpId,
-        request: AnyOutput,
-    },
+    Execute { op: OpId, request: AnyOutput },
     /// The driver learns a request's result.
-    Result {
-        op: OpId,
-        input: AnyInput,
-    },
+    Result { op: OpId, input: AnyInput },
 }
 
+/// One machine, with its driver and its checks.
 struct Client<'p> {
     machine: Box<dyn Machine>,
     monitor: DeferredMonitor,
@@ -76,6 +72,7 @@ struct Client<'p> {
     command_at: Micros,
 }
 
+/// The state of one run.
 struct World<'p> {
     plan: &'p Plan,
     random: Random,
@@ -107,23 +104,28 @@ impl<'p> World<'p> {
         Self { plan, random, now: 1, events, stores, clients, free_since: 0, tally }
     }
 
+    /// Processes the events in order of time, and checks the invariants before each.
     fn run(mut self) -> Result<(), Violation> {
         for client in 0..self.clients.len() {
             self.input(client, ElectionInput::Observe.into())?;
         }
+
         while let Some((now, (client, step))) = self.events.pop().filter(|(at, _)| *at < LENGTH) {
             self.now = now;
             self.check()?;
             self.step(client, step)?;
         }
+
         self.now = LENGTH - 1;
         self.check()?;
         self.clients.iter().try_for_each(|client| client.monitor.result())
     }
 
+    /// Applies one event to a client.
     fn step(&mut self, client: usize, step: Step) -> Result<(), Violation> {
         let state = &mut self.clients[client];
         match step {
+            // Ignore a timer that has been replaced, or that fires while the driver is blocked.
             Step::Wake if state.wake_at != self.now || state.blocked_on.is_some() => Ok(()),
             Step::Wake => {
                 let input = self.command(client);

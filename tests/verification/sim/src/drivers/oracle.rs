@@ -23,6 +23,7 @@ pub(super) enum Stage {
     Closing,
 }
 
+/// Follows one client through the stages of each generation.
 pub(super) struct Oracle<'p> {
     plan: &'p Plan,
     driver: Driver,
@@ -52,6 +53,7 @@ impl<'p> Oracle<'p> {
         }
     }
 
+    /// Records a call of `Acquire`. `once` is whether it makes only one attempt.
     pub(super) fn on_acquire(&mut self, now: Micros, once: bool) {
         self.acquired_again = self.stage != Stage::Closed;
         if !self.acquired_again {
@@ -68,6 +70,7 @@ impl<'p> Oracle<'p> {
         self.has_released = true;
     }
 
+    /// Checks an event, and moves to the stage that follows it.
     pub(super) fn on_event(
         &mut self,
         now: Micros,

@@ -22,6 +22,7 @@ pub(super) const PHASE: Micros = 3 * TTL;
 pub(super) const SETTLED: Micros = PHASE + TTL + 2 * ATTEMPT_TIMEOUT;
 
 const PHASES: usize = 6;
+/// The length of a run.
 pub(super) const LENGTH: Micros = PHASES as Micros * PHASE;
 
 /// A legal order of calls (C7).
@@ -61,11 +62,13 @@ pub(super) enum Health {
     Refusing,
 }
 
+/// The parameters of one run.
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) store: StoreKind,
-    /// One for each client.
+    /// The driver of each client.
     pub(super) drivers: Vec<Driver>,
+    /// Whether the clients run elections instead of plain locks.
     pub(super) elects: bool,
     /// The longest delay of a message.
     pub(super) latency: Micros,
@@ -88,10 +91,12 @@ impl Plan {
         let nodes = store.nodes();
         let drivers = [Driver::Draining, Driver::Blocking, Driver::Interleaving];
         let clients = random.between(1, 2);
+
         // The slowest link that the core's README allows. Contention on it has no useful time
         // limit.
         let slowest = ATTEMPT_TIMEOUT / (2 * nodes as u64 + 2) / 2;
         let is_slow = nodes > 1 && clients == 1 && random.coin();
+
         Self {
             store,
             drivers: (0..clients).map(|_| random.pick(&drivers)).collect(),
@@ -99,6 +104,7 @@ impl Plan {
             latency: if is_slow { slowest - MILLIS } else { random.pick(&[MILLIS, 10 * MILLIS]) },
             longest_hold: random.pick(&[2 * SECONDS, TTL, LENGTH]),
             health: std::array::from_fn(|phase| match phase {
+                // Any number of nodes may be down at first. Later, a minority may be in odd phases.
                 0 if nodes > 1 => outage(random, nodes, nodes),
                 _ => outage(random, nodes, phase % 2 * (nodes - 1) / 2),
             }),
@@ -129,7 +135,7 @@ impl Plan {
         }
     }
 
-    /// Returns enough time for the round trips of any step, even if the nodes are asked in turn.
+    /// Returns enough time for the round trips of any step, even if nodes are asked one by one.
     pub(super) fn round_trips(&self) -> Micros {
         SECONDS.max(8 * self.store.nodes() as u64 * self.latency)
     }

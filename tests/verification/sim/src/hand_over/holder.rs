@@ -15,6 +15,7 @@ use crate::{
     violation::{Violation, require},
 };
 
+/// A lease whose inputs, outputs and detaches are checked.
 pub(super) struct Holder {
     lease: Lease,
     pub(super) monitor: DeferredMonitor,
@@ -22,8 +23,10 @@ pub(super) struct Holder {
     pub(super) detaching: bool,
     /// The last renewal and its timeout, unless it succeeded.
     renewal: Option<(OpId, Instant)>,
+    /// Whether the last grant's TTL was not the requested one, so it must be renewed first.
     has_short_grant: bool,
     has_renewed: bool,
+    /// The nonces of the leases that were detached.
     pub(super) detached: Vec<Nonce>,
 }
 
@@ -47,6 +50,7 @@ impl Holder {
         Some((held.token, until))
     }
 
+    /// Passes an input to the lease, and tracks its grants and renewals.
     pub(super) fn handle(&mut self, now: Instant, input: Input, tally: &mut Tally) {
         match input {
             Input::Acquire { .. } => {
@@ -105,6 +109,7 @@ impl Holder {
         Ok(usable.map(|(_, until)| (grant, until)))
     }
 
+    /// Polls the lease once, and checks the output.
     pub(super) fn poll(&mut self, now: Instant, tally: &mut Tally) -> Result<Output, Violation> {
         let output = self.lease.poll();
         self.monitor.polled(output.into(), self.lease.held(now));

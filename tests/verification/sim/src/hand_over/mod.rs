@@ -30,7 +30,7 @@ const QUANTUM: Micros = 100 * MILLIS;
 const MARGIN: Micros = MILLIS;
 const LENGTH: Micros = 200 * SECONDS;
 
-/// Runs these seeds of the simulation of hand-overs.
+/// Runs these seeds of the simulation of transfers.
 ///
 /// # Errors
 ///
@@ -39,16 +39,30 @@ pub fn run_hand_over(seeds: impl Iterator<Item = u64>) -> Result<Tally, String> 
     Tally::of(seen::ALL, seeds, |seed, tally| World::new(seed, tally).run())
 }
 
+/// A scheduled event. The numbers are indices of clients.
 #[derive(Clone, Copy)]
 enum Step {
     Input(usize, Input),
     Detach(usize),
+    /// A client's request reaches the store.
     Execute(OpId, RequestKind),
+    /// A ticket's owner sends a request to extend its lease.
     SendExtension(Detached),
-    ExecuteExtension { grant: Detached, sent: Instant, ttl: Duration },
-    Extended { grant: Detached, sent: Instant, remaining: Duration },
+    /// That request reaches the store.
+    ExecuteExtension {
+        grant: Detached,
+        sent: Instant,
+        ttl: Duration,
+    },
+    /// The store's reply reaches the ticket's owner.
+    Extended {
+        grant: Detached,
+        sent: Instant,
+        remaining: Duration,
+    },
 }
 
+/// The state of one run.
 struct World<'t> {
     random: Random,
     now: Micros,
@@ -82,6 +96,7 @@ impl<'t> World<'t> {
             .margin(Duration::from_micros(MARGIN))
             .build()
             .unwrap_or_else(|error| unreachable!("{error}"));
+
         Self {
             clock: Clock::new(1, random.pick(&[-DRIFT_PPM, DRIFT_PPM])),
             faults: random.pick(&[0, 100_000, 250_000]),
@@ -98,7 +113,10 @@ impl<'t> World<'t> {
     }
 
     fn run(mut self) -> Result<(), Violation> {
-        (0..self.holders.len()).for_each(|client| self.acquire(client));
+        for client in 0..self.holders.len() {
+            self.acquire(client);
+        }
+
         while let Some((at, step)) = self.events.pop().filter(|(at, _)| *at < LENGTH) {
             self.now = at;
             self.take(step)?;
@@ -107,6 +125,7 @@ impl<'t> World<'t> {
         self.holders.iter().try_for_each(|holder| holder.monitor.result())
     }
 
+    /// Applies one event.
     fn take(&mut self, step: Step) -> Result<(), Violation> {
         let now = self.instant();
         match step {
@@ -146,7 +165,9 @@ impl<'t> World<'t> {
             Step::Extended { grant, sent, remaining } => {
                 let left = grant.time_left(remaining, now.saturating_since(sent));
                 self.tally.count_if(!left.is_zero(), seen::EXTENDED);
-                self.tickets.extend(now.checked_add(left).map(|until| (grant.token, until)));
+                if let Some(until) = now.checked_add(left) {
+                    self.tickets.push((grant.token, until));
+                }
             }
         }
         Ok(())

@@ -1,3 +1,5 @@
+//! One interface to the core's period check and to that of an old client.
+
 use std::time::Duration;
 
 use tenure_core::{PeriodCheck, PeriodStep, RecordFailure};
@@ -34,6 +36,7 @@ impl Check {
         }
     }
 
+    /// Returns the pause before a failed request is retried, or `None` to give up.
     pub(super) fn retry(
         &self,
         failure: RecordFailure,
@@ -50,8 +53,9 @@ impl Check {
     }
 }
 
-/// `Due::begin` and `Due::finish` of release 026fe1e. It raises the record to the period's start
-/// before the job, and skips in silence unless the record is more than two periods ahead.
+/// The period check of an old client: `Due::begin` and `Due::finish` of release 026fe1e. It raises
+/// the record to the period's start before the job, and skips silently unless the record is more
+/// than two periods ahead.
 #[derive(Debug)]
 pub(super) struct OldCheck {
     timetable: Timetable,
@@ -67,6 +71,7 @@ impl OldCheck {
         Self { timetable, time, step: PeriodStep::Raise { seconds }, then: None }
     }
 
+    /// Handles the fence's reply. `higher` is its token, if it refused the request.
     fn handle(&mut self, now: Micros, higher: Option<u64>) {
         let Timetable { kind, length, passes_due, .. } = self.timetable;
         let now = now.max(self.time);

@@ -32,8 +32,9 @@ use crate::{
     violation::{Violation, require},
 };
 
-/// For how long jobs are started, and the Unix time at which that begins.
+/// How long jobs keep being started.
 const LENGTH: Micros = 400 * SECONDS;
+/// The Unix time at which a run begins.
 const EPOCH: Micros = 1_800_000_000 * SECONDS;
 
 const REQUEST_TIMEOUT: Micros = 5 * SECONDS;
@@ -63,10 +64,13 @@ enum SimEvent {
     Terminate,
     Pause,
     Crash,
+    /// A lease request reaches the store.
     LockExecutes(OpId, RequestKind),
+    /// A request for the record reaches the fence, with its attempt number and value in seconds.
     FenceExecutes(u32, u64),
 }
 
+/// One start of the scheduled program.
 struct Process {
     clock: Clock,
     lease: Lease,
@@ -77,8 +81,9 @@ struct Process {
     crashed: bool,
     paused_until: Micros,
     wake_at: Option<Instant>,
-    /// The number of the current attempt at the record, and the first attempt of its request.
+    /// The number of the current attempt to read or write the record.
     attempt: u32,
+    /// The number and the time of the current request's first attempt.
     first_attempt: (u32, Micros),
 }
 
@@ -111,11 +116,15 @@ impl<'t> World<'t> {
             fence: Fence::new(),
             oracle,
         };
+
+        // The schedule before and after it is edited. Half of the runs keep it unchanged.
         let before = Timetable::random(&mut world.random);
         let after = if world.random.coin() { before } else { Timetable::random(&mut world.random) };
         let skew = world.random.pick(&[0, 2, 2, 30, 300]) * SECONDS;
         let old_clients = world.random.pick(&[0, 400_000]);
+
         for _ in 0..world.random.between(2, 4) {
+            // The clock drifts by up to 400 ppm in either direction.
             let rate = world.random.between(0, 800) as i32 - 400;
             let clock = Clock::new(EPOCH + world.random.between(0, skew), rate);
             let old = world.random.chance(old_clients);

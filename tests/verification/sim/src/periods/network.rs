@@ -1,3 +1,5 @@
+//! The outages, delays and losses in the simulation of periods.
+
 use std::ops::Range;
 
 use tenure_core::RecordFailure;
@@ -18,7 +20,8 @@ pub(super) struct Network {
 struct Outage {
     during: Range<Micros>,
     failure: RecordFailure,
-    /// Otherwise only the fence fails, as when its table is locked or a permission is missing.
+    /// Whether the lock fails too. If not, only the fence fails, as when its table is locked or a
+    /// permission is missing.
     includes_lock: bool,
 }
 
@@ -44,8 +47,10 @@ impl Network {
         for_lock: bool,
     ) -> Option<RecordFailure> {
         let hits = |it: &&Outage| it.during.contains(&now) && (it.includes_lock || !for_lock);
-        let outage = self.outages.iter().find(hits).map(|outage| outage.failure);
-        outage.or_else(|| random.chance(self.faults).then_some(RecordFailure::Temporary))
+        if let Some(outage) = self.outages.iter().find(hits) {
+            return Some(outage.failure);
+        }
+        random.chance(self.faults).then_some(RecordFailure::Temporary)
     }
 
     /// Returns how long a request or a reply takes, or `None` if it is lost.

@@ -28,15 +28,18 @@ pub(super) enum Job {
 /// One start of the program on one machine. Times are those of that machine's clock.
 #[derive(Debug)]
 struct Run {
+    /// Whether the program is an old client.
     old: bool,
     timetable: Timetable,
     scheduled: Micros,
+    /// The start and the end of the period that contains `scheduled`.
     period: (Micros, Micros),
     job: Job,
-    /// The record when the lock was granted, and at the first and the last request that was
-    /// answered.
+    /// The record when the lock was granted.
     at_grant: Micros,
+    /// The record in the first reply.
     at_first: Option<Micros>,
+    /// The record in the latest reply.
     at_last: Micros,
     /// Once this run is recorded, runs scheduled before this time must be skipped.
     until: Micros,
@@ -44,8 +47,10 @@ struct Run {
     repeat_reason: Option<&'static str>,
 }
 
+/// The history of all runs, and of the record that they share.
 pub(super) struct Oracle<'t> {
     runs: Vec<Run>,
+    /// The stored record: runs scheduled before this time are done.
     record: Micros,
     /// The runs whose requests raised the record to each value, or confirmed it.
     writers: BTreeMap<Micros, Vec<usize>>,
@@ -80,11 +85,13 @@ impl<'t> Oracle<'t> {
         self.runs[run].job
     }
 
+    /// Records that a run has been granted the lock.
     pub(super) fn granted(&mut self, run: usize) {
         self.runs[run].at_grant = self.record;
     }
 
-    /// S42: the check raises the record only for `no_retry` and `at_least`, and only if it is due.
+    /// Checks the value that a run sends (S42). Before the job, it may raise the record only for
+    /// `no_retry` and `at_least`, and only if it is due. A value of 1 merely reads the record.
     pub(super) fn sends(&self, run: usize, seconds: u64) -> Result<(), Violation> {
         let run = &self.runs[run];
         let is_due = run.at_first.is_some_and(|record| record <= run.scheduled);
@@ -107,6 +114,7 @@ impl<'t> Oracle<'t> {
         before
     }
 
+    /// Records that a run has received `record` in a reply.
     pub(super) fn answered(&mut self, run: usize, record: Micros, now: Micros) {
         let run = &mut self.runs[run];
         let Timetable { kind, length, passes_due, .. } = run.timetable;
@@ -122,7 +130,8 @@ impl<'t> Oracle<'t> {
         self.runs[run].repeat_reason.get_or_insert(why);
     }
 
-    /// Giving up allows a repeat only after the documented time, or after a permanent refusal.
+    /// Records that a run has given up on the record. That allows a repeat only after the
+    /// documented time, or after a permanent refusal.
     pub(super) fn gave_up(&mut self, run: usize, why: RecordFailure, after: Micros, ttl: Micros) {
         let old = self.runs[run].old;
         if why == RecordFailure::Permanent || (old && why == RecordFailure::Denied) {
@@ -132,7 +141,7 @@ impl<'t> Oracle<'t> {
         }
     }
 
-    /// S40: no job starts for a time that is recorded, or that an earlier job has covered.
+    /// Checks that no job starts for a time that is recorded, or covered by an earlier job (S40).
     pub(super) fn job_starts(&mut self, number: usize) -> Result<(), Violation> {
         let run = &self.runs[number];
         require(run.at_grant <= run.scheduled, "S40", || format!("runs although done: {run:?}"))?;

@@ -1,3 +1,5 @@
+//! The schedules of the simulated job.
+
 use std::time::Duration;
 
 use tenure_core::Schedule;
@@ -45,6 +47,7 @@ impl Timetable {
         if self.kind == Kind::Weekdays { Self { kind: Kind::Every, ..self } } else { self }
     }
 
+    /// Returns whether a run is recorded before its job starts.
     pub(super) fn records_first(self) -> bool {
         self.no_retry || self.kind == Kind::AtLeast
     }
@@ -55,6 +58,7 @@ impl Timetable {
             return (time, time + self.length);
         }
         let number = (time - self.offset) / self.length;
+        // With `Weekdays`, days 4 to 6 of each week form one period.
         let (first, count) = match number % 7 {
             day @ 4.. if self.kind == Kind::Weekdays => (number - (day - 4), 3),
             _ => (number, 1),
@@ -72,6 +76,7 @@ impl Timetable {
         }
     }
 
+    /// Returns the core's equivalent of this schedule, for the run at `scheduled`.
     pub(super) fn schedule(self, scheduled: Micros) -> Schedule {
         let time = Duration::from_micros;
         let (start, end) = self.period(scheduled);

@@ -1,3 +1,5 @@
+//! A model of a store that hands its lock off to the next waiter.
+
 use std::{collections::VecDeque, time::Duration};
 
 use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
@@ -24,6 +26,7 @@ struct Owner {
     expires: Micros,
     /// The expiry of the owner's queue entry. A claim extends the lock at least this far.
     entry: Micros,
+    /// Whether the owner has claimed or renewed the lock since the hand-off.
     claimed: bool,
 }
 
@@ -62,6 +65,7 @@ impl HandOffStore {
         }
     }
 
+    /// Frees the lock if it has expired.
     pub(super) fn advance(&mut self, now: Micros, effects: &mut Effects) {
         if let Some(owner) = self.owner
             && self.owner(now).is_none()
@@ -74,6 +78,7 @@ impl HandOffStore {
         }
     }
 
+    /// Returns the time of the next expiry.
     pub(super) fn next(&self) -> Option<Micros> {
         self.owner.map(|owner| owner.expires.next_multiple_of(self.plan.tick))
     }
@@ -92,13 +97,15 @@ impl HandOffStore {
         self.plan.cap_ttl(max);
     }
 
+    /// Deletes all data, including the token counter.
     pub(super) fn flush(&mut self) {
         self.owner = None;
         self.entries.clear();
         self.counter = 0;
     }
 
-    /// Like the methods below, returns `None` if the tokens are exhausted.
+    /// Grants the lock to `nonce`, or adds it to the queue. Like the methods below, returns `None`
+    /// if the tokens are exhausted.
     fn enqueue(
         &mut self,
         now: Micros,
@@ -116,6 +123,7 @@ impl HandOffStore {
             let promise = Promise::Term(Duration::from_micros(ttl));
             return Some(Reply::Granted { nonce, token, promise });
         }
+
         match self.entries.iter_mut().find(|entry| entry.nonce == nonce) {
             // A late duplicate must not shorten the entry's TTL.
             Some(entry) => entry.expires = entry.expires.max(now + ttl),

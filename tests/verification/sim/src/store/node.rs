@@ -1,3 +1,5 @@
+//! A model of one node of a quorum.
+
 use std::time::Duration;
 
 use tenure_core::{NodeReply, NodeRequest, Nonce, Token};
@@ -10,7 +12,7 @@ use crate::clock::Micros;
 pub(crate) struct NodeStore {
     plan: StorePlan,
     data: NodeData,
-    /// It has lost its data and was not seeded again, so it refuses to vote.
+    /// Whether the node has lost its data and was not seeded again. It then refuses to vote.
     needs_seeding: bool,
     /// The owner at the time of the data loss. Only the check of S2 uses it.
     lost_owner: Option<Owner>,
@@ -57,6 +59,7 @@ impl NodeStore {
         })
     }
 
+    /// Frees the lock if it has expired.
     pub(crate) fn advance(&mut self, now: Micros, effects: &mut Effects) {
         if self.data.owner.is_some() && self.owner(now).is_none() {
             self.data.owner = None;
@@ -64,6 +67,7 @@ impl NodeStore {
         }
     }
 
+    /// Returns the time of the next expiry.
     pub(super) fn next(&self) -> Option<Micros> {
         self.data.owner.map(|owner| owner.expires.next_multiple_of(self.plan.tick))
     }
@@ -115,6 +119,7 @@ impl NodeStore {
         self.needs_seeding = false;
     }
 
+    /// Grants the lock to `nonce` unless another attempt has it, and offers `guess` as its token.
     fn lock(
         &mut self,
         now: Micros,
@@ -139,6 +144,7 @@ impl NodeStore {
             }
         };
         self.data.owner = Some(owner);
+
         let remaining = if self.plan.reports_remaining { owner.expires - now } else { owner.ttl };
         let accepted = self.accept(nonce, guess, effects);
         let ttl = Duration::from_micros(remaining);

@@ -1,3 +1,5 @@
+//! A model of a store whose waiters queue, and claim the lock once they are first.
+
 use std::{
     collections::{BTreeMap, VecDeque},
     time::Duration,
@@ -14,6 +16,7 @@ pub(crate) struct QueueStore {
     plan: StorePlan,
     entries: VecDeque<Entry>,
     counter: u64,
+    /// The client of each watching attempt.
     watchers: BTreeMap<Nonce, usize>,
 }
 
@@ -69,6 +72,7 @@ impl QueueStore {
         effects.answer(arrival, reply);
     }
 
+    /// Removes the expired entries, and sends a hint if another entry is now first.
     pub(super) fn advance(&mut self, now: Micros, effects: &mut Effects) {
         let now = truncate_to_tick(now, self.plan.tick);
         let first = self.first();
@@ -82,6 +86,7 @@ impl QueueStore {
         }
     }
 
+    /// Returns the time of the next expiry.
     pub(super) fn next(&self) -> Option<Micros> {
         let first = self.entries.iter().map(|entry| entry.expires).min()?;
         Some(first.next_multiple_of(self.plan.tick))
@@ -107,6 +112,7 @@ impl QueueStore {
         self.counter = 0;
     }
 
+    /// Adds an entry for `nonce`, unless it has one. Returns `None` if the tokens are exhausted.
     fn enqueue(
         &mut self,
         now: Micros,
@@ -124,6 +130,7 @@ impl QueueStore {
                 None => Reply::Enqueued { nonce, term: ttl, retry_after: None },
             });
         }
+
         let ttl = self.plan.granted_ttl(requested);
         let at_once = self.plan.queue_grants && self.entries.is_empty();
         self.entries.push_back(Entry { nonce, ttl, expires: now + ttl, token: None });

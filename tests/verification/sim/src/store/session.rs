@@ -1,3 +1,5 @@
+//! A model of a store with session locks.
+
 use std::collections::VecDeque;
 
 use tenure_core::{Nonce, Promise, Reply, RequestKind};
@@ -15,6 +17,7 @@ pub(crate) struct SessionStore {
     waiting: VecDeque<Blocked>,
 }
 
+/// An acquire that waits in the store until the lock is free.
 #[derive(Debug)]
 struct Blocked {
     arrival: Arrival,
@@ -49,16 +52,17 @@ impl SessionStore {
                 effects.answer(arrival, reply);
             }
             RequestKind::Release { nonce } => {
-                let mine = self.is_owner(nonce);
-                effects.released = mine.then_some(nonce);
+                let is_owner = self.is_owner(nonce);
+                effects.released = is_owner.then_some(nonce);
                 self.cancel(nonce, effects);
-                effects.answer(arrival, if mine { Reply::Released } else { Reply::Gone });
+                effects.answer(arrival, if is_owner { Reply::Released } else { Reply::Gone });
                 self.end(nonce, effects);
             }
             other => unreachable!("{other:?} is not supported by a session store"),
         }
     }
 
+    /// Answers the blocked requests that have timed out with `Busy`.
     pub(super) fn advance(&mut self, now: Micros, effects: &mut Effects) {
         let busy = self.busy();
         self.waiting.retain(|blocked| {
@@ -70,6 +74,7 @@ impl SessionStore {
         });
     }
 
+    /// Returns the time of the next timeout.
     pub(super) fn next(&self) -> Option<Micros> {
         self.waiting.iter().map(|blocked| blocked.times_out_at).min()
     }

@@ -1,3 +1,5 @@
+//! A model of a store whose lock has a TTL, and whose waiters poll.
+
 use std::{collections::BTreeSet, time::Duration};
 
 use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
@@ -59,6 +61,7 @@ impl TtlStore {
         effects.answer(arrival, reply);
     }
 
+    /// Frees the lock if it has expired, and notifies the watchers.
     pub(super) fn advance(&mut self, now: Micros, effects: &mut Effects) {
         if self.record.is_some() && self.owner(now).is_none() {
             self.record = None;
@@ -67,6 +70,7 @@ impl TtlStore {
         }
     }
 
+    /// Returns the time of the next expiry.
     pub(super) fn next(&self) -> Option<Micros> {
         self.record.map(|record| record.expires.next_multiple_of(self.plan.tick))
     }
@@ -86,6 +90,7 @@ impl TtlStore {
         self.epoch -= self.plan.clock_tokens.map_or(0, |tokens| tokens.setback);
     }
 
+    /// Grants the lock if it is free. Returns `None` if the tokens are exhausted.
     fn acquire(
         &mut self,
         now: Micros,

@@ -1,4 +1,4 @@
-//! A real `TimeLimit` around a real `Lease` (S44).
+//! Simulates a real `TimeLimit` around a real `Lease` (S44).
 //!
 //! One holder acquires again and again. Its renewals fail, its timers are late, and it pauses and
 //! starts the limit as a multi-lock does while it waits for later members.
@@ -36,6 +36,7 @@ pub fn run_time_limits(seeds: impl Iterator<Item = u64>) -> Result<Tally, String
 
 enum SimEvent {
     Lease(Input),
+    /// A request reaches the store.
     Executes(OpId, RequestKind),
     /// The holder waits for another lease.
     Pause,
@@ -52,6 +53,7 @@ struct World<'t> {
     lock: SingleLock,
     lease: Lease,
     limit: TimeLimit,
+    /// The length of the time limit.
     length: Micros,
     oracle: Oracle<'t>,
 }
@@ -101,13 +103,13 @@ impl<'t> World<'t> {
                 SimEvent::Pause | SimEvent::Start if !held => continue,
                 SimEvent::Pause => {
                     self.limit.pause(now);
-                    self.oracle.adjusts(self.now, false);
+                    self.oracle.on_adjust(self.now, false);
                     self.within(2 * self.length, SimEvent::Start);
                     Input::Tick
                 }
                 SimEvent::Start => {
                     self.limit.start(now);
-                    self.oracle.adjusts(self.now, true);
+                    self.oracle.on_adjust(self.now, true);
                     Input::Tick
                 }
             };
@@ -116,7 +118,7 @@ impl<'t> World<'t> {
         Ok(())
     }
 
-    /// The loop that the documentation of `TimeLimit` asks of a driver.
+    /// Passes an input to the lease and polls it, as the documentation of `TimeLimit` prescribes.
     fn drive(&mut self, input: Input) -> Result<(), Violation> {
         let now = self.instant();
         if input == Input::Release {
@@ -124,6 +126,7 @@ impl<'t> World<'t> {
             self.oracle.releases();
         }
         self.lease.handle(now, input);
+
         let next = loop {
             match self.lease.poll() {
                 Output::Request { op, .. } if self.random.chance(self.faults) => {
@@ -133,12 +136,12 @@ impl<'t> World<'t> {
                 Output::Request { op, kind, .. } => self.transmit(SimEvent::Executes(op, kind)),
                 Output::Event { event, .. } => {
                     let reported = self.limit.filter(now, event);
-                    self.oracle.passes(self.now, event, reported)?;
+                    self.oracle.check_filter(self.now, event, reported)?;
                     self.react(event);
                 }
                 Output::Wait(next) => {
                     let reported = self.limit.poll(now);
-                    self.oracle.polls(self.now, reported)?;
+                    self.oracle.check_poll(self.now, reported)?;
                     match reported {
                         Some(Event::Lost { .. }) => self.lease.handle(now, Input::Release),
                         Some(_) => {}

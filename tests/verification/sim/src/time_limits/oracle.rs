@@ -9,10 +9,11 @@ use crate::{
     violation::{Violation, require},
 };
 
+/// A reference model of `TimeLimit`.
 pub(super) struct Oracle<'t> {
     limit: Micros,
     grace: Micros,
-    /// From `Acquired` until the loss or the release.
+    /// The current hold, from `Acquired` until the loss or the release.
     hold: Option<Hold>,
     tally: &'t mut Tally,
 }
@@ -20,7 +21,7 @@ pub(super) struct Oracle<'t> {
 #[derive(Clone, Copy, Debug)]
 struct Hold {
     since: Micros,
-    /// `Micros::MAX` while the holder waits for another lease.
+    /// When the limit is reached, or `Micros::MAX` while the holder waits for another lease.
     end: Micros,
     /// The deadline of the last warning.
     warned: Option<Micros>,
@@ -32,22 +33,24 @@ impl<'t> Oracle<'t> {
     }
 
     /// Restarts the limit if `starts` is set, or else pauses it.
-    pub(super) fn adjusts(&mut self, now: Micros, starts: bool) {
+    pub(super) fn on_adjust(&mut self, now: Micros, starts: bool) {
         let Some(hold) = &mut self.hold else { return };
         if hold.warned.is_some() || now >= hold.end - self.grace {
-            return self.tally.count(seen::TOO_LATE);
+            self.tally.count(seen::TOO_LATE);
+            return;
         }
         hold.end = if starts { now + self.limit } else { Micros::MAX };
         self.tally.count_if(starts, seen::RESTARTED);
     }
 
+    /// Records that the holder has released the lease.
     pub(super) fn releases(&mut self) {
         let warned = self.hold.take().is_some_and(|hold| hold.warned.is_some());
         self.tally.count_if(warned, seen::RELEASED);
     }
 
     /// Checks `reported`, which `TimeLimit::filter` returned for `event`.
-    pub(super) fn passes(
+    pub(super) fn check_filter(
         &mut self,
         now: Micros,
         event: Event,
@@ -89,7 +92,11 @@ impl<'t> Oracle<'t> {
     }
 
     /// Checks `reported`, which `TimeLimit::poll` returned.
-    pub(super) fn polls(&mut self, now: Micros, reported: Option<Event>) -> Result<(), Violation> {
+    pub(super) fn check_poll(
+        &mut self,
+        now: Micros,
+        reported: Option<Event>,
+    ) -> Result<(), Violation> {
         let before = self.hold;
         let expected = match &mut self.hold {
             Some(hold) if now >= hold.end => {
@@ -123,11 +130,13 @@ impl<'t> Oracle<'t> {
     ) -> Result<(), Violation> {
         let hold = self.hold;
         let counting = hold.filter(|hold| hold.end != Micros::MAX);
+        // The limit is next due for its warning, and after that at its end.
         let next =
             counting.map(|it| if it.warned.is_some() { it.end } else { it.end - self.grace });
         require(due.map(Instant::as_micros) == next, "S44", || {
             format!("at {now}, the limit is due at {due:?} instead of {next:?}: {hold:?}")
         })?;
+
         let Some((own, capped)) = validity else { return Ok(()) };
         self.tally.count_if(own != capped, seen::CAPPED);
         let outlasts = counting.is_none() && hold.is_some_and(|it| now > it.since + self.limit);
@@ -137,6 +146,7 @@ impl<'t> Oracle<'t> {
     }
 }
 
+/// Returns `basis` with its deadline capped at `end`.
 fn shortened(basis: Basis, end: Micros) -> Basis {
     match basis {
         Basis::Term { until } if until.as_micros() > end => {

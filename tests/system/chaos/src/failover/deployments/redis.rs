@@ -1,4 +1,4 @@
-//! Redis behind Sentinels and as a cluster, and the control.
+//! Redis deployments: behind Sentinels, as a cluster, and the control that loses its data.
 
 use std::time::Duration;
 
@@ -27,6 +27,7 @@ const SHARDS: usize = 3;
 /// A primary, its replica, and three Sentinels with a quorum of two.
 pub(super) struct Sentinels {
     group: Group,
+    /// The two Sentinels besides the group's own.
     others: [Server; 2],
 }
 
@@ -52,8 +53,9 @@ impl Deployment for Sentinels {
         format!("redis+sentinel://app@{}/{NAME}?tokens=clock&{options}", hosts(self.sentinels()))
     }
 
-    /// A server restarts in its first role, so the restarts come while the first is the primary. A
-    /// Sentinel does nothing for 30 s after a freeze, so no failover follows that.
+    /// Returns the operations in an order that works. A server restarts in its original role, so
+    /// the restarts come while the first server is the primary. A Sentinel does nothing for 30 s
+    /// after a freeze, so no failover follows that.
     fn operations(&self) -> &'static [Operation] {
         use Operation::{Crash, FrozenFirst, FrozenPrimary, NewPassword, Restart, Switchover};
         &[Restart, Crash, Switchover, FrozenPrimary, FrozenFirst, NewPassword]
@@ -112,12 +114,15 @@ impl Cluster {
         let shard =
             |lock: Lock| usize::from(slot(lock.name().as_bytes())) * SHARDS / usize::from(SLOTS);
         ensure!(shard(Lock::Long) == shard(Lock::Short), "the locks are in different shards");
+
         let timeout = DOWN_AFTER.as_millis().to_string();
         let mut cluster = with_settings(|args| {
             let more = ["--cluster-node-timeout", &timeout, "--repl-diskless-sync-delay", "0"];
             let args = [args, &more].concat();
             let mut primaries = redis_cluster::start(SHARDS, &args)?;
+            // Put the locks' shard last, and give each primary a replica.
             primaries.swap(shard(Lock::Long), SHARDS - 1);
+
             let mut nodes = Vec::new();
             for primary in primaries {
                 nodes.extend([redis_cluster::start_replica_with(&primary, &args)?, primary]);

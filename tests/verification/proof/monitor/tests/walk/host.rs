@@ -10,6 +10,7 @@ use crate::random::Random;
 /// The quantum plus the margin of every configuration.
 const MARGIN: Duration = Duration::from_millis(6);
 
+/// The next thing that the host does to its machine.
 pub(crate) enum Action<R> {
     Acquire {
         entropy: [u8; 16],
@@ -67,7 +68,10 @@ impl<R: Copy> Host<R> {
             .retry_refusals(random.coin())
             .build()
             .expect("the settings leave time to renew");
-        let (now, interrupt_odds) = (random.between(1 << 39, 1 << 40), random.pick(&[3, 30]));
+
+        // Start far from zero, so that the clock can go back.
+        let now = random.between(1 << 39, 1 << 40);
+        let interrupt_odds = random.pick(&[3, 30]);
         Self {
             random,
             config,
@@ -93,6 +97,7 @@ impl<R: Copy> Host<R> {
         Instant::from_micros(self.now)
     }
 
+    /// Decides whether to poll again, or to interrupt the polling with the next input.
     pub(crate) fn polls_again(&mut self) -> bool {
         !self.one_in(self.interrupt_odds)
     }
@@ -102,6 +107,7 @@ impl<R: Copy> Host<R> {
         self.unanswered.push((op, request));
     }
 
+    /// Picks the next action, usually a reply to an unanswered request.
     pub(crate) fn action(&mut self) -> Action<R> {
         match (self.random.between(0, 39), self.request()) {
             (0, _) => Action::Release,
@@ -130,6 +136,7 @@ impl<R: Copy> Host<R> {
         Duration::from_micros(self.random.pick(&[self.ttl, self.ttl, other]))
     }
 
+    /// Returns an earlier time for a reply's `as_of`, in one case of five.
     pub(crate) fn as_of(&mut self) -> Option<Instant> {
         let age = self.random.between(0, self.ttl / 2);
         self.one_in(5).then_some(Instant::from_micros(self.now - age))

@@ -15,11 +15,12 @@ use tenure_monitor::{GUARDS, HOLDER_RULES, Monitor, Violation};
 
 use crate::host::{Action, Host};
 
+/// The number of inputs for each seed.
 const INPUTS: u32 = 1_000;
 
 #[test]
 fn a_lease_takes_only_steps_of_the_model() {
-    // Only one seed in hundreds has a short hand-over during the renewal of a longer entry.
+    // Only one seed in hundreds has a short hand-off during the renewal of a longer entry.
     run(walk_lease, 4_000, &["take_token"]);
 }
 
@@ -63,6 +64,7 @@ fn nonces_differ_in_both_halves(monitor: &Monitor) -> bool {
     monitor.nonces().all(|nonce| nonce.to_bytes().chunks(8).all(&mut is_new))
 }
 
+/// Gives a `Lease` the random inputs of one seed, and returns its monitor.
 fn walk_lease(seed: u64) -> Result<Monitor, Violation> {
     let mut host = Host::new(seed);
     let mut lease = Lease::new(host.config, 1);
@@ -79,6 +81,7 @@ fn walk_lease(seed: u64) -> Result<Monitor, Violation> {
                 Input::Reply { op, reply: store_reply(&mut host, request), as_of: host.as_of() }
             }
         };
+
         monitor.queried(now, lease.held(now))?;
         if seed.is_multiple_of(2) {
             lease.handle(now, input);
@@ -86,10 +89,12 @@ fn walk_lease(seed: u64) -> Result<Monitor, Violation> {
             lease.handle_reply_first(now, input);
         }
         monitor.handled(now, input, lease.held(now))?;
+
         // One detach changes how a machine treats late grants, so some walks have none.
         if seed.is_multiple_of(3) && host.one_in(30) {
             monitor.detached(now, lease.detach(now), lease.held(now))?;
         }
+
         while host.polls_again() {
             let output = lease.poll();
             monitor.polled(output, lease.held(now))?;
@@ -103,6 +108,7 @@ fn walk_lease(seed: u64) -> Result<Monitor, Violation> {
     Ok(monitor)
 }
 
+/// Gives a quorum of `N` nodes the random inputs of one seed, and returns its monitor.
 fn walk_quorum<const N: usize>(seed: u64) -> Result<Monitor, Violation> {
     let mut host = Host::new(seed);
     let mut quorum = Quorum::<N>::new(host.config, 1);
@@ -119,9 +125,11 @@ fn walk_quorum<const N: usize>(seed: u64) -> Result<Monitor, Violation> {
                 QuorumInput::Reply { op, reply: node_reply(&mut host, request) }
             }
         };
+
         monitor.queried(now, quorum.held(now))?;
         quorum.handle(now, input);
         monitor.handled(now, input, quorum.held(now))?;
+
         while host.polls_again() {
             let output = quorum.poll();
             monitor.polled(output, quorum.held(now))?;
@@ -135,8 +143,11 @@ fn walk_quorum<const N: usize>(seed: u64) -> Result<Monitor, Violation> {
     Ok(monitor)
 }
 
+/// Picks a random reply to `request`, which is occasionally of the wrong kind.
 fn store_reply(host: &mut Host<RequestKind>, request: RequestKind) -> Reply {
-    let (nonce, token, term) = (request.nonce(), host.token(), host.ttl());
+    let nonce = request.nonce();
+    let token = host.token();
+    let term = host.ttl();
     let granted = |promise| Reply::Granted { nonce, token, promise };
     let enqueued = Reply::Enqueued { nonce, term, retry_after: None };
     let not_yet = Reply::NotYet { retry_after: None };

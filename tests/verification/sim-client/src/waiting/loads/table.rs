@@ -57,6 +57,7 @@ fn parse_row(line: &'static str, seed: u64) -> Option<Row> {
     Some(Row { name, scenario, expectations })
 }
 
+/// Adds each process's callers. `field` is `random:PER_SECOND`, `burst:COUNT` or `loop:COUNT`.
 fn add_callers(scenario: &mut Scenario, field: &str, caller: Caller) -> Option<()> {
     let (pattern, count) = split_argument(field);
     let count: usize = count.parse().ok()?;
@@ -88,6 +89,7 @@ fn parse_store(field: &str) -> Option<StoreKind> {
     }
 }
 
+/// Parses groups such as `3x10`, which means three processes with a round trip of 10 ms.
 fn parse_round_trips(field: &str) -> Option<Vec<Micros>> {
     let mut round_trips = Vec::new();
     for group in field.split(',') {

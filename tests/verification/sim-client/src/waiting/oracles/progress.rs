@@ -1,4 +1,4 @@
-//! A free lock with a waiter is granted (L14).
+//! Checks that a free lock with a waiter is granted in time (L14).
 
 use std::ops::Range;
 
@@ -13,6 +13,7 @@ use crate::{
     },
 };
 
+/// Checks that no caller waits for a free lock longer than allowed, and that every wait ends.
 pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
     let (recovered, mut budget) = cost_of_fault(scenario, history);
     for idle in idle_spans(scenario, history) {
@@ -21,6 +22,7 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
             history.states_in(&(idle.start..idle.start)).last().is_some_and(|it| !it.is_empty())
                 || history.was_reserved(&idle);
 
+        // Find the call that waited longest during this span.
         let waiters = history.calls.iter().filter(|it| it.caller.settings != Settings::ShortTtl);
         let waits = waiters.map(|call| {
             let start = idle.start.max(call.caller.at).max(recovered);
@@ -66,7 +68,7 @@ fn cost_of_fault(scenario: &Scenario, history: &History) -> (Micros, Micros) {
     }
 }
 
-/// Returns a few round trips, plus the documented delays that apply to `call` during `idle`.
+/// Returns how long `call` may wait during `idle`: a few round trips, plus the documented delays.
 fn allowed(
     scenario: &Scenario,
     history: &History,
@@ -88,7 +90,7 @@ fn allowed(
         }
     };
 
-    // The pause grows with the time for which the lock has been in use.
+    // The pause for other processes grows with the time for which the lock has been in use.
     let first = history.calls.iter().filter_map(|it| Some(it.hold()?.start)).min().unwrap_or(0);
     let since_first = idle.start.saturating_sub(first) + round_trip;
     let in_use = if since_first >= POLL { since_first } else { 0 };

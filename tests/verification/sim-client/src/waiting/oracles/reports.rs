@@ -15,6 +15,7 @@ use crate::{
 
 const BUSY: Outcome = Outcome::Failed(ErrorKind::Busy);
 
+/// Checks the outcome of every call in the history.
 pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
     for call in &history.calls {
         report.count_if(call.outcome == BUSY, Seen::Busy);
@@ -47,7 +48,8 @@ fn check_busy(scenario: &Scenario, history: &History, call: &CallRecord, report:
         format_args!("the lock was free for {call:?}"),
     );
 
-    // In other cases, the only refusal may be another caller's.
+    // The callback is required only in this case. In others, the store may have refused only
+    // another caller's request.
     let must_be_told = call.caller.mode.is_exclusive()
         && !scenario.store.has_queue()
         && scenario.fault == Fault::None
@@ -59,8 +61,10 @@ fn check_busy(scenario: &Scenario, history: &History, call: &CallRecord, report:
     );
 }
 
-/// Returns when the lock must have been held for `call` to be busy. A waiter for a permit relies on
-/// the latest reply to those before it, until they have been woken and have asked again.
+/// Returns the interval in which the lock must have been held for `call` to fail as busy.
+///
+/// A waiter for a permit relies on the latest reply to the waiters ahead of it, until they have
+/// been woken and have asked again. So its interval starts before its call.
 fn evidence_span(scenario: &Scenario, call: &CallRecord) -> Range<Micros> {
     if call.caller.mode != Mode::Permit {
         return call.wait();
@@ -77,6 +81,7 @@ fn evidence_span(scenario: &Scenario, call: &CallRecord) -> Range<Micros> {
     call.caller.at.saturating_sub(oldest_reply)..call.ended
 }
 
+/// Checks that a timed-out call ended on time (C5), and failed as busy if the store was up (L16).
 fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mut Report) {
     if !matches!(scenario.fault, Fault::None | Fault::NodeDown(_))
         || scenario.workload == Workload::ShortTtl
@@ -92,6 +97,7 @@ fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mu
         format_args!("{call:?}"),
     );
 
+    // A timeout shorter than this many round trips may pass before the store has replied.
     let round_trips = match scenario.store {
         StoreKind::Blocking => 4,
         StoreKind::Polled | StoreKind::Notifying if call.caller.mode.is_exclusive() => 4,
@@ -109,8 +115,8 @@ fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mu
     );
 }
 
-/// A wait that ends in an outage reports it once a request must have failed, or if nothing else can
-/// have shown it a holder.
+/// Checks that a wait that times out during an outage reports the outage. It must do so once a
+/// request has certainly failed, or if it cannot have seen a holder.
 fn check_outage(
     scenario: &Scenario,
     history: &History,
@@ -123,6 +129,7 @@ fn check_outage(
     let ttl = scenario.longest_ttl();
     let is_exclusive = call.caller.mode.is_exclusive();
 
+    // A holder in the same process shows that the lock is busy, without any request.
     let mut local = history.calls.iter().filter(|it| it.caller.process == call.caller.process);
     let is_behind_holder = local.any(|it| {
         // It may have its grant, and be stuck in the request for its record or its turnstile.

@@ -1,5 +1,5 @@
-//! Order and requests per grant (L17), the pause for other processes (L13), and the turnstile
-//! (L10).
+//! Checks the order of grants and the requests per grant (L17), the pause for other processes
+//! (L13), and the use of the turnstile (L10).
 
 use crate::{
     report::{Report, Seen},
@@ -10,6 +10,7 @@ use crate::{
     },
 };
 
+/// Runs those checks that apply to the scenario.
 pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
     if scenario.workload != Workload::Overload {
         let last = history.states.last();
@@ -19,9 +20,11 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
             format_args!("the store keeps {last:?}"),
         );
     }
+
     if !scenario.store.has_queue() {
         check_order(scenario, history, report);
     }
+
     if scenario.fault != Fault::None {
         return;
     }
@@ -37,8 +40,8 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
     }
 }
 
-/// A waiter overtakes only one with other settings, and only if it inherits an attempt, or if the
-/// other's requests time out.
+/// Checks that the waiters of a process get the lock in order. A waiter may overtake only one with
+/// other settings, and only if it inherits an attempt or the other's requests time out.
 fn check_order(scenario: &Scenario, history: &History, report: &mut Report) {
     let queued = || {
         history
@@ -56,6 +59,7 @@ fn check_order(scenario: &Scenario, history: &History, report: &mut Report) {
     if matches!(scenario.fault, Fault::Break(_)) {
         return;
     }
+
     for call in queued().filter(|it| it.token().is_some()) {
         let earlier = || {
             queued().filter(|it| {
@@ -75,7 +79,7 @@ fn check_order(scenario: &Scenario, history: &History, report: &mut Report) {
     }
 }
 
-/// While a writer waits behind readers, some writer takes the turnstile.
+/// Checks that some writer takes the turnstile while a writer waits behind readers.
 fn check_turnstile(scenario: &Scenario, history: &History, report: &mut Report) {
     let readers: Vec<_> = history
         .calls
@@ -100,13 +104,15 @@ fn check_turnstile(scenario: &Scenario, history: &History, report: &mut Report) 
     }
 }
 
-/// Bounds the numbers of requests to acquire, to release and to wait, in this order.
+/// Checks the upper bounds on the numbers of acquire, release and wait requests.
 fn check_requests(scenario: &Scenario, history: &History, report: &mut Report) {
     let grants = history.grants();
     let count = grants.len() as u64;
     let sent =
         ["acquire", "release", "wait"].map(|kind| history.requests.get(kind).copied().unwrap_or(0));
     let held = grants.iter().map(|(_, hold)| hold.end - hold.start + scenario.round_trip);
+
+    // The bounds are in the same order as `sent`.
     let most = if scenario.store.has_queue() {
         // Each entry sets up a watch and backs off, but only a few in each process poll for longer.
         [count, count, 30 + 12 * count + 12 * scenario.processes as u64 * held.sum::<u64>() / POLL]
@@ -126,11 +132,12 @@ fn check_requests(scenario: &Scenario, history: &History, report: &mut Report) {
     } else {
         return;
     };
+
     let why = format_args!("{count} grants took {sent:?} requests, and may take {most:?}");
     report.require(sent.iter().zip(most).all(|(sent, most)| *sent <= most), "L17", why);
 }
 
-/// Once the lock has passed between local waiters for a poll pause, it is left free.
+/// Checks that a process leaves the lock free after its waiters have held it for a poll pause.
 fn check_pauses(scenario: &Scenario, history: &History, report: &mut Report) {
     let shortest = if scenario.store == StoreKind::Notifying { POLL / 10 } else { POLL / 4 };
     // When the current series of hand-offs without a pause began.
