@@ -18,12 +18,12 @@ use std::{error::Error, pin::Pin};
 /// #     }
 /// # }
 /// use azure_identity::ManagedIdentityCredential;
-/// use tenure_azure::{Identity, Telling};
+/// use tenure_azure::{Identity, TokenFuture};
 ///
 /// struct Managed(ManagedIdentityCredential);
 ///
 /// impl Identity for Managed {
-///     fn token<'a>(&'a self, scope: &'a str) -> Telling<'a> {
+///     fn token<'a>(&'a self, scope: &'a str) -> TokenFuture<'a> {
 ///         Box::pin(async move {
 ///             let token = self.0.get_token(&[scope], None).await?;
 ///             Ok(token.token.secret().to_owned())
@@ -33,9 +33,9 @@ use std::{error::Error, pin::Pin};
 /// ```
 pub trait Identity: Send + Sync + 'static {
     /// Returns a token for `scope`, such as `https://storage.azure.com/.default`.
-    fn token<'a>(&'a self, scope: &'a str) -> Telling<'a>;
+    fn token<'a>(&'a self, scope: &'a str) -> TokenFuture<'a>;
 }
 
 /// The future that [`Identity::token`] returns. Its error is printed, so it must contain no secret.
-pub type Telling<'a> =
+pub type TokenFuture<'a> =
     Pin<Box<dyn Future<Output = Result<String, Box<dyn Error + Send + Sync>>> + Send + 'a>>;

@@ -10,7 +10,11 @@ pub mod storage;
 
 pub use address::Address;
 pub use error::{identity_error, service_error};
-pub use identity::{Identity, Telling};
+pub use identity::{Identity, TokenFuture};
 pub use key::{Key, date, dated};
 pub use link::Link;
 pub use tenure_support::{Attempt, Attempts, http::Response as Answer};
+
+// Released names.
+#[doc(hidden)]
+pub use self::TokenFuture as Telling;

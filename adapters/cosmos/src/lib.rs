@@ -12,4 +12,8 @@ pub use init::init;
 /// The JSON crate whose types [`RecordStore::change`] uses.
 pub use serde_json;
 pub use store::RecordStore;
-pub use tenure_azure::{Identity, Telling};
+pub use tenure_azure::{Identity, TokenFuture};
+
+// Released names.
+#[doc(hidden)]
+pub use self::TokenFuture as Telling;

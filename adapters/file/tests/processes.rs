@@ -75,7 +75,7 @@ fn child_that_holds() {
     println!("\ntoken {}", token(acquire(&store, "nightly", 1), 1));
     std::io::stdout().flush().unwrap();
     std::io::stdin().read_to_end(&mut Vec::new()).unwrap();
-    assert_reply(renew(&store, "nightly", 1), Reply::Renewed { term: TERM });
+    assert_reply(renew(&store, "nightly", 1), Reply::Renewed { term: TTL });
     assert_reply(release(&store, "nightly", 1), Reply::Released);
 }
 

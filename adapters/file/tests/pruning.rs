@@ -54,7 +54,7 @@ fn free_locks_go_while_held_locks_and_fences_stay_and_tokens_rise() {
 
     assert_eq!(prune(&store), 3);
     assert_eq!(files(folder), ["held.lock", "held.token", "order-1.fence", "order-1.fence.guard"]);
-    assert_reply(renew(&store, "held", 2), Reply::Renewed { term: TERM });
+    assert_reply(renew(&store, "held", 2), Reply::Renewed { term: TTL });
     assert!(matches!(install(Token::new(2).unwrap()), Err(FenceError::Stale(_))));
     assert_eq!(use_once(folder, "order-1"), 4);
     assert_eq!(prune(&store), 1);
@@ -140,7 +140,7 @@ fn child_that_contends() {
         let previous: u64 = fs::read_to_string(&last).unwrap().parse().unwrap();
         assert!(granted > previous, "{granted} after {previous}");
         fs::write(&last, granted.to_string()).unwrap();
-        assert_reply(renew(&store, "nightly", 1), Reply::Renewed { term: TERM });
+        assert_reply(renew(&store, "nightly", 1), Reply::Renewed { term: TTL });
         fs::remove_file(&inside).unwrap();
         release(&store, "nightly", 1).unwrap();
         prune(&store);

@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 fn hold(store: &FileStore, lock: &str, number: u8) -> Receiver<Input> {
     let (sender, receiver) = channel();
     let notices = Notices::new(move |notice| sender.send(notice).unwrap_or_default());
-    let request = RequestKind::Acquire { nonce: nonce(number), term: TERM, block: false };
+    let request = RequestKind::Acquire { nonce: nonce(number), term: TTL, block: false };
     let call = Call { lock: &name(lock), request, time_left: None, notices: &notices };
     token(block_on(store.execute(call)).map(|answer| answer.reply), number);
     receiver
@@ -90,7 +90,7 @@ fn restarted_monitor_notifies_only_the_affected_holder() {
     let nightly = hold(&fixture.store, "nightly", 3);
     remove_open(&fixture.path("nightly.lock"));
     nightly.recv_timeout(TIMEOUT).unwrap();
-    assert_reply(renew(&fixture.store, "weekly", 2), Reply::Renewed { term: TERM });
+    assert_reply(renew(&fixture.store, "weekly", 2), Reply::Renewed { term: TTL });
     assert!(weekly.try_recv().is_err());
 }
 

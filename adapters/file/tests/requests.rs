@@ -53,7 +53,7 @@ fn a_release_touches_no_other_holder() {
     assert_reply(release(&store, "nightly", 2), Reply::Gone);
     assert_reply(release(&store, "weekly", 1), Reply::Gone);
     assert_reply(renew(&store, "nightly", 2), Reply::Gone);
-    assert_reply(renew(&store, "nightly", 1), Reply::Renewed { term: TERM });
+    assert_reply(renew(&store, "nightly", 1), Reply::Renewed { term: TTL });
     assert_busy(acquire(&store, "nightly", 3));
 }
 
@@ -75,7 +75,7 @@ fn a_lock_file_that_was_replaced_or_removed_is_gone() {
         assert!(token(acquire(store, "nightly", 2), 2) > first, "the new file is not locked");
         assert_reply(renew(store, "nightly", 1), Reply::Gone);
         assert_reply(release(store, "nightly", 1), Reply::Gone);
-        assert_reply(renew(store, "nightly", 2), Reply::Renewed { term: TERM });
+        assert_reply(renew(store, "nightly", 2), Reply::Renewed { term: TTL });
     }
 }
 
@@ -127,7 +127,7 @@ fn dropping_the_last_clone_releases_its_locks() {
     let clone = store.clone();
     token(acquire(&store, "nightly", 1), 1);
     drop(store);
-    assert_reply(renew(&clone, "nightly", 1), Reply::Renewed { term: TERM });
+    assert_reply(renew(&clone, "nightly", 1), Reply::Renewed { term: TTL });
     drop(clone);
     token(acquire(&FileStore::open(folder.path()).unwrap(), "nightly", 2), 2);
 }
@@ -140,7 +140,7 @@ fn a_dropped_acquire_is_undone_by_its_nonce() {
     let lock = name("nightly");
     let notices = Notices::new(|_| {});
     for number in 0..20 {
-        let request = RequestKind::Acquire { nonce: nonce(number), term: TERM, block: false };
+        let request = RequestKind::Acquire { nonce: nonce(number), term: TTL, block: false };
         let call = Call { lock: &lock, request, time_left: None, notices: &notices };
         {
             let mut acquiring = pin!(store.execute(call));
@@ -157,7 +157,7 @@ fn a_dropped_acquire_is_found_by_its_nonce() {
     let Fixture { store, folder: _folder } = Fixture::new();
     let lock = name("nightly");
     let notices = Notices::new(|_| {});
-    let request = RequestKind::Acquire { nonce: nonce(1), term: TERM, block: false };
+    let request = RequestKind::Acquire { nonce: nonce(1), term: TTL, block: false };
     let call = Call { lock: &lock, request, time_left: None, notices: &notices };
     {
         let mut acquiring = pin!(store.execute(call));
@@ -179,7 +179,7 @@ fn dropped_release_still_completes() {
         let _ = releasing.as_mut().poll(&mut Context::from_waker(Waker::noop()));
     }
     while matches!(acquire(&store, "nightly", 2), Ok(Reply::Busy { .. })) {}
-    assert_reply(renew(&store, "nightly", 2), Reply::Renewed { term: TERM });
+    assert_reply(renew(&store, "nightly", 2), Reply::Renewed { term: TTL });
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn nothing_happens_before_the_first_poll() {
     let Fixture { store, folder: _folder } = Fixture::new();
     let lock = name("nightly");
     let notices = Notices::new(|_| {});
-    let request = RequestKind::Acquire { nonce: nonce(1), term: TERM, block: false };
+    let request = RequestKind::Acquire { nonce: nonce(1), term: TTL, block: false };
     drop(store.execute(Call { lock: &lock, request, time_left: None, notices: &notices }));
     assert_reply(release(&store, "nightly", 1), Reply::Gone);
 }
@@ -197,8 +197,8 @@ fn unsupported_requests_are_refused_permanently() {
     let Fixture { store, folder: _folder } = Fixture::new();
     let nonce = nonce(1);
     for request in [
-        RequestKind::Enqueue { nonce, term: TERM },
-        RequestKind::Claim { nonce, term: TERM },
+        RequestKind::Enqueue { nonce, term: TTL },
+        RequestKind::Claim { nonce, term: TTL },
         RequestKind::Watch { nonce },
         RequestKind::Unwatch { nonce },
     ] {

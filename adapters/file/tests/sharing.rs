@@ -19,7 +19,7 @@ use tenure_store::{
 };
 
 fn read(store: &FileStore, lock: &str, number: u8) -> Result<Reply, StoreError> {
-    let request = RequestKind::Acquire { nonce: nonce(number), term: TERM, block: false };
+    let request = RequestKind::Acquire { nonce: nonce(number), term: TTL, block: false };
     let lock = name(lock);
     let notices = Notices::new(|_| {});
     let call = Call { lock: &lock, request, time_left: None, notices: &notices };

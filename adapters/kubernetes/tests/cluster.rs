@@ -116,21 +116,21 @@ async fn a_lock_is_a_lease_as_client_go_reads_it() {
     let store = cluster.store().await;
     let term = Duration::from_millis(20_001);
     let request = RequestKind::Acquire { nonce: nonce(1), term, block: false };
-    ask(&store, &lock, request).await.unwrap();
+    execute(&store, &lock, request).await.unwrap();
     let spec = cluster.lease("layout")["spec"].take();
     assert_eq!((&spec["leaseDurationSeconds"], &spec["leaseTransitions"]), (&json!(21), &json!(0)));
     assert!(spec["holderIdentity"].as_str().unwrap().ends_with(&nonce(1).to_string()));
     // The first 19 characters are the time in whole seconds, which is all that client-go compares.
     let mut second = spec["renewTime"].as_str().unwrap()[..19].to_owned();
     for _ in 0..4 {
-        ask(&store, &lock, renew(1)).await.unwrap();
+        execute(&store, &lock, renew(1)).await.unwrap();
         let next = cluster.lease("layout")["spec"]["renewTime"].as_str().unwrap()[..19].to_owned();
         assert!(next > second, "{next} after {second}");
         second = next;
     }
-    ask(&store, &lock, release(1)).await.unwrap();
+    execute(&store, &lock, release(1)).await.unwrap();
     assert_eq!(cluster.lease("layout")["spec"]["holderIdentity"], "");
-    assert_eq!(ask(&cluster.store().await, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(execute(&cluster.store().await, &lock, acquire(2)).await.unwrap(), granted(2, 2));
     assert_eq!(cluster.lease("layout")["spec"]["leaseTransitions"], 1);
 }
 
@@ -143,7 +143,7 @@ async fn another_programs_lease_is_respected_shown_and_kept() {
         renewTime: '2001-01-01T00:00:00.000000Z'}";
     k8s::request(cluster.port(), "POST", LEASES, lease).unwrap();
     let store = cluster.store().await;
-    let busy = ask(&store, &lock, acquire(1)).await.unwrap();
+    let busy = execute(&store, &lock, acquire(1)).await.unwrap();
     assert!(matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(42))), "{busy:?}");
     let admin = store.admin().unwrap();
     // The Leases of other tests can fill the first page.
@@ -151,7 +151,7 @@ async fn another_programs_lease_is_respected_shown_and_kept() {
     assert_eq!(listed[0].grants[0].holder.as_deref(), Some("pod-7"));
     assert_eq!(store.leaders().unwrap().look(&lock).await.unwrap().unwrap().value, b"pod-7");
     assert_ne!(admin.break_lock(&lock, token(42)).await.unwrap(), BreakOutcome::NotHeld);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 43));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 43));
     let metadata = cluster.lease("foreign")["metadata"].take();
     assert_eq!(
         (&metadata["labels"]["team"], &metadata["annotations"]["note"]),
@@ -164,9 +164,9 @@ async fn a_renewal_does_not_recreate_a_deleted_lease() {
     let cluster = Cluster::new();
     let lock = name("deleted");
     let store = cluster.store().await;
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     k8s::request(cluster.port(), "DELETE", &format!("{LEASES}/deleted"), "").unwrap();
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
 }
 
 #[tokio::test]
@@ -174,7 +174,7 @@ async fn an_exhausted_token_counter_is_refused_and_does_not_wrap() {
     let cluster = Cluster::new();
     let lease = "metadata: {name: full}\nspec: {leaseTransitions: 2147483647}";
     k8s::request(cluster.port(), "POST", LEASES, lease).unwrap();
-    let error = ask(&cluster.store().await, &name("full"), acquire(1)).await.unwrap_err();
+    let error = execute(&cluster.store().await, &name("full"), acquire(1)).await.unwrap_err();
     assert!(error.to_string().contains("2^31 tokens"), "{error}");
 }
 
@@ -182,17 +182,17 @@ async fn an_exhausted_token_counter_is_refused_and_does_not_wrap() {
 async fn a_leases_age_comes_from_the_servers_timestamp() {
     let cluster = Cluster::new();
     let lock = name("aged");
-    ask(&cluster.store().await, &lock, acquire(1)).await.unwrap();
+    execute(&cluster.store().await, &lock, acquire(1)).await.unwrap();
     let stamp = |lease: Value| lease["metadata"]["managedFields"][0]["time"].to_string();
     let first = stamp(cluster.lease("aged"));
     sleep(Duration::from_millis(1_100)).await;
-    ask(&cluster.store().await, &lock, renew(1)).await.unwrap();
+    execute(&cluster.store().await, &lock, renew(1)).await.unwrap();
     assert!(stamp(cluster.lease("aged")) > first);
 
     let (proxy, store) = cluster.proxied().await;
     let head = "200 OK\r\ndate: Fri, 01 Jan 2100 00:00:00 GMT";
     proxy.respond("GET", 1, head, &cluster.lease("aged").to_string());
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
 }
 
 #[tokio::test]
@@ -210,7 +210,7 @@ async fn the_timestamp_is_trusted_only_on_a_server_known_to_update_it() {
     ];
     for (number, (status, version, is_trusted)) in versions.into_iter().enumerate() {
         let lease = format!("versioned-{number}");
-        ask(&cluster.store().await, &name(&lease), acquire(1)).await.unwrap();
+        execute(&cluster.store().await, &name(&lease), acquire(1)).await.unwrap();
         let (proxy, server) = cluster.proxy().await;
         proxy.respond("GET /version", usize::MAX, status, version);
         let url = cluster.url(&server, &format!("token: {LOCKER}"));
@@ -218,7 +218,7 @@ async fn the_timestamp_is_trusted_only_on_a_server_known_to_update_it() {
 
         let head = "200 OK\r\ndate: Fri, 01 Jan 2100 00:00:00 GMT";
         proxy.respond("GET", 1, head, &cluster.lease(&lease).to_string());
-        let reply = ask(&store, &name(&lease), acquire(2)).await.unwrap();
+        let reply = execute(&store, &name(&lease), acquire(2)).await.unwrap();
         assert_eq!(reply == granted(2, 2), is_trusted, "{version}: {reply:?}");
         assert_eq!(store.guarantees().findings.is_empty(), is_trusted, "{version}");
         let status = store.admin().unwrap().status(&name(&lease)).await.unwrap();
@@ -246,7 +246,7 @@ async fn permissions_and_the_namespace_are_checked_when_connecting() {
     let reader = KubernetesStore::connect(&cluster.url_as(GUEST)).await.unwrap();
     assert!(reader.guarantees().findings[0].text.contains("may not write"));
     assert_eq!(reader.inspect(&name("rights")).await.unwrap(), Inspection::Free);
-    let denied = ask(&reader, &name("rights"), acquire(1)).await.unwrap_err();
+    let denied = execute(&reader, &name("rights"), acquire(1)).await.unwrap_err();
     assert_eq!(denied.kind(), ErrorKind::Permission);
 }
 
@@ -284,17 +284,17 @@ async fn expired_credentials_are_loaded_again() {
     let (proxy, server) = cluster.proxy().await;
     let url = cluster.url(&server, &format!("token: {LOCKER}"));
     let store = KubernetesStore::connect(&url).await.unwrap();
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     proxy.intercept(|request| {
         let expired = "HTTP/1.1 401 Unauthorized\r\nconnection: close\r\n\r\n";
         String::from_utf8_lossy(request).contains(LOCKER).then(|| expired.into())
     });
-    let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+    let error = execute(&store, &lock, renew(1)).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Authentication);
     assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
     cluster.url(&server, &format!("token: {ADMIN}"));
-    soon(async { while ask(&store, &lock, renew(1)).await.is_err() {} }).await;
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    in_time(async { while execute(&store, &lock, renew(1)).await.is_err() {} }).await;
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]
@@ -303,19 +303,19 @@ async fn throttling_and_conflicts_cost_no_lease() {
     let lock = name("throttled");
     let (proxy, store) = cluster.proxied().await;
     proxy.respond("POST", 2, "409 Conflict", "{}");
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     proxy.respond("PUT", 1, "429 Too Many Requests\r\nretry-after: 600", "");
-    let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+    let error = execute(&store, &lock, renew(1)).await.unwrap_err();
     let retry_after = Some(Duration::from_secs(600));
     assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after });
     assert_eq!(error.kind(), ErrorKind::Overloaded);
 
     proxy.respond("PUT", 1, "503 Service Unavailable\r\nretry-after: 600", "");
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap_err().failure(), Failure::Unknown);
-    let failure = ask(&store, &lock, renew(1)).await.unwrap_err().failure();
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap_err().failure(), Failure::Unknown);
+    let failure = execute(&store, &lock, renew(1)).await.unwrap_err().failure();
     assert!(matches!(failure, Failure::Refused { permanent: false, retry_after: Some(_) }));
     proxy.respond("PUT", 2, "409 Conflict", "{}");
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
 }
 
 #[tokio::test]
@@ -351,7 +351,7 @@ async fn a_denial_just_before_the_server_is_ready_is_not_reported() {
     let cluster = Cluster::new();
     let (proxy, store) = cluster.proxied().await;
     proxy.respond("GET", 1, "403 Forbidden", "{}");
-    assert_eq!(ask(&store, &name("ready"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &name("ready"), acquire(1)).await.unwrap(), granted(1, 1));
 }
 
 #[tokio::test]
@@ -361,7 +361,7 @@ async fn a_denial_names_the_lease_and_its_lock() {
     let lease = r#"the Lease 902ede952d98fb7b54e6f53ee616df87eb129958d28f4df5dcaf2c79f3dc1912.lock-hash.tenure (the lock "job~slot~0")"#;
     for method in ["GET /apis", "POST"] {
         proxy.respond(method, usize::MAX, "403 Forbidden", "{}");
-        let text = ask(&store, &name("job~slot~0"), acquire(1)).await.unwrap_err().to_string();
+        let text = execute(&store, &name("job~slot~0"), acquire(1)).await.unwrap_err().to_string();
         assert!(text.contains(lease), "{text}");
     }
 }
@@ -390,21 +390,21 @@ async fn a_slow_plugin_delays_no_request() {
     let wait = "touch $0.busy; for _ in $(seq 600); do [ -e $0.busy ] && sleep 0.1; done";
     let next = print_credential(json!({ "token": "unknown" }), in_seconds(3_600));
     fs::write(&script, format!("{wait}; {next}")).unwrap();
-    soon(async {
-        ask(&store, &lock, acquire(1)).await.unwrap();
+    in_time(async {
+        execute(&store, &lock, acquire(1)).await.unwrap();
         while !busy.exists() {
-            ask(&store, &lock, renew(1)).await.unwrap();
+            execute(&store, &lock, renew(1)).await.unwrap();
             sleep(PAUSE).await;
         }
-        ask(&store, &lock, renew(1)).await.unwrap();
+        execute(&store, &lock, renew(1)).await.unwrap();
     })
     .await;
 
     // No request is waiting for the new token, which the server does not know.
     fs::remove_file(busy).unwrap();
-    let error = soon(async {
+    let error = in_time(async {
         loop {
-            match ask(&store, &lock, renew(1)).await {
+            match execute(&store, &lock, renew(1)).await {
                 Ok(_) => sleep(PAUSE).await,
                 Err(error) => break error,
             }
@@ -427,14 +427,14 @@ async fn outlives_its_certificate(
     issue(expiry);
     let store = KubernetesStore::connect(url).await.unwrap();
     issue(in_seconds(3_600));
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     // The renewals keep a connection with the old certificate open.
     while in_seconds(0) < expiry + Duration::from_secs(1) {
-        let _ = ask(&store, &lock, renew(1)).await;
+        let _ = execute(&store, &lock, renew(1)).await;
         sleep(PAUSE).await;
     }
-    soon(async { while ask(&store, &lock, renew(1)).await.is_err() {} }).await;
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    in_time(async { while execute(&store, &lock, renew(1)).await.is_err() {} }).await;
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]
@@ -466,7 +466,7 @@ async fn a_denial_reads_the_token_file_of_the_same_context_again() {
     let (proxy, server) = cluster.proxy().await;
     fs::write(cluster.file("token"), LOCKER).unwrap();
     let store = KubernetesStore::connect(&cluster.url(&server, "tokenFile: token")).await.unwrap();
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     proxy.intercept(|request| {
         let request = String::from_utf8_lossy(request);
         let denied = "HTTP/1.1 403 Forbidden\r\nconnection: close\r\n\r\n";
@@ -476,8 +476,8 @@ async fn a_denial_reads_the_token_file_of_the_same_context_again() {
     let switched = config.replace("current-context: test", "current-context: other");
     fs::write(cluster.file("next"), ADMIN).unwrap();
     fs::write(cluster.file("config"), switched.replace("File: token", "File: next")).unwrap();
-    soon(async { while ask(&store, &lock, renew(1)).await.is_err() {} }).await;
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    in_time(async { while execute(&store, &lock, renew(1)).await.is_err() {} }).await;
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]
@@ -485,7 +485,7 @@ async fn a_listing_has_pages_and_hashed_names() {
     let cluster = Cluster::new();
     let store = cluster.store().await;
     for number in 0..105 {
-        ask(&store, &name(&format!("Job/{number}")), acquire(1)).await.unwrap();
+        execute(&store, &name(&format!("Job/{number}")), acquire(1)).await.unwrap();
     }
     let mut count = 0;
     let mut cursor = None;

@@ -246,7 +246,7 @@ async fn attempt(opts: OptsBuilder) -> Result<Result<Conn, Error>, Error> {
 mod tests {
     use std::net::Ipv4Addr;
 
-    use tenure_asking::soon;
+    use tenure_asking::in_time;
     use tokio::net::TcpListener;
 
     use super::*;
@@ -260,7 +260,7 @@ mod tests {
         let opts = OptsBuilder::default().tcp_port(port).into();
         tokio::select! {
             _ = connect_to_any(&opts, vec![first.into(), next.into()]) => panic!("neither answers"),
-            reached = soon(second.accept()) => drop(reached.unwrap()),
+            reached = in_time(second.accept()) => drop(reached.unwrap()),
         }
     }
 }

@@ -119,7 +119,7 @@ async fn holder(port: u16, profile: &str) -> (Proxy, S3Store) {
     let proxy = Proxy::start(port).await.unwrap();
     let url = format!("s3://test?profile={profile}&endpoint=http://127.0.0.1:{}", proxy.port());
     let store = S3Store::connect(&url).await.unwrap();
-    ask(&store, &name(profile), acquire(1)).await.unwrap();
+    execute(&store, &name(profile), acquire(1)).await.unwrap();
     (proxy, store)
 }
 
@@ -148,9 +148,9 @@ async fn a_failing_source_is_not_replaced(home: &Path, port: u16, container: &Pr
     fs::write(&script, "echo >> $0.runs; exit 1").unwrap();
     reject_the_key(&proxy, 400, "ExpiredToken");
     // After a second run, the first one has had all its effects.
-    soon(async {
+    in_time(async {
         while fs::read(home.join("failing.runs")).unwrap_or_default().len() < 2 {
-            let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+            let error = execute(&store, &lock, renew(1)).await.unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Authentication);
             assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
             sleep(PAUSE).await;
@@ -159,7 +159,7 @@ async fn a_failing_source_is_not_replaced(home: &Path, port: u16, container: &Pr
     .await;
     assert_eq!(container.connections(), connections_before);
     proxy.intercept(|_| None);
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
 }
 
 async fn a_slow_refresh_delays_no_request(home: &Path, port: u16) {
@@ -170,20 +170,20 @@ async fn a_slow_refresh_delays_no_request(home: &Path, port: u16) {
     let wait = "touch $0.busy; for _ in $(seq 600); do [ -e $0.busy ] && sleep 0.1; done";
     fs::write(&script, format!("{wait}; {}", print_key("next", 3_600))).unwrap();
     let busy = home.join("slow.busy");
-    soon(async {
+    in_time(async {
         while !busy.exists() {
-            ask(&store, &lock, renew(1)).await.unwrap();
+            execute(&store, &lock, renew(1)).await.unwrap();
             sleep(PAUSE).await;
         }
-        ask(&store, &lock, renew(1)).await.unwrap();
+        execute(&store, &lock, renew(1)).await.unwrap();
     })
     .await;
 
     // No request is waiting for the new key, which the server does not know.
     fs::remove_file(busy).unwrap();
-    let error = soon(async {
+    let error = in_time(async {
         loop {
-            match ask(&store, &lock, renew(1)).await {
+            match execute(&store, &lock, renew(1)).await {
                 Ok(_) => sleep(PAUSE).await,
                 Err(error) => break error,
             }
@@ -202,12 +202,12 @@ async fn a_denial_loads_the_credentials_file_again(home: &Path, port: u16) {
     let lock = name("file");
     let saw_another = reject_the_key(&proxy, 403, "AccessDenied");
     // A waiter must not wait for a permission that the same key will never have.
-    let failure = ask(&store, &lock, renew(1)).await.unwrap_err().failure();
+    let failure = execute(&store, &lock, renew(1)).await.unwrap_err().failure();
     assert_eq!(failure, Failure::Refused { permanent: true, retry_after: None });
     write("next");
-    soon(async {
+    in_time(async {
         while !saw_another.load(Ordering::Relaxed) {
-            ask(&store, &lock, renew(1)).await.unwrap_err();
+            execute(&store, &lock, renew(1)).await.unwrap_err();
             sleep(PAUSE).await;
         }
     })

@@ -68,18 +68,18 @@ async fn renewals_keep_a_waiter_out(bucket: &Bucket) {
     let lock = name("nightly");
     let term = Duration::from_millis(200);
     let nonce = nonce(1);
-    ask(&holder, &lock, RequestKind::Acquire { nonce, term, block: false }).await.unwrap();
+    execute(&holder, &lock, RequestKind::Acquire { nonce, term, block: false }).await.unwrap();
     for _ in 0..3 {
-        let reply = ask(&waiter, &lock, acquire(2)).await.unwrap();
+        let reply = execute(&waiter, &lock, acquire(2)).await.unwrap();
         assert!(matches!(reply, Reply::Busy { .. }), "{reply:?}");
         tokio::time::sleep(2 * term).await;
-        let renewed = ask(&holder, &lock, RequestKind::Renew { nonce, term }).await.unwrap();
+        let renewed = execute(&holder, &lock, RequestKind::Renew { nonce, term }).await.unwrap();
         assert_eq!(renewed, Reply::Renewed { term });
     }
-    ask(&waiter, &lock, acquire(2)).await.unwrap();
+    execute(&waiter, &lock, acquire(2)).await.unwrap();
     tokio::time::sleep(2 * term).await;
-    assert_eq!(ask(&waiter, &lock, acquire(2)).await.unwrap(), granted(2, 2));
-    assert_eq!(ask(&holder, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&waiter, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(execute(&holder, &lock, renew(1)).await.unwrap(), Reply::Gone);
 }
 
 async fn an_object_is_fenced(bucket: &Bucket) {
@@ -106,11 +106,11 @@ async fn an_object_is_fenced(bucket: &Bucket) {
 async fn held_locks_are_listed_in_pages(bucket: &Bucket) {
     let store = bucket.store().await;
     for number in 0..105 {
-        ask(&store, &name(&format!("job-{number}")), acquire(1)).await.unwrap();
+        execute(&store, &name(&format!("job-{number}")), acquire(1)).await.unwrap();
     }
-    ask(&store, &name("job-0"), release(1)).await.unwrap();
-    ask(&store, &name("job/hashed"), acquire(1)).await.unwrap();
-    ask(&store, &name("other"), acquire(1)).await.unwrap();
+    execute(&store, &name("job-0"), release(1)).await.unwrap();
+    execute(&store, &name("job/hashed"), acquire(1)).await.unwrap();
+    execute(&store, &name("other"), acquire(1)).await.unwrap();
     let admin = store.admin().unwrap();
     let first = admin.list(b"job", None).await.unwrap();
     let second = admin.list(b"job", Some(&first.next.unwrap())).await.unwrap();
@@ -201,9 +201,9 @@ async fn the_etag_is_sent_in_the_form_that_the_server_accepts() {
     let (proxy, url) = bucket.proxy().await;
     reject(&proxy, "\nif-match: \"");
     let store = S3Store::connect(&url).await.unwrap();
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 
     // One conflict does not change the form.
     proxy.intercept({
@@ -218,7 +218,7 @@ async fn the_etag_is_sent_in_the_form_that_the_server_accepts() {
         }
     });
     let store = S3Store::connect(&url).await.unwrap();
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
 }
 
 #[tokio::test]
@@ -245,26 +245,26 @@ async fn throttling_is_temporary_and_its_delay_is_kept() {
     let (proxy, url) = bucket.proxy().await;
     proxy.respond("PUT", 2, "429 Too Many Requests\r\nretry-after: 0", "");
     let store = S3Store::connect(&url).await.unwrap();
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     let throttled =
         Failure::Refused { permanent: false, retry_after: Some(Duration::from_secs(600)) };
 
     proxy.respond("PUT", 1, "429 Too Many Requests\r\nretry-after: 600", "");
-    let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+    let error = execute(&store, &lock, renew(1)).await.unwrap_err();
     assert_eq!((error.failure(), error.kind()), (throttled, ErrorKind::Overloaded));
 
     let slow_down = "503 Slow Down\r\nretry-after: 600";
     proxy.respond("GET", 1, slow_down, &error_body("SlowDown"));
-    let error = ask(&store, &name("other"), acquire(1)).await.unwrap_err();
+    let error = execute(&store, &name("other"), acquire(1)).await.unwrap_err();
     assert_eq!((error.failure(), error.code()), (throttled, Some("SlowDown")));
     assert!(error.to_string().ends_with("(HTTP 503 SlowDown: It's injected.)"), "{error}");
 
     // The write may have been executed, so the delay comes with the next request.
     proxy.respond("PUT", 1, slow_down, &error_body("SlowDown"));
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap_err().failure(), Failure::Unknown);
-    let failure = ask(&store, &lock, renew(1)).await.unwrap_err().failure();
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap_err().failure(), Failure::Unknown);
+    let failure = execute(&store, &lock, renew(1)).await.unwrap_err().failure();
     assert!(matches!(failure, Failure::Refused { permanent: false, retry_after: Some(_) }));
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
 }
 
 #[tokio::test]
@@ -273,11 +273,11 @@ async fn conflicts_are_retried_a_limited_number_of_times() {
     let lock = name("nightly");
     let (proxy, store) = bucket.proxied().await;
     proxy.respond("PUT", 2, "409 Conflict", &error_body("ConditionalRequestConflict"));
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     proxy.respond("PUT", 1, "404 Not Found", &error_body("NoSuchKey"));
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     proxy.respond("PUT", usize::MAX, "412 Precondition Failed", "");
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap_err().kind(), ErrorKind::Overloaded);
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap_err().kind(), ErrorKind::Overloaded);
 }
 
 #[tokio::test]
@@ -312,7 +312,7 @@ async fn a_single_attempt_reclaims_a_lock_whose_object_is_old() {
                 .into(),
             )
         });
-        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap() == granted(1, 8), is_free);
+        assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap() == granted(1, 8), is_free);
     }
 }
 
@@ -321,7 +321,7 @@ async fn an_object_of_another_program_is_not_replaced() {
     let bucket = Bucket::new().await;
     let (proxy, store) = bucket.proxied().await;
     proxy.respond("GET", 1, "200 OK\r\netag: 1", r#"{"ID":"terraform"}"#);
-    let error = ask(&store, &name("state"), acquire(1)).await.unwrap_err();
+    let error = execute(&store, &name("state"), acquire(1)).await.unwrap_err();
     assert!(error.to_string().contains("state.lock is not a valid Tenure record"), "{error}");
 }
 
@@ -335,13 +335,13 @@ async fn a_rotated_password_file_is_read_again() {
     let url = format!("{url}&password_file={}", file.display());
     init(&url).await.unwrap();
     let store = S3Store::connect(&url).await.unwrap();
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
 
     s3::rotate_secret(&mut minio, "an0ther-s3cr3t").unwrap();
-    let rejected = soon(async {
+    let rejected = in_time(async {
         loop {
             // The first request may meet a connection to the old process.
-            let error = ask(&store, &lock, renew(1)).await.unwrap_err();
+            let error = execute(&store, &lock, renew(1)).await.unwrap_err();
             if error.kind() == ErrorKind::Authentication {
                 break error.failure();
             }
@@ -349,8 +349,8 @@ async fn a_rotated_password_file_is_read_again() {
     });
     assert_eq!(rejected.await, Failure::Refused { permanent: false, retry_after: None });
     std::fs::write(&file, "an0ther-s3cr3t").unwrap();
-    soon(async { while ask(&store, &lock, renew(1)).await.is_err() {} }).await;
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    in_time(async { while execute(&store, &lock, renew(1)).await.is_err() {} }).await;
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]
@@ -359,7 +359,7 @@ async fn a_denial_names_the_object_and_its_lock() {
     let narrow = s3::documented_policy(&bucket.name).unwrap().replace("app/*", "app/tenure*");
     let url = s3::url_with_policy(bucket.server.port(), &bucket.name, &narrow).unwrap();
     let store = S3Store::connect(&url).await.unwrap();
-    let slot = ask(&store, &name("job~slot~0"), acquire(1)).await.unwrap_err();
+    let slot = execute(&store, &name("job~slot~0"), acquire(1)).await.unwrap_err();
     let done = store.fences().unwrap().install(b"job~done", token(1)).await.unwrap_err();
     let state = store.change("state", token(1), |_| {}).await.unwrap_err();
     assert_eq!([slot.kind(), done.kind(), state.kind()], [ErrorKind::Permission; 3]);
@@ -388,7 +388,7 @@ async fn throttled_fence_writes_are_retried_within_a_bound() {
     proxy.respond("PUT", 2, too_many, "");
     store.fences().unwrap().install(b"orders", token(1)).await.unwrap();
     proxy.respond("PUT", usize::MAX, too_many, "");
-    assert_eq!(soon(append()).await.unwrap_err().kind(), ErrorKind::Overloaded);
+    assert_eq!(in_time(append()).await.unwrap_err().kind(), ErrorKind::Overloaded);
 
     // A conflict after a 503 may be with that very write, so the change is not made again.
     let count = AtomicUsize::new(0);

@@ -20,8 +20,8 @@ async fn store() -> (TempDir, PathBuf, SqliteStore) {
 async fn a_lock_is_a_row_whose_counter_rises_with_every_write() {
     let (_folder, path, store) = store().await;
     let lock = name("nightly");
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    ask(&store, &lock, renew(1)).await.unwrap();
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    execute(&store, &lock, renew(1)).await.unwrap();
     let query = "SELECT writes, token, nonce, term FROM tenure_records WHERE id = 'nightly'";
     let row: (i64, i64, String, i64) =
         Connection::open(path).unwrap().query_row(query, [], |row| row.try_into()).unwrap();
@@ -34,16 +34,18 @@ async fn a_single_attempt_reclaims_a_dead_holders_lock_after_its_ttl() {
     let (_folder, path, store) = store().await;
     let lock = name("nightly");
     let term = Duration::from_millis(100);
-    ask(&store, &lock, RequestKind::Acquire { nonce: nonce(1), term, block: false }).await.unwrap();
+    execute(&store, &lock, RequestKind::Acquire { nonce: nonce(1), term, block: false })
+        .await
+        .unwrap();
     tokio::time::sleep(2 * term).await;
     let newcomer = SqliteStore::open(&path).await.unwrap();
-    assert_eq!(ask(&newcomer, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(execute(&newcomer, &lock, acquire(2)).await.unwrap(), granted(2, 2));
 
     // As if the time of day had been set forward by a day.
     let set_clock =
         "UPDATE tenure_records SET written_at = written_at - 86400000, term = 3600000000";
     Connection::open(&path).unwrap().execute(set_clock, []).unwrap();
-    let reply = ask(&SqliteStore::open(&path).await.unwrap(), &lock, acquire(3)).await.unwrap();
+    let reply = execute(&SqliteStore::open(&path).await.unwrap(), &lock, acquire(3)).await.unwrap();
     assert!(matches!(reply, Reply::Busy { .. }), "{reply:?}");
 }
 
@@ -75,11 +77,11 @@ async fn a_long_transaction_is_a_temporary_refusal_in_either_journal_mode() {
         let lock = name("nightly");
         let other = Connection::open(&path).unwrap();
         other.execute_batch(&format!("PRAGMA journal_mode = {mode}; BEGIN IMMEDIATE")).unwrap();
-        let error = ask(&store, &lock, acquire(1)).await.unwrap_err();
+        let error = execute(&store, &lock, acquire(1)).await.unwrap_err();
         assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
         assert_eq!(error.kind(), ErrorKind::Overloaded);
         other.execute_batch("COMMIT").unwrap();
-        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+        assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
         let kept: String = other.query_row("PRAGMA journal_mode", [], |row| row.get(0)).unwrap();
         assert_eq!(kept, mode);
     }
@@ -89,12 +91,12 @@ async fn a_long_transaction_is_a_temporary_refusal_in_either_journal_mode() {
 async fn a_holder_notices_that_the_file_was_replaced() {
     let (_folder, path, store) = store().await;
     let lock = name("nightly");
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     fs::remove_file(&path).unwrap();
-    ask(&store, &lock, renew(1)).await.unwrap_err();
+    execute(&store, &lock, renew(1)).await.unwrap_err();
     let successor = SqliteStore::open(&path).await.unwrap();
-    assert_eq!(ask(&successor, &lock, acquire(2)).await.unwrap(), granted(2, 1));
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&successor, &lock, acquire(2)).await.unwrap(), granted(2, 1));
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
 }
 
 #[tokio::test]
@@ -104,7 +106,7 @@ async fn a_listing_has_pages_and_only_held_locks() {
         INSERT INTO tenure_records (id, writes, token, nonce, term) \
         SELECT 'job-' || i, 1, 1, iif(i % 4, hex(zeroblob(16)), NULL), 60000000 FROM n";
     Connection::open(path).unwrap().execute(fill, []).unwrap();
-    ask(&store, &name("job/hashed"), acquire(1)).await.unwrap();
+    execute(&store, &name("job/hashed"), acquire(1)).await.unwrap();
     store.fences().unwrap().install(b"job-1", token(1)).await.unwrap();
     let mut names = Vec::new();
     let mut cursor = None;

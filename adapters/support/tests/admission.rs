@@ -26,11 +26,11 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout},
 };
 
-const TERM: Duration = Duration::from_secs(6);
+const TTL: Duration = Duration::from_secs(6);
 const TIME_LEFT: Duration = Duration::from_secs(1);
 const NONCE: Nonce = Nonce::from_bytes([1; 16]);
-const ACQUIRE: RequestKind = RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
-const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
+const ACQUIRE: RequestKind = RequestKind::Acquire { nonce: NONCE, term: TTL, block: false };
+const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TTL };
 const RELEASE: RequestKind = RequestKind::Release { nonce: NONCE };
 
 /// A server that takes 5 ms for a commit and 1 ms for a row. It can keep nearly 2,000 leases
@@ -82,9 +82,9 @@ impl Connection {
         }
         sleep(Duration::from_millis(5 + rows as u64)).await;
         if kind == ACQUIRE {
-            Reply::Granted { nonce: NONCE, token: Token::MIN, promise: Promise::Term(TERM) }
+            Reply::Granted { nonce: NONCE, token: Token::MIN, promise: Promise::Term(TTL) }
         } else if kind == RENEW {
-            Reply::Renewed { term: TERM }
+            Reply::Renewed { term: TTL }
         } else {
             Reply::Released
         }
@@ -143,7 +143,7 @@ fn assert_overloaded(error: &StoreError) -> Duration {
 #[tokio::test(start_paused = true)]
 async fn at_twice_the_capacity_every_renewal_is_in_time_and_releases_make_room() {
     let (_, scheduler) = start().await;
-    let end = Instant::now() + TERM * 5;
+    let end = Instant::now() + TTL * 5;
     let holders = (0..4000).map(|lock| {
         let scheduler = Arc::clone(&scheduler);
         spawn(async move {
@@ -155,8 +155,8 @@ async fn at_twice_the_capacity_every_renewal_is_in_time_and_releases_make_room()
                     return None;
                 }
             }
-            while sent < end + TERM / 2 {
-                sleep_until(sent + TERM / 3).await;
+            while sent < end + TTL / 2 {
+                sleep_until(sent + TTL / 3).await;
                 sent = Instant::now();
                 timeout(TIME_LEFT, send(&scheduler, lock, RENEW)).await.unwrap().unwrap();
             }
@@ -178,7 +178,7 @@ async fn leases_that_expire_stop_counting() {
         join_all((0..600).map(|lock| send(&scheduler, round * 600 + lock, ACQUIRE))).await;
     }
     assert_overloaded(&send(&scheduler, 4000, ACQUIRE).await.unwrap_err());
-    sleep(TERM).await;
+    sleep(TTL).await;
     send(&scheduler, 4000, ACQUIRE).await.unwrap();
 }
 
@@ -214,7 +214,7 @@ async fn a_queued_acquire_is_not_sent_after_it_is_dropped_or_released() {
         send(&scheduler, 3, RELEASE),
     );
     assert_eq!(overtaken.unwrap_err().failure(), Failure::NotSent);
-    sleep(TERM).await;
+    sleep(TTL).await;
     assert_eq!(*locked(&server.log), [(RENEW, 1), (RENEW, 1), (RELEASE, 1)]);
 }
 

@@ -31,9 +31,9 @@ async fn hidden_metadata_is_refused_and_the_counter_survives() {
     let store = container.store().await;
     for number in 1..=3 {
         assert_eq!(without_metadata(&container, acquire(9)).await, Err(DialectError::NoToken));
-        let reply = ask(&store, &lock, acquire(number)).await.unwrap();
+        let reply = execute(&store, &lock, acquire(number)).await.unwrap();
         assert_eq!(reply, granted(number, number.into()));
-        ask(&store, &lock, release(number)).await.unwrap();
+        execute(&store, &lock, release(number)).await.unwrap();
     }
 }
 
@@ -42,5 +42,5 @@ async fn empty_blob_without_metadata_starts_at_token_one() {
     let container = Container::new().await;
     container.send("PUT", "nightly", "x-ms-blob-type: BlockBlob", "").await;
     let store = container.store().await;
-    assert_eq!(ask(&store, &name("nightly"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &name("nightly"), acquire(1)).await.unwrap(), granted(1, 1));
 }

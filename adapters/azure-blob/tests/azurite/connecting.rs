@@ -1,7 +1,7 @@
 use std::{sync::Arc, time::Duration};
 
 use tenure_azure::Key;
-use tenure_azure_blob::{AzureBlobStore, Identity, Telling, init};
+use tenure_azure_blob::{AzureBlobStore, Identity, TokenFuture, init};
 use tenure_core::Failure;
 use tenure_servers::azurite::{ACCOUNT, KEY};
 use tenure_store::{ConnectError, ErrorKind, Failover, Fencing, Store as _};
@@ -79,9 +79,9 @@ async fn a_signature_that_may_read_write_and_create_is_enough() {
     let url = signed_url(&container, "rwc");
     let store = AzureBlobStore::connect(&url).await.unwrap();
     let lock = name("nightly");
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     for request in [renew(1), release(1)] {
-        ask(&store, &lock, request).await.unwrap();
+        execute(&store, &lock, request).await.unwrap();
     }
     assert!(!format!("{store:?}").contains("sig"), "{store:?}");
 }
@@ -90,7 +90,7 @@ async fn a_signature_that_may_read_write_and_create_is_enough() {
 async fn signature_that_may_only_read_gives_a_permission_error() {
     let container = Container::new().await;
     let store = AzureBlobStore::connect(&signed_url(&container, "r")).await.unwrap();
-    let error = ask(&store, &name("nightly"), acquire(1)).await.unwrap_err();
+    let error = execute(&store, &name("nightly"), acquire(1)).await.unwrap_err();
     let expected = (ErrorKind::Permission, Some("AuthorizationPermissionMismatch"));
     assert_eq!((error.kind(), error.code()), expected, "{error}");
     assert!(error.to_string().contains("read, write and create"), "{error}");
@@ -151,7 +151,7 @@ async fn equivalent_addresses_have_one_scope() {
 struct FakeIdentity;
 
 impl Identity for FakeIdentity {
-    fn token<'a>(&'a self, scope: &'a str) -> Telling<'a> {
+    fn token<'a>(&'a self, scope: &'a str) -> TokenFuture<'a> {
         Box::pin(async move { Ok(format!("token-for-{scope}")) })
     }
 }
@@ -175,11 +175,11 @@ async fn an_identity_sends_its_token_and_temporary_errors_are_classified() {
         head.contains("authorization: Bearer token-for-https://storage.azure.com/.default"),
         "{head}"
     );
-    let error = ask(&store, &name("nightly"), renew(1)).await.unwrap_err();
+    let error = execute(&store, &name("nightly"), renew(1)).await.unwrap_err();
     let retry_after = Some(Duration::from_secs(7));
     assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after });
     assert_eq!((error.kind(), error.code()), (ErrorKind::Overloaded, Some("429")));
-    let error = ask(&store, &name("nightly"), renew(1)).await.unwrap_err();
+    let error = execute(&store, &name("nightly"), renew(1)).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
     assert!(error.to_string().contains("clock skew"), "{error}");
 }
@@ -194,7 +194,7 @@ async fn unanswered_leader_reads_leave_a_connection_for_leases() {
     let leaders = store.leaders().unwrap();
     let lock = name("nightly");
     let look = || leaders.look(&lock);
-    let _ = tokio::join!(look(), look(), look(), look(), ask(&store, &lock, renew(1)));
+    let _ = tokio::join!(look(), look(), look(), look(), execute(&store, &lock, renew(1)));
     let mut renewals = 0;
     while let Some(head) = heads.recv().await {
         if head.contains("comp=lease") {

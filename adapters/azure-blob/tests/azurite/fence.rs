@@ -34,7 +34,7 @@ async fn a_page_blob_with_a_locks_name_is_refused_with_an_explanation() {
     let blank = "x-ms-blob-type: PageBlob\nx-ms-blob-content-length: 512";
     let counted = format!("{blank}\nx-ms-meta-tenure1: {:032}:1", 0);
     assert_eq!(container.send("PUT", "orders", &counted, "").await.status, 201);
-    assert_eq!(ask(&store, &name("orders"), acquire(1)).await.unwrap(), granted(1, 2));
+    assert_eq!(execute(&store, &name("orders"), acquire(1)).await.unwrap(), granted(1, 2));
     for refused in [
         store.install_pages("orders", token(2)).await,
         store.write_pages("orders", token(2), 0, vec![0; 512]).await,
@@ -62,7 +62,7 @@ async fn the_locks_blob_is_writable_only_with_the_current_lease_id() {
     let lock = name("nightly");
     let store = container.store().await;
     assert_eq!(store.lease_id(&lock, token(1)).await.unwrap(), None);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let first = store.lease_id(&lock, token(1)).await.unwrap().unwrap();
     let write = async |id: &str, body: &'static str| {
         let metadata = container.send("HEAD", "nightly", "", "").await.headers;
@@ -71,9 +71,9 @@ async fn the_locks_blob_is_writable_only_with_the_current_lease_id() {
         container.send("PUT", "nightly", &headers, body).await.status
     };
     assert_eq!(write(&first, "one").await, 201);
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), tenure_core::Reply::Released);
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), tenure_core::Reply::Released);
     assert_eq!(write(&first, "late").await, 412);
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
     assert_eq!(store.lease_id(&lock, token(1)).await.unwrap(), None);
     assert_eq!(write(&first, "late").await, 412);
     let second = store.lease_id(&lock, token(2)).await.unwrap().unwrap();

@@ -37,10 +37,10 @@ async fn a_failed_acquire_cannot_free_its_retry() {
     let lock = name("nightly");
     let store = container.store().await;
     let (_, sent) = denied_acquire(&container).await;
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     for operation in sent {
         send(&container, operation).await;
-        let rival = ask(&store, &lock, acquire(2)).await.unwrap();
+        let rival = execute(&store, &lock, acquire(2)).await.unwrap();
         assert!(matches!(rival, Reply::Busy { .. }), "{rival:?} after {operation:?}");
     }
 }

@@ -77,11 +77,11 @@ async fn throttling_and_clock_skew_are_temporary_refusals() {
     let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
     let store = RecordStore::connect(&url).await.unwrap();
     assert_eq!(store.guarantees().failover, Failover::Keeps);
-    let error = ask(&store, &name("nightly"), renew(1)).await.unwrap_err();
+    let error = execute(&store, &name("nightly"), renew(1)).await.unwrap_err();
     let retry_after = Some(Duration::from_millis(70));
     assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after });
     assert_eq!((error.kind(), error.code()), (ErrorKind::Overloaded, Some("429")));
-    let error = ask(&store, &name("nightly"), renew(1)).await.unwrap_err();
+    let error = execute(&store, &name("nightly"), renew(1)).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Refused { permanent: false, retry_after: None });
     assert!(error.to_string().contains("clock skew"), "{error}");
 }
@@ -94,7 +94,8 @@ async fn unanswered_leader_reads_leave_a_connection_for_leases() {
     let lock = name("nightly");
     let leaders = store.leaders().unwrap();
     let look = || leaders.look(&lock);
-    let (.., renewed) = tokio::join!(look(), look(), look(), look(), ask(&store, &lock, renew(1)));
+    let (.., renewed) =
+        tokio::join!(look(), look(), look(), look(), execute(&store, &lock, renew(1)));
     assert_ne!(renewed.unwrap_err().failure(), Failure::NotSent);
 }
 

@@ -13,12 +13,12 @@ async fn a_fence_is_independent_of_the_lock_with_its_name() {
     for collection in TestCollection::in_each().await {
         let store = collection.store().await;
         let lock = name("orders");
-        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+        assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
         let fences = store.fences().unwrap();
         fences.install(b"orders", token(34)).await.unwrap();
         assert_stale(fences.admit(b"orders", token(33)).await, 33, 34);
-        assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), tenure_core::Reply::Released);
-        assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+        assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), tenure_core::Reply::Released);
+        assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
     }
 }
 

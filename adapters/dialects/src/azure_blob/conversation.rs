@@ -304,9 +304,9 @@ mod tests {
     use super::*;
 
     const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
-    const TERM: Duration = Duration::from_millis(20_500);
-    const ACQUIRE: RequestKind = RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
-    const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
+    const TTL: Duration = Duration::from_millis(20_500);
+    const ACQUIRE: RequestKind = RequestKind::Acquire { nonce: NONCE, term: TTL, block: false };
+    const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TTL };
     const RELEASE: RequestKind = RequestKind::Release { nonce: NONCE };
 
     /// Runs `request` against `answers`. Returns the first line of each HTTP request, and the

@@ -218,12 +218,12 @@ mod tests {
     use super::*;
 
     const NONCE: Nonce = Nonce::from_bytes([7; 16]);
-    const TERM: Duration = Duration::from_secs(30);
+    const TTL: Duration = Duration::from_secs(30);
 
     fn replies(results: &[u8]) -> (Result<(), DialectError>, Vec<Reply>) {
-        let acquires = [acquire(b"a", NONCE, TERM, 0).unwrap(); 2];
+        let acquires = [acquire(b"a", NONCE, TTL, 0).unwrap(); 2];
         let mut replies = Vec::new();
-        let (mut conversation, _) = acquire_many(&acquires, b"a", TERM, |one| replies.push(one));
+        let (mut conversation, _) = acquire_many(&acquires, b"a", TTL, |one| replies.push(one));
         let Step::Done(result) = conversation.next(Answer::Row(&[Cell::Text(results)])) else {
             panic!("more to send")
         };
@@ -237,7 +237,7 @@ mod tests {
     #[test]
     fn each_acquire_has_its_own_reply() {
         let token = Token::new(34).unwrap();
-        let granted = Reply::Granted { nonce: NONCE, token, promise: Promise::Term(TERM) };
+        let granted = Reply::Granted { nonce: NONCE, token, promise: Promise::Term(TTL) };
         let busy = |retry_after, holder| Reply::Busy { retry_after, holder };
         for (second, expected) in [
             (result(0, 34, 1_500), busy(Some(Duration::from_micros(1_500)), Some(token))),

@@ -100,11 +100,11 @@ mod tests {
     use super::*;
     use crate::sql::{ErrorCode, Value};
 
-    const TERM: Duration = Duration::from_nanos(30_000_000_999);
+    const TTL: Duration = Duration::from_nanos(30_000_000_999);
 
     fn results(answer: Answer<'_>) -> Result<Vec<Option<Reply>>, DialectError> {
         let renewals =
-            [&b"a"[..], b"b"].map(|lock| renewal(lock, Nonce::from_bytes([7; 16]), TERM).unwrap());
+            [&b"a"[..], b"b"].map(|lock| renewal(lock, Nonce::from_bytes([7; 16]), TTL).unwrap());
         let mut results = Vec::new();
         let (mut conversation, _) = renew_many(&renewals, |reply| results.push(reply));
         let Step::Done(result) = conversation.next(answer) else { panic!("more to send") };
@@ -113,7 +113,7 @@ mod tests {
 
     #[test]
     fn batch_is_sent_as_one_parameter() {
-        let renewal = renewal(b"a", Nonce::from_bytes([7; 16]), TERM).unwrap();
+        let renewal = renewal(b"a", Nonce::from_bytes([7; 16]), TTL).unwrap();
         let renewals = [renewal, renewal];
         let (_, Step::Send(statement)) = renew_many(&renewals, |_| {}) else { panic!("not sent") };
         let one = [Key::of(b"a").as_bytes(), &[7; 16], &30_000_000_i64.to_be_bytes()].concat();
@@ -140,7 +140,7 @@ mod tests {
     #[test]
     fn invalid_renewal_is_rejected() {
         let refused = |lock, term| renewal(lock, Nonce::from_bytes([7; 16]), term).unwrap_err();
-        assert_eq!(refused(&[b'x'; 4097], TERM), DialectError::NameTooLong);
+        assert_eq!(refused(&[b'x'; 4097], TTL), DialectError::NameTooLong);
         assert_eq!(refused(b"a", Duration::ZERO), DialectError::TermOutOfRange);
     }
 }

@@ -310,9 +310,9 @@ mod tests {
     use super::*;
 
     const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
-    const TERM: Duration = Duration::from_micros(30_000_999);
-    const ACQUIRE: RequestKind = RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
-    const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
+    const TTL: Duration = Duration::from_micros(30_000_999);
+    const ACQUIRE: RequestKind = RequestKind::Acquire { nonce: NONCE, term: TTL, block: false };
+    const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TTL };
     const RELEASE: RequestKind = RequestKind::Release { nonce: NONCE };
 
     fn sent<R>(step: Step<'_, R>) -> Vec<String> {
@@ -424,7 +424,7 @@ mod tests {
         assert_eq!(refused(b"nightly", zero), Err(DialectError::TermTooShort));
         assert_eq!(refused(b"__tenure:1:token", RELEASE), Err(DialectError::ReservedName));
         assert_eq!(refused(b"__tenure:", ACQUIRE), Err(DialectError::ReservedName));
-        let claim = RequestKind::Claim { nonce: NONCE, term: TERM };
+        let claim = RequestKind::Claim { nonce: NONCE, term: TTL };
         assert_eq!(refused(b"nightly", claim), Err(DialectError::Unsupported));
     }
 

@@ -244,8 +244,8 @@ mod tests {
 
     const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
     const HEX: &str = "abababababababababababababababab";
-    const TERM: Duration = Duration::from_secs(30);
-    const ACQUIRE: RequestKind = RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
+    const TTL: Duration = Duration::from_secs(30);
+    const ACQUIRE: RequestKind = RequestKind::Acquire { nonce: NONCE, term: TTL, block: false };
     const RELEASE: RequestKind = RequestKind::Release { nonce: NONCE };
     const LOCK: &str = "shop:__tenure:1:lock:{a`ng}:orders";
 

@@ -139,11 +139,11 @@ mod tests {
     use crate::redis::{Answer, CHANNEL, slot};
 
     const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
-    const TERM: Duration = Duration::from_secs(30);
+    const TTL: Duration = Duration::from_secs(30);
     const CLIENT: Client = Client::from_bytes([1, 2, 3, 4, 5, 6, 7, 8]);
-    const ENQUEUE: RequestKind = RequestKind::Enqueue { nonce: NONCE, term: TERM };
-    const CLAIM: RequestKind = RequestKind::Claim { nonce: NONCE, term: TERM };
-    const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
+    const ENQUEUE: RequestKind = RequestKind::Enqueue { nonce: NONCE, term: TTL };
+    const CLAIM: RequestKind = RequestKind::Claim { nonce: NONCE, term: TTL };
+    const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TTL };
     const RELEASE: RequestKind = RequestKind::Release { nonce: NONCE };
 
     fn begin(request: RequestKind) -> (Conversation<'static, RequestKind>, Step<'static, Reply>) {
@@ -175,16 +175,12 @@ mod tests {
         let granted = |promise| Reply::Granted { nonce: NONCE, token: Token::MIN, promise };
         let retry_after = Some(millis(500));
         for (request, text, reply) in [
-            (ENQUEUE, "granted 1", Some(granted(Promise::Term(TERM)))),
-            (
-                ENQUEUE,
-                "queued 500",
-                Some(Reply::Enqueued { nonce: NONCE, term: TERM, retry_after }),
-            ),
+            (ENQUEUE, "granted 1", Some(granted(Promise::Term(TTL)))),
+            (ENQUEUE, "queued 500", Some(Reply::Enqueued { nonce: NONCE, term: TTL, retry_after })),
             (CLAIM, "granted 1", Some(granted(Promise::Place))),
             (CLAIM, "wait 500", Some(Reply::NotYet { retry_after })),
             (CLAIM, "gone", Some(Reply::Gone)),
-            (RENEW, "renewed", Some(Reply::Renewed { term: TERM })),
+            (RENEW, "renewed", Some(Reply::Renewed { term: TTL })),
             (RELEASE, "released", Some(Reply::Released)),
             (ENQUEUE, "wait 500", None),
             (ENQUEUE, "queued -1", None),

@@ -193,7 +193,7 @@ mod tests {
     use super::*;
     use crate::redis::resp;
 
-    const TERM: Duration = Duration::from_micros(30_000_999);
+    const TTL: Duration = Duration::from_micros(30_000_999);
     const NONCES: [Nonce; 3] = [
         Nonce::from_bytes([0xaa; 16]),
         Nonce::from_bytes([0xbb; 16]),
@@ -203,7 +203,7 @@ mod tests {
     fn three() -> [Renewal<'static>; 3] {
         let [a, b, c] = NONCES;
         [(&b"a"[..], a), (b"b", b), (b"c", c)]
-            .map(|(lock, nonce)| Renewal::new(lock, nonce, TERM).unwrap())
+            .map(|(lock, nonce)| Renewal::new(lock, nonce, TTL).unwrap())
     }
 
     fn args(command: Command<'_>) -> Vec<String> {
@@ -282,7 +282,7 @@ mod tests {
     #[test]
     fn invalid_renewal_is_rejected() {
         let refused = |lock, term| Renewal::new(lock, NONCES[0], term).unwrap_err();
-        assert_eq!(refused(b"__tenure:1:token", TERM), DialectError::ReservedName);
+        assert_eq!(refused(b"__tenure:1:token", TTL), DialectError::ReservedName);
         assert_eq!(refused(b"a", Duration::from_micros(999)), DialectError::TermTooShort);
     }
 

@@ -7,10 +7,10 @@ use tenure_core::{LeaseConfig, Nonce, Reply, RequestKind};
 use super::{Cell, DialectError, NAME_MAX, Step};
 
 pub(crate) const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
-const TERM: Duration = Duration::from_nanos(30_000_000_999);
+const TTL: Duration = Duration::from_nanos(30_000_000_999);
 pub(crate) const ACQUIRE_REQUEST: RequestKind =
-    RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
-pub(crate) const RENEW_REQUEST: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
+    RequestKind::Acquire { nonce: NONCE, term: TTL, block: false };
+pub(crate) const RENEW_REQUEST: RequestKind = RequestKind::Renew { nonce: NONCE, term: TTL };
 pub(crate) const RELEASE_REQUEST: RequestKind = RequestKind::Release { nonce: NONCE };
 
 /// Checks that `start` sends nothing for a TTL, request or name that the table cannot take.
@@ -24,8 +24,8 @@ pub(crate) fn invalid_requests_are_refused(start: impl Fn(&[u8], RequestKind) ->
         let acquire = RequestKind::Acquire { nonce: NONCE, term, block: false };
         assert_eq!(refused(b"a", acquire), Some(DialectError::TermOutOfRange), "{term:?}");
     }
-    let block = RequestKind::Acquire { nonce: NONCE, term: TERM, block: true };
-    for request in [block, RequestKind::Claim { nonce: NONCE, term: TERM }] {
+    let block = RequestKind::Acquire { nonce: NONCE, term: TTL, block: true };
+    for request in [block, RequestKind::Claim { nonce: NONCE, term: TTL }] {
         assert_eq!(refused(b"a", request), Some(DialectError::Unsupported));
     }
     assert_eq!(refused(&[b'x'; NAME_MAX + 1], RELEASE_REQUEST), Some(DialectError::NameTooLong));

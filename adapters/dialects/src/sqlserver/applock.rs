@@ -294,10 +294,10 @@ mod tests {
     use crate::sql::ErrorCode;
 
     const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
-    const TERM: Duration = Duration::from_secs(30);
+    const TTL: Duration = Duration::from_secs(30);
     const ACQUIRE_REQUEST: RequestKind =
-        RequestKind::Acquire { nonce: NONCE, term: TERM, block: false };
-    const RENEW_REQUEST: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
+        RequestKind::Acquire { nonce: NONCE, term: TTL, block: false };
+    const RENEW_REQUEST: RequestKind = RequestKind::Renew { nonce: NONCE, term: TTL };
     const RELEASE_REQUEST: RequestKind = RequestKind::Release { nonce: NONCE };
 
     fn answered(request: RequestKind, answer: Answer<'_>) -> Result<Reply, DialectError> {
@@ -334,7 +334,7 @@ mod tests {
 
     #[test]
     fn renew_and_release_succeed_or_report_gone() {
-        assert_eq!(row([1], RENEW_REQUEST), Ok(Reply::Renewed { term: TERM }));
+        assert_eq!(row([1], RENEW_REQUEST), Ok(Reply::Renewed { term: TTL }));
         assert_eq!(row([0], RENEW_REQUEST), Ok(Reply::Gone));
         for request in [RELEASE_REQUEST, RequestKind::Disconnect { nonce: NONCE }] {
             assert_eq!(row([0], request), Ok(Reply::Released));

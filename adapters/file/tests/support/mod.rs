@@ -14,7 +14,7 @@ use tenure_core::{Nonce, Promise, Reply, RequestKind};
 use tenure_file::FileStore;
 use tenure_store::{Call, Inspection, LockName, Notices, Store as _, StoreError};
 
-pub(crate) const TERM: Duration = Duration::from_secs(30);
+pub(crate) const TTL: Duration = Duration::from_secs(30);
 
 pub(crate) struct Fixture {
     pub(crate) store: FileStore,
@@ -70,12 +70,12 @@ pub(crate) fn execute(
 }
 
 pub(crate) fn acquire(store: &FileStore, lock: &str, number: u8) -> Result<Reply, StoreError> {
-    let request = RequestKind::Acquire { nonce: nonce(number), term: TERM, block: false };
+    let request = RequestKind::Acquire { nonce: nonce(number), term: TTL, block: false };
     execute(store, lock, request)
 }
 
 pub(crate) fn renew(store: &FileStore, lock: &str, number: u8) -> Result<Reply, StoreError> {
-    execute(store, lock, RequestKind::Renew { nonce: nonce(number), term: TERM })
+    execute(store, lock, RequestKind::Renew { nonce: nonce(number), term: TTL })
 }
 
 pub(crate) fn release(store: &FileStore, lock: &str, number: u8) -> Result<Reply, StoreError> {

@@ -35,9 +35,9 @@ fn get_lock_url(server: &Server, login: &str, database: &str) -> String {
 
 /// Acquires and releases `lock`, and returns the token.
 async fn cycle(store: &impl Store, lock: &str) -> Result<u64, StoreError> {
-    let reply = ask(store, &name(lock), acquire(1)).await?;
+    let reply = execute(store, &name(lock), acquire(1)).await?;
     let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
-    ask(store, &name(lock), release(1)).await.unwrap();
+    execute(store, &name(lock), release(1)).await.unwrap();
     Ok(token.get())
 }
 
@@ -58,8 +58,10 @@ async fn the_self_check_works_while_another_connection_sends_binary_data() {
     let (waited, ()) = tokio::join!(waiting, async {
         let waits =
             |row: &Row| row.get(0) == Some(id) && row.get(6) == Some(Some("User lock".to_owned()));
-        soon(async { while !admin.query("SHOW PROCESSLIST").await.unwrap().iter().any(waits) {} })
-            .await;
+        in_time(async {
+            while !admin.query("SHOW PROCESSLIST").await.unwrap().iter().any(waits) {}
+        })
+        .await;
         let store = MySqlStore::connect(&url).await.unwrap();
         assert_eq!(store.guarantees().failover, Failover::Impossible);
         assert_eq!(store.guarantees().findings, []);
@@ -137,7 +139,7 @@ async fn users_with_least_privileges_notice_each_others_counter_when_they_conten
         stores.push(MySqlGetLockStore::connect(&url).await.unwrap());
         let leases = MySqlStore::connect(&url).await.unwrap();
         let lock = name("lease");
-        ask(&leases, &lock, acquire(1)).await.unwrap();
+        execute(&leases, &lock, acquire(1)).await.unwrap();
         let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };
         leases.leaders().unwrap().proclaim(&lock, leader, b"here").await.unwrap();
         leases.fences().unwrap().install(b"orders", token(1)).await.unwrap();
@@ -145,9 +147,9 @@ async fn users_with_least_privileges_notice_each_others_counter_when_they_conten
     let [first, second] = &stores[..] else { unreachable!() };
     let lock = name("a");
     let granted = Reply::Granted { nonce: nonce(1), token: token(1), promise: Promise::Session };
-    assert_eq!(ask(first, &lock, acquire(1)).await.unwrap(), granted);
-    assert_refused(&ask(second, &lock, acquire(2)).await.unwrap_err(), "another database");
-    ask(first, &lock, release(1)).await.unwrap();
+    assert_eq!(execute(first, &lock, acquire(1)).await.unwrap(), granted);
+    assert_refused(&execute(second, &lock, acquire(2)).await.unwrap_err(), "another database");
+    execute(first, &lock, release(1)).await.unwrap();
 
     // A counter that is visible but not readable does not stop other locks.
     admin.query_drop("GRANT INSERT ON one.tenure_v1_counter TO two").await.unwrap();

@@ -130,7 +130,7 @@ async fn replicas_lower_the_guarantee_and_are_refused_themselves() {
     for text in refusal(&server_url(&replica)).await {
         assert!(text.contains("connect to the primary"), "{text}");
     }
-    soon(async {
+    in_time(async {
         while MySqlStore::connect(&url).await.unwrap().guarantees().failover != Failover::MayLose {}
     })
     .await;
@@ -159,13 +159,13 @@ async fn a_galera_cluster_allows_leases_and_refuses_get_lock() {
     ])
     .unwrap();
     let url = server_url(&server);
-    soon(async { while init(&url).await.is_err() {} }).await;
+    in_time(async { while init(&url).await.is_err() {} }).await;
     let store = MySqlStore::connect(&url).await.unwrap();
     assert_eq!(store.guarantees().failover, Failover::MayLose);
     assert!(store.guarantees().findings[0].text.contains("cluster"));
     let lock = name("a");
     for request in [acquire(1), renew(1), release(1)] {
-        ask(&store, &lock, request).await.unwrap();
+        execute(&store, &lock, request).await.unwrap();
     }
     let connected = MySqlGetLockStore::connect(&url).await;
     let Err(ConnectError::Unsafe(text)) = connected else { panic!("{connected:?}") };
@@ -194,8 +194,9 @@ async fn a_proxy_is_refused_when_get_lock_reconnects() {
     own_ids.store(true, Ordering::Relaxed);
     proxy.cut();
     let lock = name(database.name());
-    soon(async {
-        while !ask(&store, &lock, acquire(1)).await.unwrap_err().to_string().contains("proxy") {}
+    in_time(async {
+        while !execute(&store, &lock, acquire(1)).await.unwrap_err().to_string().contains("proxy") {
+        }
     })
     .await;
 }
@@ -244,15 +245,15 @@ async fn weak_server_defaults_are_overridden() {
     let get_lock = MySqlGetLockStore::connect(&url).await.unwrap();
     let lock = name("a");
     for request in [acquire(1), renew(1)] {
-        ask(&store, &lock, request).await.unwrap();
-        ask(&get_lock, &lock, request).await.unwrap();
+        execute(&store, &lock, request).await.unwrap();
+        execute(&get_lock, &lock, request).await.unwrap();
     }
     let second = MySqlStore::connect(&url).await.unwrap();
-    let busy = ask(&second, &lock, acquire(2)).await.unwrap();
+    let busy = execute(&second, &lock, acquire(2)).await.unwrap();
     assert!(matches!(busy, Reply::Busy { .. }), "the first was committed: {busy:?}");
     // Stay idle for longer than the server's default `wait_timeout`.
     tokio::time::sleep(Duration::from_millis(1500)).await;
-    assert_eq!(ask(&get_lock, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(execute(&get_lock, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
 }
 
 #[tokio::test]
@@ -280,12 +281,12 @@ async fn the_documented_privileges_are_sufficient() {
     let get_lock = MySqlGetLockStore::connect(&url).await.unwrap();
     let lock = name(database.name());
     for request in [acquire(1), renew(1), release(1)] {
-        ask(&store, &lock, request).await.unwrap();
-        ask(&get_lock, &lock, request).await.unwrap();
+        execute(&store, &lock, request).await.unwrap();
+        execute(&get_lock, &lock, request).await.unwrap();
     }
     let leader = Leader { nonce: nonce(2), token: token(2), edition: 1 };
-    ask(&store, &lock, acquire(2)).await.unwrap();
-    ask(&get_lock, &lock, acquire(2)).await.unwrap();
+    execute(&store, &lock, acquire(2)).await.unwrap();
+    execute(&get_lock, &lock, acquire(2)).await.unwrap();
     for leaders in [store.leaders().unwrap(), get_lock.leaders().unwrap()] {
         leaders.proclaim(&lock, leader, b"here").await.unwrap();
         assert_eq!(leaders.look(&lock).await.unwrap().unwrap().leader, leader);

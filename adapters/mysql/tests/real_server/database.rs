@@ -12,7 +12,7 @@ use tenure_mysql::{
 };
 use tenure_servers::{Server, mariadb};
 
-use crate::asking::soon;
+use crate::asking::in_time;
 
 /// A database on a server that the tests share.
 pub(crate) struct Database {
@@ -69,7 +69,7 @@ impl Database {
     pub(crate) async fn waits_for_row(&self) {
         let mut watcher = self.client().await;
         let table = format!(" of table `{}`.", self.name);
-        soon(async {
+        in_time(async {
             loop {
                 let status = watcher.query_first("SHOW ENGINE INNODB STATUS").await.unwrap();
                 let (_, _, status): (String, String, String) = status.unwrap();

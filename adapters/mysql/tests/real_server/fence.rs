@@ -10,7 +10,7 @@ use tenure_servers::Proxy;
 use tenure_store::{FenceError, Store as _};
 
 use crate::{
-    asking::{soon, token},
+    asking::{in_time, token},
     database::Database,
 };
 
@@ -109,8 +109,8 @@ async fn install_retries_while_an_admitted_write_is_uncommitted() {
     let (installed, ()) =
         tokio::join!(store.fences().unwrap().install(b"orders", token(34)), async {
             // The first reply prepares the statement, and the second is a lock wait timeout.
-            soon(proxy.answered()).await;
-            soon(proxy.answered()).await;
+            in_time(proxy.answered()).await;
+            in_time(proxy.answered()).await;
             writing.commit().await.unwrap();
         });
     installed.unwrap();

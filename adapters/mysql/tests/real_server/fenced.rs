@@ -6,7 +6,7 @@ use tenure_dialects::fenced::{Answer, Attempt, Call, Claim, Error, Server, Stage
 use tenure_mysql::mysql_async::{self, Conn, prelude::Queryable as _};
 
 use crate::{
-    asking::{soon, token},
+    asking::{in_time, token},
     database::Database,
 };
 
@@ -82,7 +82,7 @@ async fn a_wait_is_short_and_leaves_the_timeout_of_the_session() {
     assert_eq!(attempt(&mut old, Stage::Install, 33).await, Ok("commit"));
     client.query_drop("SET innodb_lock_wait_timeout = 777").await.unwrap();
 
-    assert_eq!(soon(attempt(&mut client, Stage::Install, 34)).await, Ok("blocked"));
+    assert_eq!(in_time(attempt(&mut client, Stage::Install, 34)).await, Ok("blocked"));
     let own = client.query_first("SELECT @@innodb_lock_wait_timeout").await.unwrap();
     assert_eq!(own, Some(777));
 }

@@ -55,7 +55,7 @@ const RELEASE_LOCK: &str = "RELEASE_LOCK(?)";
 const HOLDER: &str = "IS_USED_LOCK(?)";
 
 async fn becomes_free(client: &mut Conn, name: &str) {
-    soon(async {
+    in_time(async {
         while call(client, HOLDER, name).await.is_some() {
             tokio::task::yield_now().await;
         }
@@ -70,22 +70,26 @@ async fn a_lock_is_taken_kept_and_freed() {
     let other = database.get_lock().await;
     let lock = name(&database.lock("a"));
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), held(1, 1), "asked again");
-    assert_eq!(ask(&other, &lock, acquire(2)).await.unwrap(), busy(1));
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), busy(1), "on the same connection");
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), held(1, 1), "asked again");
+    assert_eq!(execute(&other, &lock, acquire(2)).await.unwrap(), busy(1));
+    assert_eq!(
+        execute(&store, &lock, acquire(2)).await.unwrap(),
+        busy(1),
+        "on the same connection"
+    );
     let Inspection::Held { token, remaining: None, .. } = other.inspect(&lock).await.unwrap()
     else {
         panic!("not held")
     };
     assert_eq!(token, Token::new(1));
 
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    assert_eq!(ask(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&other, &lock, acquire(2)).await.unwrap(), held(2, 2));
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+    assert_eq!(execute(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&other, &lock, acquire(2)).await.unwrap(), held(2, 2));
 }
 
 #[tokio::test]
@@ -98,15 +102,15 @@ async fn excludes_a_plain_client_that_locks_the_same_name() {
         let lock = crate::asking::name(name);
         let get_lock = format!("SELECT GET_LOCK({sql}, 0)");
         assert_eq!(client.query_first(get_lock).await.unwrap(), Some(1));
-        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), busy(0));
+        assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), busy(0));
         let Inspection::Held { token: None, .. } = store.inspect(&lock).await.unwrap() else {
             panic!("not a plain client's")
         };
         let release_lock = format!("SELECT RELEASE_LOCK({sql})");
         assert_eq!(client.query_first(release_lock).await.unwrap(), Some(1));
-        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
+        assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
         assert_eq!(call(&mut client, GET_LOCK, name).await, Some(0));
-        ask(&store, &lock, release(1)).await.unwrap();
+        execute(&store, &lock, release(1)).await.unwrap();
         assert_eq!(call(&mut client, GET_LOCK, name).await, Some(1));
     }
 }
@@ -120,12 +124,12 @@ async fn names_are_any_bytes_up_to_4096() {
     let names = ["x", "X", "x ", "\0", "größe \u{1f512}", "'; --", "%_\\", &longest];
     let locks = names.map(|text| name(&database.lock(text)));
     for lock in &locks {
-        assert_eq!(ask(&store, lock, acquire(1)).await.unwrap(), held(1, 1));
+        assert_eq!(execute(&store, lock, acquire(1)).await.unwrap(), held(1, 1));
     }
     for lock in &locks {
-        assert_eq!(ask(&other, lock, acquire(2)).await.unwrap(), busy(1));
+        assert_eq!(execute(&other, lock, acquire(2)).await.unwrap(), busy(1));
     }
-    let error = ask(&store, &name(&"x".repeat(4097)), acquire(1)).await.unwrap_err();
+    let error = execute(&store, &name(&"x".repeat(4097)), acquire(1)).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
 }
 
@@ -137,7 +141,7 @@ async fn an_acquire_dropped_at_any_point_leaves_no_lock() {
     let mut client = database.client().await;
     for polls in 0..40 {
         let lock = name(&text);
-        let mut acquiring = Box::pin(ask(&store, &lock, acquire(1)));
+        let mut acquiring = Box::pin(execute(&store, &lock, acquire(1)));
         for _ in 0..polls {
             if futures_util::poll!(&mut acquiring).is_ready() {
                 break;
@@ -145,7 +149,7 @@ async fn an_acquire_dropped_at_any_point_leaves_no_lock() {
             tokio::task::yield_now().await;
         }
         drop(acquiring);
-        assert_eq!(ask(&store, &lock, disconnect(1)).await.unwrap(), Reply::Released);
+        assert_eq!(execute(&store, &lock, disconnect(1)).await.unwrap(), Reply::Released);
         assert_eq!(call(&mut client, HOLDER, &text).await, None);
     }
 }
@@ -162,10 +166,10 @@ async fn an_abandoned_grant_is_released() {
     proxy.hold(true);
     tokio::select! {
         biased;
-        () = soon(proxy.heard()) => {}
-        _ = ask(&store, &lock, acquire(1)) => panic!("answers are held"),
+        () = in_time(proxy.heard()) => {}
+        _ = execute(&store, &lock, acquire(1)) => panic!("answers are held"),
     }
-    soon(async { while call(&mut client, HOLDER, &text).await.is_none() {} }).await;
+    in_time(async { while call(&mut client, HOLDER, &text).await.is_none() {} }).await;
     proxy.hold(false);
     becomes_free(&mut client, &text).await;
 }
@@ -178,19 +182,21 @@ async fn a_lost_connection_notifies_all_of_its_holders() {
     let (notices, mut received) = notices();
     let locks = [1, 2].map(|number| (number, database.lock(&number.to_string())));
     for (number, lock) in &locks {
-        tell(&store, &name(lock), acquire(*number), Some(TIME_LEFT), &notices).await.unwrap();
+        execute_with_notices(&store, &name(lock), acquire(*number), Some(TIME_LEFT), &notices)
+            .await
+            .unwrap();
     }
     let holder = call(&mut client, HOLDER, &locks[0].1).await.unwrap();
     client.query_drop(format!("KILL {holder}")).await.unwrap();
     let lost: HashSet<_> =
-        [soon(received.recv()).await.unwrap(), soon(received.recv()).await.unwrap()].into();
+        [in_time(received.recv()).await.unwrap(), in_time(received.recv()).await.unwrap()].into();
     assert_eq!(lost, [1, 2].map(|number| Input::SessionLost { nonce: nonce(number) }).into());
     for (number, lock) in &locks {
         becomes_free(&mut client, lock).await;
         let lock = name(lock);
-        assert_eq!(ask(&store, &lock, renew(*number)).await.unwrap(), Reply::Gone);
-        assert_eq!(ask(&store, &lock, disconnect(*number)).await.unwrap(), Reply::Released);
-        assert_eq!(ask(&store, &lock, acquire(*number)).await.unwrap(), held(*number, 2));
+        assert_eq!(execute(&store, &lock, renew(*number)).await.unwrap(), Reply::Gone);
+        assert_eq!(execute(&store, &lock, disconnect(*number)).await.unwrap(), Reply::Released);
+        assert_eq!(execute(&store, &lock, acquire(*number)).await.unwrap(), held(*number, 2));
     }
 }
 
@@ -202,15 +208,15 @@ async fn an_unresponsive_connection_is_closed() {
     let first = database.lock("a");
     let second = name(&database.lock("b"));
     let (notices, mut received) = notices();
-    ask(&store, &name(&first), acquire(1)).await.unwrap();
-    tell(&store, &second, acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
+    execute(&store, &name(&first), acquire(1)).await.unwrap();
+    execute_with_notices(&store, &second, acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
     let _child = IdleChild::with_connections_to(proxy.port());
     proxy.swallow(true);
     let short_timeout = Duration::from_millis(50);
-    assert!(timeout(short_timeout, ask(&store, &name(&first), renew(1))).await.is_err());
-    let closed = ask_within(&store, &name(&first), disconnect(1), Some(short_timeout)).await;
+    assert!(timeout(short_timeout, execute(&store, &name(&first), renew(1))).await.is_err());
+    let closed = execute_within(&store, &name(&first), disconnect(1), Some(short_timeout)).await;
     assert_eq!(closed.unwrap(), Reply::Released);
-    assert_eq!(soon(received.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
+    assert_eq!(in_time(received.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
     let mut client = database.client().await;
     let freed = timeout(SILENCE * 2 / 3, becomes_free(&mut client, &first)).await;
     freed.expect("the lock was left to the server's idle timeout");
@@ -226,14 +232,14 @@ async fn a_slow_connect_outlives_its_request_and_serves_the_next() {
     proxy.hold(true);
     proxy.cut();
     let short_timeout = Some(Duration::from_millis(50));
-    soon(async {
+    in_time(async {
         while proxy.connections() == connections {
-            ask_within(&store, &lock, acquire(1), short_timeout).await.unwrap_err();
+            execute_within(&store, &lock, acquire(1), short_timeout).await.unwrap_err();
         }
     })
     .await;
     proxy.hold(false);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
     assert_eq!(proxy.connections(), connections + 1);
 }
 
@@ -252,23 +258,24 @@ async fn locks_of_a_server_that_was_demoted_are_lost() {
     let (notices, mut received) = notices();
 
     // A holder learns of the demotion when it renews.
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     admin.query_drop("SET GLOBAL read_only = 1").await.unwrap();
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
     // The store closes its connection, and the server frees the lock some time later.
     becomes_free(&mut admin, "a").await;
     // Root is refused too, although `read_only` lets it write.
-    ask(&root, &lock, acquire(1)).await.unwrap_err();
+    execute(&root, &lock, acquire(1)).await.unwrap_err();
     becomes_free(&mut admin, "a").await;
 
     // When an acquire is refused, the connection's other holders are notified.
     admin.query_drop("SET GLOBAL read_only = 0").await.unwrap();
-    let answer = tell(&store, &lock, acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
+    let answer =
+        execute_with_notices(&store, &lock, acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
     assert_eq!(answer, held(2, 2));
     admin.query_drop("SET GLOBAL read_only = 1").await.unwrap();
-    let lost = soon(async {
+    let lost = in_time(async {
         loop {
-            ask(&store, &name("b"), acquire(3)).await.unwrap_err();
+            execute(&store, &name("b"), acquire(3)).await.unwrap_err();
             if let Ok(lost) = received.try_recv() {
                 return lost;
             }
@@ -285,9 +292,9 @@ async fn a_holder_that_is_cut_off_notices_by_itself() {
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let (notices, mut received) = notices();
     let lock = name(&database.lock("a"));
-    tell(&store, &lock, acquire(1), Some(TIME_LEFT), &notices).await.unwrap();
+    execute_with_notices(&store, &lock, acquire(1), Some(TIME_LEFT), &notices).await.unwrap();
     proxy.swallow(true);
-    assert_eq!(soon(received.recv()).await, Some(Input::SessionLost { nonce: nonce(1) }));
+    assert_eq!(in_time(received.recv()).await, Some(Input::SessionLost { nonce: nonce(1) }));
 }
 
 /// A stopped client, or one whose host is gone, sends nothing while its connection stays open.
@@ -314,9 +321,9 @@ async fn a_lock_is_released_if_no_token_can_be_drawn() {
     let mut client = database.client().await;
     let limit = "ALTER TABLE tenure_v1_counter ADD CHECK (token < 2)";
     client.query_drop(limit).await.unwrap();
-    ask(&store, &lock, acquire(1)).await.unwrap();
-    ask(&store, &lock, release(1)).await.unwrap();
-    let error = ask(&store, &lock, acquire(2)).await.unwrap_err();
+    execute(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, release(1)).await.unwrap();
+    let error = execute(&store, &lock, acquire(2)).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
     assert_eq!(call(&mut client, HOLDER, &text).await, None);
 }
@@ -330,17 +337,17 @@ async fn a_plain_client_that_waits_for_us_is_no_deadlock() {
     let theirs = database.lock("theirs");
     let mut client = database.client().await;
     let mut watcher = database.client().await;
-    ask(&store, &name(&ours), acquire(1)).await.unwrap();
+    execute(&store, &name(&ours), acquire(1)).await.unwrap();
     assert_eq!(call(&mut client, GET_LOCK, &theirs).await, Some(1));
     let waits = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
         WHERE DB = DATABASE() AND STATE = 'User lock'";
     let waiting = client.exec_first::<Option<i64>, _, _>("SELECT GET_LOCK(?, 60)", (&ours,));
     let (waited, ()) = tokio::join!(waiting, async {
-        soon(async { while watcher.query_first(waits).await.unwrap() != Some(1) {} }).await;
-        assert_eq!(ask(&store, &name(&theirs), acquire(2)).await.unwrap(), busy(0));
-        let kept = ask(&store, &name(&ours), renew(1)).await.unwrap();
-        assert_eq!(kept, Reply::Renewed { term: TERM });
-        ask(&store, &name(&ours), release(1)).await.unwrap();
+        in_time(async { while watcher.query_first(waits).await.unwrap() != Some(1) {} }).await;
+        assert_eq!(execute(&store, &name(&theirs), acquire(2)).await.unwrap(), busy(0));
+        let kept = execute(&store, &name(&ours), renew(1)).await.unwrap();
+        assert_eq!(kept, Reply::Renewed { term: TTL });
+        execute(&store, &name(&ours), release(1)).await.unwrap();
     });
     assert_eq!(waited.unwrap(), Some(Some(1)));
     assert_eq!(call(&mut client, RELEASE_LOCK, &theirs).await, Some(1));
@@ -369,11 +376,11 @@ async fn an_acquire_is_two_round_trips_and_a_release_one() {
     let store = MySqlGetLockStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name(&database.lock("a"));
     // The first acquire of a name on a connection also looks for counters in other databases.
-    ask(&store, &lock, acquire(3)).await.unwrap();
-    ask(&store, &lock, release(3)).await.unwrap();
+    execute(&store, &lock, acquire(3)).await.unwrap();
+    execute(&store, &lock, release(3)).await.unwrap();
     let mut before = proxy.round_trips();
     for (request, trips) in [(acquire(1), 2), (acquire(2), 0), (renew(1), 1), (release(1), 1)] {
-        ask(&store, &lock, request).await.unwrap();
+        execute(&store, &lock, request).await.unwrap();
         assert_eq!(proxy.round_trips() - before, trips, "{request:?}");
         before = proxy.round_trips();
     }
@@ -387,15 +394,15 @@ async fn a_thousand_locks_are_held_by_one_connection() {
     let connections = proxy.connections();
     let locks: Vec<_> = (0..1000).map(|number| name(&database.lock(&number.to_string()))).collect();
     let held = name(&database.lock("held"));
-    ask(&store, &held, acquire(2)).await.unwrap();
+    execute(&store, &held, acquire(2)).await.unwrap();
     for request in [acquire(1), renew(1), release(1)] {
-        let mut crowd = join_all(locks.iter().map(|lock| ask(&store, lock, request)));
+        let mut crowd = join_all(locks.iter().map(|lock| execute(&store, lock, request)));
         if request == acquire(1) {
             tokio::select! {
                 biased;
                 _ = &mut crowd => panic!("a renewal waited behind all the acquires"),
-                kept = ask(&store, &held, renew(2)) => {
-                    assert_eq!(kept.unwrap(), Reply::Renewed { term: TERM });
+                kept = execute(&store, &held, renew(2)) => {
+                    assert_eq!(kept.unwrap(), Reply::Renewed { term: TTL });
                 }
             }
         }
@@ -411,12 +418,12 @@ async fn a_release_cancels_a_pending_acquire() {
     let database = Database::new().await;
     let store = database.get_lock().await;
     let lock = name(&database.lock("a"));
-    let acquiring = ask(&store, &lock, acquire(1));
-    let releasing = ask(&store, &lock, release(1));
+    let acquiring = execute(&store, &lock, acquire(1));
+    let releasing = execute(&store, &lock, release(1));
     let (given_up, released) = tokio::join!(acquiring, releasing);
     assert_eq!(given_up.unwrap_err().failure(), Failure::NotSent);
     assert_eq!(released.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), held(2, 1));
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), held(2, 1));
 }
 
 #[tokio::test]

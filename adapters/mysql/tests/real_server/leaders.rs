@@ -27,8 +27,8 @@ async fn a_lease_and_a_get_lock_of_one_name_are_two_elections() {
     let lease = database.store().await;
     let get_lock = MySqlGetLockStore::connect(&database.url()).await.unwrap();
     let lock = name(database.name());
-    ask(&lease, &lock, acquire(1)).await.unwrap();
-    ask(&get_lock, &lock, acquire(2)).await.unwrap();
+    execute(&lease, &lock, acquire(1)).await.unwrap();
+    execute(&get_lock, &lock, acquire(2)).await.unwrap();
     sql::lease::elections_are_separate((&lease, &get_lock), &lock, token(1)).await;
 }
 
@@ -39,7 +39,7 @@ async fn an_oversized_value_is_refused_and_keeps_the_connection() {
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name(&"x".repeat(4096));
     let leaders = store.leaders().unwrap();
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     let connections = proxy.connections();
     let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };
     let value = vec![0xff; 1_000_001];

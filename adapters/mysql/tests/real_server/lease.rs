@@ -37,13 +37,13 @@ async fn a_repeated_acquire_returns_the_same_grant_without_extending_it() {
     let request = |term| RequestKind::Acquire { nonce: nonce(1), term, block: false };
     let grant =
         |term| Reply::Granted { nonce: nonce(1), token: Token::MIN, promise: Promise::Term(term) };
-    assert_eq!(ask(&store, &lock, request(TERM)).await.unwrap(), grant(TERM));
+    assert_eq!(execute(&store, &lock, request(TTL)).await.unwrap(), grant(TTL));
     let mut client = database.client().await;
     let record = "SELECT token, HEX(nonce), TIMESTAMPDIFF(MICROSECOND, '1970-01-01', expires_at) \
                   FROM tenure_v1_lease";
     let mut expected: (i64, String, i64) = client.query_first(record).await.unwrap().unwrap();
-    for term in [TERM, TERM * 100] {
-        assert_eq!(ask(&store, &lock, request(term)).await.unwrap(), grant(term));
+    for term in [TTL, TTL * 100] {
+        assert_eq!(execute(&store, &lock, request(term)).await.unwrap(), grant(term));
         // A repeat adds a microsecond, so that it waits for the disk.
         expected.2 += 1;
         assert_eq!(client.query_first(record).await.unwrap().as_ref(), Some(&expected));
@@ -68,8 +68,8 @@ async fn acquire_during_grant_to(number: u8) -> Reply {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("nightly");
-    ask(&store, &lock, acquire(9)).await.unwrap();
-    ask(&store, &lock, release(9)).await.unwrap();
+    execute(&store, &lock, acquire(9)).await.unwrap();
+    execute(&store, &lock, release(9)).await.unwrap();
     let mut client = database.client().await;
     let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
     tx.exec_drop(
@@ -91,9 +91,9 @@ async fn ask_with_retries(
     lock: &LockName,
     request: RequestKind,
 ) -> Result<Reply, StoreError> {
-    soon(async {
+    in_time(async {
         loop {
-            match ask(store, lock, request).await {
+            match execute(store, lock, request).await {
                 Err(error) if error.failure() == TEMPORARY => {}
                 answer => return answer,
             }
@@ -127,11 +127,14 @@ async fn nonces_may_contain_any_byte() {
     let lock = name("nightly");
     for number in [0, b' ', b'\'', 0x80, 0xff] {
         assert!(matches!(
-            ask(&store, &lock, acquire(number)).await.unwrap(),
+            execute(&store, &lock, acquire(number)).await.unwrap(),
             Reply::Granted { .. }
         ));
-        assert_eq!(ask(&store, &lock, renew(number)).await.unwrap(), Reply::Renewed { term: TERM });
-        assert_eq!(ask(&store, &lock, release(number)).await.unwrap(), Reply::Released);
+        assert_eq!(
+            execute(&store, &lock, renew(number)).await.unwrap(),
+            Reply::Renewed { term: TTL }
+        );
+        assert_eq!(execute(&store, &lock, release(number)).await.unwrap(), Reply::Released);
     }
 }
 
@@ -140,17 +143,17 @@ async fn a_locked_row_causes_a_refusal_instead_of_a_hang() {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("nightly");
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     let mut client = database.client().await;
     let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
     tx.query_drop("SELECT 1 FROM tenure_v1_lease FOR UPDATE").await.unwrap();
     for request in [acquire(2), renew(1), release(1)] {
-        let error = ask(&store, &lock, request).await.unwrap_err();
+        let error = execute(&store, &lock, request).await.unwrap_err();
         assert_eq!(error.failure(), TEMPORARY, "{error}");
         assert!(error.to_string().contains("1205"), "{error}");
     }
     tx.commit().await.unwrap();
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 /// The server resolves a deadlock by aborting one statement. A trigger raises that error here.
@@ -159,15 +162,15 @@ async fn a_deadlock_is_a_temporary_refusal() {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("nightly");
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     let mut client = database.client().await;
     let refused = "CREATE TRIGGER upset BEFORE UPDATE ON tenure_v1_lease FOR EACH ROW
         SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213, MESSAGE_TEXT = 'Deadlock found'";
     client.query_drop(refused).await.unwrap();
-    let error = ask(&store, &lock, release(1)).await.unwrap_err();
+    let error = execute(&store, &lock, release(1)).await.unwrap_err();
     assert_eq!(error.failure(), TEMPORARY, "{error}");
     client.query_drop("DROP TRIGGER upset").await.unwrap();
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]
@@ -177,13 +180,13 @@ async fn acquire_and_release_are_one_round_trip_each() {
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("nightly");
     let before = proxy.round_trips();
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     assert_eq!(proxy.round_trips() - before, 1);
-    ask(&store, &lock, renew(1)).await.unwrap();
+    execute(&store, &lock, renew(1)).await.unwrap();
     assert_eq!(proxy.round_trips() - before, 2);
-    ask(&store, &lock, acquire(2)).await.unwrap();
+    execute(&store, &lock, acquire(2)).await.unwrap();
     assert_eq!(proxy.round_trips() - before, 4, "a busy acquire also reads the holder");
-    ask(&store, &lock, release(1)).await.unwrap();
+    execute(&store, &lock, release(1)).await.unwrap();
     assert_eq!(proxy.round_trips() - before, 5);
 }
 
@@ -195,7 +198,7 @@ async fn a_thousand_locks_share_four_connections() {
     let checked = proxy.connections() - 1;
     let locks: Vec<_> = (0..1000).map(|number| name(&format!("lock {number}"))).collect();
     for request in [acquire(1), renew(1), release(1)] {
-        let pending = locks.iter().map(|lock| ask(&store, lock, request));
+        let pending = locks.iter().map(|lock| execute(&store, lock, request));
         for reply in futures_util::future::join_all(pending).await {
             assert!(!matches!(reply.unwrap(), Reply::Busy { .. } | Reply::Gone));
         }
@@ -216,7 +219,7 @@ async fn a_killed_connection_fails_as_unknown_and_reconnects() {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("nightly");
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     let mut client = database.client().await;
     let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
     tx.query_drop("SELECT 1 FROM tenure_v1_lease FOR UPDATE").await.unwrap();
@@ -224,7 +227,7 @@ async fn a_killed_connection_fails_as_unknown_and_reconnects() {
         let mut killer = database.client().await;
         let waiter = "SELECT ID FROM information_schema.PROCESSLIST
             WHERE DB = DATABASE() AND INFO LIKE 'UPDATE%'";
-        let id: u64 = soon(async {
+        let id: u64 = in_time(async {
             loop {
                 if let Some(id) = killer.query_first(waiter).await.unwrap() {
                     return id;
@@ -236,7 +239,7 @@ async fn a_killed_connection_fails_as_unknown_and_reconnects() {
     });
     assert_eq!(reply.unwrap_err().failure(), Failure::Unknown);
     tx.commit().await.unwrap();
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
 }
 
 #[tokio::test]
@@ -261,17 +264,17 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
     init(&url).await.unwrap();
     let store = MySqlStore::connect(&url).await.unwrap();
     let lock = name("nightly");
-    ask(&store, &lock, acquire(1)).await.unwrap();
-    ask(&store, &lock, release(1)).await.unwrap();
-    ask(&store, &lock, acquire(2)).await.unwrap();
-    ask(&store, &lock, renew(2)).await.unwrap();
-    ask(&MySqlGetLockStore::connect(&url).await.unwrap(), &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, release(1)).await.unwrap();
+    execute(&store, &lock, acquire(2)).await.unwrap();
+    execute(&store, &lock, renew(2)).await.unwrap();
+    execute(&MySqlGetLockStore::connect(&url).await.unwrap(), &lock, acquire(1)).await.unwrap();
     store.fences().unwrap().install(b"orders", token(2)).await.unwrap();
     let leader = Leader { nonce: nonce(2), token: token(2), edition: 1 };
     store.leaders().unwrap().proclaim(&lock, leader, b"here").await.unwrap();
     let tokens = "SELECT lease.token, fence.token, leader.token
         FROM tenure_v1_lease AS lease, tenure_v1_fence AS fence, tenure_v1_leader AS leader";
-    let followed = soon(async {
+    let followed = in_time(async {
         loop {
             if let Ok(Some(tokens)) = successor.query_first::<(u64, u64, u64), _>(tokens).await {
                 return tokens;
@@ -292,7 +295,7 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
     fences.install(b"nightly~done", token(9)).await.unwrap();
     admin.query_drop("SET GLOBAL read_only = 1").await.unwrap();
     for (store, request) in stores.iter().zip([renew(2), acquire(3), release(2)]) {
-        let error = ask(store, &lock, request).await.unwrap_err();
+        let error = execute(store, &lock, request).await.unwrap_err();
         assert_eq!(error.failure(), TEMPORARY, "{error}");
     }
     let error = store.leaders().unwrap().proclaim(&lock, leader, b"here").await.unwrap_err();
@@ -302,9 +305,9 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
     fence::install(&mut tx, b"orders", token(3)).await.unwrap_err();
     // The store reconnects, since the host name may resolve to the successor by now.
     let connections = proxy.connections();
-    soon(async {
+    in_time(async {
         while proxy.connections() == connections {
-            ask(&store, &lock, renew(2)).await.unwrap_err();
+            execute(&store, &lock, renew(2)).await.unwrap_err();
         }
     })
     .await;
@@ -321,11 +324,11 @@ async fn a_dropped_request_completes_and_keeps_its_connection() {
     proxy.hold(true);
     tokio::select! {
         biased;
-        () = soon(proxy.heard()) => {}
-        _ = ask(&store, &lock, acquire(1)) => panic!("answers are held"),
+        () = in_time(proxy.heard()) => {}
+        _ = execute(&store, &lock, acquire(1)) => panic!("answers are held"),
     }
     proxy.hold(false);
-    let Reply::Busy { holder, .. } = ask(&store, &lock, acquire(2)).await.unwrap() else {
+    let Reply::Busy { holder, .. } = execute(&store, &lock, acquire(2)).await.unwrap() else {
         panic!("the first was not executed")
     };
     assert_eq!((holder, proxy.connections()), (Token::new(1), connections));

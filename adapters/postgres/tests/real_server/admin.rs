@@ -40,7 +40,7 @@ async fn a_user_without_access_to_the_holder_table_has_readers_and_a_status() {
         .await;
     let store = PostgresStore::connect(&url).await.unwrap();
     let lock = name("a");
-    assert_eq!(ask(&store.shared().unwrap(), &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store.shared().unwrap(), &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let admin = store.admin().unwrap();
     assert!(admin.status(&lock).await.unwrap().shared);
     let error =
@@ -71,7 +71,7 @@ async fn a_listing_pages_through_100_000_held_locks() {
     let store = database.store().await;
     let awkward = b"\\%\xff\0_";
     let lock = tenure_store::LockName::new(awkward).unwrap();
-    ask(&store.shared().unwrap(), &lock, acquire(1)).await.unwrap();
+    execute(&store.shared().unwrap(), &lock, acquire(1)).await.unwrap();
     let jobs = sql::list_all(&store, b"job-").await;
     let tokens: BTreeSet<_> = jobs.iter().map(|job| job.grants[0].token.unwrap().get()).collect();
     assert!(jobs.len() == 100_000 && tokens.into_iter().eq(1..=100_000));
@@ -88,16 +88,16 @@ async fn a_break_frees_only_the_unexpired_lease_with_that_name_and_token() {
     let [a, b] = ["a", "b"].map(name);
     let break_lock =
         async |number| store.admin().unwrap().break_lock(&a, token(number)).await.unwrap();
-    ask(&store, &a, acquire(1)).await.unwrap();
+    execute(&store, &a, acquire(1)).await.unwrap();
     database.run("UPDATE tenure_v1_lease SET expires_at = now()").await;
-    ask(&store, &b, acquire(1)).await.unwrap();
+    execute(&store, &b, acquire(1)).await.unwrap();
     assert_eq!(break_lock(1).await, BreakOutcome::NotHeld);
-    assert_eq!(ask(&store, &a, acquire(1)).await.unwrap(), granted(1, 2));
+    assert_eq!(execute(&store, &a, acquire(1)).await.unwrap(), granted(1, 2));
     assert_eq!(break_lock(1).await, BreakOutcome::NotHeld);
     let BreakOutcome::Freed { remaining: Some(left) } = break_lock(2).await else { panic!() };
-    assert!(!left.is_zero() && left <= TERM);
-    assert_eq!(ask(&store, &a, renew(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &a, acquire(2)).await.unwrap(), granted(2, 3));
+    assert!(!left.is_zero() && left <= TTL);
+    assert_eq!(execute(&store, &a, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &a, acquire(2)).await.unwrap(), granted(2, 3));
 }
 
 #[tokio::test]
@@ -105,7 +105,7 @@ async fn the_refusal_to_break_an_advisory_lock_names_its_session() {
     let database = Database::new().await;
     let store = PostgresAdvisoryStore::connect(&database.url()).await.unwrap();
     let lock = name("a");
-    let token = held(1, ask(&store, &lock, acquire(1)).await);
+    let token = held(1, execute(&store, &lock, acquire(1)).await);
     let error = store.admin().unwrap().break_lock(&lock, token).await.unwrap_err();
     let holder = "SELECT max(pid)::bigint FROM pg_locks JOIN pg_database ON oid = database \
                   WHERE locktype = 'advisory' AND datname = current_database()";

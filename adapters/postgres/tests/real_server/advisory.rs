@@ -53,7 +53,7 @@ async fn is_free(client: &Client, name: &str) -> bool {
 
 /// Waits until the lock is free.
 async fn becomes_free(client: &Client, name: &str) {
-    soon(async {
+    in_time(async {
         while !is_free(client, name).await {
             tokio::task::yield_now().await;
         }
@@ -65,7 +65,7 @@ async fn becomes_free(client: &Client, name: &str) {
 async fn becomes_idle(client: &Client, database: &Database) {
     let busy = "SELECT FROM pg_stat_activity \
                 WHERE datname = $1 AND state <> 'idle' AND pid <> pg_backend_pid()";
-    soon(async {
+    in_time(async {
         while !client.query(busy, &[&database.name()]).await.unwrap().is_empty() {
             tokio::task::yield_now().await;
         }
@@ -79,7 +79,7 @@ async fn wait_for_waiters(client: &Client, database: &Database, count: i64) {
         "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'advisory' AND datname = $1";
     let waiting =
         async || client.query_one(waiting, &[&database.name()]).await.unwrap().get::<_, i64>(0);
-    soon(async {
+    in_time(async {
         while waiting().await != count {
             tokio::task::yield_now().await;
         }
@@ -94,22 +94,26 @@ async fn a_lock_is_taken_kept_and_freed() {
     let other = database.advisory().await;
     let lock = name("a");
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
-    let first = held(1, ask(&store, &lock, acquire(1)).await);
-    assert_eq!(held(1, ask(&store, &lock, acquire(1)).await), first, "asked again");
-    assert_eq!(ask(&other, &lock, acquire(2)).await.unwrap(), busy(first));
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), busy(first), "not the same session");
+    let first = held(1, execute(&store, &lock, acquire(1)).await);
+    assert_eq!(held(1, execute(&store, &lock, acquire(1)).await), first, "asked again");
+    assert_eq!(execute(&other, &lock, acquire(2)).await.unwrap(), busy(first));
+    assert_eq!(
+        execute(&store, &lock, acquire(2)).await.unwrap(),
+        busy(first),
+        "not the same session"
+    );
     let Inspection::Held { token, remaining: None, .. } = other.inspect(&lock).await.unwrap()
     else {
         panic!("not held")
     };
     assert_eq!(token, Some(first));
 
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    assert_eq!(ask(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
-    assert!(held(2, ask(&other, &lock, acquire(2)).await) > first);
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+    assert_eq!(execute(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
+    assert!(held(2, execute(&other, &lock, acquire(2)).await) > first);
 }
 
 /// Releasing a lock removes its token's markers from a session that holds other locks too.
@@ -131,13 +135,13 @@ async fn each_lock_of_a_session_has_its_own_token() {
     };
     let mut tokens = Vec::new();
     for lock in &locks {
-        tokens.push(Some(held(1, ask(&store, lock, acquire(1)).await)));
+        tokens.push(Some(held(1, execute(&store, lock, acquire(1)).await)));
     }
     assert_eq!(inspected().await, tokens);
-    ask(&store, &locks[1], release(1)).await.unwrap();
-    ask(&store, &locks[2], disconnect(1)).await.unwrap();
+    execute(&store, &locks[1], release(1)).await.unwrap();
+    execute(&store, &locks[2], disconnect(1)).await.unwrap();
     assert_eq!(inspected().await, [tokens[0], None, None]);
-    ask(&store, &locks[0], release(1)).await.unwrap();
+    execute(&store, &locks[0], release(1)).await.unwrap();
     let left = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND database = \
                 (SELECT oid FROM pg_database WHERE datname = current_database())";
     assert_eq!(client.query_one(left, &[]).await.unwrap().get::<_, i64>(0), 0);
@@ -155,7 +159,7 @@ async fn inspect_reports_all_bits_of_an_old_token() {
         .execute("SELECT setval('tenure_v1_token', $1)", &[&far.get().cast_signed()])
         .await
         .unwrap();
-    let token = held(1, ask(&store, &lock, acquire(1)).await);
+    let token = held(1, execute(&store, &lock, acquire(1)).await);
     assert!(token > far);
     client
         .batch_execute("SELECT setval('tenure_v1_token', (1::bigint << 41) - 2000000)")
@@ -175,7 +179,7 @@ async fn a_waiting_acquire_does_not_block_a_fence_check() {
     let other = database.advisory().await;
     let lock = name("a");
     let client = database.client().await;
-    ask(&other, &lock, acquire(1)).await.unwrap();
+    execute(&other, &lock, acquire(1)).await.unwrap();
     client.batch_execute("BEGIN; SELECT tenure_admit('orders', 2)").await.unwrap();
     // The server gives up after waiting for half a second, so retry on a slow machine.
     let admitting = async {
@@ -195,7 +199,7 @@ async fn a_waiting_acquire_does_not_block_a_fence_check() {
     tokio::select! {
         biased;
         (admitted, ()) = checked => assert!(matches!(admitted, Err(FenceError::Stale(_))), "{admitted:?}"),
-        waited = ask_within(&store, &lock, wait(2), None) => panic!("{waited:?}"),
+        waited = execute_within(&store, &lock, wait(2), None) => panic!("{waited:?}"),
     }
 }
 
@@ -211,14 +215,14 @@ async fn excludes_a_plain_client_that_locks_the_same_number() {
     assert_eq!(row.get::<_, i64>(0), 3_043_134_503_785_307_926);
 
     client.execute(&format!("SELECT pg_advisory_lock({number})"), &[]).await.unwrap();
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), BUSY);
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), BUSY);
     let Inspection::Held { token: None, .. } = store.inspect(&lock).await.unwrap() else {
         panic!("not a plain client's")
     };
     client.execute(&format!("SELECT pg_advisory_unlock({number})"), &[]).await.unwrap();
-    held(1, ask(&store, &lock, acquire(1)).await);
+    held(1, execute(&store, &lock, acquire(1)).await);
     assert!(!is_free(&client, "nightly").await);
-    ask(&store, &lock, release(1)).await.unwrap();
+    execute(&store, &lock, release(1)).await.unwrap();
     assert!(is_free(&client, "nightly").await);
 }
 
@@ -228,25 +232,25 @@ async fn a_waiter_is_granted_the_lock_on_release() {
     let store = database.advisory().await;
     let lock = name("a");
     let client = database.client().await;
-    ask(&store, &lock, acquire(1)).await.unwrap();
-    let waiting = ask_within(&store, &lock, wait(2), None);
+    execute(&store, &lock, acquire(1)).await.unwrap();
+    let waiting = execute_within(&store, &lock, wait(2), None);
     let (waited, ()) = tokio::join!(waiting, async {
         wait_for_waiters(&client, &database, 1).await;
-        assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-        ask(&store, &lock, release(1)).await.unwrap();
+        assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+        execute(&store, &lock, release(1)).await.unwrap();
     });
     held(2, waited);
     let short_timeout = Some(Duration::from_millis(300));
     let (first, second) = tokio::join!(
-        ask_within(&store, &lock, wait(3), short_timeout),
-        ask_within(&store, &lock, wait(4), short_timeout)
+        execute_within(&store, &lock, wait(3), short_timeout),
+        execute_within(&store, &lock, wait(4), short_timeout)
     );
     assert_eq!(
         (first.unwrap(), second.unwrap()),
         (BUSY, BUSY),
         "at the server, and in line behind"
     );
-    ask(&store, &lock, release(2)).await.unwrap();
+    execute(&store, &lock, release(2)).await.unwrap();
     assert!(is_free(&client, "a").await);
 }
 
@@ -257,9 +261,9 @@ async fn a_wait_without_a_timeout_fails_if_the_server_falls_silent() {
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let holder = database.advisory().await;
     let lock = name("a");
-    held(1, ask(&holder, &lock, acquire(1)).await);
+    held(1, execute(&holder, &lock, acquire(1)).await);
 
-    let waiting = timeout(Duration::from_secs(60), ask_within(&store, &lock, wait(2), None));
+    let waiting = timeout(Duration::from_secs(60), execute_within(&store, &lock, wait(2), None));
     let fall_silent = async {
         database.waits_for("advisory").await;
         proxy.hold(true);
@@ -278,8 +282,8 @@ async fn many_waiters_queue_on_one_connection() {
     let lock = name("a");
     let before = proxy.connections();
     let one = async |number: u8| {
-        let waited = ask_within(&store, &lock, wait(number), None).await.unwrap();
-        ask(&store, &lock, release(number)).await.unwrap();
+        let waited = execute_within(&store, &lock, wait(number), None).await.unwrap();
+        execute(&store, &lock, release(number)).await.unwrap();
         let Reply::Granted { token, .. } = waited else { panic!("{waited:?}") };
         token.get()
     };
@@ -294,27 +298,27 @@ async fn a_cancelled_wait_leaves_no_lock_or_waiter() {
     let store = database.advisory().await;
     let lock = name("a");
     let client = database.client().await;
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
 
     // Cancel by dropping the future.
     tokio::select! {
-        _ = ask_within(&store, &lock, wait(2), None) => panic!("answered"),
+        _ = execute_within(&store, &lock, wait(2), None) => panic!("answered"),
         () = wait_for_waiters(&client, &database, 1) => {}
     }
     wait_for_waiters(&client, &database, 0).await;
 
     // Cancel by a request, while the future is still polled.
     for undo in [disconnect(3), release(3)] {
-        let waiting = ask_within(&store, &lock, wait(3), None);
+        let waiting = execute_within(&store, &lock, wait(3), None);
         let (waited, ()) = tokio::join!(waiting, async {
             wait_for_waiters(&client, &database, 1).await;
-            ask(&store, &lock, undo).await.unwrap();
+            execute(&store, &lock, undo).await.unwrap();
             wait_for_waiters(&client, &database, 0).await;
         });
         waited.unwrap_err();
     }
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    ask(&store, &lock, release(1)).await.unwrap();
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+    execute(&store, &lock, release(1)).await.unwrap();
     assert!(is_free(&client, "a").await);
 }
 
@@ -327,9 +331,9 @@ async fn the_server_notices_a_disconnected_waiter() {
     let holder = database.advisory().await;
     let lock = name("a");
     let client = database.client().await;
-    ask(&holder, &lock, acquire(1)).await.unwrap();
+    execute(&holder, &lock, acquire(1)).await.unwrap();
     tokio::select! {
-        _ = ask_within(&store, &lock, wait(2), None) => panic!("answered"),
+        _ = execute_within(&store, &lock, wait(2), None) => panic!("answered"),
         () = wait_for_waiters(&client, &database, 1) => proxy.refuse(true),
     }
     wait_for_waiters(&client, &database, 0).await;
@@ -347,7 +351,7 @@ async fn an_acquire_dropped_at_any_point_leaves_no_lock() {
             .batch_execute("SELECT setval('tenure_v1_token', token + 1) FROM tenure_v1_reserve")
             .await
             .unwrap();
-        let mut request = Box::pin(ask(&store, &lock, acquire(1)));
+        let mut request = Box::pin(execute(&store, &lock, acquire(1)));
         for _ in 0..polls {
             if futures_util::poll!(&mut request).is_ready() {
                 break;
@@ -355,7 +359,7 @@ async fn an_acquire_dropped_at_any_point_leaves_no_lock() {
             tokio::task::yield_now().await;
         }
         drop(request);
-        ask(&store, &lock, disconnect(1)).await.unwrap();
+        execute(&store, &lock, disconnect(1)).await.unwrap();
         becomes_free(&client, "a").await;
     }
 }
@@ -370,14 +374,14 @@ async fn a_second_undo_does_not_free_another_holders_lock() {
     let client = database.client().await;
     let other = database.advisory().await;
     for request in [acquire(2), release(2)] {
-        ask(&other, &lock, request).await.unwrap();
+        execute(&other, &lock, request).await.unwrap();
     }
     // This fails `store`'s next acquire. `other` already knows its reserved block of tokens.
     client.batch_execute("ALTER TABLE tenure_v1_reserve RENAME TO gone").await.unwrap();
-    let mut refused = Box::pin(ask(&store, &lock, acquire(1)));
+    let mut refused = Box::pin(execute(&store, &lock, acquire(1)));
     assert!(futures_util::poll!(&mut refused).is_pending());
-    ask(&store, &lock, disconnect(1)).await.unwrap();
-    held(2, ask(&other, &lock, acquire(2)).await);
+    execute(&store, &lock, disconnect(1)).await.unwrap();
+    held(2, execute(&other, &lock, acquire(2)).await);
     refused.await.unwrap_err();
     becomes_idle(&client, &database).await;
     assert!(!is_free(&client, "a").await);
@@ -390,11 +394,13 @@ async fn a_lost_session_notifies_all_of_its_holders() {
     let (notices, mut received) = notices();
     for number in [1, 2] {
         let lock = name(&format!("lock {number}"));
-        tell(&store, &lock, acquire(number), Some(TIME_LEFT), &notices).await.unwrap();
+        execute_with_notices(&store, &lock, acquire(number), Some(TIME_LEFT), &notices)
+            .await
+            .unwrap();
     }
     database.end_holders().await;
     let lost: HashSet<_> =
-        [soon(received.recv()).await.unwrap(), soon(received.recv()).await.unwrap()].into();
+        [in_time(received.recv()).await.unwrap(), in_time(received.recv()).await.unwrap()].into();
     assert_eq!(lost, [1, 2].map(|number| Input::SessionLost { nonce: nonce(number) }).into());
     let client = database.client().await;
     for number in [1, 2] {
@@ -402,9 +408,9 @@ async fn a_lost_session_notifies_all_of_its_holders() {
         // The server reports the termination before it frees the session's locks.
         becomes_free(&client, &lock).await;
         let lock = name(&lock);
-        assert_eq!(ask(&store, &lock, renew(number)).await.unwrap(), Reply::Gone);
-        assert_eq!(ask(&store, &lock, disconnect(number)).await.unwrap(), Reply::Released);
-        held(number, ask(&store, &lock, acquire(number)).await);
+        assert_eq!(execute(&store, &lock, renew(number)).await.unwrap(), Reply::Gone);
+        assert_eq!(execute(&store, &lock, disconnect(number)).await.unwrap(), Reply::Released);
+        held(number, execute(&store, &lock, acquire(number)).await);
     }
 }
 
@@ -415,16 +421,16 @@ async fn an_unresponsive_session_is_closed() {
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("a");
     let (notices, mut received) = notices();
-    tell(&store, &lock, acquire(1), Some(TIME_LEFT), &notices).await.unwrap();
-    tell(&store, &name("b"), acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
+    execute_with_notices(&store, &lock, acquire(1), Some(TIME_LEFT), &notices).await.unwrap();
+    execute_with_notices(&store, &name("b"), acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
     #[cfg(unix)]
     let _child = IdleChild::with_connections_to(proxy.port());
     proxy.swallow(true);
     let short_timeout = Duration::from_millis(50);
-    assert!(timeout(short_timeout, ask(&store, &lock, renew(1))).await.is_err());
-    let closed = ask_within(&store, &lock, disconnect(1), Some(short_timeout)).await;
+    assert!(timeout(short_timeout, execute(&store, &lock, renew(1))).await.is_err());
+    let closed = execute_within(&store, &lock, disconnect(1), Some(short_timeout)).await;
     assert_eq!(closed.unwrap(), Reply::Released);
-    assert_eq!(soon(received.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
+    assert_eq!(in_time(received.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
     becomes_free(&database.client().await, "a").await;
 }
 
@@ -438,14 +444,14 @@ async fn a_slow_connect_outlives_its_request_and_serves_the_next() {
     proxy.hold(true);
     proxy.cut();
     let short_timeout = Some(Duration::from_millis(50));
-    soon(async {
+    in_time(async {
         while proxy.connections() == connections {
-            ask_within(&store, &lock, acquire(1), short_timeout).await.unwrap_err();
+            execute_within(&store, &lock, acquire(1), short_timeout).await.unwrap_err();
         }
     })
     .await;
     proxy.hold(false);
-    held(1, ask(&store, &lock, acquire(1)).await);
+    held(1, execute(&store, &lock, acquire(1)).await);
     assert_eq!(proxy.connections(), connections + 1);
 }
 
@@ -457,7 +463,7 @@ async fn a_lock_is_released_if_no_token_can_be_drawn() {
     let client = database.client().await;
     client.batch_execute("ALTER TABLE tenure_v1_reserve ADD CHECK (token < 1)").await.unwrap();
     for request in [acquire(2), wait(3)] {
-        ask(&store, &lock, request).await.unwrap_err();
+        execute(&store, &lock, request).await.unwrap_err();
         assert!(is_free(&client, "a").await);
     }
 }
@@ -471,16 +477,16 @@ async fn tokens_skip_the_reserved_block_after_a_crash() {
     let store = PostgresAdvisoryStore::connect(&url).await.unwrap();
     let mut first = None;
     for count in 0..3 {
-        let token = held(1, ask(&store, &lock, acquire(1)).await).get();
+        let token = held(1, execute(&store, &lock, acquire(1)).await).get();
         assert_eq!(token, *first.get_or_insert(token) + count);
-        ask(&store, &lock, release(1)).await.unwrap();
+        execute(&store, &lock, release(1)).await.unwrap();
     }
     // Reset the sequence, as a crash does if its latest values were not on disk.
     let client = database::client(&url).await;
     client.batch_execute("SELECT setval('tenure_v1_token', 1); CHECKPOINT").await.unwrap();
     server.restart().unwrap();
     let store = PostgresAdvisoryStore::connect(&url).await.unwrap();
-    assert_eq!(held(2, ask(&store, &lock, acquire(2)).await), token(first.unwrap() + 10_000));
+    assert_eq!(held(2, execute(&store, &lock, acquire(2)).await), token(first.unwrap() + 10_000));
 }
 
 /// A synchronous commit waits forever here, because no standby ever connects.
@@ -498,14 +504,14 @@ async fn a_reserve_waits_for_its_commit_and_its_tokens_do_not() {
     let waiting = "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
     let waits = async |request, time_left| {
         tokio::select! {
-            answer = ask_within(&store, &lock, request, time_left) => { held(1, answer); false }
+            answer = execute_within(&store, &lock, request, time_left) => { held(1, answer); false }
             () = async { while client.query(waiting, &[]).await.unwrap().is_empty() {} } => true,
         }
     };
-    for (request, time_left) in [(acquire(1), None), (wait(1), None), (wait(1), Some(TERM))] {
+    for (request, time_left) in [(acquire(1), None), (wait(1), None), (wait(1), Some(TTL))] {
         for _ in 0..40 {
             assert!(!waits(request, time_left).await, "{request:?}");
-            ask(&store, &lock, release(1)).await.unwrap();
+            execute(&store, &lock, release(1)).await.unwrap();
         }
     }
     client.batch_execute("SELECT setval('tenure_v1_token', 10000)").await.unwrap();
@@ -519,7 +525,7 @@ async fn concurrent_grants_reserve_only_one_block() {
     let client = database.client().await;
     let locks = [1, 2, 3, 4, 5, 6].map(|number| (number, name(&format!("lock {number}"))));
     join_all(locks.iter().map(async |(number, lock)| {
-        held(*number, ask(&store, lock, acquire(*number)).await);
+        held(*number, execute(&store, lock, acquire(*number)).await);
     }))
     .await;
     let drawn = client.query_one("SELECT last_value FROM tenure_v1_token", &[]).await.unwrap();
@@ -540,8 +546,8 @@ async fn tokens_keep_rising_past_the_reserved_block() {
     let mut last = token(1);
     for _ in 0..10 {
         let tokens = join_all([(&store, "a"), (&other, "b")].map(async |(store, lock)| {
-            let token = held(1, ask(store, &name(lock), acquire(1)).await);
-            ask(store, &name(lock), release(1)).await.unwrap();
+            let token = held(1, execute(store, &name(lock), acquire(1)).await);
+            execute(store, &name(lock), release(1)).await.unwrap();
             token
         }));
         let tokens = tokens.await;
@@ -561,7 +567,7 @@ async fn acquire_and_release_are_one_round_trip_each() {
     let lock = name("a");
     let before = proxy.round_trips();
     for (done, request) in [wait(1), renew(1), release(1)].into_iter().enumerate() {
-        ask(&store, &lock, request).await.unwrap();
+        execute(&store, &lock, request).await.unwrap();
         assert_eq!(proxy.round_trips() - before, done + 1);
     }
 }
@@ -574,7 +580,7 @@ async fn a_thousand_locks_are_held_by_a_few_connections() {
     let before = proxy.connections();
     let locks: Vec<_> = (0..1000).map(|number| name(&format!("lock {number}"))).collect();
     for request in [wait(1), renew(1), release(1)] {
-        for reply in join_all(locks.iter().map(|lock| ask(&store, lock, request))).await {
+        for reply in join_all(locks.iter().map(|lock| execute(&store, lock, request))).await {
             assert!(!matches!(reply.unwrap(), Reply::Busy { .. } | Reply::Gone));
         }
     }

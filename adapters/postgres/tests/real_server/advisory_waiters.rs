@@ -7,7 +7,7 @@ use tenure_postgres::PostgresAdvisoryStore;
 use tenure_servers::Proxy;
 use tokio::{sync::Notify, task::JoinHandle};
 
-use crate::{asking::soon, database::Database};
+use crate::{asking::in_time, database::Database};
 
 /// `None` is the plain `Lock`. The bindings and the command acquire through a `Request`.
 const PATHS: [Option<Access>; 3] = [None, Some(Access::Exclusive), Some(Access::Writer)];
@@ -48,7 +48,7 @@ impl Contest {
         let lock = builder.on_contended(move |_| notify.notify_one()).build().unwrap();
 
         let waiter = tokio::spawn(acquire(lock, self.path, timeout));
-        soon(contended.notified()).await;
+        in_time(contended.notified()).await;
         waiter
     }
 
@@ -82,7 +82,7 @@ async fn waiters_are_served_in_call_order() {
         drop(contest.rival);
         let mut tokens = Vec::new();
         for waiter in waiters {
-            tokens.push(soon(waiter).await.unwrap().unwrap());
+            tokens.push(in_time(waiter).await.unwrap().unwrap());
         }
         assert!(tokens.is_sorted(), "{path:?} got {tokens:?}");
     }
@@ -108,7 +108,7 @@ async fn overlapping_cancelled_waits_open_few_connections() {
 
         drop(contest.rival);
         for waiter in waiters {
-            soon(waiter).await.unwrap().unwrap();
+            in_time(waiter).await.unwrap().unwrap();
         }
     }
 }
@@ -130,6 +130,6 @@ async fn overlapping_timeouts_are_busy_and_open_few_connections() {
         contest.assert_few_connections();
 
         drop(contest.rival);
-        soon(patient).await.unwrap().unwrap();
+        in_time(patient).await.unwrap().unwrap();
     }
 }

@@ -23,7 +23,7 @@ pub(crate) async fn together(
     let notices = &Notices::new(|_| {});
     let time_left = Some(TIME_LEFT);
     let call = |(lock, request)| store.execute(Call { lock, request, time_left, notices });
-    let answers = soon(join_all(all.iter().map(|(lock, request)| call((lock, *request))))).await;
+    let answers = in_time(join_all(all.iter().map(|(lock, request)| call((lock, *request))))).await;
     answers.into_iter().skip(fillers.len()).map(|answer| Ok(answer?.reply)).collect()
 }
 
@@ -34,7 +34,7 @@ async fn replies(store: &PostgresStore, requests: &[(&str, RequestKind)]) -> Vec
 #[track_caller]
 fn assert_busy(reply: Reply, holder_token: u64) {
     let Reply::Busy { retry_after: Some(left), holder } = reply else { panic!("{reply:?}") };
-    assert!(holder == Some(token(holder_token)) && left <= TERM && !left.is_zero(), "{reply:?}");
+    assert!(holder == Some(token(holder_token)) && left <= TTL && !left.is_zero(), "{reply:?}");
 }
 
 async fn remaining(store: &PostgresStore, lock: &str) -> Duration {
@@ -48,9 +48,9 @@ async fn each_acquire_of_a_batch_gets_its_own_reply() {
     let database = Database::new().await;
     let store = database.store().await;
     for lock in ["held", "mine", "expired", "mine expired", "released"] {
-        ask(&store, &name(lock), acquire(1)).await.unwrap();
+        execute(&store, &name(lock), acquire(1)).await.unwrap();
     }
-    ask(&store, &name("released"), release(1)).await.unwrap();
+    execute(&store, &name("released"), release(1)).await.unwrap();
     database.run(&format!("{EXPIRE} LIKE '%expired'")).await;
     let untouched = "SELECT count(*) FROM tenure_v1_lease WHERE name = 'held' AND xmax = 0";
     let requests = [
@@ -70,7 +70,7 @@ async fn each_acquire_of_a_batch_gets_its_own_reply() {
     assert_busy(got[7], 1);
     assert_eq!(database.number(untouched).await, 1, "another holder's row is not locked");
     for lock in ["größe", "expired", "mine expired", "released"] {
-        assert!(remaining(&store, lock).await <= TERM);
+        assert!(remaining(&store, lock).await <= TTL);
     }
     let commits = "SELECT count(DISTINCT xmin::text) FROM tenure_v1_lease \
                    WHERE token = 2 OR name = encode('größe', 'escape') AND key = sha256('größe')";
@@ -97,7 +97,7 @@ async fn a_batch_sees_grants_that_commit_while_it_runs() {
     });
     assert_eq!(got[0], granted(1, 7));
     assert!(matches!(got[1], Reply::Busy { .. }), "{got:?}");
-    assert!(remaining(&store, "mine").await > TERM, "a repeated acquire changes no expiry");
+    assert!(remaining(&store, "mine").await > TTL, "a repeated acquire changes no expiry");
 }
 
 #[tokio::test]
@@ -105,15 +105,23 @@ async fn each_release_of_a_batch_gets_its_own_reply_and_wakes_a_waiter() {
     let database = Database::new().await;
     let store = database.store().await;
     for lock in ["a", "b", "theirs", "other"] {
-        ask(&store, &name(lock), acquire(1)).await.unwrap();
+        execute(&store, &name(lock), acquire(1)).await.unwrap();
     }
     let (notices, mut received) = notices();
-    tell(&store, &name("b"), RequestKind::Watch { nonce: nonce(5) }, None, &notices).await.unwrap();
+    execute_with_notices(
+        &store,
+        &name("b"),
+        RequestKind::Watch { nonce: nonce(5) },
+        None,
+        &notices,
+    )
+    .await
+    .unwrap();
     let requests =
         [("a", release(1)), ("theirs", release(2)), ("b", release(1)), ("none", release(1))];
     let expected = [Reply::Released, Reply::Gone, Reply::Released, Reply::Gone];
     assert_eq!(replies(&store, &requests).await, expected);
-    assert_eq!(soon(received.recv()).await, Some(Input::Hint));
+    assert_eq!(in_time(received.recv()).await, Some(Input::Hint));
     let free = "FROM tenure_v1_lease WHERE nonce IS NULL AND expires_at < now()";
     assert_eq!(database.number(&format!("SELECT count(*) {free}")).await, 2);
     assert_eq!(database.number(&format!("SELECT count(DISTINCT xmin::text) {free}")).await, 1);
@@ -125,10 +133,10 @@ async fn a_batch_renews_only_live_leases_of_their_holders() {
     let store = database.store().await;
     let locks = ["longer", "shorter", "theirs", "expired", "other", "none"].map(name);
     for lock in &locks[..5] {
-        ask(&store, lock, acquire(1)).await.unwrap();
+        execute(&store, lock, acquire(1)).await.unwrap();
     }
     database.run(&format!("{EXPIRE} = 'expired'")).await;
-    let long = TERM * 100;
+    let long = TTL * 100;
     let short = Duration::from_micros(1);
     // Each row is an index into `locks`, the holder's nonce and the TTL.
     let renewals = [(0, 1, long), (1, 1, short), (2, 2, long), (3, 1, long), (5, 1, long)]
@@ -137,9 +145,9 @@ async fn a_batch_renews_only_live_leases_of_their_holders() {
     let [renewed_long, renewed_short] = [long, short].map(|term| Reply::Renewed { term });
     let expected = [renewed_long, renewed_short, Reply::Gone, Reply::Gone, Reply::Gone];
     assert_eq!(got.into_iter().map(Result::unwrap).collect::<Vec<_>>(), expected);
-    assert!(remaining(&store, "longer").await > TERM);
+    assert!(remaining(&store, "longer").await > TTL);
     for lock in ["shorter", "theirs", "other"] {
-        assert!(remaining(&store, lock).await <= TERM, "{lock}");
+        assert!(remaining(&store, lock).await <= TTL, "{lock}");
     }
     assert_eq!(store.inspect(&locks[3]).await.unwrap(), Inspection::Free);
 }
@@ -150,7 +158,7 @@ async fn a_locked_row_or_an_invalid_request_fails_alone() {
     let store = database.store().await;
     let other = database.client().await;
     for lock in ["held", "free", "full"] {
-        ask(&store, &name(lock), acquire(1)).await.unwrap();
+        execute(&store, &name(lock), acquire(1)).await.unwrap();
     }
     database.run(&format!("{EXPIRE} <> 'held'")).await;
     database
@@ -196,7 +204,7 @@ async fn clients_that_want_the_same_locks_get_each_once_also_behind_a_pooler() {
             locks.reverse();
         }
         let take = async |lock| loop {
-            match ask(store, lock, acquire(client)).await {
+            match execute(store, lock, acquire(client)).await {
                 Ok(reply) => return usize::from(reply == granted(client, 1)),
                 // Another client's commit may be slow.
                 Err(error) => assert_eq!(error.code(), Some("55P03"), "{error}"),
@@ -214,7 +222,7 @@ async fn a_batch_starts_new_names_at_the_floor() {
     let database = Database::new().await;
     let store = database.store().await;
     for request in [acquire(1), release(1)] {
-        ask(&store, &name("a"), request).await.unwrap();
+        execute(&store, &name("a"), request).await.unwrap();
     }
     assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 1);
     assert_eq!(replies(&store, &[("a", acquire(1)), ("b", acquire(1))]).await, [granted(1, 2); 2]);

@@ -91,18 +91,18 @@ async fn reconnects_after_a_server_was_read_only() {
     refused_for_now(&advisory).await;
     client.batch_execute(&format!("{set} = off")).await.unwrap();
     let lock = name("a");
-    soon(async { while ask(&store, &lock, acquire(1)).await.is_err() {} }).await;
-    soon(async { while ask(&advisory, &lock, acquire(1)).await.is_err() {} }).await;
+    in_time(async { while execute(&store, &lock, acquire(1)).await.is_err() {} }).await;
+    in_time(async { while execute(&advisory, &lock, acquire(1)).await.is_err() {} }).await;
     // No session is left over.
     let others = format!("SELECT {others}");
-    soon(async { while client.query(&others, &[]).await.unwrap().len() != 2 {} }).await;
+    in_time(async { while client.query(&others, &[]).await.unwrap().len() != 2 {} }).await;
 }
 
 async fn refused_for_now(store: &impl Store) {
     let temporary = Some(Failure::Refused { permanent: false, retry_after: None });
     let refused =
-        async || ask(store, &name("a"), acquire(1)).await.err().map(|error| error.failure());
-    soon(async { while refused().await != temporary {} }).await;
+        async || execute(store, &name("a"), acquire(1)).await.err().map(|error| error.failure());
+    in_time(async { while refused().await != temporary {} }).await;
 }
 
 /// A standby rejects even `LISTEN`. Waiters must not reconnect for each request.
@@ -112,7 +112,7 @@ async fn requests_to_a_demoted_server_share_a_session() {
     init(&server_url(&server)).await.unwrap();
     let proxy = Proxy::start(server.port()).await.unwrap();
     let store = PostgresStore::connect(&url(proxy.port(), "postgres")).await.unwrap();
-    ask(&store, &name("a"), RequestKind::Watch { nonce: nonce(1) }).await.unwrap();
+    execute(&store, &name("a"), RequestKind::Watch { nonce: nonce(1) }).await.unwrap();
     fs::write(server.folder().join("data/standby.signal"), "").unwrap();
     server.restart().unwrap();
     refused_for_now(&store).await;
@@ -130,7 +130,7 @@ async fn a_silent_host_does_not_block_the_next_host() {
     let store = PostgresStore::connect(&url).await.unwrap();
     first.swallow(true);
     first.cut();
-    soon(async { while ask(&store, &name("a"), acquire(1)).await.is_err() {} }).await;
+    in_time(async { while execute(&store, &name("a"), acquire(1)).await.is_err() {} }).await;
 }
 
 /// Otherwise each new connection would wait for the dead hosts.
@@ -184,13 +184,13 @@ async fn weak_server_defaults_are_overridden() {
         assert_eq!((guarantees.fencing, guarantees.findings.len()), (Fencing::Durable, 0));
     }
     let lock = name("a");
-    ask(&advisory, &lock, acquire(1)).await.unwrap();
+    execute(&advisory, &lock, acquire(1)).await.unwrap();
     let time_left = Some(Duration::from_millis(2500));
-    let waited = ask_within(&advisory, &lock, wait(2), time_left).await.unwrap();
+    let waited = execute_within(&advisory, &lock, wait(2), time_left).await.unwrap();
     assert_eq!(waited, Reply::Busy { retry_after: None, holder: None }, "it waited to the end");
-    let forever = ask_within(&advisory, &lock, wait(3), None);
+    let forever = execute_within(&advisory, &lock, wait(3), None);
     assert!(timeout(Duration::from_millis(1500), forever).await.is_err(), "or without an end");
-    assert_eq!(ask(&advisory, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(execute(&advisory, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
 }
 
 #[tokio::test]
@@ -228,8 +228,8 @@ async fn advisory_locks_are_refused_behind_a_pooler_that_shares_sessions() {
     let pool = postgres::pool(database.port(), &[("pool_mode", "session")]).unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(pool.port())).await.unwrap();
     let lock = name("a");
-    ask(&store, &lock, acquire(1)).await.unwrap();
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    execute(&store, &lock, acquire(1)).await.unwrap();
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]
@@ -240,9 +240,9 @@ async fn the_lease_table_works_behind_a_pooler_without_wake_ups() {
         let store = PostgresStore::connect(&database.url_at(pool.port())).await.unwrap();
         assert_eq!(store.profile().waiting, Waiting::Poll);
         assert!(store.guarantees().findings[0].text.contains("pooler"));
-        assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-        assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-        assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+        assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+        assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+        assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
         store.install(b"orders", token(1)).await.unwrap();
     }
 }
@@ -256,7 +256,7 @@ async fn the_documented_privileges_are_sufficient() {
     let as_role = database.url().replace("postgres@", &format!("{role}@"));
 
     let store = PostgresStore::connect(&as_role).await.unwrap();
-    let error = ask(&store, &name("a"), acquire(1)).await.unwrap_err();
+    let error = execute(&store, &name("a"), acquire(1)).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
     assert!(error.to_string().contains("SELECT, INSERT and UPDATE"), "{error}");
 
@@ -269,14 +269,14 @@ async fn the_documented_privileges_are_sufficient() {
     let advisory = PostgresAdvisoryStore::connect(&as_role).await.unwrap();
     let lock = name("a");
     for request in [acquire(1), renew(1), release(1)] {
-        ask(&store, &lock, request).await.unwrap();
-        ask(&advisory, &lock, request).await.unwrap();
+        execute(&store, &lock, request).await.unwrap();
+        execute(&advisory, &lock, request).await.unwrap();
     }
     let leader = Leader { nonce: nonce(2), token: token(2), edition: 1 };
-    ask(&store, &lock, acquire(2)).await.unwrap();
+    execute(&store, &lock, acquire(2)).await.unwrap();
     store.proclaim(&lock, leader, b"here").await.unwrap();
     assert_eq!(store.look(&lock).await.unwrap().unwrap().leader, leader);
-    let leader = Leader { token: held(2, ask(&advisory, &lock, acquire(2)).await), ..leader };
+    let leader = Leader { token: held(2, execute(&advisory, &lock, acquire(2)).await), ..leader };
     advisory.proclaim(&lock, leader, b"here").await.unwrap();
     assert_eq!(advisory.look(&lock).await.unwrap().unwrap().leader, leader);
     store.inspect(&lock).await.unwrap();

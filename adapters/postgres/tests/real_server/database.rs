@@ -11,7 +11,7 @@ use tenure_postgres::{
 };
 use tenure_servers::{Server, postgres};
 
-use crate::asking::soon;
+use crate::asking::in_time;
 
 /// A database on a server that the tests share.
 pub(crate) struct Database {
@@ -70,7 +70,7 @@ impl Database {
         let client = self.client().await;
         let waiting =
             "SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND datname = $1";
-        soon(async {
+        in_time(async {
             while client.query(waiting, &[&self.name]).await.unwrap().is_empty() {
                 tokio::task::yield_now().await;
             }
@@ -99,7 +99,7 @@ impl Database {
     pub(crate) async fn waits_for(&self, event: &str) {
         let client = self.client().await;
         let waiting = "SELECT FROM pg_stat_activity WHERE wait_event = $1 AND datname = $2";
-        soon(async {
+        in_time(async {
             while client.query(waiting, &[&event, &self.name]).await.unwrap().is_empty() {}
         })
         .await;

@@ -95,7 +95,7 @@ async fn missing_tables_and_privileges_and_a_read_only_server_are_explained() {
         let store = PostgresStore::connect(&url).await.unwrap();
         // Some of these are sent in a batch.
         let locks = ["a", "b", "c", "d", "e", "f"].map(name);
-        let acquires = locks.iter().map(|lock| ask(&store, lock, acquire(1)));
+        let acquires = locks.iter().map(|lock| execute(&store, lock, acquire(1)));
         for error in futures_util::future::join_all(acquires).await {
             let error = error.unwrap_err();
             assert_eq!((error.kind(), error.code()), (kind, Some(code)), "{error}");

@@ -18,7 +18,7 @@ use tenure_support::fenced_queue::FencedQueue;
 use tokio::sync::Notify;
 
 use crate::{
-    asking::{soon, token},
+    asking::{in_time, token},
     database::{self, Database},
 };
 
@@ -175,7 +175,7 @@ async fn a_wait_ends_after_two_ttls_and_names_the_backend() {
 
     let lease = Lease { ttl: SHORT, ..Lease::new(34) };
     let began = tokio::time::Instant::now();
-    let error = soon(lease.fenced().run(&mut client, never)).await.unwrap_err();
+    let error = in_time(lease.fenced().run(&mut client, never)).await.unwrap_err();
 
     assert!(began.elapsed() >= SHORT * 2);
     assert!(matches!(error, FencedError::Timeout(_)), "{error}");

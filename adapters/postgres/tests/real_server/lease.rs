@@ -34,7 +34,7 @@ async fn a_repeated_acquire_returns_the_same_grant_without_extending_it() {
     let request = |term| RequestKind::Acquire { nonce: nonce(1), term, block: false };
     let grant =
         |term| Reply::Granted { nonce: nonce(1), token: Token::MIN, promise: Promise::Term(term) };
-    assert_eq!(ask(&store, &lock, request(TERM)).await.unwrap(), grant(TERM));
+    assert_eq!(execute(&store, &lock, request(TTL)).await.unwrap(), grant(TTL));
     let client = database.client().await;
     let record = async || {
         let row =
@@ -43,7 +43,7 @@ async fn a_repeated_acquire_returns_the_same_grant_without_extending_it() {
         (row.get::<_, String>(0), row.get::<_, i64>(1), row.get::<_, Vec<u8>>(2))
     };
     let before = record().await;
-    assert_eq!(ask(&store, &lock, request(TERM * 100)).await.unwrap(), grant(TERM * 100));
+    assert_eq!(execute(&store, &lock, request(TTL * 100)).await.unwrap(), grant(TTL * 100));
     assert_eq!(record().await, before);
 }
 
@@ -54,8 +54,8 @@ async fn concurrent_copies_of_an_acquire_get_one_grant() {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("nightly");
-    ask(&store, &lock, acquire(9)).await.unwrap();
-    ask(&store, &lock, release(9)).await.unwrap();
+    execute(&store, &lock, acquire(9)).await.unwrap();
+    execute(&store, &lock, release(9)).await.unwrap();
     let mut client = database.client().await;
     let tx = client.transaction().await.unwrap();
     let nonce_1 = nonce(1).to_bytes();
@@ -65,7 +65,7 @@ async fn concurrent_copies_of_an_acquire_get_one_grant() {
     )
     .await
     .unwrap();
-    let second = ask(&store, &lock, acquire(1));
+    let second = execute(&store, &lock, acquire(1));
     let (second, ()) = tokio::join!(second, async {
         database.waits_for_row().await;
         tx.commit().await.unwrap();
@@ -78,8 +78,8 @@ async fn a_race_that_is_lost_is_busy() {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("nightly");
-    ask(&store, &lock, acquire(9)).await.unwrap();
-    ask(&store, &lock, release(9)).await.unwrap();
+    execute(&store, &lock, acquire(9)).await.unwrap();
+    execute(&store, &lock, release(9)).await.unwrap();
     let mut client = database.client().await;
     let tx = client.transaction().await.unwrap();
     tx.execute(
@@ -88,7 +88,7 @@ async fn a_race_that_is_lost_is_busy() {
     )
     .await
     .unwrap();
-    let (second, ()) = tokio::join!(ask(&store, &lock, acquire(1)), async {
+    let (second, ()) = tokio::join!(execute(&store, &lock, acquire(1)), async {
         database.waits_for_row().await;
         tx.commit().await.unwrap();
     });
@@ -118,12 +118,12 @@ async fn a_locked_row_causes_a_refusal_instead_of_a_hang() {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("nightly");
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     let mut client = database.client().await;
     let tx = client.transaction().await.unwrap();
     tx.execute("SELECT FROM tenure_v1_lease FOR UPDATE", &[]).await.unwrap();
     for request in [renew(1), release(1)] {
-        let pending = ask_within(&store, &lock, request, Some(Duration::from_millis(100)));
+        let pending = execute_within(&store, &lock, request, Some(Duration::from_millis(100)));
         let error = pending.await.unwrap_err();
         let temporary = Failure::Refused { permanent: false, retry_after: None };
         assert_eq!(error.failure(), temporary, "{error}");
@@ -131,7 +131,7 @@ async fn a_locked_row_causes_a_refusal_instead_of_a_hang() {
     }
     // The short lock timeout does not stay set in the session.
     tx.commit().await.unwrap();
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]
@@ -141,11 +141,11 @@ async fn acquire_and_release_are_one_round_trip_each() {
     let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("nightly");
     let before = proxy.round_trips();
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     assert_eq!(proxy.round_trips() - before, 1);
-    ask(&store, &lock, renew(1)).await.unwrap();
+    execute(&store, &lock, renew(1)).await.unwrap();
     assert_eq!(proxy.round_trips() - before, 2);
-    ask(&store, &lock, release(1)).await.unwrap();
+    execute(&store, &lock, release(1)).await.unwrap();
     assert_eq!(proxy.round_trips() - before, 3);
 }
 
@@ -157,7 +157,7 @@ async fn a_thousand_locks_share_one_connection() {
     let connections = proxy.connections();
     let locks: Vec<_> = (0..1000).map(|number| name(&format!("lock {number}"))).collect();
     for request in [acquire(1), renew(1), release(1)] {
-        let pending = locks.iter().map(|lock| ask(&store, lock, request));
+        let pending = locks.iter().map(|lock| execute(&store, lock, request));
         for reply in join_all(pending).await {
             assert!(!matches!(reply.unwrap(), Reply::Busy { .. } | Reply::Gone));
         }
@@ -171,11 +171,11 @@ async fn renewals_that_are_due_together_share_commits_and_are_answered_each() {
     let store = database.store().await;
     let mut client = database.client().await;
     let locks: Vec<_> = (0..1000).map(|number| name(&number.to_string())).collect();
-    join_all(locks.iter().map(|lock| ask(&store, lock, acquire(1)))).await;
+    join_all(locks.iter().map(|lock| execute(&store, lock, acquire(1)))).await;
     let renewals = store.renewals().unwrap();
     let pending: Vec<_> =
-        locks.iter().map(|lock| Renewal { lock, nonce: nonce(1), term: TERM * 2 }).collect();
-    let renewed = Reply::Renewed { term: TERM * 2 };
+        locks.iter().map(|lock| Renewal { lock, nonce: nonce(1), term: TTL * 2 }).collect();
+    let renewed = Reply::Renewed { term: TTL * 2 };
     for reply in renewals.renew(&pending, TIME_LEFT).await {
         assert_eq!(reply.unwrap(), renewed);
     }
@@ -185,7 +185,7 @@ async fn renewals_that_are_due_together_share_commits_and_are_answered_each() {
     let commits: i64 = client.query_one(commits, &[]).await.unwrap().get(0);
     assert!((1..=32).contains(&commits), "{commits} commits");
 
-    ask(&store, &locks[1], release(1)).await.unwrap();
+    execute(&store, &locks[1], release(1)).await.unwrap();
     let tx = client.transaction().await.unwrap();
     let stuck = "SELECT FROM tenure_v1_lease WHERE name::int BETWEEN 2 AND 21 FOR UPDATE";
     tx.execute(stuck, &[]).await.unwrap();
@@ -208,26 +208,27 @@ async fn a_release_wakes_only_the_watchers_of_its_lock() {
     let lock = name("nightly");
     let other = name("other");
     let holder = database.store().await;
-    ask(&holder, &lock, acquire(1)).await.unwrap();
-    ask(&holder, &other, acquire(2)).await.unwrap();
+    execute(&holder, &lock, acquire(1)).await.unwrap();
+    execute(&holder, &other, acquire(2)).await.unwrap();
     let (notices, mut received) = notices();
     let watch = |number| RequestKind::Watch { nonce: nonce(number) };
     let unwatch = |number| RequestKind::Unwatch { nonce: nonce(number) };
-    let watching = tell(&store, &lock, watch(3), Some(TIME_LEFT), &notices).await.unwrap();
+    let watching =
+        execute_with_notices(&store, &lock, watch(3), Some(TIME_LEFT), &notices).await.unwrap();
     assert_eq!(watching, Reply::Watching);
-    ask(&holder, &other, release(2)).await.unwrap();
-    ask(&holder, &lock, release(1)).await.unwrap();
-    assert_eq!(soon(received.recv()).await, Some(Input::Hint));
+    execute(&holder, &other, release(2)).await.unwrap();
+    execute(&holder, &lock, release(1)).await.unwrap();
+    assert_eq!(in_time(received.recv()).await, Some(Input::Hint));
 
     // Other payloads on the channel are ignored.
     let client = database.client().await;
     for junk in ["", "junk", &"0".repeat(64)] {
         client.execute("SELECT pg_notify('tenure_v1', $1)", &[&junk]).await.unwrap();
     }
-    tell(&store, &lock, unwatch(3), None, &notices).await.unwrap();
-    ask(&holder, &lock, acquire(4)).await.unwrap();
-    ask(&holder, &lock, release(4)).await.unwrap();
-    ask(&store, &lock, acquire(5)).await.unwrap();
+    execute_with_notices(&store, &lock, unwatch(3), None, &notices).await.unwrap();
+    execute(&holder, &lock, acquire(4)).await.unwrap();
+    execute(&holder, &lock, release(4)).await.unwrap();
+    execute(&store, &lock, acquire(5)).await.unwrap();
     assert!(received.try_recv().is_err());
 }
 
@@ -239,11 +240,11 @@ async fn a_cut_connection_fails_as_unknown_and_reconnects() {
     let lock = name("nightly");
     let (watched, mut received) = notices();
     let watch = RequestKind::Watch { nonce: nonce(9) };
-    tell(&store, &lock, watch, Some(TIME_LEFT), &watched).await.unwrap();
+    execute_with_notices(&store, &lock, watch, Some(TIME_LEFT), &watched).await.unwrap();
     sql::lease::reconnects_after_a_cut(&store, &proxy).await;
-    assert_eq!(soon(received.recv()).await, Some(Input::Hint), "a wake-up may have been missed");
-    ask(&store, &lock, release(1)).await.unwrap();
-    assert_eq!(soon(received.recv()).await, Some(Input::Hint), "it listens again");
+    assert_eq!(in_time(received.recv()).await, Some(Input::Hint), "a wake-up may have been missed");
+    execute(&store, &lock, release(1)).await.unwrap();
+    assert_eq!(in_time(received.recv()).await, Some(Input::Hint), "it listens again");
 }
 
 #[tokio::test]
@@ -281,11 +282,11 @@ async fn an_impossible_row_ends_the_use_of_its_connection() {
     });
     let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("nightly");
-    let grant = ask(&store, &lock, acquire(1)).await.unwrap();
+    let grant = execute(&store, &lock, acquire(1)).await.unwrap();
     let connections = proxy.connections();
 
     adds_row.store(true, Ordering::SeqCst);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap_err().failure(), Failure::Unknown);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), grant);
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap_err().failure(), Failure::Unknown);
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), grant);
     assert!(proxy.connections() > connections);
 }

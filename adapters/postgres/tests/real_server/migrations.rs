@@ -32,10 +32,10 @@ async fn a_waiter_lets_the_holder_create_an_index_concurrently() {
         while holder.query(waiting, &[]).await.unwrap().is_empty() {}
         holder.execute("SELECT pg_advisory_unlock($1)", &[&number]).await.unwrap();
     };
-    let waiter = async { held(1, ask_within(&store, &lock, wait(1), None).await) };
-    soon(async { tokio::join!(migration, waiter) }).await;
+    let waiter = async { held(1, execute_within(&store, &lock, wait(1), None).await) };
+    in_time(async { tokio::join!(migration, waiter) }).await;
 
-    ask(&store, &lock, release(1)).await.unwrap();
+    execute(&store, &lock, release(1)).await.unwrap();
     let left = holder.query("SELECT FROM pg_locks WHERE locktype = 'advisory'", &[]).await;
     assert_eq!(left.unwrap().len(), 0, "the lock was taken once");
 }

@@ -61,26 +61,26 @@ async fn permits_share_the_slots_and_the_name_with_separate_leases() {
     let database = Database::new().await;
     let store = database.store().await;
     let search = Search::new(3, 1);
-    assert_eq!(ask(&store, &name("a~slot~2"), acquire(9)).await.unwrap(), granted(9, 1));
+    assert_eq!(execute(&store, &name("a~slot~2"), acquire(9)).await.unwrap(), granted(9, 1));
     assert_eq!(take(&store, search, 1).await, (1, 1, 1));
     assert_eq!(take(&store, search, 2).await, (2, 0, 1));
     let full = reply(&store, search, acquire(3)).await;
-    assert!(
-        matches!(full, Reply::Busy { retry_after: Some(left), .. } if left <= TERM),
-        "{full:?}"
-    );
+    assert!(matches!(full, Reply::Busy { retry_after: Some(left), .. } if left <= TTL), "{full:?}");
     for lock in ["a", "a~slot~0", "a~slot~1"].map(name) {
-        assert!(matches!(ask(&store, &lock, acquire(9)).await, Ok(Reply::Busy { .. })), "{lock}");
+        assert!(
+            matches!(execute(&store, &lock, acquire(9)).await, Ok(Reply::Busy { .. })),
+            "{lock}"
+        );
     }
 
     // A repeat takes no second slot, even if an earlier one is free, and nothing holds it off.
     assert_eq!(reply(&store, search, release(1)).await, Reply::Released);
     assert_eq!(take(&store, search, 2).await, (2, 0, 1));
-    ask(&store, &name("a~turnstile"), acquire(9)).await.unwrap();
+    execute(&store, &name("a~turnstile"), acquire(9)).await.unwrap();
     assert_eq!(take(&store, search, 2).await, (2, 0, 1));
     assert!(is_free(&store, "a~slot~1").await);
     assert!(is_busy(&store, Search { holds_queue: true, ..search }, 3).await);
-    ask(&store, &name("a~turnstile"), release(9)).await.unwrap();
+    execute(&store, &name("a~turnstile"), release(9)).await.unwrap();
     assert_eq!(take(&store, search, 3).await, (3, 1, 2));
 
     for number in [2, 3] {
@@ -88,12 +88,12 @@ async fn permits_share_the_slots_and_the_name_with_separate_leases() {
         assert_eq!(reply(&store, search, release(number)).await, Reply::Gone);
     }
     assert!(!is_free(&store, "a~slot~2").await);
-    assert_eq!(ask(&store, &name("a"), acquire(9)).await.unwrap(), granted(9, 4));
+    assert_eq!(execute(&store, &name("a"), acquire(9)).await.unwrap(), granted(9, 4));
     assert!(is_busy(&store, search, 4).await);
     assert!(is_free(&store, "a~slot~0").await && is_free(&store, "a~slot~1").await);
 
     // Pruning must not make a slot's tokens start again.
-    ask(&store, &name("a"), release(9)).await.unwrap();
+    execute(&store, &name("a"), release(9)).await.unwrap();
     store.pruner().unwrap().prune().await.unwrap();
     assert_eq!(take(&store, search, 4).await, (5, 1, 5));
 }
@@ -102,7 +102,7 @@ async fn permits_share_the_slots_and_the_name_with_separate_leases() {
 async fn the_last_free_slot_is_for_the_holder_of_the_queue() {
     let database = Database::new().await;
     let store = database.store().await;
-    ask(&store, &name("a~queue~2"), acquire(9)).await.unwrap();
+    execute(&store, &name("a~queue~2"), acquire(9)).await.unwrap();
     let search = Search::new(2, 0);
     assert_eq!(take(&store, search, 1).await, (1, 0, 1));
     assert!(is_busy(&store, search, 2).await);
@@ -114,7 +114,7 @@ async fn a_renewal_extends_both_parts_and_is_gone_without_either() {
     let database = Database::new().await;
     let store = database.store().await;
     let search = Search::new(2, 1);
-    let for_a_day = RequestKind::Renew { nonce: nonce(1), term: TERM * 2_880 };
+    let for_a_day = RequestKind::Renew { nonce: nonce(1), term: TTL * 2_880 };
     let extended = "SELECT count(*) FROM tenure_v1_lease WHERE expires_at > now() + '1 hour'";
     take(&store, search, 1).await;
     assert_eq!(reply(&store, Search::new(2, 0), renew(1)).await, Reply::Gone);
@@ -129,7 +129,7 @@ async fn a_renewal_extends_both_parts_and_is_gone_without_either() {
         assert_eq!(reply(&store, search, for_a_day).await, Reply::Gone);
         assert_eq!(database.number(extended).await, 1);
         if expired != "a" {
-            ask(&store, &name(expired), acquire(9)).await.unwrap();
+            execute(&store, &name(expired), acquire(9)).await.unwrap();
             assert_eq!(reply(&store, search, for_a_day).await, Reply::Gone);
         }
         assert_eq!(reply(&store, search, release(1)).await, Reply::Gone);
@@ -184,7 +184,7 @@ async fn a_repeat_that_overtakes_its_own_commit_takes_no_second_slot() {
 
 /// Retries an acquire until it gets a reply. On a slow machine, the wait for a row can time out.
 async fn until_answered(store: &PostgresStore, search: Search) -> PermitReply {
-    soon(async {
+    in_time(async {
         loop {
             if let Ok(reply) = send(store, search, acquire(1)).await {
                 return reply;
@@ -203,7 +203,7 @@ async fn concurrent_clients_fill_every_slot() {
             return reply.slot.map(|slot| slot.number);
         }
     };
-    let mut slots = soon(join_all((1..).zip(&stores).map(slot))).await;
+    let mut slots = in_time(join_all((1..).zip(&stores).map(slot))).await;
     slots.sort_unstable();
     assert_eq!(slots, [None, None, Some(0), Some(1), Some(2), Some(3), Some(4), Some(5)]);
     let Inspection::Shared { readers } = stores[0].inspect(&name("a")).await.unwrap() else {
@@ -224,13 +224,13 @@ async fn a_release_wakes_the_waiters_for_a_permit_and_for_its_slot() {
     let call = Call { lock, request, time_left: Some(TIME_LEFT), notices: &for_permit };
     let watch = PermitLease::new(2, 0, false).request(request);
     store.permits().unwrap().execute_permit(call, watch).await.unwrap();
-    tell(&store, &name("a~slot~1"), request, None, &for_slot).await.unwrap();
+    execute_with_notices(&store, &name("a~slot~1"), request, None, &for_slot).await.unwrap();
     for held in ["a~slot~0", "a~queue~2", "a"].map(name) {
-        ask(&store, &held, acquire(9)).await.unwrap();
-        ask(&store, &held, release(9)).await.unwrap();
-        assert_eq!(soon(permit_hints.recv()).await, Some(Input::Hint));
+        execute(&store, &held, acquire(9)).await.unwrap();
+        execute(&store, &held, release(9)).await.unwrap();
+        assert_eq!(in_time(permit_hints.recv()).await, Some(Input::Hint));
     }
     take(&store, search, 1).await;
     reply(&store, search, release(1)).await;
-    assert_eq!(soon(slot_hints.recv()).await, Some(Input::Hint));
+    assert_eq!(in_time(slot_hints.recv()).await, Some(Input::Hint));
 }

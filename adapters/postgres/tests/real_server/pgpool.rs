@@ -34,15 +34,15 @@ fn logged(server: &Server, text: &str) -> usize {
 
 async fn watch(store: &PostgresStore) {
     let request = RequestKind::Watch { nonce: nonce(1) };
-    soon(async { while ask(store, &name("a"), request).await.is_err() {} }).await;
+    in_time(async { while execute(store, &name("a"), request).await.is_err() {} }).await;
 }
 
 async fn use_lock(store: &impl Store) {
     let lock = name("a");
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
-    let reply = ask(store, &lock, acquire(1)).await.unwrap();
+    let reply = execute(store, &lock, acquire(1)).await.unwrap();
     let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
-    let reply = ask(store, &lock, renew(1)).await.unwrap();
+    let reply = execute(store, &lock, renew(1)).await.unwrap();
     assert!(matches!(reply, Reply::Renewed { .. }), "{reply:?}");
     assert_ne!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     if let Some(((admin, leaders), fences)) = store.admin().zip(store.leaders()).zip(store.fences())
@@ -51,7 +51,7 @@ async fn use_lock(store: &impl Store) {
         assert!(leaders.look(&lock).await.unwrap().is_none());
         fences.admit_read(b"a", ReadToken::from_grant(token)).await.unwrap();
     }
-    assert_eq!(ask(store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]
@@ -71,7 +71,7 @@ async fn every_statement_goes_to_the_primary() {
 
     let mut client = client(&at(&pool)).await;
     let lock = name("a");
-    assert!(matches!(ask(&advisory, &lock, wait(2)).await, Ok(Reply::Granted { .. })));
+    assert!(matches!(execute(&advisory, &lock, wait(2)).await, Ok(Reply::Granted { .. })));
     let transaction = client.transaction().await.unwrap();
     assert!(PgXactLock::try_acquire(&transaction, &lock).await.unwrap().is_none());
     transaction.rollback().await.unwrap();
@@ -115,7 +115,7 @@ async fn only_a_pooler_or_a_proxy_is_asked_and_only_once() {
         let store = PostgresStore::connect(&url(proxy.port(), "app")).await.unwrap();
         watch(&store).await;
         proxy.cut();
-        soon(async {
+        in_time(async {
             while counts()[1] < 1 + 2 * stores {
                 drop(store.inspect(&name("a")).await);
             }

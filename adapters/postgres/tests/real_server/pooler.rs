@@ -43,8 +43,8 @@ async fn concurrent_clients_of_a_transaction_pooler_use_the_lease_table() {
             // Long names make the pooler read a statement in several parts.
             join_all((0..3).map(async |lock| {
                 let lock = name(&format!("{client} {lock:4000}"));
-                assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, round));
-                assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+                assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, round));
+                assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
             }))
             .await;
         }
@@ -62,8 +62,8 @@ async fn a_session_pooler_keeps_wake_ups_and_advisory_locks() {
     join_all((1..=4).map(async |number| {
         let store = PostgresAdvisoryStore::connect(&url).await.unwrap();
         let lock = name("a");
-        held(number, ask_within(&store, &lock, wait(number), None).await);
-        assert_eq!(ask(&store, &lock, release(number)).await.unwrap(), Reply::Released);
+        held(number, execute_within(&store, &lock, wait(number), None).await);
+        assert_eq!(execute(&store, &lock, release(number)).await.unwrap(), Reply::Released);
     }))
     .await;
 }
@@ -81,10 +81,10 @@ async fn a_reconnection_through_a_transaction_pooler_is_checked() {
     direct.cut();
     let lock = name("a");
     let refused = async || {
-        ask(&advisory, &lock, acquire(1)).await.unwrap_err().to_string().contains("pooler")
+        execute(&advisory, &lock, acquire(1)).await.unwrap_err().to_string().contains("pooler")
     };
-    soon(async { while !refused().await {} }).await;
-    soon(async { while ask(&leases, &lock, acquire(1)).await.is_err() {} }).await;
+    in_time(async { while !refused().await {} }).await;
+    in_time(async { while execute(&leases, &lock, acquire(1)).await.is_err() {} }).await;
     let other = client(&database.url_at(pool.port())).await;
     let prepared = other.query_typed("SELECT FROM pg_prepared_statements", &[]).await.unwrap();
     assert_eq!(prepared.len(), 0);
@@ -108,7 +108,7 @@ async fn statements_are_not_pipelined_through_a_transaction_pooler() {
     let pool = pool(&database, "transaction");
     let proxy = tenure_servers::Proxy::start(pool.port()).await.unwrap();
     let store = PostgresStore::connect(&database.url_at(proxy.port())).await.unwrap();
-    ask(&store, &name("first"), acquire(1)).await.unwrap();
+    execute(&store, &name("first"), acquire(1)).await.unwrap();
     let before = proxy.round_trips();
     let locks: Vec<_> = (0..20).map(|number| name(&number.to_string())).collect();
     for state in join_all(locks.iter().map(|lock| store.inspect(lock))).await {

@@ -29,9 +29,9 @@ async fn prune(store: &impl Store) -> u64 {
 
 /// Acquires and releases `lock`, and returns the token.
 async fn use_once(store: &PostgresStore, lock: &str) -> u64 {
-    let reply = ask(store, &name(lock), acquire(1)).await.unwrap();
+    let reply = execute(store, &name(lock), acquire(1)).await.unwrap();
     let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
-    ask(store, &name(lock), release(1)).await.unwrap();
+    execute(store, &name(lock), release(1)).await.unwrap();
     token.get()
 }
 
@@ -46,10 +46,10 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
     let advisory = database.advisory().await;
     assert_eq!(prune(&store).await, 0);
     for lock in ["held", "expired"].map(name) {
-        ask(&store, &lock, acquire(1)).await.unwrap();
+        execute(&store, &lock, acquire(1)).await.unwrap();
         store.proclaim(&lock, leader(token(1)), b"here").await.unwrap();
     }
-    let drawn = held(1, ask(&advisory, &name("expired"), acquire(1)).await);
+    let drawn = held(1, execute(&advisory, &name("expired"), acquire(1)).await);
     advisory.proclaim(&name("expired"), leader(drawn), b"here").await.unwrap();
     store.install(b"expired", token(1)).await.unwrap();
     // More than one page, with the highest token on the first.
@@ -68,7 +68,10 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
     assert_eq!(database.number("SELECT count(*) FROM tenure_v1_lease").await, 3);
     assert_eq!(database.number("SELECT count(*) FROM tenure_v1_leader").await, 2);
     assert_eq!(database.number("SELECT count(*) FROM tenure_v1_fence").await, 1);
-    assert_eq!(ask(&store, &name("held"), renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(
+        execute(&store, &name("held"), renew(1)).await.unwrap(),
+        Reply::Renewed { term: TTL }
+    );
     assert!(store.look(&name("held")).await.unwrap().is_some());
     assert_eq!(use_once(&store, "expired").await, 41);
     assert_eq!(prune(&store).await, 1);
@@ -108,7 +111,7 @@ async fn pruning_waits_for_an_acquire_that_has_read_the_old_floor() {
     .await
     .unwrap();
     let lock = name("a");
-    let (reply, ()) = tokio::join!(ask(&slow, &lock, acquire(9)), async {
+    let (reply, ()) = tokio::join!(execute(&slow, &lock, acquire(9)), async {
         database.waits_for("advisory").await;
         assert_eq!(use_once(&fast, "a").await, 1);
         let error = pruner.pruner().unwrap().prune().await.unwrap_err();
@@ -162,9 +165,9 @@ async fn an_acquire_whose_snapshot_is_older_than_the_floor_fails() {
     let database = Database::new().await;
     let store = database.store().await;
     let client = database.client().await;
-    let rows = [batches::acquire(b"a", nonce(2), TERM, 0).unwrap()];
-    let (_, Step::Send(alone)) = lease::start(b"a", acquire(2), TERM) else { panic!() };
-    let (_, Step::Send(batch)) = batches::acquire_many(&rows, b"a", TERM, drop) else { panic!() };
+    let rows = [batches::acquire(b"a", nonce(2), TTL, 0).unwrap()];
+    let (_, Step::Send(alone)) = lease::start(b"a", acquire(2), TTL) else { panic!() };
+    let (_, Step::Send(batch)) = batches::acquire_many(&rows, b"a", TTL, drop) else { panic!() };
     // The first prune creates the floor, and the second updates it.
     for statement in [alone, batch] {
         client.batch_execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1").await.unwrap();
@@ -202,11 +205,11 @@ async fn tokens_rise_while_clients_lock_and_prune_at_once() {
     let workers =
         stores.iter().zip(1..).flat_map(|client| locks.iter().map(move |one| (client, one)));
     let working = join_all(workers.map(async |((store, client), (lock, last))| {
-        let request = RequestKind::Acquire { nonce: nonce(client), term: TERM * 9, block: false };
+        let request = RequestKind::Acquire { nonce: nonce(client), term: TTL * 9, block: false };
         while removed.get() < 20 {
-            if let Ok(Reply::Granted { token, .. }) = ask(store, lock, request).await {
+            if let Ok(Reply::Granted { token, .. }) = execute(store, lock, request).await {
                 assert!(last.replace(token.get()) < token.get());
-                while ask(store, lock, release(client)).await.is_err() {}
+                while execute(store, lock, release(client)).await.is_err() {}
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -219,7 +222,7 @@ async fn tokens_rise_while_clients_lock_and_prune_at_once() {
             }
         }
     }));
-    soon(async { tokio::join!(working, pruning) }).await;
+    in_time(async { tokio::join!(working, pruning) }).await;
 }
 
 #[tokio::test]
@@ -228,18 +231,18 @@ async fn the_advisory_store_removes_the_leader_values_of_free_locks() {
     let store = database.advisory().await;
     let leases = database.store().await;
     for lock in ["held", "free"].map(name) {
-        let drawn = held(1, ask(&store, &lock, acquire(1)).await);
+        let drawn = held(1, execute(&store, &lock, acquire(1)).await);
         store.proclaim(&lock, leader(drawn), b"here").await.unwrap();
     }
-    ask(&store, &name("free"), release(1)).await.unwrap();
+    execute(&store, &name("free"), release(1)).await.unwrap();
     // Only key and kind tell the rows apart.
     database.run("UPDATE tenure_v1_leader SET token = 1").await;
-    ask(&leases, &name("free"), acquire(1)).await.unwrap();
+    execute(&leases, &name("free"), acquire(1)).await.unwrap();
     leases.proclaim(&name("free"), leader(token(1)), b"here").await.unwrap();
     let elsewhere = Database::new().await;
     let other = elsewhere.advisory().await;
-    held(1, ask(&other, &name("free"), acquire(1)).await);
-    assert_eq!(soon(prune(&store)).await, 1);
+    held(1, execute(&other, &name("free"), acquire(1)).await);
+    assert_eq!(in_time(prune(&store)).await, 1);
     assert_eq!(
         database.number("SELECT count(*) FROM tenure_v1_leader WHERE name = 'held'").await,
         1

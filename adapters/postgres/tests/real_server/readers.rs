@@ -45,18 +45,18 @@ async fn a_list_that_a_writer_left_behind_does_not_count_and_pruning_keeps_token
     let store = database.store().await;
     let lock = name("a");
     let readers = store.shared().unwrap();
-    assert_eq!(ask(&readers, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&readers, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     database.run("UPDATE tenure_v1_lease SET expires_at = now()").await;
-    assert_eq!(ask(&readers, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(execute(&readers, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
     for request in [renew(1), release(1)] {
-        assert_eq!(ask(&readers, &lock, request).await.unwrap(), Reply::Gone);
+        assert_eq!(execute(&readers, &lock, request).await.unwrap(), Reply::Gone);
     }
-    let busy = ask(&readers, &lock, acquire(1)).await.unwrap();
+    let busy = execute(&readers, &lock, acquire(1)).await.unwrap();
     assert!(matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(2))), "{busy:?}");
-    assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&store, &lock, release(2)).await.unwrap(), Reply::Released);
     assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 1);
-    assert_eq!(ask(&readers, &lock, acquire(1)).await.unwrap(), granted(1, 3));
+    assert_eq!(execute(&readers, &lock, acquire(1)).await.unwrap(), granted(1, 3));
 }
 
 #[tokio::test]
@@ -71,23 +71,23 @@ async fn a_release_or_a_break_wakes_all_readers_and_a_writer() {
         let (notices, received) = notices();
         let watch = RequestKind::Watch { nonce: nonce(number) };
         let watching = if number == 12 {
-            tell(&store, &lock, watch, None, &notices).await
+            execute_with_notices(&store, &lock, watch, None, &notices).await
         } else {
-            tell(&readers, &lock, watch, None, &notices).await
+            execute_with_notices(&readers, &lock, watch, None, &notices).await
         };
         assert_eq!(watching.unwrap(), Reply::Watching);
         receivers.push(received);
     }
     let mut all_wake = async || {
         for received in &mut receivers {
-            assert_eq!(soon(received.recv()).await, Some(Input::Hint));
+            assert_eq!(in_time(received.recv()).await, Some(Input::Hint));
         }
     };
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     let _ = admin.break_lock(&lock, token(1)).await.unwrap();
     all_wake().await;
-    ask(&readers, &lock, acquire(2)).await.unwrap();
-    ask(&readers, &lock, release(2)).await.unwrap();
+    execute(&readers, &lock, acquire(2)).await.unwrap();
+    execute(&readers, &lock, release(2)).await.unwrap();
     all_wake().await;
 }
 
@@ -102,8 +102,8 @@ async fn advisory_readers_and_plain_clients_exclude_each_other() {
         let call = format!("SELECT pg_{function}($1)");
         plain.query_one(&call, &[&Key::of(b"a").number()]).await.unwrap().get(0)
     };
-    let first = held(1, ask(&readers, &lock, acquire(1)).await);
-    let second = held(2, ask(&readers, &lock, wait(2)).await);
+    let first = held(1, execute(&readers, &lock, acquire(1)).await);
+    let second = held(2, execute(&readers, &lock, wait(2)).await);
     assert!(!call("try_advisory_lock").await);
     assert!(call("try_advisory_lock_shared").await);
     let Inspection::Shared { readers: seen } = store.inspect(&lock).await.unwrap() else {
@@ -112,11 +112,11 @@ async fn advisory_readers_and_plain_clients_exclude_each_other() {
     let tokens: Vec<_> = seen.iter().map(|reader| reader.token).collect();
     assert_eq!(tokens, [None, Some(first), Some(second)]);
     assert!(call("advisory_unlock_shared").await);
-    assert_eq!(ask(&readers, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&readers, &lock, release(1)).await.unwrap(), Reply::Released);
     assert!(!call("try_advisory_lock").await);
-    ask(&readers, &lock, RequestKind::Disconnect { nonce: nonce(2) }).await.unwrap();
+    execute(&readers, &lock, RequestKind::Disconnect { nonce: nonce(2) }).await.unwrap();
     assert!(call("try_advisory_lock").await);
-    assert!(matches!(ask(&readers, &lock, acquire(3)).await, Ok(Reply::Busy { .. })));
+    assert!(matches!(execute(&readers, &lock, acquire(3)).await, Ok(Reply::Busy { .. })));
 
     // The reader waits for longer than one statement.
     let unlock = async {
@@ -125,10 +125,11 @@ async fn advisory_readers_and_plain_clients_exclude_each_other() {
         while database.number(waits).await == 0 {}
         assert!(call("advisory_unlock").await);
     };
-    let (third, ()) = soon(async { tokio::join!(ask(&readers, &lock, wait(3)), unlock) }).await;
+    let (third, ()) =
+        in_time(async { tokio::join!(execute(&readers, &lock, wait(3)), unlock) }).await;
     assert!(held(3, third) > second);
     assert!(call("try_advisory_lock_shared").await && call("advisory_unlock_shared").await);
-    assert_eq!(ask(&readers, &lock, release(3)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&readers, &lock, release(3)).await.unwrap(), Reply::Released);
     let left = "SELECT count(*) FROM pg_locks JOIN pg_database ON oid = database \
                 WHERE locktype = 'advisory' AND datname = current_database()";
     assert_eq!(database.number(left).await, 0);
@@ -177,7 +178,7 @@ async fn readers_are_fenced_in_plain_sql_and_in_their_own_transactions() {
     let tx = client.transaction().await.unwrap();
     fence::admit_read(&tx, resource, reader).await.unwrap();
     // The check has locked nothing.
-    soon(plain.batch_execute("SELECT tenure_admit('größe', 7)")).await.unwrap();
+    in_time(plain.batch_execute("SELECT tenure_admit('größe', 7)")).await.unwrap();
     let verdict = fence::admit_read(&tx, resource, reader).await;
     assert!(matches!(verdict, Err(FenceError::Stale(stale)) if stale.highest == token(7)));
 }

@@ -59,7 +59,7 @@ impl Cluster {
             "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
         let mut request = Box::pin(request);
         let cancelled =
-            soon(async { while client.query(cancel, &[]).await.unwrap().is_empty() {} });
+            in_time(async { while client.query(cancel, &[]).await.unwrap().is_empty() {} });
         let mut cancelled = Box::pin(cancelled);
         tokio::select! {
             () = &mut cancelled => request.await,
@@ -101,15 +101,15 @@ async fn a_repeated_acquire_is_granted_only_once_the_standby_has_it() {
     cluster.standby.kill();
     // The first commit is visible after this, and the second finds its own nonce.
     for _ in 0..2 {
-        cluster.assert_unknown(ask(&store, &lock, acquire(1))).await;
+        cluster.assert_unknown(execute(&store, &lock, acquire(1))).await;
     }
-    let poll = ask(&store, &lock, acquire(2)).await.unwrap();
+    let poll = execute(&store, &lock, acquire(2)).await.unwrap();
     assert!(matches!(poll, Reply::Busy { .. }), "a poll waits for no standby: {poll:?}");
 
     cluster.standby.restart().unwrap();
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let promoted = PostgresStore::connect(&cluster.fail_over().await).await.unwrap();
-    let next = ask(&promoted, &lock, acquire(2)).await.unwrap();
+    let next = execute(&promoted, &lock, acquire(2)).await.unwrap();
     let is_kept = matches!(next, Reply::Busy { holder, .. } if holder == Some(token(1)));
     // On a slow machine, the lease may have expired by now.
     assert!(is_kept || next == granted(2, 2), "{next:?}");
@@ -121,7 +121,7 @@ async fn a_repeated_acquire_waits_for_the_standby_in_a_batch() {
     let store = cluster.store().await;
     // What `together` sends first is then busy, and commits nothing.
     for lock in ["f1", "f2", "f3", "f4", "a", "b"] {
-        ask(&store, &name(lock), acquire(1)).await.unwrap();
+        execute(&store, &name(lock), acquire(1)).await.unwrap();
     }
     cluster.standby.kill();
     let requests = [("a", acquire(1)), ("b", acquire(1))];
@@ -136,13 +136,13 @@ async fn an_unreplicated_renewal_extends_nothing() {
     let store = cluster.store().await;
     let locks = ["a", "b"].map(name);
     for lock in &locks {
-        ask(&store, lock, acquire(1)).await.unwrap();
+        execute(&store, lock, acquire(1)).await.unwrap();
     }
     let forever = "UPDATE tenure_v1_lease SET expires_at = now() + interval '1h'";
     cluster.client().await.batch_execute(forever).await.unwrap();
     cluster.standby.kill();
-    cluster.assert_unknown(ask(&store, &locks[0], renew(1))).await;
-    let renewals = locks.each_ref().map(|lock| Renewal { lock, nonce: nonce(1), term: TERM });
+    cluster.assert_unknown(execute(&store, &locks[0], renew(1))).await;
+    let renewals = locks.each_ref().map(|lock| Renewal { lock, nonce: nonce(1), term: TTL });
     let batch = store.renewals().unwrap();
     for result in cluster.cancel_wait(batch.renew(&renewals, TIME_LEFT)).await {
         assert_unreplicated(&result.unwrap_err());
@@ -156,7 +156,7 @@ async fn readers_wait_for_the_standby() {
     let lock = name("a");
     cluster.standby.kill();
     for request in [acquire(1), acquire(1), renew(1)] {
-        cluster.assert_unknown(ask(&readers, &lock, request)).await;
+        cluster.assert_unknown(execute(&readers, &lock, request)).await;
     }
 }
 
@@ -177,7 +177,7 @@ async fn fences_and_leader_values_wait_for_the_standby() {
     let store = cluster.store().await;
     let lock = name("a");
     let advisory = PostgresAdvisoryStore::connect(&cluster.url()).await.unwrap();
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     cluster.standby.kill();
     let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };
     cluster.assert_unknown(store.proclaim(&lock, leader, b"value")).await;
@@ -220,16 +220,16 @@ async fn no_advisory_token_comes_from_an_unreplicated_block() {
     cluster.standby.kill();
     // The first session has reserved a block after this, and must not use it.
     for lock in ["a", "b"].map(name) {
-        cluster.assert_unknown(ask(&store, &lock, acquire(1))).await;
+        cluster.assert_unknown(execute(&store, &lock, acquire(1))).await;
     }
     let transaction = client.transaction().await.unwrap();
     let taken = PgXactLock::try_acquire(&transaction, &name("c")).await.unwrap().unwrap();
     cluster.assert_unknown(taken.token(&leases)).await;
 
     cluster.standby.restart().unwrap();
-    let before = held(2, ask(&store, &lock, wait(2)).await);
+    let before = held(2, execute(&store, &lock, wait(2)).await);
     let promoted = PostgresAdvisoryStore::connect(&cluster.fail_over().await).await.unwrap();
-    assert!(held(3, ask(&promoted, &lock, acquire(3)).await) > before);
+    assert!(held(3, execute(&promoted, &lock, acquire(3)).await) > before);
 }
 
 #[tokio::test]
@@ -240,7 +240,7 @@ async fn the_warning_is_seen_through_pgbouncer() {
     assert_eq!(store.guarantees().failover, Failover::Keeps);
     cluster.standby.kill();
     for _ in 0..2 {
-        cluster.assert_unknown(ask(&store, &name("a"), acquire(1))).await;
+        cluster.assert_unknown(execute(&store, &name("a"), acquire(1))).await;
     }
 }
 

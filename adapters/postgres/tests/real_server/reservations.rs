@@ -18,7 +18,7 @@ async fn long_waiter(database: &Database) -> (PostgresStore, Notices) {
     let seniority = Seniority { id: 2, age_ms: 60_000, reserves: true };
     let notices = Notices::new(drop).with_seniority(Some(seniority));
     let watch = RequestKind::Watch { nonce: nonce(2) };
-    tell(&store, &name("a"), watch, Some(TERM), &notices).await.unwrap();
+    execute_with_notices(&store, &name("a"), watch, Some(TTL), &notices).await.unwrap();
     (store, notices)
 }
 
@@ -34,14 +34,16 @@ async fn refuse_during(database: &Database, statement: &str) {
         other.batch_execute("COMMIT").await.unwrap();
     };
     // On a slow machine, the wait for the row can time out.
-    let ask = async {
+    let retry = async {
         loop {
-            if let Ok(reply) = tell(&store, &lock, acquire(2), Some(TERM), &notices).await {
+            if let Ok(reply) =
+                execute_with_notices(&store, &lock, acquire(2), Some(TTL), &notices).await
+            {
                 return reply;
             }
         }
     };
-    let (reply, ()) = tokio::join!(soon(ask), commit);
+    let (reply, ()) = tokio::join!(in_time(retry), commit);
     assert!(matches!(reply, Reply::Busy { .. }), "{reply:?}");
 }
 
@@ -77,7 +79,7 @@ async fn of_two_simultaneous_reservations_the_older_one_stays_unless_it_has_expi
              || timestamptz_send(now() + interval '{ttl}'), '-infinity' \
              FROM tenure_v1_lease WHERE name = 'a'"
         );
-        ask(&database.store().await, &name("a"), acquire(1)).await.unwrap();
+        execute(&database.store().await, &name("a"), acquire(1)).await.unwrap();
 
         refuse_during(&database, &reserve).await;
         assert_eq!(database.number(RESERVED_BY).await, winner, "{age}, {ttl}");
@@ -91,15 +93,15 @@ async fn a_waiter_renews_its_reservation_and_pruning_removes_it() {
     let database = Database::new().await;
     let (store, notices) = long_waiter(&database).await;
     let lock = name("a");
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
 
-    tell(&store, &lock, acquire(2), Some(TERM), &notices).await.unwrap();
+    execute_with_notices(&store, &lock, acquire(2), Some(TTL), &notices).await.unwrap();
     let first = database.number(EXPIRY).await;
-    tell(&store, &lock, acquire(3), Some(TERM), &notices).await.unwrap();
+    execute_with_notices(&store, &lock, acquire(3), Some(TTL), &notices).await.unwrap();
     assert!(database.number(EXPIRY).await > first);
 
     store.pruner().unwrap().prune().await.unwrap();
     let rows = "SELECT count(*) FROM tenure_v1_lease WHERE name = 'tenure:next'";
     assert_eq!(database.number(rows).await, 0);
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
 }

@@ -32,7 +32,7 @@ async fn a_second_counter_is_refused_for_advisory_locks_only() {
     }
     for (url, schema) in [(&database.url(), "schema public"), (&other, "schema other")] {
         let store = PostgresStore::connect(url).await.unwrap();
-        assert_eq!(ask(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+        assert_eq!(execute(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
         let scope = store.scope().unwrap();
         assert!(
             scope.starts_with(schema) && scope.contains("advisory locks are refused"),
@@ -54,14 +54,14 @@ async fn init_adds_no_counter_beside_one_that_is_in_use() {
     let other = other_schema(&database).await;
     let refused = init(&other.replace("postgres:", "postgres+advisory:")).await;
     assert!(matches!(refused, Err(ConnectError::Unsafe(_))), "{refused:?}");
-    let first = held(1, ask(&database.advisory().await, &name("a"), acquire(1)).await);
+    let first = held(1, execute(&database.advisory().await, &name("a"), acquire(1)).await);
     init(&other).await.unwrap();
-    assert!(held(1, ask(&database.advisory().await, &name("b"), acquire(1)).await) > first);
+    assert!(held(1, execute(&database.advisory().await, &name("b"), acquire(1)).await) > first);
     for url in [other.clone(), format!("{other},public")] {
         assert!(refusal(&url).await.contains("token counter in schema public"));
     }
     let leases = PostgresStore::connect(&other).await.unwrap();
-    assert_eq!(ask(&leases, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&leases, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
 }
 
 #[tokio::test]
@@ -69,10 +69,10 @@ async fn a_counter_created_later_is_noticed_by_the_next_session() {
     let database = Database::new().await;
     let store = database.advisory().await;
     let lock = name("a");
-    held(1, ask(&store, &lock, acquire(1)).await);
+    held(1, execute(&store, &lock, acquire(1)).await);
     let second = "CREATE SCHEMA other; CREATE SEQUENCE other.tenure_v1_token";
     database.client().await.batch_execute(second).await.unwrap();
-    let error = ask(&store, &lock, acquire(2)).await.unwrap_err();
+    let error = execute(&store, &lock, acquire(2)).await.unwrap_err();
     assert!(error.to_string().contains("more than one schema"), "{error}");
 }
 
@@ -97,5 +97,5 @@ async fn init_adds_no_counter_beside_an_unused_one_that_is_for_advisory_locks() 
     let database = Database::new().await;
     init(&database.url().replace("postgres:", "postgres+advisory:")).await.unwrap();
     init(&other_schema(&database).await).await.unwrap();
-    held(1, ask(&database.advisory().await, &name("a"), acquire(1)).await);
+    held(1, execute(&database.advisory().await, &name("a"), acquire(1)).await);
 }

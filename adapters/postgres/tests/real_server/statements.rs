@@ -18,14 +18,14 @@ async fn the_schema_as_text_serves_both_stores() {
     for advisory in [false, true, true] {
         database.run(&format!("BEGIN; {} COMMIT", schema(advisory))).await;
         assert_eq!(
-            ask(&database.store().await, &name("a"), acquire(1)).await.unwrap(),
+            execute(&database.store().await, &name("a"), acquire(1)).await.unwrap(),
             granted(1, 1)
         );
     }
     // The schema is marked for advisory locks, so another one gets no counter.
     database.run("CREATE SCHEMA other").await;
     init(&format!("{}?options=-csearch_path%3Dother", database.url())).await.unwrap();
-    held(1, ask(&database.advisory().await, &name("a"), acquire(1)).await);
+    held(1, execute(&database.advisory().await, &name("a"), acquire(1)).await);
 }
 
 #[tokio::test]
@@ -35,16 +35,16 @@ async fn an_expired_lease_is_gone_even_for_its_holder() {
     let lock = name("a");
     let other = name("other");
     for lock in [&lock, &other] {
-        assert_eq!(ask(&store, lock, acquire(1)).await.unwrap(), granted(1, 1));
+        assert_eq!(execute(&store, lock, acquire(1)).await.unwrap(), granted(1, 1));
     }
     database.run(EXPIRE).await;
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 2));
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(ask(&store, &other, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 3));
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 2));
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&store, &other, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 3));
 }
 
 #[tokio::test]
@@ -56,13 +56,13 @@ async fn an_acquire_waits_for_no_held_row_and_extends_no_lease() {
     let grant = "BEGIN; INSERT INTO tenure_v1_lease VALUES \
                  (sha256('a'), 'a', 7, decode(repeat('01', 16), 'hex'), now() + interval '1h')";
     other.batch_execute(grant).await.unwrap();
-    let (reply, ()) = tokio::join!(ask(&store, &lock, acquire(1)), async {
+    let (reply, ()) = tokio::join!(execute(&store, &lock, acquire(1)), async {
         database.waits_for_row().await;
         other.batch_execute("COMMIT").await.unwrap();
     });
     assert_eq!(reply.unwrap(), granted(1, 7));
     other.batch_execute("BEGIN; SELECT FROM tenure_v1_lease FOR UPDATE").await.unwrap();
-    let reply = ask(&store, &lock, acquire(2)).await.unwrap();
+    let reply = execute(&store, &lock, acquire(2)).await.unwrap();
     let hour = Duration::from_secs(3000)..;
     assert!(matches!(reply, Reply::Busy { retry_after: Some(left), .. } if hour.contains(&left)));
 }
@@ -73,20 +73,20 @@ async fn only_the_latest_value_of_the_holder_is_published() {
     let store = database.store().await;
     let lock = name("a");
     let leader = |number, edition| Leader { nonce: nonce(1), token: token(number), edition };
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     store.proclaim(&lock, leader(2, 1), b"not the holder").await.unwrap_err();
     for _ in 0..2 {
         store.proclaim(&lock, leader(1, 2), b"new").await.unwrap();
     }
     store.proclaim(&lock, leader(1, 1), b"old").await.unwrap_err();
     assert_eq!(*store.look(&lock).await.unwrap().unwrap().value, *b"new");
-    ask(&store, &name("other"), acquire(1)).await.unwrap();
+    execute(&store, &name("other"), acquire(1)).await.unwrap();
     database
         .run("INSERT INTO tenure_v1_leader SELECT sha256('other'), 'advisory', 'other', 1, nonce, 1, '' FROM tenure_v1_leader")
         .await;
     assert_eq!(store.look(&name("other")).await.unwrap(), None);
     database.run(EXPIRE).await;
-    ask(&store, &lock, acquire(2)).await.unwrap();
+    execute(&store, &lock, acquire(2)).await.unwrap();
     assert_eq!(store.look(&lock).await.unwrap(), None);
     store.proclaim(&lock, leader(2, 1), b"next").await.unwrap();
 }
@@ -138,7 +138,7 @@ async fn the_sequence_is_moved_past_the_reserve_only_after_a_crash() {
     assert_eq!([database.number(next).await, database.number(next).await], [1, 2]);
     database.run("DELETE FROM tenure_v1_intact").await;
     let store = PostgresAdvisoryStore::connect(&database.url()).await.unwrap();
-    assert_eq!(held(1, ask(&store, &name("a"), acquire(1)).await), token(10_001));
+    assert_eq!(held(1, execute(&store, &name("a"), acquire(1)).await), token(10_001));
     database.run("DELETE FROM tenure_v1_intact; SELECT setval('tenure_v1_token', 50000)").await;
     assert_eq!(database.number(next).await, 50_001);
     assert_eq!(database.number("SELECT token FROM tenure_v1_reserve").await, 60_000);
@@ -151,7 +151,8 @@ async fn a_long_wait_ends_without_the_lock() {
     let store = database.advisory().await;
     let holder = database.advisory().await;
     let lock = name("a");
-    held(1, ask(&holder, &lock, acquire(1)).await);
-    let waited = soon(ask_within(&store, &lock, wait(2), Some(Duration::from_millis(1500)))).await;
+    held(1, execute(&holder, &lock, acquire(1)).await);
+    let waited =
+        in_time(execute_within(&store, &lock, wait(2), Some(Duration::from_millis(1500)))).await;
     assert_eq!(waited.unwrap(), Reply::Busy { retry_after: None, holder: None });
 }

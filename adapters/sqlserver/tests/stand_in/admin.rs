@@ -17,11 +17,11 @@ async fn holder_records_do_not_pile_up() {
 async fn a_listing_reads_every_row_of_every_page() {
     let server = server().await;
     let store = leases(&server).await;
-    let request = RequestKind::Acquire { nonce: nonce(1), term: TERM * 100, block: false };
+    let request = RequestKind::Acquire { nonce: nonce(1), term: TTL * 100, block: false };
     for number in 0..1100 {
-        ask(&store, &name(&format!("job-{number}")), request).await.unwrap();
+        execute(&store, &name(&format!("job-{number}")), request).await.unwrap();
     }
-    ask(&store, &name("job-0"), release(1)).await.unwrap();
+    execute(&store, &name("job-0"), release(1)).await.unwrap();
     assert_eq!(sql::list_all(&store, b"job-").await.len(), 1099);
 }
 

@@ -32,7 +32,7 @@ async fn becomes_locked(server: &MockServer, lock: &str) {
 }
 
 async fn becomes(server: &MockServer, lock: &str, locked: bool) {
-    soon(async {
+    in_time(async {
         while server.model().is_locked(lock) != locked {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
@@ -54,22 +54,22 @@ async fn a_lock_is_taken_kept_and_freed() {
     let other = applocks(&server).await;
     let lock = name("a");
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), held(1, 1), "asked again");
-    assert_eq!(ask(&other, &lock, acquire(2)).await.unwrap(), busy(1));
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), busy(1), "in the same session");
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), held(1, 1), "asked again");
+    assert_eq!(execute(&other, &lock, acquire(2)).await.unwrap(), busy(1));
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), busy(1), "in the same session");
     let Inspection::Held { token, remaining: None, .. } = store.inspect(&lock).await.unwrap()
     else {
         panic!("not held")
     };
     assert_eq!(token, Token::new(1));
 
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    assert_eq!(ask(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&other, &lock, acquire(2)).await.unwrap(), held(2, 2));
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+    assert_eq!(execute(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&other, &lock, acquire(2)).await.unwrap(), held(2, 2));
 }
 
 #[tokio::test]
@@ -79,9 +79,9 @@ async fn excludes_a_plain_client_that_locks_the_same_name() {
     let hashed = "tenure:fc9d10309bf5e8294c9994114a7f8c5fcba2939390c40c932d36b11b";
     for (text, lock) in [("Nightly", "Nightly"), ("tenure:a", hashed)] {
         server.model().set_locked(lock, true);
-        assert_eq!(ask(&store, &name(text), acquire(1)).await.unwrap(), busy(0));
+        assert_eq!(execute(&store, &name(text), acquire(1)).await.unwrap(), busy(0));
         server.model().set_locked(lock, false);
-        assert_eq!(ask(&store, &name(text), acquire(1)).await.unwrap(), held(1, 1));
+        assert_eq!(execute(&store, &name(text), acquire(1)).await.unwrap(), held(1, 1));
         assert!(server.model().is_locked(lock));
     }
 }
@@ -92,7 +92,7 @@ async fn an_acquire_dropped_at_any_point_leaves_no_lock() {
     let store = applocks(&server).await;
     let lock = name("a");
     for polls in 0..40 {
-        let mut acquiring = Box::pin(ask(&store, &lock, acquire(1)));
+        let mut acquiring = Box::pin(execute(&store, &lock, acquire(1)));
         for _ in 0..polls {
             if futures_util::poll!(&mut acquiring).is_ready() {
                 break;
@@ -100,7 +100,7 @@ async fn an_acquire_dropped_at_any_point_leaves_no_lock() {
             tokio::task::yield_now().await;
         }
         drop(acquiring);
-        assert_eq!(ask(&store, &lock, disconnect(1)).await.unwrap(), Reply::Released);
+        assert_eq!(execute(&store, &lock, disconnect(1)).await.unwrap(), Reply::Released);
         becomes_free(&server, "a").await;
     }
 }
@@ -114,8 +114,8 @@ async fn an_abandoned_grant_is_released() {
     proxy.hold(true);
     tokio::select! {
         biased;
-        () = soon(proxy.heard()) => {}
-        _ = ask(&store, &lock, acquire(1)) => panic!("answers are held"),
+        () = in_time(proxy.heard()) => {}
+        _ = execute(&store, &lock, acquire(1)) => panic!("answers are held"),
     }
     becomes_locked(&server, "a").await;
     proxy.hold(false);
@@ -129,18 +129,20 @@ async fn a_lost_session_notifies_all_of_its_holders() {
     let (notices, mut received) = notices();
     let locks = [(1, "a"), (2, "b")];
     for (number, lock) in locks {
-        tell(&store, &name(lock), acquire(number), Some(TIME_LEFT), &notices).await.unwrap();
+        execute_with_notices(&store, &name(lock), acquire(number), Some(TIME_LEFT), &notices)
+            .await
+            .unwrap();
     }
     proxy.cut();
     let lost: HashSet<_> =
-        [soon(received.recv()).await.unwrap(), soon(received.recv()).await.unwrap()].into();
+        [in_time(received.recv()).await.unwrap(), in_time(received.recv()).await.unwrap()].into();
     assert_eq!(lost, [1, 2].map(|number| Input::SessionLost { nonce: nonce(number) }).into());
     for (number, lock) in locks {
         becomes_free(&server, lock).await;
         let lock = name(lock);
-        assert_eq!(ask(&store, &lock, renew(number)).await.unwrap(), Reply::Gone);
-        assert_eq!(ask(&store, &lock, disconnect(number)).await.unwrap(), Reply::Released);
-        assert_eq!(ask(&store, &lock, acquire(number)).await.unwrap(), held(number, 2));
+        assert_eq!(execute(&store, &lock, renew(number)).await.unwrap(), Reply::Gone);
+        assert_eq!(execute(&store, &lock, disconnect(number)).await.unwrap(), Reply::Released);
+        assert_eq!(execute(&store, &lock, acquire(number)).await.unwrap(), held(number, 2));
     }
 }
 
@@ -149,15 +151,15 @@ async fn an_unresponsive_session_is_closed() {
     let server = server().await;
     let (store, proxy) = proxied(&server).await;
     let (notices, mut received) = notices();
-    ask(&store, &name("a"), acquire(1)).await.unwrap();
-    tell(&store, &name("b"), acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
+    execute(&store, &name("a"), acquire(1)).await.unwrap();
+    execute_with_notices(&store, &name("b"), acquire(2), Some(TIME_LEFT), &notices).await.unwrap();
     #[cfg(unix)]
     let _child = IdleChild::with_connections_to(proxy.port());
     proxy.swallow(true);
     let short_timeout = Some(Duration::from_millis(50));
-    let closed = ask_within(&store, &name("a"), disconnect(1), short_timeout).await;
+    let closed = execute_within(&store, &name("a"), disconnect(1), short_timeout).await;
     assert_eq!(closed.unwrap(), Reply::Released);
-    assert_eq!(soon(received.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
+    assert_eq!(in_time(received.recv()).await, Some(Input::SessionLost { nonce: nonce(2) }));
     becomes_free(&server, "a").await;
 }
 
@@ -170,14 +172,14 @@ async fn a_slow_connect_outlives_its_request_and_serves_the_next() {
     proxy.hold(true);
     proxy.cut();
     let short_timeout = Some(Duration::from_millis(50));
-    soon(async {
+    in_time(async {
         while proxy.connections() == connections {
-            ask_within(&store, &lock, acquire(1), short_timeout).await.unwrap_err();
+            execute_within(&store, &lock, acquire(1), short_timeout).await.unwrap_err();
         }
     })
     .await;
     proxy.hold(false);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
     assert_eq!(proxy.connections(), connections + 1);
 }
 
@@ -187,11 +189,11 @@ async fn an_unknown_outcome_ends_the_session() {
     let server = server().await;
     let store = applocks(&server).await;
     let (notices, mut received) = notices();
-    tell(&store, &name("a"), acquire(1), Some(TIME_LEFT), &notices).await.unwrap();
+    execute_with_notices(&store, &name("a"), acquire(1), Some(TIME_LEFT), &notices).await.unwrap();
     server.model().fail_next(596);
-    let error = ask(&store, &name("b"), acquire(2)).await.unwrap_err();
+    let error = execute(&store, &name("b"), acquire(2)).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Unknown);
-    assert_eq!(soon(received.recv()).await, Some(Input::SessionLost { nonce: nonce(1) }));
+    assert_eq!(in_time(received.recv()).await, Some(Input::SessionLost { nonce: nonce(1) }));
     becomes_free(&server, "a").await;
 }
 
@@ -202,23 +204,23 @@ async fn each_request_is_one_round_trip_and_a_thousand_locks_are_held_by_one_ses
     let mut before = proxy.round_trips();
     let connections = proxy.connections();
     for request in [acquire(1), acquire(2), renew(1), release(1)] {
-        ask(&store, &name("a"), request).await.unwrap();
+        execute(&store, &name("a"), request).await.unwrap();
         assert_eq!(proxy.round_trips() - before, 1, "{request:?}");
         before = proxy.round_trips();
     }
     let locks: Vec<_> = (0..1000).map(|number| name(&number.to_string())).collect();
     let held = name("held");
-    ask(&store, &held, acquire(2)).await.unwrap();
+    execute(&store, &held, acquire(2)).await.unwrap();
     for request in [acquire(1), renew(1), release(1)] {
-        let mut crowd = join_all(locks.iter().map(|lock| ask(&store, lock, request)));
+        let mut crowd = join_all(locks.iter().map(|lock| execute(&store, lock, request)));
         if request == acquire(1) {
             tokio::select! {
                 biased;
                 _ = &mut crowd => panic!("a renewal waited behind all the acquires"),
                 kept = async {
                     becomes_locked(&server, "0").await;
-                    ask(&store, &held, renew(2)).await
-                } => assert_eq!(kept.unwrap(), Reply::Renewed { term: TERM }),
+                    execute(&store, &held, renew(2)).await
+                } => assert_eq!(kept.unwrap(), Reply::Renewed { term: TTL }),
             }
         }
         for reply in crowd.await {
@@ -233,12 +235,12 @@ async fn a_release_cancels_a_pending_acquire() {
     let server = server().await;
     let store = applocks(&server).await;
     let lock = name("a");
-    let acquiring = ask(&store, &lock, acquire(1));
-    let releasing = ask(&store, &lock, release(1));
+    let acquiring = execute(&store, &lock, acquire(1));
+    let releasing = execute(&store, &lock, release(1));
     let (given_up, released) = tokio::join!(acquiring, releasing);
     assert_eq!(given_up.unwrap_err().failure(), Failure::NotSent);
     assert_eq!(released.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), held(2, 1));
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), held(2, 1));
 }
 
 #[tokio::test]
@@ -246,7 +248,7 @@ async fn a_session_that_a_proxy_has_reset_is_granted_no_lock() {
     let server = server().await;
     let store = applocks(&server).await;
     server.model().reset_sessions();
-    let error = ask(&store, &name("a"), acquire(1)).await.unwrap_err();
+    let error = execute(&store, &name("a"), acquire(1)).await.unwrap_err();
     assert!(error.to_string().contains("proxy"), "{error}");
     assert!(!server.model().is_locked("a"));
 }

@@ -122,7 +122,7 @@ async fn an_error_has_its_kind_and_the_servers_number_and_text() {
         let connecting = SqlServerStore::connect(&server.url("sqlserver")).await.unwrap_err();
         let ConnectError::Unreachable(connecting) = connecting else { panic!("{connecting}") };
         server.model().fail_next(number);
-        for error in [connecting, ask(&store, &name("a"), acquire(1)).await.unwrap_err()] {
+        for error in [connecting, execute(&store, &name("a"), acquire(1)).await.unwrap_err()] {
             let text = error.to_string();
             let number = number.to_string();
             assert_eq!((error.kind(), error.code()), (kind, Some(&*number)), "{text}");
@@ -139,7 +139,10 @@ async fn the_schema_text_is_all_that_a_database_needs() {
         migrator.execute(batch.to_owned(), ()).await.unwrap();
         migrator.close_query().await.unwrap();
     }
-    assert_eq!(ask(&leases(&server).await, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(
+        execute(&leases(&server).await, &name("a"), acquire(1)).await.unwrap(),
+        granted(1, 1)
+    );
 }
 
 #[tokio::test]
@@ -154,7 +157,7 @@ async fn the_password_file_is_read_for_each_connection() {
     let lock = name("a");
     std::fs::write(&file, "secret").unwrap();
     proxy.cut();
-    let refusal = soon(async {
+    let refusal = in_time(async {
         loop {
             match store.inspect(&lock).await {
                 Err(error) if error.kind() == ErrorKind::Authentication => break error,

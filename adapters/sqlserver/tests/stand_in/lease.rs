@@ -18,11 +18,11 @@ async fn only_holder_can_renew_and_release() {
     let store = leases(&server).await;
     let other = leases(&server).await;
     let lock = name("a");
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    let busy = ask(&other, &lock, acquire(2)).await.unwrap();
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    let busy = execute(&other, &lock, acquire(2)).await.unwrap();
     assert!(matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(1))), "{busy:?}");
-    assert_eq!(ask(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(ask(&other, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&other, &lock, acquire(2)).await.unwrap(), granted(2, 2));
 }
 
 #[tokio::test]
@@ -40,12 +40,12 @@ async fn an_error_says_whether_it_was_executed() {
     let permanent = Failure::Refused { permanent: true, retry_after: None };
     for (number, failure) in [(1222, temporary), (229, permanent), (596, Failure::Unknown)] {
         server.model().fail_next(number);
-        let error = ask(&store, &lock, acquire(1)).await.unwrap_err();
+        let error = execute(&store, &lock, acquire(1)).await.unwrap_err();
         assert_eq!(error.failure(), failure, "{number}: {error}");
         assert!(!error.to_string().contains("secrets"), "the server's own words: {error}");
     }
     // The last error closed the connection, so this request opens a new one.
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
 }
 
 #[tokio::test]
@@ -68,10 +68,10 @@ async fn reconnects_when_the_server_falls_silent() {
     // If the caller does not drop the request, the store times out by itself.
     proxy.swallow(true);
     let short_timeout = Duration::from_millis(100);
-    let unanswered = soon(ask_within(&store, &lock, acquire(1), Some(short_timeout))).await;
+    let unanswered = in_time(execute_within(&store, &lock, acquire(1), Some(short_timeout))).await;
     assert_eq!(unanswered.unwrap_err().failure(), Failure::Unknown);
     proxy.swallow(false);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
 }
 
 /// The host name may resolve to the primary by now.
@@ -82,10 +82,10 @@ async fn reconnects_after_reaching_a_secondary_replica() {
     let url = tenure_mock_sqlserver::url("sqlserver", proxy.port());
     let store = SqlServerStore::connect(&url).await.unwrap();
     let connections = proxy.connections();
-    soon(async {
+    in_time(async {
         while proxy.connections() == connections {
             server.model().fail_next(3906);
-            ask(&store, &name("a"), acquire(1)).await.unwrap_err();
+            execute(&store, &name("a"), acquire(1)).await.unwrap_err();
         }
     })
     .await;
@@ -99,12 +99,12 @@ async fn each_request_is_one_round_trip_and_a_thousand_locks_share_four_connecti
     let store = SqlServerStore::connect(&url).await.unwrap();
     let mut before = proxy.round_trips();
     for request in [acquire(1), acquire(2), renew(1), release(1)] {
-        ask(&store, &name("a"), request).await.unwrap();
+        execute(&store, &name("a"), request).await.unwrap();
         assert_eq!(proxy.round_trips() - before, 1, "{request:?}");
         before = proxy.round_trips();
     }
     let locks: Vec<_> = (0..1000).map(|number| name(&number.to_string())).collect();
-    for reply in join_all(locks.iter().map(|lock| ask(&store, lock, acquire(1)))).await {
+    for reply in join_all(locks.iter().map(|lock| execute(&store, lock, acquire(1)))).await {
         assert_eq!(reply.unwrap(), granted(1, 1));
     }
     assert!(proxy.connections() <= 4, "{}", proxy.connections());

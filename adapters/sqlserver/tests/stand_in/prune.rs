@@ -17,19 +17,19 @@ async fn prune(store: &impl Store, count: u64) {
     // The last name is hashed for `sp_getapplock`.
     let held = [name("held"), name("tenure:held")];
     for lock in &held {
-        ask(store, lock, acquire(2)).await.unwrap();
+        execute(store, lock, acquire(2)).await.unwrap();
     }
     for number in (0..count).chain([0, 0]) {
         let lock = name(&number.to_string());
-        ask(store, &lock, acquire(1)).await.unwrap();
-        ask(store, &lock, release(1)).await.unwrap();
+        execute(store, &lock, acquire(1)).await.unwrap();
+        execute(store, &lock, release(1)).await.unwrap();
     }
     assert_eq!(store.pruner().unwrap().prune().await.unwrap(), count);
     assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 0);
     for lock in &held {
-        assert_eq!(ask(store, lock, renew(2)).await.unwrap(), Reply::Renewed { term: TERM });
+        assert_eq!(execute(store, lock, renew(2)).await.unwrap(), Reply::Renewed { term: TTL });
     }
-    let reply = ask(store, &name("0"), acquire(1)).await.unwrap();
+    let reply = execute(store, &name("0"), acquire(1)).await.unwrap();
     assert!(matches!(reply, Reply::Granted { token, .. } if token.get() == 4), "{reply:?}");
 }
 

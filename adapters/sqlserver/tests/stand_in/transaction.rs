@@ -44,7 +44,7 @@ async fn an_application_lock_ends_with_its_transaction() {
     assert_eq!(held.token(&mut one, &store).await.unwrap(), token(1));
     // A session's lock of the same name is the same lock, with the same counter.
     let sessions = applocks(&server).await;
-    assert!(matches!(ask(&sessions, &lock, acquire(1)).await.unwrap(), Reply::Busy { .. }));
+    assert!(matches!(execute(&sessions, &lock, acquire(1)).await.unwrap(), Reply::Busy { .. }));
     one.rollback_transaction(None, None).await.unwrap();
     assert!(SqlServerXactLock::try_acquire(&mut two, &lock).await.unwrap().is_some());
 }
@@ -74,10 +74,10 @@ async fn a_late_token_request_does_not_disturb_the_new_holder() {
     begin(&mut client).await;
     let held = SqlServerXactLock::try_acquire(&mut client, &lock).await.unwrap().unwrap();
     client.rollback_transaction(None, None).await.unwrap();
-    ask(&sessions, &lock, acquire(1)).await.unwrap();
+    execute(&sessions, &lock, acquire(1)).await.unwrap();
     held.token(&mut client, &store).await.unwrap_err();
-    assert_eq!(ask(&sessions, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    assert_eq!(ask(&sessions, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(&sessions, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+    assert_eq!(execute(&sessions, &lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 #[tokio::test]

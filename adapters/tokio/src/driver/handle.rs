@@ -99,8 +99,8 @@ impl Driver {
         self.task().hint();
     }
 
-    /// Makes the lease of a local queue's attempt that of `lock`. See [`Engine::hand_over`].
-    pub(crate) fn hand_over(
+    /// Makes the lease of a local queue's attempt that of `lock`. See [`Engine::assign_to`].
+    pub(crate) fn assign_to(
         &mut self,
         lock: &Arc<LockContext>,
         seen: Option<Token>,
@@ -109,7 +109,7 @@ impl Driver {
         self.view.context = Arc::clone(lock);
         self.view.with_engine(|engine| {
             engine.demand = demand;
-            engine.hand_over(lock, seen);
+            engine.assign_to(lock, seen);
         });
     }
 

@@ -27,7 +27,7 @@ impl Engine {
 
     /// Makes the granted lease that of `lock`, which had `seen` that token at its call. The
     /// machine, and so the nonce, the token and the deadline, stay as they are (S46).
-    pub(crate) fn hand_over(&mut self, lock: &Arc<LockContext>, seen: Option<Token>) {
+    pub(crate) fn assign_to(&mut self, lock: &Arc<LockContext>, seen: Option<Token>) {
         self.context = Arc::clone(lock);
         let (Some(got), Some(history)) = (self.token, &mut self.history) else { return };
         lock.remember(got);

@@ -155,7 +155,7 @@ impl Caller {
         demand: Demand,
     ) -> Result<(), Driver> {
         let Some(reply) = self.pending_reply() else { return Err(driver) };
-        driver.hand_over(&self.lock, self.seen, demand);
+        driver.assign_to(&self.lock, self.seen, demand);
         decide(reply, Ok((driver, token)));
         Ok(())
     }

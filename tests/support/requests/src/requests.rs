@@ -5,7 +5,7 @@ use tenure_store::{Call, LockName, Notices, Store, StoreError};
 use tokio::sync::mpsc;
 
 /// The TTL of every requested lease.
-pub const TERM: Duration = Duration::from_secs(30);
+pub const TTL: Duration = Duration::from_secs(30);
 
 /// The timeout for a reply. It is far longer than any reply takes.
 pub const TIME_LEFT: Duration = Duration::from_secs(60);
@@ -25,19 +25,19 @@ pub const fn nonce(number: u8) -> Nonce {
 /// Returns an acquire request that does not wait.
 #[must_use]
 pub const fn acquire(number: u8) -> RequestKind {
-    RequestKind::Acquire { nonce: nonce(number), term: TERM, block: false }
+    RequestKind::Acquire { nonce: nonce(number), term: TTL, block: false }
 }
 
 /// Returns an acquire request that waits until the lock is free.
 #[must_use]
 pub const fn wait(number: u8) -> RequestKind {
-    RequestKind::Acquire { nonce: nonce(number), term: TERM, block: true }
+    RequestKind::Acquire { nonce: nonce(number), term: TTL, block: true }
 }
 
 /// Returns a renew request.
 #[must_use]
 pub const fn renew(number: u8) -> RequestKind {
-    RequestKind::Renew { nonce: nonce(number), term: TERM }
+    RequestKind::Renew { nonce: nonce(number), term: TTL }
 }
 
 /// Returns a release request.
@@ -55,34 +55,30 @@ pub fn token(number: u64) -> Token {
 /// Returns the reply that grants attempt `number` a lease for the full TTL, with this token.
 #[must_use]
 pub fn granted(number: u8, token_number: u64) -> Reply {
-    Reply::Granted {
-        nonce: nonce(number),
-        token: token(token_number),
-        promise: Promise::Term(TERM),
-    }
+    Reply::Granted { nonce: nonce(number), token: token(token_number), promise: Promise::Term(TTL) }
 }
 
 /// Sends a request and returns the reply.
-pub async fn ask(
+pub async fn execute(
     store: &impl Store,
     lock: &LockName,
     request: RequestKind,
 ) -> Result<Reply, StoreError> {
-    soon(ask_within(store, lock, request, Some(TIME_LEFT))).await
+    in_time(execute_within(store, lock, request, Some(TIME_LEFT))).await
 }
 
 /// Sends a request with the timeout `time_left`, and returns the reply.
-pub async fn ask_within(
+pub async fn execute_within(
     store: &impl Store,
     lock: &LockName,
     request: RequestKind,
     time_left: Option<Duration>,
 ) -> Result<Reply, StoreError> {
-    tell(store, lock, request, time_left, &Notices::new(|_| {})).await
+    execute_with_notices(store, lock, request, time_left, &Notices::new(|_| {})).await
 }
 
-/// Works like [`ask_within`], and delivers the store's notifications to `notices`.
-pub async fn tell(
+/// Works like [`execute_within`], and delivers the store's notifications to `notices`.
+pub async fn execute_with_notices(
     store: &impl Store,
     lock: &LockName,
     request: RequestKind,
@@ -107,6 +103,6 @@ pub fn notices() -> (Notices, mpsc::UnboundedReceiver<Input>) {
 }
 
 /// Awaits `future`, and panics if it takes longer than [`TIME_LEFT`].
-pub async fn soon<T>(future: impl Future<Output = T>) -> T {
+pub async fn in_time<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(TIME_LEFT, future).await.expect("timed out")
 }

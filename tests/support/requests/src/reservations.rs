@@ -11,7 +11,7 @@ use tokio::{
 };
 
 use self::Step::{Busy, Expire, Granted, Leave, NotListed, Release, WakeUpAfter};
-use crate::{TERM, acquire, name, nonce, notices, release, soon, tell};
+use crate::{TTL, acquire, execute_with_notices, in_time, name, nonce, notices, release};
 
 /// A caller that tries once and does not wait.
 const TRY: usize = 0;
@@ -100,7 +100,7 @@ async fn run_case<S: Store>(
     let mut callers: Vec<_> =
         (0..stores.len()).map(|index| Caller::new(&stores[index], index)).collect();
     for caller in &callers[NEW..UNWOKEN] {
-        caller.ask(lock, RequestKind::Watch { nonce: nonce(caller.number) }).await;
+        caller.execute(lock, RequestKind::Watch { nonce: nonce(caller.number) }).await;
     }
 
     for &step in [Granted(TRY), Busy(OLD)].iter().chain(steps) {
@@ -108,12 +108,13 @@ async fn run_case<S: Store>(
             Granted(index) => callers[index].is_granted(lock, others).await,
             Busy(index) => !callers[index].is_granted(lock, others).await,
             Release(index) => {
-                callers[index].ask(lock, release(callers[index].number)).await == Reply::Released
+                callers[index].execute(lock, release(callers[index].number)).await
+                    == Reply::Released
             }
             Leave(index) => callers[index].leave(lock).await,
             WakeUpAfter(woken, leaver) => {
                 callers[leaver].leave(lock).await;
-                let wake_up = tokio::time::timeout(TERM, callers[woken].wake_ups.recv()).await;
+                let wake_up = tokio::time::timeout(TTL, callers[woken].wake_ups.recv()).await;
                 wake_up == Ok(Some(Input::Hint))
             }
             Expire(index) => {
@@ -145,21 +146,24 @@ impl<'s, S: Store> Caller<'s, S> {
         Self { store, number, notices: notices.with_seniority(seniority), wake_ups }
     }
 
-    async fn ask(&self, lock: &LockName, request: RequestKind) -> Reply {
-        soon(tell(self.store, lock, request, Some(TERM), &self.notices)).await.unwrap()
+    async fn execute(&self, lock: &LockName, request: RequestKind) -> Reply {
+        in_time(execute_with_notices(self.store, lock, request, Some(TTL), &self.notices))
+            .await
+            .unwrap()
     }
 
     async fn leave(&self, lock: &LockName) -> bool {
-        self.ask(lock, RequestKind::Unwatch { nonce: nonce(self.number) }).await == Reply::Released
+        self.execute(lock, RequestKind::Unwatch { nonce: nonce(self.number) }).await
+            == Reply::Released
     }
 
     /// Acquires `lock` right after this many `others`, and returns whether it was granted.
     async fn is_granted(&self, lock: &LockName, others: usize) -> bool {
         let others = (0..others).map(async |other| {
-            crate::ask(self.store, &name(&format!("lock:{other}")), acquire(0)).await.unwrap()
+            crate::execute(self.store, &name(&format!("lock:{other}")), acquire(0)).await.unwrap()
         });
         let (_, reply) =
-            tokio::join!(biased; join_all(others), self.ask(lock, acquire(self.number)));
+            tokio::join!(biased; join_all(others), self.execute(lock, acquire(self.number)));
         matches!(reply, Reply::Granted { .. })
     }
 }

@@ -14,7 +14,7 @@ use tenure_core::Leader;
 use super::*;
 use crate::etcd::{fence, leader};
 
-const TERM: Duration = Duration::from_secs(30);
+const TTL: Duration = Duration::from_secs(30);
 const LOCK: &[u8] = b"jobs";
 
 /// An in-memory model of etcd.
@@ -228,19 +228,19 @@ fn place(byte: u8) -> Bytes<'static> {
 }
 
 const fn enqueue(byte: u8) -> RequestKind {
-    RequestKind::Enqueue { nonce: nonce(byte), term: TERM }
+    RequestKind::Enqueue { nonce: nonce(byte), term: TTL }
 }
 
 const fn acquire(byte: u8) -> RequestKind {
-    RequestKind::Acquire { nonce: nonce(byte), term: TERM, block: false }
+    RequestKind::Acquire { nonce: nonce(byte), term: TTL, block: false }
 }
 
 const fn claim(byte: u8) -> RequestKind {
-    RequestKind::Claim { nonce: nonce(byte), term: TERM }
+    RequestKind::Claim { nonce: nonce(byte), term: TTL }
 }
 
 const fn renew(byte: u8) -> RequestKind {
-    RequestKind::Renew { nonce: nonce(byte), term: TERM }
+    RequestKind::Renew { nonce: nonce(byte), term: TTL }
 }
 
 const fn release(byte: u8) -> RequestKind {
@@ -256,19 +256,19 @@ fn granted(byte: u8, token: u64, promise: Promise) -> Result<Reply, DialectError
 }
 
 fn enqueued(byte: u8) -> Result<Reply, DialectError> {
-    Ok(Reply::Enqueued { nonce: nonce(byte), term: TERM, retry_after: None })
+    Ok(Reply::Enqueued { nonce: nonce(byte), term: TTL, retry_after: None })
 }
 
 #[test]
 fn first_key_holds_and_others_wait_in_order() {
     let mut etcd = Etcd::default();
-    assert_eq!(etcd.execute(enqueue(3)), granted(3, 1, Promise::Term(TERM)));
+    assert_eq!(etcd.execute(enqueue(3)), granted(3, 1, Promise::Term(TTL)));
     assert_eq!(etcd.execute(enqueue(1)), enqueued(1));
     assert_eq!(etcd.execute(enqueue(2)), enqueued(2));
-    assert_eq!(etcd.execute(enqueue(3)), granted(3, 1, Promise::Term(TERM)), "asked again");
+    assert_eq!(etcd.execute(enqueue(3)), granted(3, 1, Promise::Term(TTL)), "asked again");
     assert_eq!(etcd.execute(enqueue(2)), enqueued(2), "asked again");
     assert_eq!(etcd.execute(claim(1)), Ok(Reply::NotYet { retry_after: None }));
-    assert_eq!(etcd.execute(renew(1)), Ok(Reply::Renewed { term: TERM }));
+    assert_eq!(etcd.execute(renew(1)), Ok(Reply::Renewed { term: TTL }));
     assert_eq!(etcd.execute(watch(2)), Ok(Reply::Watching));
     assert_eq!(etcd.watched.take(), Some(place(1).parts().concat()));
     assert_eq!(etcd.execute(release(3)), Ok(Reply::Released));
@@ -322,7 +322,7 @@ fn foreign_keys_under_the_name_are_ignored() {
             etcd.put(key);
         }
         let first = etcd.revision.unsigned_abs() + 1;
-        assert_eq!(etcd.execute(enqueue(1)), granted(1, first, Promise::Term(TERM)));
+        assert_eq!(etcd.execute(enqueue(1)), granted(1, first, Promise::Term(TTL)));
         etcd.put(b"jobs/later");
         assert_eq!(etcd.execute(enqueue(2)), enqueued(2));
         assert_eq!(etcd.execute(claim(2)), Ok(Reply::NotYet { retry_after: None }));
@@ -347,7 +347,7 @@ fn etcdctl_is_a_contender() {
 #[test]
 fn busy_acquire_leaves_no_key_or_lease() {
     let mut etcd = Etcd::default();
-    assert_eq!(etcd.execute(acquire(1)), granted(1, 1, Promise::Term(TERM)));
+    assert_eq!(etcd.execute(acquire(1)), granted(1, 1, Promise::Term(TTL)));
     let keys = etcd.keys.len();
     let leases = etcd.leases.clone();
     let holder = Token::new(1);
@@ -360,25 +360,25 @@ fn busy_acquire_leaves_no_key_or_lease() {
 fn lease_is_reused_by_later_attempts() {
     let mut etcd = Etcd::default();
     let (_, reusable) = etcd.execute_on(enqueue(1), ReusableLease::own(nonce(1)));
-    assert_eq!(reusable, ReusableLease { term: Some(TERM), ..ReusableLease::own(nonce(1)) });
+    assert_eq!(reusable, ReusableLease { term: Some(TTL), ..ReusableLease::own(nonce(1)) });
     assert_eq!(etcd.execute_on(release(1), reusable.keeping(true)).0, Ok(Reply::Released));
     assert_eq!((etcd.keys.len(), etcd.leases.len()), (0, 1));
 
-    let kept = ReusableLease::on(reusable.lease, TERM);
+    let kept = ReusableLease::on(reusable.lease, TTL);
     let (reply, _, operations) = etcd.run_up_to(LOCK, enqueue(2), kept, usize::MAX);
-    assert_eq!((reply.unwrap(), operations), (granted(2, 3, Promise::Term(TERM)), 1));
+    assert_eq!((reply.unwrap(), operations), (granted(2, 3, Promise::Term(TTL)), 1));
     assert!(etcd.keys.contains_key(&place(1).parts().concat()), "the same key again");
     // A late release of the earlier attempt arrives.
     assert_eq!(etcd.execute_on(release(1), kept).0, Ok(Reply::Gone));
-    assert_eq!(etcd.execute_on(renew(2), kept).0, Ok(Reply::Renewed { term: TERM }));
+    assert_eq!(etcd.execute_on(renew(2), kept).0, Ok(Reply::Renewed { term: TTL }));
     assert_eq!(etcd.execute_on(release(2), kept).0, Ok(Reply::Released));
 
     etcd.leases.clear();
     let (reply, reusable) = etcd.execute_on(enqueue(3), kept);
-    assert_eq!(reply, granted(3, 5, Promise::Term(TERM)));
+    assert_eq!(reply, granted(3, 5, Promise::Term(TTL)));
     assert_eq!(
         reusable,
-        ReusableLease { term: Some(TERM), ..ReusableLease::own(nonce(3)) },
+        ReusableLease { term: Some(TTL), ..ReusableLease::own(nonce(3)) },
         "an expired lease is replaced with the attempt's own"
     );
 }
@@ -483,7 +483,7 @@ fn leader_value_replaces_the_marker() {
     for value in [&b"one"[..], b"", b"tenure:1:02020202020202020202020202020202"] {
         assert_eq!(etcd.proclaim(1, 1, value), Ok(true));
         assert_eq!(etcd.leader(), Some((1, value.to_vec())));
-        assert_eq!(etcd.execute(renew(1)), Ok(Reply::Renewed { term: TERM }));
+        assert_eq!(etcd.execute(renew(1)), Ok(Reply::Renewed { term: TTL }));
         assert_eq!(etcd.execute(claim(1)), granted(1, 1, Promise::Place));
     }
     assert_eq!(etcd.proclaim(1, 2, b"wrong token"), Ok(false));
@@ -603,7 +603,7 @@ fn acquire_limits_its_withdrawals_from_a_moving_queue() {
     }
     let lease = LeaseId::of(nonce(10));
     etcd.leases.insert(lease.get());
-    let (mut conversation, mut step) = start(LOCK, acquire(10), ReusableLease::on(lease, TERM));
+    let (mut conversation, mut step) = start(LOCK, acquire(10), ReusableLease::on(lease, TTL));
     let mut holder = 0;
     while let Step::Send(operation) = step {
         holder += 1;
@@ -663,7 +663,7 @@ fn conversation_ends_on_random_responses() {
         let reusable = match draw(3) {
             0 => ReusableLease::own(nonce(1)),
             1 => ReusableLease::own(nonce(1)).keeping(true),
-            _ => ReusableLease::on(LeaseId::new(7).unwrap(), TERM),
+            _ => ReusableLease::on(LeaseId::new(7).unwrap(), TTL),
         };
         let (mut conversation, mut step) = start(LOCK, request, reusable);
         let mut answers = 0;

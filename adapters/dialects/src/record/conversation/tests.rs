@@ -6,18 +6,18 @@ use proptest::prelude::*;
 
 use super::*;
 
-const TERM: Duration = Duration::from_secs(10);
+const TTL: Duration = Duration::from_secs(10);
 
 const fn nonce(number: u8) -> Nonce {
     Nonce::from_bytes([number; 16])
 }
 
 const fn acquire(number: u8) -> RequestKind {
-    RequestKind::Acquire { nonce: nonce(number), term: TERM, block: false }
+    RequestKind::Acquire { nonce: nonce(number), term: TTL, block: false }
 }
 
 const fn renew(number: u8) -> RequestKind {
-    RequestKind::Renew { nonce: nonce(number), term: TERM }
+    RequestKind::Renew { nonce: nonce(number), term: TTL }
 }
 
 const fn release(number: u8) -> RequestKind {
@@ -80,7 +80,7 @@ impl Store {
 }
 
 fn grant(number: u8, token: u64) -> Reply {
-    granted(nonce(number), Token::new(token).unwrap(), TERM)
+    granted(nonce(number), Token::new(token).unwrap(), TTL)
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn cached_record_needs_one_operation() {
     let mut store = Store::default();
     let mut seen = None;
     assert_eq!(store.run(acquire(1), &mut seen, at(0)), (grant(1, 1), 2));
-    assert_eq!(store.run(renew(1), &mut seen, at(1)), (Reply::Renewed { term: TERM }, 1));
+    assert_eq!(store.run(renew(1), &mut seen, at(1)), (Reply::Renewed { term: TTL }, 1));
     assert_eq!(store.run(release(1), &mut seen, at(2)), (Reply::Released, 1));
     assert_eq!(store.run(acquire(2), &mut seen, at(3)), (grant(2, 2), 1));
     assert_eq!(store.run(acquire(2), &mut seen, at(4)), (grant(2, 2), 1), "asked again");
@@ -97,7 +97,7 @@ fn cached_record_needs_one_operation() {
 #[test]
 fn a_repeated_acquire_is_granted_only_by_a_write() {
     let (mut conversation, _) = start(acquire(1), None, at(0));
-    let holder = Some(Holder { nonce: nonce(1), term: TERM });
+    let holder = Some(Holder { nonce: nonce(1), term: TTL });
     let record = Record { token: Token::new(7), holder };
     let version = Version::read("1").unwrap();
     let step = conversation.next(Answer::Found(record, version, Duration::ZERO), at(1));
@@ -113,7 +113,7 @@ fn a_candidate_waits_the_recorded_term_by_its_own_clock() {
     let mut store = Store::default();
     let mut seen = None;
     store.run(acquire(1), &mut None, at(0));
-    let shorter = RequestKind::Acquire { nonce: nonce(2), term: TERM / 10, block: false };
+    let shorter = RequestKind::Acquire { nonce: nonce(2), term: TTL / 10, block: false };
     let busy = |left| Reply::Busy {
         retry_after: Some(Duration::from_millis(left)),
         holder: Token::new(1),
@@ -146,12 +146,12 @@ fn renewal_restarts_the_wait() {
     let mut seen = None;
     store.run(acquire(1), &mut holder, at(0));
     store.run(acquire(2), &mut seen, at(0));
-    assert_eq!(store.run(renew(1), &mut holder, at(9_000)).0, Reply::Renewed { term: TERM });
+    assert_eq!(store.run(renew(1), &mut holder, at(9_000)).0, Reply::Renewed { term: TTL });
     assert!(matches!(store.run(acquire(2), &mut seen, at(11_000)).0, Reply::Busy { .. }));
     assert!(matches!(store.run(acquire(2), &mut seen, at(21_011)).0, Reply::Granted { .. }));
     assert_eq!(store.run(renew(1), &mut holder, at(21_011)).0, Reply::Gone);
     assert_eq!(store.run(release(1), &mut holder, at(21_011)).0, Reply::Gone);
-    assert_eq!(store.run(renew(2), &mut seen, at(21_012)).0, Reply::Renewed { term: TERM });
+    assert_eq!(store.run(renew(2), &mut seen, at(21_012)).0, Reply::Renewed { term: TTL });
 }
 
 #[test]
@@ -273,7 +273,7 @@ impl World {
         };
 
         // A TTL counts from before the request was sent (D1).
-        let until = pending.started.checked_add(TERM);
+        let until = pending.started.checked_add(TTL);
         client.seen = pending.conversation.seen();
         let released = matches!(pending.conversation.request, RequestKind::Release { .. });
         client.pending = None;

@@ -92,10 +92,10 @@ mod tests {
 
     const NODE_ID: Nonce = Nonce::from_bytes([0x11; 16]);
     const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
-    const TERM: Duration = Duration::from_micros(30_000_999);
-    const LOCK: NodeRequest = NodeRequest::Lock { nonce: NONCE, term: TERM, guess: Token::MAX };
+    const TTL: Duration = Duration::from_micros(30_000_999);
+    const LOCK: NodeRequest = NodeRequest::Lock { nonce: NONCE, term: TTL, guess: Token::MAX };
     const RAISE: NodeRequest = NodeRequest::Raise { nonce: NONCE, token: Token::MIN };
-    const RENEW: NodeRequest = NodeRequest::Renew { nonce: NONCE, term: TERM };
+    const RENEW: NodeRequest = NodeRequest::Renew { nonce: NONCE, term: TTL };
     const RELEASE: NodeRequest = NodeRequest::Release { nonce: NONCE };
 
     fn sent<R>(step: Step<'_, R>) -> Vec<String> {

@@ -6,11 +6,11 @@ use tenure_core::Nonce;
 use super::*;
 
 const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
-const TERM: Duration = Duration::from_secs(30);
-const SESSION: Session = Session { id: 77, term: TERM };
+const TTL: Duration = Duration::from_secs(30);
+const SESSION: Session = Session { id: 77, term: TTL };
 const ENQUEUE: RequestKind = RequestKind::Enqueue { nonce: NONCE, term: Duration::from_secs(10) };
-const CLAIM: RequestKind = RequestKind::Claim { nonce: NONCE, term: TERM };
-const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TERM };
+const CLAIM: RequestKind = RequestKind::Claim { nonce: NONCE, term: TTL };
+const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TTL };
 const RELEASE: RequestKind = RequestKind::Release { nonce: NONCE };
 const WATCH: RequestKind = RequestKind::Watch { nonce: NONCE };
 
@@ -61,11 +61,11 @@ fn run(
 
 #[test]
 fn enqueue_creates_and_lists_and_grants_only_the_first() {
-    let term = Promise::Term(TERM);
+    let term = Promise::Term(TTL);
     for (children, expected) in [
         (&[OWN][..], granted(term)),
         (&["x-lock-0000000006", OWN, "readme"], granted(term)),
-        (&[OWN, BEFORE], done(Ok(Reply::Enqueued { nonce: NONCE, term: TERM, retry_after: None }))),
+        (&[OWN, BEFORE], done(Ok(Reply::Enqueued { nonce: NONCE, term: TTL, retry_after: None }))),
     ] {
         let (sent, step, conversation) =
             run(Attempt::Fresh, ENQUEUE, &[CREATED, Answer::Children(children)]);
@@ -80,7 +80,7 @@ fn missing_container_is_created() {
         run(Attempt::Fresh, ENQUEUE, &[NO_NODE, Answer::Done, CREATED, Answer::Children(&[OWN])]);
     let create = format!("Create {PREFIX}");
     assert_eq!(sent, [&create, "MakeFolder /a", &create, "List /a"]);
-    assert_eq!(step, granted(Promise::Term(TERM)));
+    assert_eq!(step, granted(Promise::Term(TTL)));
 
     let forever: Vec<_> = [NO_NODE, Answer::Done].repeat(usize::from(MAX_ROUNDS));
     let (_, step, conversation) = run(Attempt::Fresh, ENQUEUE, &forever);
@@ -100,7 +100,7 @@ fn unresolved_entry_is_found_by_its_nonce() {
     let (sent, step, _) = run(Attempt::Unresolved, ENQUEUE, &answers);
     let [look, check] = ["Look", "Check"].map(|operation| format!("{operation} /a/{OWN}"));
     assert_eq!(sent, ["SyncAndList /a", &look, &check, "List /a"]);
-    assert_eq!(step, granted(Promise::Term(TERM)));
+    assert_eq!(step, granted(Promise::Term(TTL)));
 }
 
 /// Only a write proves that the session is alive, so one precedes each grant with a TTL.
@@ -109,7 +109,7 @@ fn earlier_entry_is_confirmed_by_a_write() {
     let children = Answer::Children(&[OWN]);
     let (sent, step, _) = run(placed(), ENQUEUE, &[Answer::Done, children]);
     assert_eq!(sent, [format!("Check /a/{OWN}"), "List /a".into()]);
-    assert_eq!(step, granted(Promise::Term(TERM)));
+    assert_eq!(step, granted(Promise::Term(TTL)));
     let (sent, ..) = run(placed(), ENQUEUE, &[NO_NODE]);
     assert_eq!(sent.last(), Some(&format!("Create {PREFIX}")));
 }
@@ -153,7 +153,7 @@ fn a_claim_grants_the_place_if_it_is_first() {
 #[test]
 fn a_renewal_checks_the_node() {
     for (answer, expected) in [
-        (Answer::Done, Ok(Reply::Renewed { term: TERM })),
+        (Answer::Done, Ok(Reply::Renewed { term: TTL })),
         (NO_NODE, Ok(Reply::Gone)),
         (EXPIRED, Ok(Reply::Gone)),
         (LOST, Err(DialectError::Answered(ErrorCode(-4)))),

@@ -64,9 +64,9 @@ async fn a_listing_pages_through_100_000_held_locks() {
             FROM digit a, digit b, digit c, digit e, digit f) AS numbers ORDER BY 1";
     database.client().await.query_drop(fill).await.unwrap();
     let store = database.store().await;
-    ask(&store, &name("other"), acquire(1)).await.unwrap();
-    ask(&store, &name("job-free"), acquire(1)).await.unwrap();
-    ask(&store, &name("job-free"), release(1)).await.unwrap();
+    execute(&store, &name("other"), acquire(1)).await.unwrap();
+    execute(&store, &name("job-free"), acquire(1)).await.unwrap();
+    execute(&store, &name("job-free"), release(1)).await.unwrap();
     let jobs = sql::list_all(&store, b"job-").await;
     let tokens: BTreeSet<_> = jobs.iter().map(|job| job.grants[0].token.unwrap().get()).collect();
     assert!(jobs.len() == 100_000 && tokens.into_iter().eq(1..=100_000));
@@ -79,17 +79,17 @@ async fn a_break_frees_only_the_unexpired_lease_with_that_name_and_token() {
     let [a, b] = ["a", "b"].map(name);
     let break_lock =
         async |number| store.admin().unwrap().break_lock(&a, token(number)).await.unwrap();
-    ask(&store, &a, acquire(1)).await.unwrap();
+    execute(&store, &a, acquire(1)).await.unwrap();
     let expire = "UPDATE tenure_v1_lease SET expires_at = '2000-01-01'";
     database.client().await.query_drop(expire).await.unwrap();
-    ask(&store, &b, acquire(1)).await.unwrap();
+    execute(&store, &b, acquire(1)).await.unwrap();
     assert_eq!(break_lock(1).await, BreakOutcome::NotHeld);
-    assert_eq!(ask(&store, &a, acquire(1)).await.unwrap(), granted(1, 2));
+    assert_eq!(execute(&store, &a, acquire(1)).await.unwrap(), granted(1, 2));
     assert_eq!(break_lock(1).await, BreakOutcome::NotHeld);
     let BreakOutcome::Freed { remaining: Some(left) } = break_lock(2).await else { panic!() };
-    assert!(!left.is_zero() && left <= TERM);
-    assert_eq!(ask(&store, &a, renew(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &a, acquire(2)).await.unwrap(), granted(2, 3));
+    assert!(!left.is_zero() && left <= TTL);
+    assert_eq!(execute(&store, &a, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &a, acquire(2)).await.unwrap(), granted(2, 3));
 }
 
 #[tokio::test]
@@ -100,9 +100,9 @@ async fn get_lock_locks_are_listed_by_their_own_names_and_are_not_broken() {
     let long = "listed".repeat(11);
     let held = ["listed", "listed@[`~", "Listed", "listed é", "tenure:listed", &long].map(name);
     for lock in held.iter().chain([&name("listed-free")]) {
-        ask(&store, lock, acquire(1)).await.unwrap();
+        execute(&store, lock, acquire(1)).await.unwrap();
     }
-    ask(&store, &name("listed-free"), release(1)).await.unwrap();
+    execute(&store, &name("listed-free"), release(1)).await.unwrap();
     let listed = sql::list_all(&store, b"").await;
     assert_eq!(listed.iter().map(|it| &it.name).collect::<BTreeSet<_>>(), held.iter().collect());
     let admin = store.admin().unwrap();

@@ -54,8 +54,8 @@ async fn a_failed_connect_says_why() {
     let opts =
         OptsBuilder::from_opts(Opts::from_url(&at(app, "app")).unwrap()).prefer_socket(false);
     let open = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE DB IS NOT NULL";
-    soon(async { while admin.query_first(open).await.unwrap() != Some(1) {} }).await;
-    soon(async {
+    in_time(async { while admin.query_first(open).await.unwrap() != Some(1) {} }).await;
+    in_time(async {
         while others.len() < 9 {
             if let Ok(connection) = Conn::new(opts.clone()).await {
                 others.push(connection);
@@ -106,12 +106,12 @@ async fn a_failed_request_or_reconnect_says_why() {
     assert!(error.to_string().contains("command denied to user"), "{error}");
 
     // An error that Tenure cannot classify closes the connection.
-    let error = ask(&store, &lock, acquire(1)).await.unwrap_err();
+    let error = execute(&store, &lock, acquire(1)).await.unwrap_err();
     assert_eq!((error.failure(), error.code()), (Failure::Unknown, Some("31000")));
     assert!(error.to_string().ends_with("error 31000: no *** today"), "{error}");
 
     admin.query_drop(format!("ALTER USER {user} IDENTIFIED BY 'rotated'")).await.unwrap();
-    let error = ask(&store, &lock, acquire(1)).await.unwrap_err();
+    let error = execute(&store, &lock, acquire(1)).await.unwrap_err();
     assert_eq!((error.kind(), error.code()), (ErrorKind::Authentication, Some("1045")), "{error}");
 }
 
@@ -124,9 +124,9 @@ async fn the_schema_text_is_all_that_a_database_needs() {
     }
     let store = database.store().await;
     let lock = name(database.name());
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     assert_eq!(store.leaders().unwrap().look(&lock).await.unwrap(), None);
     store.fences().unwrap().install(b"a", token(1)).await.unwrap();
     let get_lock = MySqlGetLockStore::connect(&database.url()).await.unwrap();
-    ask(&get_lock, &lock, acquire(1)).await.unwrap();
+    execute(&get_lock, &lock, acquire(1)).await.unwrap();
 }

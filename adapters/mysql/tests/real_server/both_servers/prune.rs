@@ -21,7 +21,7 @@ use crate::{
 
 /// Acquires `lock`, and returns the token.
 async fn take(store: &impl Store, lock: &str) -> u64 {
-    let reply = ask(store, &name(lock), acquire(1)).await.unwrap();
+    let reply = execute(store, &name(lock), acquire(1)).await.unwrap();
     let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
     token.get()
 }
@@ -29,7 +29,7 @@ async fn take(store: &impl Store, lock: &str) -> u64 {
 /// Acquires and releases `lock`, and returns the token.
 async fn cycle(store: &impl Store, lock: &str) -> u64 {
     let token = take(store, lock).await;
-    assert_eq!(ask(store, &name(lock), release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(store, &name(lock), release(1)).await.unwrap(), Reply::Released);
     token
 }
 
@@ -64,7 +64,7 @@ async fn open_gate(admin: &mut Conn) {
 /// Waits until a connection to this database is in `state`.
 async fn until_state(admin: &mut Conn, state: &str) {
     let query = "SELECT 1 FROM information_schema.PROCESSLIST WHERE DB = DATABASE() AND STATE = ?";
-    soon(async {
+    in_time(async {
         loop {
             match admin.exec_first::<u8, _, _>(query, (state,)).await {
                 // MySQL 9 cannot list the processes while any of them has a binary parameter.
@@ -95,7 +95,7 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
     );
     admin.query_drop(insert).await.unwrap();
     lead(&store, "resigned").await;
-    ask(&store, &name("resigned"), release(1)).await.unwrap();
+    execute(&store, &name("resigned"), release(1)).await.unwrap();
     store.fences().unwrap().install(b"resigned", token(1)).await.unwrap();
     take(&store, "high").await;
     admin.query_drop("UPDATE tenure_v1_lease SET token = 9000 WHERE name = 'high'").await.unwrap();
@@ -107,11 +107,14 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
     assert_eq!(names(&mut admin, "lease").await, ["held", "high", "last", "tenure:floor"]);
     assert_eq!(names(&mut admin, "leader").await, ["held"]);
     assert_eq!(names(&mut admin, "fence").await, ["resigned"]);
-    assert_eq!(ask(&store, &name("held"), renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(
+        execute(&store, &name("held"), renew(1)).await.unwrap(),
+        Reply::Renewed { term: TTL }
+    );
     assert_eq!(take(&store, "job 1200").await, 1201);
 
     // A lower token does not lower the floor, which is an ordinary name as well.
-    ask(&store, &name("held"), release(1)).await.unwrap();
+    execute(&store, &name("held"), release(1)).await.unwrap();
     assert_eq!(prune(&store).await, 1);
     assert_eq!(take(&store, "tenure:floor").await, 1201);
     assert_eq!(take(&store, "job 7").await, 1201);
@@ -127,7 +130,7 @@ async fn the_counters_of_free_get_locks_go() {
     lead(&store, &plain).await;
     lead(&store, &hashed).await;
     lead(&store, &free).await;
-    ask(&store, &name(&free), release(1)).await.unwrap();
+    execute(&store, &name(&free), release(1)).await.unwrap();
     assert_eq!(cycle(&store, &free).await, 2);
     lead(&database.store().await, "lease").await;
 
@@ -146,7 +149,7 @@ async fn a_name_that_is_hashed_is_not_looked_up_as_it_is() {
     for end in ["x".repeat(4000).as_bytes(), b"\xff\0", b" a"] {
         let lock = LockName::new([database.name().as_bytes(), end].concat()).unwrap();
         for request in [acquire(1), release(1)] {
-            ask(&store, &lock, request).await.unwrap();
+            execute(&store, &lock, request).await.unwrap();
         }
     }
     assert_eq!(prune(&store).await, 3);
@@ -228,9 +231,9 @@ async fn without_a_floor_a_slow_acquire_delays_no_new_name() {
     let mut admin = database.client().await;
     close_gate(&mut admin, "slow").await;
     let lock = name("slow");
-    let (first, second) = tokio::join!(ask(&slow, &lock, acquire(1)), async {
+    let (first, second) = tokio::join!(execute(&slow, &lock, acquire(1)), async {
         until_state(&mut admin, "User lock").await;
-        let second = ask(&other, &name("other"), acquire(1)).await;
+        let second = execute(&other, &name("other"), acquire(1)).await;
         open_gate(&mut admin).await;
         second
     });
@@ -252,7 +255,7 @@ async fn contend<S: Store>(database: &Database, connect: impl AsyncFn() -> S) {
     let client = async |number: u8| {
         let store = connect().await;
         let ask_with_retries = async |lock, request: RequestKind| loop {
-            match ask(&store, lock, request).await {
+            match execute(&store, lock, request).await {
                 Err(error) if is_temporary(error.failure()) => {}
                 reply => return reply.unwrap(),
             }
@@ -335,8 +338,8 @@ async fn a_client_that_knows_no_floor_still_shares_the_lock() {
     assert_eq!(take(&store, "a").await, 2);
     old.query_drop(OLD_ACQUIRE).await.unwrap();
     assert_eq!(old.last_insert_id(), None, "it is refused");
-    ask(&store, &name("a"), release(1)).await.unwrap();
+    execute(&store, &name("a"), release(1)).await.unwrap();
     old.query_drop(OLD_ACQUIRE).await.unwrap();
     assert_eq!(old.last_insert_id(), Some(3));
-    assert!(matches!(ask(&store, &name("a"), acquire(2)).await.unwrap(), Reply::Busy { .. }));
+    assert!(matches!(execute(&store, &name("a"), acquire(2)).await.unwrap(), Reply::Busy { .. }));
 }

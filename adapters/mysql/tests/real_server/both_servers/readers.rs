@@ -81,7 +81,7 @@ async fn a_slow_reader_is_not_starved_by_others_that_change_the_list() {
     let readers = database.store().await.shared().unwrap();
     let lock = name("a");
     let joins = async |number| {
-        ask(&readers, &lock, acquire(number)).await.unwrap();
+        execute(&readers, &lock, acquire(number)).await.unwrap();
     };
     joins(1).await;
     assert_eq!(
@@ -89,7 +89,7 @@ async fn a_slow_reader_is_not_starved_by_others_that_change_the_list() {
         Some(granted(9, 3))
     );
     let renewed = delayed(&database, "a", renew(9), async || joins(3).await).await;
-    assert_eq!(renewed, Some(Reply::Renewed { term: TERM }));
+    assert_eq!(renewed, Some(Reply::Renewed { term: TTL }));
     let released = delayed(&database, "a", release(9), async || joins(4).await).await;
     assert_eq!(released, Some(Reply::Released));
     let status = readers.admin().unwrap().status(&lock).await.unwrap();
@@ -103,12 +103,12 @@ async fn a_write_that_was_overtaken_changes_nothing() {
     let store = database.store().await;
     let readers = store.shared().unwrap();
     let read = async |lock, request| {
-        ask(&readers, &name(lock), request).await.unwrap();
+        execute(&readers, &name(lock), request).await.unwrap();
     };
     let writer_reclaims = async |lock| {
         let expire = "UPDATE tenure_v1_lease SET expires_at = '2000-01-01' WHERE name = ?";
         database.client().await.exec_drop(expire, (lock,)).await.unwrap();
-        let reply = ask(&store, &name(lock), acquire(9)).await;
+        let reply = execute(&store, &name(lock), acquire(9)).await;
         assert!(matches!(reply, Ok(Reply::Granted { .. })), "{reply:?}");
     };
     // The writer leaves the list behind.
@@ -126,7 +126,7 @@ async fn a_write_that_was_overtaken_changes_nothing() {
             None,
             "{lock}"
         );
-        assert_eq!(ask(&readers, &name(lock), renew(1)).await.unwrap(), Reply::Gone);
+        assert_eq!(execute(&readers, &name(lock), renew(1)).await.unwrap(), Reply::Gone);
     }
 
     read("a", acquire(1)).await;
@@ -149,7 +149,7 @@ async fn a_write_that_was_overtaken_changes_nothing() {
         assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 1);
     });
     assert_eq!(pruned.await, None, "its token is below the new floor");
-    assert_eq!(ask(&readers, &name("b"), acquire(1)).await.unwrap(), granted(1, 2));
+    assert_eq!(execute(&readers, &name("b"), acquire(1)).await.unwrap(), granted(1, 2));
 }
 
 #[tokio::test]

@@ -29,25 +29,25 @@ async fn a_request_changes_only_its_own_unexpired_lease() {
     let mut admin = database.client().await;
     let lock = name("a");
     let other = name("b");
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let row = "SELECT token, nonce, CAST(expires_at AS CHAR) FROM tenure_v1_lease";
     let before: Option<(i64, Vec<u8>, String)> = admin.query_first(row).await.unwrap();
-    assert!(matches!(ask(&store, &lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
+    assert!(matches!(execute(&store, &lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
     assert_eq!(store.inspect(&other).await.unwrap(), Inspection::Free);
     for (lock, request) in
         [(&other, renew(1)), (&other, release(1)), (&lock, renew(2)), (&lock, release(2))]
     {
-        assert_eq!(ask(&store, lock, request).await.unwrap(), Reply::Gone, "{request:?}");
+        assert_eq!(execute(&store, lock, request).await.unwrap(), Reply::Gone, "{request:?}");
     }
     assert_eq!(admin.query_first(row).await.unwrap(), before);
 
     admin.query_drop(EXPIRE).await.unwrap();
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
-    assert_eq!(ask(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(&store, &lock, acquire(1)).await.unwrap(), granted(1, 2));
+    assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 2));
     admin.query_drop(EXPIRE).await.unwrap();
-    assert_eq!(ask(&store, &lock, acquire(2)).await.unwrap(), granted(2, 3));
-    assert_eq!(ask(&store, &lock, renew(2)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 3));
+    assert_eq!(execute(&store, &lock, renew(2)).await.unwrap(), Reply::Renewed { term: TTL });
 }
 
 /// InnoDB may show a commit before it is on disk, and only a statement that changes a row waits for it.
@@ -62,22 +62,22 @@ async fn a_repeated_acquire_changes_its_row_and_keeps_its_token() {
                       FROM tenure_v1_lease WHERE name = ?";
         admin.exec_first(select, (lock,)).await.unwrap().unwrap()
     };
-    ask(&store, &name("a"), acquire(1)).await.unwrap();
+    execute(&store, &name("a"), acquire(1)).await.unwrap();
     let before = expiry("a").await;
-    assert_eq!(ask(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
-    assert!(matches!(ask(&store, &name("a"), acquire(2)).await.unwrap(), Reply::Busy { .. }));
+    assert_eq!(execute(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert!(matches!(execute(&store, &name("a"), acquire(2)).await.unwrap(), Reply::Busy { .. }));
     assert_eq!(expiry("a").await, before + 1);
     // The first repeat has not raised the stored token.
-    assert_eq!(ask(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
 
     for reader in [1, 2] {
-        ask(&readers, &name("b"), acquire(reader)).await.unwrap();
+        execute(&readers, &name("b"), acquire(reader)).await.unwrap();
     }
     let before = expiry("b").await;
-    assert_eq!(ask(&readers, &name("b"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&readers, &name("b"), acquire(1)).await.unwrap(), granted(1, 1));
     assert_eq!(expiry("b").await, before + 1);
     for reader in [1, 2] {
-        assert_eq!(ask(&readers, &name("b"), release(reader)).await.unwrap(), Reply::Released);
+        assert_eq!(execute(&readers, &name("b"), release(reader)).await.unwrap(), Reply::Released);
     }
     assert_eq!(store.inspect(&name("b")).await.unwrap(), Inspection::Free);
 }
@@ -93,8 +93,8 @@ async fn publish(store: &impl Store, database: &Database) {
     let [lock, other] = ["a", "b"].map(|lock| name(&format!("{}/{lock}", database.name())));
     let leaders = store.leaders().unwrap();
     let visible = async |lock| leaders.look(lock).await.unwrap().map(|one| (one.leader, one.value));
-    ask(store, &lock, acquire(1)).await.unwrap();
-    ask(store, &other, acquire(1)).await.unwrap();
+    execute(store, &lock, acquire(1)).await.unwrap();
+    execute(store, &other, acquire(1)).await.unwrap();
     leaders.proclaim(&lock, leader(1, 2, 1), b"wrong token").await.unwrap_err();
     for _ in 0..2 {
         leaders.proclaim(&lock, leader(1, 1, 5), b"five").await.unwrap();
@@ -103,9 +103,9 @@ async fn publish(store: &impl Store, database: &Database) {
     assert_eq!(visible(&lock).await, Some((leader(1, 1, 5), b"five".to_vec())));
     assert_eq!(visible(&other).await, None);
 
-    ask(store, &lock, release(1)).await.unwrap();
+    execute(store, &lock, release(1)).await.unwrap();
     leaders.proclaim(&lock, leader(1, 1, 6), b"released").await.unwrap_err();
-    ask(store, &lock, acquire(2)).await.unwrap();
+    execute(store, &lock, acquire(2)).await.unwrap();
     assert_eq!(visible(&lock).await, None);
     leaders.proclaim(&lock, leader(2, 2, 1), b"next").await.unwrap();
     assert_eq!(visible(&lock).await, Some((leader(2, 2, 1), b"next".to_vec())));
@@ -116,7 +116,7 @@ async fn a_value_waits_for_an_uncommitted_reclaim_and_is_then_refused() {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("a");
-    ask(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
     let mut admin = database.client().await;
     let mut tx = admin.start_transaction(TxOpts::default()).await.unwrap();
     tx.query_drop("UPDATE tenure_v1_lease SET token = 2").await.unwrap();
@@ -141,18 +141,18 @@ async fn a_get_lock_shows_only_its_own_holders_token() {
     };
     for (lock, request) in [(&a, acquire(1)), (&b, acquire(1)), (&b, release(1)), (&b, acquire(1))]
     {
-        ask(&store, &name(lock), request).await.unwrap();
+        execute(&store, &name(lock), request).await.unwrap();
     }
     assert_eq!((visible(&a).await, visible(&b).await), (Some(1), Some(2)));
 
-    ask(&store, &name(&a), release(1)).await.unwrap();
+    execute(&store, &name(&a), release(1)).await.unwrap();
     let mut plain = database.client().await;
     plain.exec_drop("DO GET_LOCK(?, 0)", (&a,)).await.unwrap();
     assert_eq!(visible(&a).await, None);
     plain.exec_drop("DO RELEASE_LOCK(?)", (&a,)).await.unwrap();
     let other = MySqlGetLockStore::connect(&database.url()).await.unwrap();
     let granted = Reply::Granted { nonce: nonce(2), token: token(2), promise: Promise::Session };
-    assert_eq!(ask(&other, &name(&a), acquire(2)).await.unwrap(), granted);
+    assert_eq!(execute(&other, &name(&a), acquire(2)).await.unwrap(), granted);
     assert_eq!(visible(&a).await, Some(2));
 }
 
@@ -183,9 +183,9 @@ async fn a_new_name_starts_at_one() {
     async fn check(store: &impl Store, database: &Database) {
         let [used, new] = ["a", "b"].map(|lock| name(&format!("{}/{lock}", database.name())));
         for request in [acquire(1), release(1), acquire(1)] {
-            ask(store, &used, request).await.unwrap();
+            execute(store, &used, request).await.unwrap();
         }
-        let reply = ask(store, &new, acquire(1)).await.unwrap();
+        let reply = execute(store, &new, acquire(1)).await.unwrap();
         assert!(matches!(reply, Reply::Granted { token: Token::MIN, .. }), "{reply:?}");
     }
     let database = Database::new().await;
@@ -198,11 +198,11 @@ async fn a_renewal_extends_the_lease() {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("a");
-    ask(&store, &lock, acquire(1)).await.unwrap();
-    ask(&store, &lock, RequestKind::Renew { nonce: nonce(1), term: TERM * 100 }).await.unwrap();
+    execute(&store, &lock, acquire(1)).await.unwrap();
+    execute(&store, &lock, RequestKind::Renew { nonce: nonce(1), term: TTL * 100 }).await.unwrap();
     let seen = store.inspect(&lock).await.unwrap();
     assert!(
-        matches!(seen, Inspection::Held { remaining: Some(left), .. } if left > TERM),
+        matches!(seen, Inspection::Held { remaining: Some(left), .. } if left > TTL),
         "{seen:?}"
     );
 }
@@ -221,7 +221,7 @@ async fn a_probe_asks_the_server() {
     let mut holder = database.client().await;
     let mut other = database.client().await;
     holder.query_drop("DO GET_LOCK(DATABASE(), 0)").await.unwrap();
-    let probe = || get_lock::probe(UserLock::of(database.name().as_bytes()), 0, TERM).1;
+    let probe = || get_lock::probe(UserLock::of(database.name().as_bytes()), 0, TTL).1;
     assert_eq!(first_cell(&mut holder, probe()).await, Some(1));
     assert_eq!(first_cell(&mut other, probe()).await, Some(0));
 }

@@ -250,7 +250,7 @@ impl LocalQueue {
         let is_still_held = holders::find(&self.lock).is_some();
         self.holder = is_still_held.then_some(Holder { checked_at: now });
 
-        self.hand_over(attempt.driver, token);
+        self.pass_grant(attempt.driver, token);
         self.rushed_grants = self.rushed_grants.saturating_sub(1);
     }
 
@@ -269,7 +269,7 @@ impl LocalQueue {
 
     /// Gives the lease to the first waiter with its settings that has not been cancelled, or
     /// releases it.
-    fn hand_over(&mut self, mut driver: Driver, token: Token) {
+    fn pass_grant(&mut self, mut driver: Driver, token: Token) {
         loop {
             let lock = driver.view().context();
             let receiver = if self.is_rushing() {

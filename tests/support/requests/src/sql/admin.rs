@@ -3,7 +3,7 @@ use std::time::SystemTime;
 use tenure_core::{ReadToken, Reply, Token};
 use tenure_store::{ErrorKind, FenceError, HolderInfo, LockName, LockStatus, Store};
 
-use crate::requests::{acquire, ask, name, nonce, release, token};
+use crate::requests::{acquire, execute, name, nonce, release, token};
 
 /// Returns a holder's description with this label.
 #[must_use]
@@ -40,26 +40,26 @@ pub async fn records_do_not_pile_up(store: &impl Store, count: impl AsyncFn() ->
     for number in 1..4 {
         acquire_with_label(store, &lock, number).await;
         assert_eq!((labels(&lock).await, count().await), (vec![number.to_string()], 2));
-        ask(store, &lock, release(number)).await.unwrap();
+        execute(store, &lock, release(number)).await.unwrap();
     }
     if let Some(readers) = store.shared() {
         // Two readers stay while others come and go, before and between them.
         for number in 1..7 {
             acquire_with_label(&readers, &lock, number).await;
             if number != 2 && number != 4 {
-                ask(&readers, &lock, release(number)).await.unwrap();
+                execute(&readers, &lock, release(number)).await.unwrap();
             }
         }
         assert_eq!((labels(&lock).await, count().await), (vec!["2".into(), "4".into()], 4));
         store.pruner().unwrap().prune().await.unwrap();
         assert_eq!(labels(&lock).await, ["2", "4"], "pruning keeps a lock that readers hold");
         for number in [2, 4] {
-            assert_eq!(ask(&readers, &lock, release(number)).await.unwrap(), Reply::Released);
+            assert_eq!(execute(&readers, &lock, release(number)).await.unwrap(), Reply::Released);
         }
     }
     store.pruner().unwrap().prune().await.unwrap();
     assert_eq!((labels(&other).await, count().await), (vec!["9".into()], 1));
-    ask(store, &other, release(9)).await.unwrap();
+    execute(store, &other, release(9)).await.unwrap();
     store.pruner().unwrap().prune().await.unwrap();
 }
 
@@ -68,7 +68,7 @@ pub async fn works_before_the_upgrade(store: &impl Store, upgrade: impl AsyncFnO
     let admin = store.admin().unwrap();
     let fences = store.fences().unwrap();
     let lock = name("old");
-    let Ok(Reply::Granted { token: held, .. }) = ask(store, &lock, acquire(1)).await else {
+    let Ok(Reply::Granted { token: held, .. }) = execute(store, &lock, acquire(1)).await else {
         panic!("no exclusive lock");
     };
     fences.install(b"old", token(5)).await.unwrap();
@@ -83,7 +83,7 @@ pub async fn works_before_the_upgrade(store: &impl Store, upgrade: impl AsyncFnO
         other => panic!("{other:?}"),
     };
     for error in [
-        ask(&readers, &name("new"), acquire(2)).await.unwrap_err(),
+        execute(&readers, &name("new"), acquire(2)).await.unwrap_err(),
         admin.record_holder(&lock, nonce(1), held, &holder("a")).await.unwrap_err(),
         store_error(fences.install_read(b"old", reader).await),
         store_error(fences.admit_read(b"old", reader).await),
@@ -93,8 +93,8 @@ pub async fn works_before_the_upgrade(store: &impl Store, upgrade: impl AsyncFnO
     }
 
     upgrade().await;
-    assert!(matches!(ask(&readers, &lock, acquire(2)).await, Ok(Reply::Busy { .. })));
-    assert_eq!(ask(store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert!(matches!(execute(&readers, &lock, acquire(2)).await, Ok(Reply::Busy { .. })));
+    assert_eq!(execute(store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert!(acquire_with_label(&readers, &lock, 2).await > held);
     let stale = fences.install_read(b"old", ReadToken::new(4).unwrap()).await;
     assert!(matches!(stale, Err(FenceError::Stale(_))), "{stale:?}");
@@ -103,7 +103,7 @@ pub async fn works_before_the_upgrade(store: &impl Store, upgrade: impl AsyncFnO
 
 /// Acquires `lock`, and records `number` as its holder's label.
 async fn acquire_with_label(store: &impl Store, lock: &LockName, number: u8) -> Token {
-    let Ok(Reply::Granted { token, .. }) = ask(store, lock, acquire(number)).await else {
+    let Ok(Reply::Granted { token, .. }) = execute(store, lock, acquire(number)).await else {
         panic!("{lock} was not granted to {number}");
     };
     let info = holder(&number.to_string());

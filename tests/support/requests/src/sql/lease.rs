@@ -7,7 +7,7 @@ use tenure_proxy::Proxy;
 use tenure_store::{Inspection, LockName, Store};
 
 use crate::requests::{
-    TERM, acquire, ask, ask_within, granted, name, nonce, release, renew, soon, token,
+    TTL, acquire, execute, execute_within, granted, in_time, name, nonce, release, renew, token,
 };
 
 const PERMANENT: Failure = Failure::Refused { permanent: true, retry_after: None };
@@ -15,9 +15,9 @@ const PERMANENT: Failure = Failure::Refused { permanent: true, retry_after: None
 /// Checks two grants of the lock `nightly`, which is free afterwards.
 pub async fn is_acquired_renewed_and_released(store: &impl Store) {
     let lock = name("nightly");
-    assert_eq!(ask(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    let busy = ask(store, &lock, acquire(2)).await.unwrap();
-    let is_left = |left: Option<Duration>| left.is_some_and(|left| left <= TERM && left > TERM / 2);
+    assert_eq!(execute(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    let busy = execute(store, &lock, acquire(2)).await.unwrap();
+    let is_left = |left: Option<Duration>| left.is_some_and(|left| left <= TTL && left > TTL / 2);
     assert!(
         matches!(busy, Reply::Busy { retry_after, holder } if is_left(retry_after) && holder == Token::new(1)),
         "{busy:?}"
@@ -27,27 +27,27 @@ pub async fn is_acquired_renewed_and_released(store: &impl Store) {
         matches!(held, Inspection::Held { token, remaining, .. } if is_left(remaining) && token == Token::new(1)),
         "{held:?}"
     );
-    assert_eq!(ask(store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
-    assert_eq!(ask(store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+    assert_eq!(execute(store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
-    assert_eq!(ask(store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
-    assert_eq!(ask(store, &lock, release(2)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(execute(store, &lock, release(2)).await.unwrap(), Reply::Released);
 }
 
 /// Checks that only the holder's nonce renews and releases, and that a renewal creates nothing.
 pub async fn obeys_only_the_holder(store: &impl Store) {
     let lock = name("holder");
-    assert_eq!(ask(store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Gone);
     for _ in 0..2 {
-        assert_eq!(ask(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+        assert_eq!(execute(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     }
-    assert_eq!(ask(store, &lock, renew(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(store, &lock, release(2)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TERM });
+    assert_eq!(execute(store, &lock, renew(2)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(store, &lock, release(2)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
 
-    assert_eq!(ask(store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(ask(store, &lock, release(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(ask(store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(store, &lock, release(1)).await.unwrap(), Reply::Released);
+    assert_eq!(execute(store, &lock, release(1)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Gone);
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free, "a renewal must not create");
 }
 
@@ -55,12 +55,15 @@ pub async fn obeys_only_the_holder(store: &impl Store) {
 pub async fn expires_and_is_never_shortened(store: &impl Store) {
     let lock = name("nightly");
     let term = Duration::from_micros(1);
-    ask(store, &lock, RequestKind::Acquire { nonce: nonce(1), term, block: false }).await.unwrap();
-    soon(async { while ask(store, &lock, acquire(2)).await.unwrap() != granted(2, 2) {} }).await;
-    assert_eq!(ask(store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+    execute(store, &lock, RequestKind::Acquire { nonce: nonce(1), term, block: false })
+        .await
+        .unwrap();
+    in_time(async { while execute(store, &lock, acquire(2)).await.unwrap() != granted(2, 2) {} })
+        .await;
+    assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Gone);
     let shorter = RequestKind::Renew { nonce: nonce(2), term };
-    assert_eq!(ask(store, &lock, shorter).await.unwrap(), Reply::Renewed { term });
-    assert!(matches!(ask(store, &lock, acquire(3)).await.unwrap(), Reply::Busy { .. }));
+    assert_eq!(execute(store, &lock, shorter).await.unwrap(), Reply::Renewed { term });
+    assert!(matches!(execute(store, &lock, acquire(3)).await.unwrap(), Reply::Busy { .. }));
 }
 
 /// Checks that names are compared as bytes, and have at most 4,096.
@@ -78,26 +81,26 @@ pub async fn accepts_any_name(store: &impl Store) {
     ];
     let locks = names.map(|name| LockName::new(name).unwrap());
     for lock in &locks {
-        assert_eq!(ask(store, lock, acquire(1)).await.unwrap(), granted(1, 1), "{lock}");
+        assert_eq!(execute(store, lock, acquire(1)).await.unwrap(), granted(1, 1), "{lock}");
     }
     for lock in &locks {
-        assert!(matches!(ask(store, lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
+        assert!(matches!(execute(store, lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
     }
     let too_long = LockName::new([b'x'; 4097]).unwrap();
-    assert_eq!(ask(store, &too_long, acquire(1)).await.unwrap_err().failure(), PERMANENT);
+    assert_eq!(execute(store, &too_long, acquire(1)).await.unwrap_err().failure(), PERMANENT);
 }
 
 /// Cuts the connection during an acquire of `nightly`, and checks that the repeat is granted.
 pub async fn reconnects_after_a_cut(store: &impl Store, proxy: &Proxy) {
     let lock = name("nightly");
     proxy.hold(true);
-    let (reply, ()) = tokio::join!(ask(store, &lock, acquire(1)), async {
-        soon(proxy.heard()).await;
+    let (reply, ()) = tokio::join!(execute(store, &lock, acquire(1)), async {
+        in_time(proxy.heard()).await;
         proxy.cut();
     });
     assert_eq!(reply.unwrap_err().failure(), Failure::Unknown);
     proxy.hold(false);
-    assert_eq!(ask(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
 }
 
 /// Checks that a connection is replaced after an acquire of `nightly` has timed out on it.
@@ -110,27 +113,27 @@ pub async fn reconnects_after_silence(store: &impl Store, proxy: &Proxy) {
         // The caller's timeout starts after the store's, which may therefore pass first.
         tokio::select! {
             biased;
-            reply = ask_within(store, &lock, acquire(1), Some(timeout)) => drop(reply.unwrap_err()),
+            reply = execute_within(store, &lock, acquire(1), Some(timeout)) => drop(reply.unwrap_err()),
             () = async { tokio::time::sleep(timeout).await } => {}
         }
     };
-    tokio::join!(soon(heard), acquiring);
+    tokio::join!(in_time(heard), acquiring);
     proxy.swallow(false);
-    assert_eq!(ask(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
 }
 
 /// Checks that a database without the table of leaders grants locks, and explains how to get elections.
 pub async fn locks_without_elections(store: &impl Store, lock: &LockName) {
     let leaders = store.leaders().unwrap();
-    ask(store, lock, acquire(1)).await.unwrap();
+    execute(store, lock, acquire(1)).await.unwrap();
     let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };
     let error = leaders.proclaim(lock, leader, b"here").await.unwrap_err();
     assert_eq!(error.failure(), PERMANENT);
     for error in [error, leaders.look(lock).await.unwrap_err()] {
         assert!(error.to_string().contains("`tenure store init URL`"), "{error}");
     }
-    assert!(matches!(ask(store, lock, renew(1)).await, Ok(Reply::Renewed { .. })));
-    assert_eq!(ask(store, lock, release(1)).await.unwrap(), Reply::Released);
+    assert!(matches!(execute(store, lock, renew(1)).await, Ok(Reply::Renewed { .. })));
+    assert_eq!(execute(store, lock, release(1)).await.unwrap(), Reply::Released);
 }
 
 /// Checks that a lease and a session lock of one name have their own leaders. They are held under
@@ -148,5 +151,5 @@ pub async fn elections_are_separate(
     let two = session.leaders().unwrap().look(lock).await.unwrap().unwrap();
     assert_eq!((one.leader, &*one.value), (first, &b"one"[..]));
     assert_eq!((two.leader, &*two.value), (second, &b"two"[..]));
-    assert!(one.remaining.is_some_and(|left| left <= TERM) && two.remaining.is_none());
+    assert!(one.remaining.is_some_and(|left| left <= TTL) && two.remaining.is_none());
 }

@@ -8,7 +8,7 @@ use tenure_core::{Nonce, Reply, RequestKind};
 use tenure_store::{BreakOutcome, Inspection, LockName, Store};
 use tokio::task::JoinSet;
 
-use crate::requests::{TERM, acquire, ask, granted, name, release, renew, token};
+use crate::requests::{TTL, acquire, execute, granted, name, release, renew, token};
 
 const VECTORS: &str = include_str!("../../../../../adapters/dialects/tests/readers.tsv");
 
@@ -63,7 +63,7 @@ pub async fn follows_the_vectors(
         };
         write(case, &before).await;
 
-        let actual = execute(store, case, &request).await;
+        let actual = run_vector(store, case, &request).await;
         let expected = match outcome.split(' ').collect::<Vec<_>>()[..] {
             ["joined" | "listed", token] => format!("granted {token}"),
             ["full" | "malformed", ..] if request[0] == "acquire" => "busy".into(),
@@ -107,7 +107,7 @@ pub async fn concurrent_readers_all_succeed(stores: &[impl Store]) {
             if let RequestKind::Acquire { term, .. } | RequestKind::Renew { term, .. } =
                 &mut request
             {
-                *term = TERM * 100;
+                *term = TTL * 100;
             }
             requests.spawn(async move { ask_with_retries(&store, &lock, request).await });
         }
@@ -118,27 +118,27 @@ pub async fn concurrent_readers_all_succeed(stores: &[impl Store]) {
         token
     });
     assert_eq!(tokens.collect::<BTreeSet<_>>(), (1..=128).map(token).collect());
-    assert!(matches!(ask(&readers[0], &lock, acquire(200)).await, Ok(Reply::Busy { .. })));
-    assert!(matches!(ask(writer, &lock, acquire(200)).await, Ok(Reply::Busy { .. })));
-    assert_eq!(all(renew).await, [Reply::Renewed { term: TERM * 100 }; 128]);
+    assert!(matches!(execute(&readers[0], &lock, acquire(200)).await, Ok(Reply::Busy { .. })));
+    assert!(matches!(execute(writer, &lock, acquire(200)).await, Ok(Reply::Busy { .. })));
+    assert_eq!(all(renew).await, [Reply::Renewed { term: TTL * 100 }; 128]);
     assert_eq!(all(release).await, [Reply::Released; 128]);
     assert_eq!(writer.inspect(&lock).await.unwrap(), Inspection::Free);
-    assert_eq!(ask(writer, &lock, acquire(200)).await.unwrap(), granted(200, 129));
-    assert!(matches!(ask(&readers[0], &lock, acquire(1)).await, Ok(Reply::Busy { .. })));
-    assert_eq!(ask(&readers[0], &lock, release(200)).await.unwrap(), Reply::Gone);
+    assert_eq!(execute(writer, &lock, acquire(200)).await.unwrap(), granted(200, 129));
+    assert!(matches!(execute(&readers[0], &lock, acquire(1)).await, Ok(Reply::Busy { .. })));
+    assert_eq!(execute(&readers[0], &lock, release(200)).await.unwrap(), Reply::Gone);
 }
 
 /// Asks again only after the timeout for a locked row, which a slow disk can cause.
 async fn ask_with_retries(store: &impl Store, lock: &LockName, request: RequestKind) -> Reply {
     loop {
-        match ask(store, lock, request).await {
+        match execute(store, lock, request).await {
             Err(error) if matches!(error.code(), Some("55P03" | "1205")) => {}
             reply => return reply.unwrap(),
         }
     }
 }
 
-async fn execute(store: &impl Store, lock: &str, request: &[&str]) -> String {
+async fn run_vector(store: &impl Store, lock: &str, request: &[&str]) -> String {
     let nonce = || Nonce::from_hex(request[1].as_bytes()).unwrap();
     let term =
         || Duration::from_micros(request[2].parse::<u64>().unwrap() * STRETCH.unsigned_abs());
@@ -149,15 +149,13 @@ async fn execute(store: &impl Store, lock: &str, request: &[&str]) -> String {
         _ => {
             let token = token(request[1].parse().unwrap());
             return match store.admin().unwrap().break_lock(&name(lock), token).await {
-                Ok(BreakOutcome::Freed { remaining: Some(left) }) if left > TERM => {
-                    "removed".into()
-                }
+                Ok(BreakOutcome::Freed { remaining: Some(left) }) if left > TTL => "removed".into(),
                 Ok(BreakOutcome::NotHeld) => "gone".into(),
                 other => format!("{other:?}"),
             };
         }
     };
-    match ask(&store.shared().unwrap(), &name(lock), request).await {
+    match execute(&store.shared().unwrap(), &name(lock), request).await {
         Ok(Reply::Granted { token, .. }) => format!("granted {token}"),
         Ok(Reply::Busy { .. }) => "busy".into(),
         Ok(Reply::Renewed { .. }) => "renewed".into(),

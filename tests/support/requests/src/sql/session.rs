@@ -11,7 +11,8 @@ use crate::requests::*;
 
 async fn hold(store: &impl Store, lock: &LockName, grace_seconds: u64) {
     let notices = Notices::new(drop).with_grace(Duration::from_secs(grace_seconds));
-    let reply = tell(store, lock, acquire(1), Some(TIME_LEFT), &notices).await.unwrap();
+    let reply =
+        execute_with_notices(store, lock, acquire(1), Some(TIME_LEFT), &notices).await.unwrap();
     assert!(matches!(reply, Reply::Granted { .. }), "{reply:?}");
 }
 
@@ -36,8 +37,8 @@ pub async fn the_limit_fits_every_lock(
         assert!(expected.contains(&*limit.borrow()), "{grace}: {limit:?}");
     }
     for (grace, expected) in [(200, 110..=130), (100, 30..=30)] {
-        ask(store, &lock(grace), release(1)).await.unwrap();
-        soon(limit.wait_for(|limit| expected.contains(limit))).await.unwrap();
+        execute(store, &lock(grace), release(1)).await.unwrap();
+        in_time(limit.wait_for(|limit| expected.contains(limit))).await.unwrap();
     }
 }
 
@@ -51,10 +52,10 @@ pub async fn a_late_probe_frees_the_lock_after_the_grace_period(
     for (lock, grace) in [(&slow, 3600), (&quick, 1)] {
         hold(store, lock, grace).await;
         proxy.hold(true);
-        timeout(Duration::from_millis(50), ask(store, lock, renew(1))).await.unwrap_err();
+        timeout(Duration::from_millis(50), execute(store, lock, renew(1))).await.unwrap_err();
         proxy.hold(false);
-        ask(store, lock, RequestKind::Disconnect { nonce: nonce(1) }).await.unwrap();
+        execute(store, lock, RequestKind::Disconnect { nonce: nonce(1) }).await.unwrap();
     }
-    soon(async { while store.inspect(&quick).await.unwrap() != Inspection::Free {} }).await;
+    in_time(async { while store.inspect(&quick).await.unwrap() != Inspection::Free {} }).await;
     assert_ne!(store.inspect(&slow).await.unwrap(), Inspection::Free);
 }

@@ -82,7 +82,7 @@ impl Server for Client {
     }
 
     fn rival_joins(&mut self, nonce: Nonce) {
-        self.etcd.execute(RequestKind::Enqueue { nonce, term: TERM }).unwrap();
+        self.etcd.execute(RequestKind::Enqueue { nonce, term: TTL }).unwrap();
     }
 
     fn rival_leaves(&mut self, nonce: Nonce) {
