@@ -64,7 +64,7 @@ fn main() -> Result<()> {
 
 fn compare(port: u32) -> Result<()> {
     println!(
-        "| tasks | limit | library | grants/s | requests a grant | longest wait, in turns | bytes a task |"
+        "| tasks | limit | library | grants/s | requests a grant | longest wait, in rounds | bytes a task |"
     );
     println!("|---|---|---|---|---|---|---|");
     for workload in WORKLOADS {

@@ -5,7 +5,7 @@ mod origin;
 pub(crate) mod page;
 mod round_trips;
 
-use std::{fs, process::Command};
+use std::{collections::BTreeSet, fs, process::Command};
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -68,8 +68,13 @@ pub(crate) fn run_with(names: &[&str]) -> Result<()> {
     })
 }
 
-/// Runs every benchmark.
+/// Runs every benchmark. The page then names their commit and machine once.
 pub(crate) fn steps(report: &mut Report) {
+    report.step("bench: the commit and the machine", || {
+        let servers = BENCHMARKS.iter().flat_map(|(_, servers, _)| servers.iter().copied());
+        let servers = Vec::from_iter(servers.collect::<BTreeSet<_>>());
+        page::write(page::ORIGIN, &origin::line(&servers)?)
+    });
     for benchmark in BENCHMARKS {
         step(report, *benchmark);
     }
@@ -78,7 +83,10 @@ pub(crate) fn steps(report: &mut Report) {
 
 fn step(report: &mut Report, (name, servers, benchmark): (&str, &[&str], Benchmark)) {
     report.step(&format!("bench: {name}"), || {
-        let origin = origin::line(servers)?;
+        // Only figures from another commit or machine than the page's need a line of their own.
+        let is_page_origin = page::has_origin(&origin::commit_and_machine()?)?;
+        let origin = if is_page_origin { String::new() } else { origin::line(servers)? };
+
         let mut figures = String::new();
         let outcome = benchmark(&mut figures);
         if !figures.is_empty() {
@@ -172,14 +180,14 @@ fn contended(printed: &mut String) -> Result<()> {
 
 /// Measures how processes with unequal latencies share a lock, without and with reservations.
 fn shares(printed: &mut String) -> Result<()> {
-    printed.push_str("| | processes | racing: turns | longest wait ");
-    printed.push_str("| reserving: turns | longest wait | of the racing rate |\n");
+    printed.push_str("| | processes | racing: grants | longest wait ");
+    printed.push_str("| reserving: grants | longest wait | of the racing rate |\n");
     printed.push_str("|---|---|---|---|---|---|---|\n");
     on_redis_and_postgres("shares", printed)
 }
 
 fn lite_contention(printed: &mut String) -> Result<()> {
-    printed.push_str("| | clients | turns of a lite client | of a full client | working |\n");
+    printed.push_str("| | clients | grants of a lite client | of a full client | working |\n");
     printed.push_str("|---|---|---|---|---|\n");
     on_redis_and_postgres("lite-contention", printed)
 }

@@ -10,18 +10,23 @@ use crate::{
     shell::{command, output},
 };
 
-/// Returns the line that follows the figures of a benchmark that uses `servers`.
+/// Returns the line that names the commit, the machine and the versions of `servers`.
 pub(super) fn line(servers: &[&str]) -> Result<String> {
-    let mut line = format!("*Measured {}", figures::origin()?);
-    let processors = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-    if let Ok(model) = field(&processors, "model name") {
-        line = format!("{line} ({model})");
-    }
+    let mut line = format!("*Measured {}", commit_and_machine()?);
     if !servers.is_empty() {
         let versions: Result<Vec<_>> = servers.iter().map(|name| version(name)).collect();
         line = format!("{line}, with {}", versions?.join(", "));
     }
     Ok(line + ".*")
+}
+
+pub(super) fn commit_and_machine() -> Result<String> {
+    let origin = figures::origin()?;
+    let processors = fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
+    match field(&processors, "model name") {
+        Ok(model) => Ok(format!("{origin} ({model})")),
+        Err(_) => Ok(origin),
+    }
 }
 
 fn version(name: &str) -> Result<String> {

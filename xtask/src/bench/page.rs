@@ -8,6 +8,9 @@ use crate::shell::root;
 
 const PAGE: &str = "docs/benchmarks.md";
 
+/// The marker of the line that says where the last complete run was measured.
+pub(super) const ORIGIN: &str = "origin";
+
 /// A row of the summary. Its figure is a cell of a table.
 struct Headline {
     /// What is measured. It links to the section.
@@ -126,6 +129,13 @@ pub(super) fn write(name: &str, figures: &str) -> Result<()> {
     let path = root().join(PAGE);
     let page = replace(&fs::read_to_string(&path)?, name, figures)?;
     Ok(fs::write(path, with_summary(&page)?)?)
+}
+
+/// Returns whether the last complete run was measured at this commit, on this machine.
+pub(super) fn has_origin(commit_and_machine: &str) -> Result<bool> {
+    let page = fs::read_to_string(root().join(PAGE))?;
+    let [_, origin, _] = split(&page, ORIGIN)?;
+    Ok(origin.contains(commit_and_machine))
 }
 
 /// Fails if the summary differs from the tables.

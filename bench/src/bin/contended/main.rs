@@ -50,7 +50,7 @@ fn main() -> Result<()> {
     }
 
     println!(
-        "| | clients | of the baseline | settled | hand-offs/s | p50 wait | p99 wait | p99 in turns | most/least |"
+        "| | clients | of the baseline | settled | hand-offs/s | p50 wait | p99 wait | p99 in rounds | most/least |"
     );
     println!("|---|---|---|---|---|---|---|---|---|");
     let mut curator_ratio = None;
