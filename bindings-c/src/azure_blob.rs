@@ -6,7 +6,7 @@ use tenure_core::RequestKind;
 use tenure_dialects::azure_blob::{Answer, DialectError, Step, start};
 
 use crate::{
-    boundary::{Place, call, read},
+    boundary::{OutParam, call, read},
     http::{answers, send, tenure_http_answer, tenure_http_request},
     input::tenure_input,
     output::tenure_request,
@@ -31,7 +31,7 @@ pub unsafe extern "C" fn tenure_azure_blob_next(
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let request = unsafe { read(request) }?;
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let (next, input) = unsafe { (Place::at(next)?, Place::at(input)?) };
+        let (next, input) = unsafe { (OutParam::at(next)?, OutParam::at(input)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let mut answers = unsafe { answers(answered, count) };
 

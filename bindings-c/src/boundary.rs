@@ -37,9 +37,9 @@ pub(crate) unsafe fn read<T: Copy>(pointer: *const T) -> Result<T, tenure_result
 }
 
 /// An output parameter. It is checked before the call has any effect, and written on success.
-pub(crate) struct Place<T>(*mut T);
+pub(crate) struct OutParam<T>(*mut T);
 
-impl<T> Place<T> {
+impl<T> OutParam<T> {
     /// Checks the pointer.
     ///
     /// # Safety
@@ -110,7 +110,7 @@ pub(crate) unsafe fn zeroed_buffer<'a>(
 ///
 /// # Safety
 ///
-/// As for [`zeroed_buffer`] and [`Place::at`].
+/// As for [`zeroed_buffer`] and [`OutParam::at`].
 pub(crate) unsafe fn concatenate(
     first: &[u8],
     second: &[u8],
@@ -120,7 +120,7 @@ pub(crate) unsafe fn concatenate(
 ) -> Result<(), tenure_result> {
     let needed = first.len().saturating_add(second.len());
     // SAFETY: guaranteed by the caller.
-    let length = unsafe { Place::at(length) }?;
+    let length = unsafe { OutParam::at(length) }?;
     if needed <= capacity {
         // SAFETY: guaranteed by the caller.
         let buffer = unsafe { zeroed_buffer(buffer, needed) }?;

@@ -1,4 +1,4 @@
-//! The configuration of a lease as a C struct.
+//! The configuration of a lease as a C struct. In its names, a *term* is a TTL.
 
 use core::time::Duration;
 
@@ -7,7 +7,7 @@ use tenure_core::{Assurance, Drift, LeaseConfig, Waiting};
 use tenure_waiting::*;
 
 use crate::{
-    boundary::{Place, call},
+    boundary::{OutParam, call},
     input::kinds,
     input::micros,
     tenure_result,
@@ -92,7 +92,7 @@ kinds!(tenure_assurance { TENURE_ASSURANCE_TERM, TENURE_ASSURANCE_SESSION });
 pub unsafe extern "C" fn tenure_config_init(config: *mut tenure_config) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        unsafe { Place::at(config) }?.put(tenure_config::default());
+        unsafe { OutParam::at(config) }?.put(tenure_config::default());
         Ok(())
     })
 }

@@ -7,7 +7,7 @@ use tenure_core::{
 };
 
 use crate::{
-    boundary::{Place, call, read},
+    boundary::{OutParam, call, read},
     input::{
         tenure_input,
         tenure_input_kind::{self, *},
@@ -40,6 +40,7 @@ pub struct tenure_election {
 impl Opaque for tenure_election {
     type Inner = Election;
 
+    // The magic number of an initialised object.
     const MARK: u64 = u64::from_be_bytes(*b"tnrElect");
 }
 
@@ -83,7 +84,7 @@ pub unsafe extern "C" fn tenure_election_poll(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let output = unsafe { Place::at(output) }?;
+        let output = unsafe { OutParam::at(output) }?;
         // SAFETY: the caller follows the pointer rules in tenure.h.
         output.put(unsafe { open(election) }?.poll().into());
         Ok(())
@@ -99,7 +100,7 @@ pub unsafe extern "C" fn tenure_election_held(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let place = unsafe { Place::at(held) }?;
+        let place = unsafe { OutParam::at(held) }?;
         // SAFETY: the caller follows tenure.h, and the object is only read.
         let held = unsafe { open(election.cast_mut()) }?.held(Instant::from_micros(now));
         place.put(held.ok_or(TENURE_NOT_HELD)?.into());
@@ -115,7 +116,7 @@ pub unsafe extern "C" fn tenure_election_release_found_gone(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let place = unsafe { Place::at(gone) }?;
+        let place = unsafe { OutParam::at(gone) }?;
         // SAFETY: the caller follows tenure.h, and the object is only read.
         place.put(unsafe { open(election.cast_mut()) }?.release_found_gone().into());
         Ok(())
@@ -132,7 +133,7 @@ pub unsafe extern "C" fn tenure_election_leader(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let place = unsafe { Place::at(token) }?;
+        let place = unsafe { OutParam::at(token) }?;
         // SAFETY: the caller follows tenure.h, and the object is only read.
         let leader = unsafe { open(election.cast_mut()) }?.leader(Instant::from_micros(now));
         place.put(leader.ok_or(TENURE_NOT_HELD)?.token.get());

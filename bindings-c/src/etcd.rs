@@ -6,7 +6,7 @@ use tenure_core::RequestKind;
 use tenure_dialects::etcd::{DialectError, ReusableLease, Step, gateway, start};
 
 use crate::{
-    boundary::{Place, bytes, call, read},
+    boundary::{OutParam, bytes, call, read},
     http::{answers, send, tenure_http_answer, tenure_http_request},
     input::tenure_input,
     output::tenure_request,
@@ -42,7 +42,7 @@ pub unsafe extern "C" fn tenure_etcd_next(
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let (next, input) = unsafe { (Place::at(next)?, Place::at(input)?) };
+        let (next, input) = unsafe { (OutParam::at(next)?, OutParam::at(input)?) };
         let kind = RequestKind::try_from(request)?;
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let mut answers = unsafe { answers(answered, count) };

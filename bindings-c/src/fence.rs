@@ -3,7 +3,7 @@
 use tenure_core::{Fence, StaleToken, Token, WriteRefused};
 
 use crate::{
-    boundary::{Place, call},
+    boundary::{OutParam, call},
     input::token,
     opaque::{Opaque, init, open},
     tenure_result::{self, TENURE_OUT_OF_ORDER, TENURE_STALE},
@@ -86,7 +86,7 @@ pub unsafe extern "C" fn tenure_fence_highest(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let place = unsafe { Place::at(highest) }?;
+        let place = unsafe { OutParam::at(highest) }?;
         // SAFETY: the caller follows tenure.h, and the object is only read.
         place.put(unsafe { open(fence.cast_mut()) }?.highest().map_or(0, Token::get));
         Ok(())

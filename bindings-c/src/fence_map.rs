@@ -6,7 +6,7 @@ use tenure_core::{FenceMap, FenceMapError, Token};
 use tenure_dialects::sql::Key;
 
 use crate::{
-    boundary::{Place, bytes, call},
+    boundary::{OutParam, bytes, call},
     input::token,
     opaque::{Opaque, init, open},
     tenure_result::{self, TENURE_FULL, TENURE_STALE},
@@ -83,7 +83,7 @@ pub unsafe extern "C" fn tenure_fence_map_highest(
         let (fences, name) =
             unsafe { (open(fences.cast_mut())?, bytes(name.cast(), name_length)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let place = unsafe { Place::at(highest) }?;
+        let place = unsafe { OutParam::at(highest) }?;
         place.put(fences.highest(&Key::of(name)).map_or(0, Token::get));
         Ok(())
     })

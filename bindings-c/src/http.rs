@@ -6,7 +6,7 @@ use core::{
 };
 
 use crate::{
-    boundary::{Place, address, bytes, zeroed_buffer},
+    boundary::{OutParam, address, bytes, zeroed_buffer},
     tenure_result::{self, *},
 };
 
@@ -71,7 +71,7 @@ pub(crate) unsafe fn answers<'c>(
 ///
 /// `buffer` is valid for writing `capacity` bytes.
 pub(crate) unsafe fn send(
-    place: Place<tenure_http_request>,
+    place: OutParam<tenure_http_request>,
     (buffer, capacity): (*mut u8, usize),
     (method, path): (&str, &str),
     headers: &dyn Display,

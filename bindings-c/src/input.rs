@@ -1,4 +1,6 @@
 //! The inputs of the state machines as C types, and their conversions to the core's types.
+//!
+//! In these names, a *term* is a TTL, a *hint* is a wake-up, and a *place* is an entry in a queue.
 
 use core::time::Duration;
 

@@ -3,7 +3,7 @@
 use tenure_core::{Instant, Lease, LeaseConfig};
 
 use crate::{
-    boundary::{Place, call, read},
+    boundary::{OutParam, call, read},
     input::{tenure_input, token},
     opaque::{Opaque, init, open},
     output::{tenure_held, tenure_output},
@@ -67,7 +67,7 @@ pub unsafe extern "C" fn tenure_lease_poll(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let output = unsafe { Place::at(output) }?;
+        let output = unsafe { OutParam::at(output) }?;
         // SAFETY: the caller follows the pointer rules in tenure.h.
         output.put(unsafe { open(lease) }?.poll().into());
         Ok(())
@@ -84,7 +84,7 @@ pub unsafe extern "C" fn tenure_lease_held(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let place = unsafe { Place::at(held) }?;
+        let place = unsafe { OutParam::at(held) }?;
         // SAFETY: the caller follows tenure.h, and the object is only read.
         let held = unsafe { open(lease.cast_mut()) }?.held(Instant::from_micros(now));
         place.put(held.ok_or(TENURE_NOT_HELD)?.into());
@@ -103,7 +103,7 @@ pub unsafe extern "C" fn tenure_lease_release_found_gone(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let place = unsafe { Place::at(gone) }?;
+        let place = unsafe { OutParam::at(gone) }?;
         // SAFETY: the caller follows tenure.h, and the object is only read.
         place.put(unsafe { open(lease.cast_mut()) }?.release_found_gone().into());
         Ok(())

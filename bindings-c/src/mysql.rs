@@ -9,13 +9,14 @@ use tenure_dialects::{
 };
 
 use crate::{
-    boundary::{Place, bytes, call, read},
+    boundary::{OutParam, bytes, call, read},
     input::tenure_input,
     output::tenure_request,
     sql::{self, c_texts, nul_terminated, tenure_answer, tenure_statement},
     tenure_result::{self, *},
 };
 
+// Defines `c_text`, which returns a NUL-terminated copy of each of the four statements.
 c_texts!(c_text = lease::STATEMENTS, 0, 1, 2, 3);
 
 /// Returns the SQL statements that create Tenure's tables in a MySQL or MariaDB database. They are
@@ -46,7 +47,7 @@ pub unsafe extern "C" fn tenure_mysql_encode(
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let place = unsafe { Place::at(statement) }?;
+        let place = unsafe { OutParam::at(statement) }?;
         let (_, step) = resume(&request, lock)?;
         sql::write_statement(place, step, c_text, lock)
     })
@@ -65,11 +66,12 @@ pub unsafe extern "C" fn tenure_mysql_decode(
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let (sent, answer) = unsafe { (read(request)?, read(answer)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let (request, input) = unsafe { (Place::at(request)?, Place::at(input)?) };
+        let (request, input) = unsafe { (OutParam::at(request)?, OutParam::at(input)?) };
         let mut cells = sql::NO_CELLS;
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let answer = unsafe { sql::answer(&answer, &mut cells) }?;
 
+        // Decoding does not need the lock's name.
         let (mut conversation, Step::Send(_)) = resume(&sent, b"")? else {
             return Err(TENURE_ERROR_UNSUPPORTED);
         };
@@ -90,6 +92,7 @@ fn resume<'a>(
 ) -> Result<(lease::Lease, Step<'a, Reply>), tenure_result> {
     let (mut conversation, mut step) = lease::start(lock, RequestKind::try_from(*request)?);
     if request.round > 0 && matches!(step, Step::Send(_)) {
+        // Zero changed rows and no insert ID mean that the lock is held.
         step = conversation.next(Answer::done(0, 0));
     }
     Ok((conversation, step))

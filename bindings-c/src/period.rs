@@ -9,7 +9,7 @@ use tenure_schedule_kind::*;
 
 use crate::{
     TENURE_NEVER,
-    boundary::{Place, bytes, call, concatenate, read},
+    boundary::{OutParam, bytes, call, concatenate, read},
     input::{kinds, micros, token},
     opaque::{Opaque, init, open},
     tenure_result::{self, TENURE_ERROR_NO_SUCH_VALUE, TENURE_ERROR_UNSUPPORTED},
@@ -153,7 +153,7 @@ pub unsafe extern "C" fn tenure_period_is_distant(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows tenure.h, and the period is only read.
-        let (place, check) = unsafe { (Place::at(distant)?, open(period.cast_mut())?) };
+        let (place, check) = unsafe { (OutParam::at(distant)?, open(period.cast_mut())?) };
         place.put(check.is_distant(time(unix_now)?).into());
         Ok(())
     })
@@ -168,7 +168,7 @@ pub unsafe extern "C" fn tenure_period_poll(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows tenure.h, and the period is only read.
-        let (place, check) = unsafe { (Place::at(step)?, open(period.cast_mut())?) };
+        let (place, check) = unsafe { (OutParam::at(step)?, open(period.cast_mut())?) };
         let (kind, record) = match check.poll() {
             PeriodStep::Raise { seconds } => (TENURE_PERIOD_RAISE, seconds),
             PeriodStep::Run => (TENURE_PERIOD_RUN, 0),
@@ -232,7 +232,7 @@ pub unsafe extern "C" fn tenure_period_retry(
             TENURE_RECORD_PERMANENT => RecordFailure::Permanent,
         };
         // SAFETY: the caller follows tenure.h, and the period is only read.
-        let (place, check) = unsafe { (Place::at(pause)?, open(period.cast_mut())?) };
+        let (place, check) = unsafe { (OutParam::at(pause)?, open(period.cast_mut())?) };
         let elapsed = Duration::from_micros(elapsed);
         let term = Duration::from_micros(term);
         place.put(check.retry(failure, elapsed, term).map_or(TENURE_NEVER, micros));

@@ -9,13 +9,14 @@ use tenure_dialects::{
 };
 
 use crate::{
-    boundary::{Place, bytes, call, read},
+    boundary::{OutParam, bytes, call, read},
     input::tenure_input,
     output::tenure_request,
     sql::{self, c_texts, nul_terminated, tenure_answer, tenure_statement},
     tenure_result,
 };
 
+// Defines `c_text`, which returns a NUL-terminated copy of each of the three statements.
 c_texts!(c_text = lease::STATEMENTS, 0, 1, 2);
 
 /// Returns the SQL that creates Tenure's tables and functions in a PostgreSQL database. It is safe
@@ -42,7 +43,7 @@ pub unsafe extern "C" fn tenure_postgres_encode(
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let place = unsafe { Place::at(statement) }?;
+        let place = unsafe { OutParam::at(statement) }?;
         let request = RequestKind::try_from(request)?;
         let (_, step) = lease::start(lock, request, Duration::from_micros(timeout));
         sql::write_statement(place, step, c_text, lock)
@@ -60,7 +61,7 @@ pub unsafe extern "C" fn tenure_postgres_decode(
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, answer) = unsafe { (read(request)?, read(answer)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let input = unsafe { Place::at(input) }?;
+        let input = unsafe { OutParam::at(input) }?;
         let mut cells = sql::NO_CELLS;
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let answer = unsafe { sql::answer(&answer, &mut cells) }?;

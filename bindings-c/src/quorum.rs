@@ -3,7 +3,7 @@
 use tenure_core::{Held, Instant, LeaseConfig, Quorum, QuorumInput, QuorumOutput, Token};
 
 use crate::{
-    boundary::{Place, call, read},
+    boundary::{OutParam, call, read},
     input::{tenure_input, token},
     opaque::{Opaque, init, open},
     output::{tenure_held, tenure_output},
@@ -120,7 +120,7 @@ pub unsafe extern "C" fn tenure_quorum_poll(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let output = unsafe { Place::at(output) }?;
+        let output = unsafe { OutParam::at(output) }?;
         // SAFETY: the caller follows the pointer rules in tenure.h.
         output.put(unsafe { open(quorum) }?.poll().into());
         Ok(())
@@ -136,7 +136,7 @@ pub unsafe extern "C" fn tenure_quorum_held(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let place = unsafe { Place::at(held) }?;
+        let place = unsafe { OutParam::at(held) }?;
         // SAFETY: the caller follows tenure.h, and the object is only read.
         let held = unsafe { open(quorum.cast_mut()) }?.held(Instant::from_micros(now));
         place.put(held.ok_or(TENURE_NOT_HELD)?.into());
@@ -152,7 +152,7 @@ pub unsafe extern "C" fn tenure_quorum_release_found_gone(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let place = unsafe { Place::at(gone) }?;
+        let place = unsafe { OutParam::at(gone) }?;
         // SAFETY: the caller follows tenure.h, and the object is only read.
         place.put(unsafe { open(quorum.cast_mut()) }?.release_found_gone().into());
         Ok(())

@@ -1,4 +1,7 @@
 //! Encodes lock requests as Redis commands, and decodes the replies.
+//!
+//! No state is kept between calls. A request's `round` counts its replies so far: round 1 means
+//! that the server lacked the script, so that the request is sent again with its source.
 
 use core::{ffi::c_char, fmt::Write as _};
 
@@ -12,7 +15,7 @@ use tenure_dialects::redis::{
 };
 
 use crate::{
-    boundary::{Place, bytes, call, concatenate, read, zeroed_buffer},
+    boundary::{OutParam, bytes, call, concatenate, read, zeroed_buffer},
     input::{kinds, tenure_input, tenure_reply},
     output::{tenure_request, tenure_request_kind::*},
     sql::nul_terminated,
@@ -87,7 +90,7 @@ pub unsafe extern "C" fn tenure_redis_decode(
         let (sent, received) = unsafe { (read(request)?, bytes(received, received_length)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, input, used) =
-            unsafe { (Place::at(request)?, Place::at(input)?, Place::at(used)?) };
+            unsafe { (OutParam::at(request)?, OutParam::at(input)?, OutParam::at(used)?) };
 
         let (value, length) = resp::decode(received)?.ok_or(TENURE_INCOMPLETE)?;
         let answer = Answer::from(value);
@@ -222,7 +225,7 @@ pub(crate) unsafe fn encode<R>(
     length: *mut usize,
 ) -> Result<(), tenure_result> {
     // SAFETY: guaranteed by the caller.
-    let length = unsafe { Place::at(length) }?;
+    let length = unsafe { OutParam::at(length) }?;
     let command = match step {
         Step::Send(command) => command,
         Step::Done(outcome) => {

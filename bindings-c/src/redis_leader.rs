@@ -11,7 +11,7 @@ use tenure_dialects::redis::{
 
 use crate::{
     TENURE_NEVER,
-    boundary::{Place, address, bytes, call, read},
+    boundary::{OutParam, address, bytes, call, read},
     election::leader_of,
     input::{
         micros, tenure_input, tenure_reply,
@@ -46,6 +46,8 @@ pub unsafe extern "C" fn tenure_redis_encode_leader(
         let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let value = unsafe { bytes(value, value_length) }?;
+
+        // The leader's key is a prefix of at most 32 bytes, and the lock's name.
         let mut key_buffer = [0; LONGEST_NAME + 32];
         let key = leader::key(lock, &mut key_buffer).ok_or(TENURE_ERROR_NAME)?;
 
@@ -82,9 +84,9 @@ pub unsafe extern "C" fn tenure_redis_decode_leader(
         let (sent, received) = unsafe { (read(request)?, bytes(received, received_length)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let (request, input, used) =
-            unsafe { (Place::at(request)?, Place::at(input)?, Place::at(used)?) };
+            unsafe { (OutParam::at(request)?, OutParam::at(input)?, OutParam::at(used)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let (value, value_length) = unsafe { (Place::at(value)?, Place::at(value_length)?) };
+        let (value, value_length) = unsafe { (OutParam::at(value)?, OutParam::at(value_length)?) };
 
         let (reply, length) = resp::decode(received)?.ok_or(TENURE_INCOMPLETE)?;
         let answer = Answer::from(reply);
@@ -110,6 +112,7 @@ pub unsafe extern "C" fn tenure_redis_decode_leader(
 
         used.put(length);
         let Some(outcome) = outcome else {
+            // The server did not have the script cached, so the caller must send the request again.
             request.put(tenure_request { round: 1, ..sent });
             return Err(TENURE_AGAIN);
         };

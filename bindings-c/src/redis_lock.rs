@@ -7,7 +7,7 @@ use tenure_dialects::redis::client::{Action, Lock, Options, UsageError};
 
 use crate::{
     TENURE_NEVER,
-    boundary::{Place, bytes, call, read, zeroed_buffer},
+    boundary::{OutParam, bytes, call, read, zeroed_buffer},
     input::{unless_never, wait},
     opaque::{Opaque, init_in_place, open},
     tenure_event,
@@ -320,7 +320,7 @@ pub unsafe extern "C" fn tenure_redis_lock_poll(
         }
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let (action, value, until) =
-            unsafe { (Place::at(action)?, Place::at(value)?, Place::at(until)?) };
+            unsafe { (OutParam::at(action)?, OutParam::at(value)?, OutParam::at(until)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let (lock, buffer) = unsafe { (open(lock)?, zeroed_buffer(buffer, TENURE_ACTION_BUFFER)?) };
 
@@ -347,7 +347,7 @@ pub unsafe extern "C" fn tenure_redis_lock_held(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows tenure.h, and the lock is only read.
-        let (place, lock) = unsafe { (Place::at(token)?, open(lock.cast_mut())?) };
+        let (place, lock) = unsafe { (OutParam::at(token)?, open(lock.cast_mut())?) };
         place.put(lock.held(Instant::from_micros(now)).ok_or(TENURE_NOT_HELD)?.token.get());
         Ok(())
     })

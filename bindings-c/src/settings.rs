@@ -13,7 +13,7 @@ use tenure_dialects::{
 use tenure_store_kind::*;
 
 use crate::{
-    boundary::{Place, bytes, call, read, zeroed_buffer},
+    boundary::{OutParam, bytes, call, read, zeroed_buffer},
     http::{answers, send, tenure_http_answer, tenure_http_request},
     input::kinds,
     opaque::{Opaque, init, open},
@@ -110,7 +110,7 @@ pub unsafe extern "C" fn tenure_settings_next(
 
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let (check, next) = unsafe { (open(settings)?, Place::at(next)?) };
+        let (check, next) = unsafe { (open(settings)?, OutParam::at(next)?) };
         let Some(query) = check.query() else { return Ok(()) };
 
         let mut inline = [0; 64];
@@ -143,7 +143,7 @@ pub unsafe extern "C" fn tenure_settings_read_redis(
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let (check, received, used) =
-            unsafe { (open(settings)?, bytes(received, received_length)?, Place::at(used)?) };
+            unsafe { (open(settings)?, bytes(received, received_length)?, OutParam::at(used)?) };
         let (Some(Query::Redis(query)), StoreSettings::Redis(known)) =
             (check.query(), &mut check.known)
         else {
@@ -268,7 +268,7 @@ pub unsafe extern "C" fn tenure_settings_verdict(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows tenure.h, and the object is only read.
-        let (check, refused) = unsafe { (open(settings.cast_mut())?, Place::at(refused)?) };
+        let (check, refused) = unsafe { (open(settings.cast_mut())?, OutParam::at(refused)?) };
         if check.query().is_some() {
             return Err(TENURE_INCOMPLETE);
         }

@@ -3,7 +3,7 @@
 use tenure_core::{ReadNote, ReadToken, SharedFence, Token};
 
 use crate::{
-    boundary::{Place, call, read},
+    boundary::{OutParam, call, read},
     input::token,
     opaque::{Opaque, init, open},
     tenure_result::{self, TENURE_ERROR_TOKEN},
@@ -104,7 +104,7 @@ pub unsafe extern "C" fn tenure_shared_fence_save(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows tenure.h, and the fence is only read.
-        let (place, fence) = unsafe { (Place::at(state)?, *open(fence.cast_mut())?) };
+        let (place, fence) = unsafe { (OutParam::at(state)?, *open(fence.cast_mut())?) };
         place.put(tenure_shared_fence_state {
             highest: fence.highest().map_or(0, Token::get),
             read_at: fence.note().map_or(0, |note| note.at.get()),

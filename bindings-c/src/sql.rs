@@ -8,7 +8,7 @@ use tenure_dialects::sql::{self, Answer, Cell, DialectError, ErrorCode, Step};
 use tenure_value_kind::*;
 
 use crate::{
-    boundary::{Place, bytes},
+    boundary::{OutParam, bytes},
     input::kinds,
     tenure_result::{self, *},
 };
@@ -92,6 +92,7 @@ kinds!(tenure_value_kind {
 });
 kinds!(tenure_answer_kind { TENURE_ANSWER_ROW, TENURE_ANSWER_NO_ROW, TENURE_ANSWER_ERROR });
 
+/// An empty value, for unused parameters and as the base of others.
 const NULL: tenure_value =
     tenure_value { kind: 0, integer: 0, bytes: core::ptr::null(), length: 0 };
 
@@ -100,7 +101,7 @@ const NULL: tenure_value =
 /// `c_text` returns the NUL-terminated copy of a statement's text. A parameter that is the name
 /// `lock` points to the caller's memory. All other bytes are copied into the statement's storage.
 pub(crate) fn write_statement(
-    place: Place<tenure_statement>,
+    place: OutParam<tenure_statement>,
     step: Step<'_, Reply>,
     c_text: fn(&str) -> *const c_char,
     lock: &[u8],
@@ -152,7 +153,7 @@ pub(crate) fn write_statement(
     Ok(())
 }
 
-impl Place<tenure_statement> {
+impl OutParam<tenure_statement> {
     /// Returns the address that byte `offset` of the storage has in the caller's statement.
     fn storage(&self, offset: usize) -> *const c_char {
         let storage = core::mem::offset_of!(tenure_statement, storage);

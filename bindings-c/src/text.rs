@@ -2,7 +2,8 @@
 
 use core::fmt;
 
-/// The part of the buffer that is still free.
+/// A writer over the part of the buffer that is still free. Text that does not fit is cut off, and
+/// the write then fails.
 pub(crate) struct Text<'t>(pub(crate) &'t mut [u8]);
 
 impl fmt::Write for Text<'_> {

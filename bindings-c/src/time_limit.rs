@@ -5,7 +5,7 @@ use core::time::Duration;
 use tenure_core::{Basis, Event, Instant, LeaseConfig, TimeLimit};
 
 use crate::{
-    boundary::{Place, call, read},
+    boundary::{OutParam, call, read},
     input::{kinds, token, unless_never},
     opaque::{Opaque, init, open},
     output::{
@@ -64,6 +64,7 @@ pub unsafe extern "C" fn tenure_time_limit_init(
         let at_most = Duration::from_micros(at_most);
         let time_limit = TimeLimit::new(at_most, grace, &LeaseConfig::try_from(config)?)
             .or(Err(TENURE_ERROR_NO_SUCH_VALUE))?;
+        // The generation is 0 until the lease's first event.
         // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { init(limit, (time_limit, 0)) }
     })
@@ -80,7 +81,7 @@ pub unsafe extern "C" fn tenure_time_limit_filter(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let (given, place) = unsafe { (read(event)?, Place::at(event)?) };
+        let (given, place) = unsafe { (read(event)?, OutParam::at(event)?) };
         // SAFETY: the caller follows the pointer rules in tenure.h.
         let (limit, generation) = unsafe { open(limit) }?;
         let basis = || join_basis(given.basis, given.until, given.last_ok);
@@ -121,7 +122,7 @@ pub unsafe extern "C" fn tenure_time_limit_poll(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let (place, (limit, generation)) = unsafe { (Place::at(output)?, open(limit)?) };
+        let (place, (limit, generation)) = unsafe { (OutParam::at(output)?, open(limit)?) };
         place.put(match limit.poll(Instant::from_micros(now)) {
             Some(event) => tenure_output::event(*generation, event),
             None => tenure_output::wait(limit.due()),
@@ -140,7 +141,7 @@ pub unsafe extern "C" fn tenure_time_limit_held(
 ) -> tenure_result {
     call(|| {
         // SAFETY: the caller follows the pointer rules in tenure.h.
-        let (given, place) = unsafe { (read(held)?, Place::at(held)?) };
+        let (given, place) = unsafe { (read(held)?, OutParam::at(held)?) };
         // SAFETY: the caller follows tenure.h, and the object is only read.
         let (limit, _) = unsafe { open(limit.cast_mut()) }?;
         let basis = limit.cap(join_basis(given.basis, given.until, given.last_ok)?);

@@ -1,15 +1,20 @@
-//! Tests the names and settings of `tenure_redis_lock`, on a virtual clock that stays at 0.
+//! Tests the names and settings of `tenure_redis_lock`, against scripted replies. The clock never
+//! advances: the 0 after the lock in a call is the current time.
 
 use std::{mem, ptr::null};
 
 use tenure_c::{tenure_action::*, tenure_result::*, *};
 use tenure_dialects::redis::resp::{self, Value};
 
+/// 40 s, in microseconds.
 const TTL: u64 = 40_000_000;
+/// The acquire script's reply for a grant with token 7.
 const GRANTED: &str = "+granted 7\r\n";
 
+/// A lock, and the test's side of its connection.
 struct Lock {
     object: Box<tenure_redis_lock>,
+    /// The number of the current connection.
     connection: u32,
     /// The commands that it has sent, with spaces between their words.
     sent: Vec<String>,
@@ -118,10 +123,15 @@ impl Lock {
 #[test]
 fn drift_moves_the_deadline_unless_refused() {
     let mut lock = Lock::new();
+
+    // The drift is in parts per million, and the default is 1,000. The two refused values must
+    // leave the 21,000 in place.
     assert_eq!(lock.set_drift(21_000), TENURE_OK);
     assert_eq!(lock.set_drift(500_000), TENURE_ERROR_NO_ROOM_TO_RENEW);
     assert_eq!(lock.set_drift(1_000_000), TENURE_ERROR_DRIFT);
     assert_eq!(Lock::new().acquire() - lock.acquire(), TTL / 50, "2% more than the default");
+
+    // The drift cannot change while the lock is held.
     assert_eq!(lock.set_drift(0), TENURE_ERROR_UNSUPPORTED);
 }
 
@@ -131,15 +141,22 @@ fn named_acquire_costs_two_requests_and_needs_an_idle_lock() {
     lock.acquire();
     lock.release();
     lock.sent.clear();
+
+    // A name must not be empty, reserved, or longer than 192 bytes.
     for invalid in ["", "__tenure:1:token", &"n".repeat(193)] {
         assert_eq!(lock.start(invalid), TENURE_ERROR_NAME);
     }
+
+    // While one name is held, the lock cannot acquire another.
     for name in ["user:123", "user:124"] {
         assert_eq!(lock.start(name), TENURE_OK);
         lock.run_until(TENURE_ACTION_ACQUIRED, GRANTED);
         assert_eq!(lock.start("other"), TENURE_ERROR_UNSUPPORTED);
         lock.release();
     }
+
+    // A plain acquire uses the original name again. Each earlier name took one acquire and one
+    // release, whose fourth word is the key.
     lock.acquire();
     let keys: Vec<_> = lock.sent.iter().map(|it| it.split(' ').nth(3).unwrap()).collect();
     assert_eq!(keys, ["user:123", "user:123", "user:124", "user:124", "a"]);

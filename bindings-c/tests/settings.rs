@@ -58,10 +58,12 @@ fn check(
     }
 }
 
+/// Passes Redis's `reply` to the check.
 fn redis(settings: &mut tenure_settings, reply: &str) -> tenure_result {
     unsafe { tenure_settings_read_redis(settings, reply.as_ptr(), reply.len(), &mut 0) }
 }
 
+/// Passes an HTTP response to the check.
 fn http(settings: &mut tenure_settings, status: u32, headers: &str, body: &str) -> tenure_result {
     let answer = tenure_http_answer {
         status,
@@ -73,6 +75,7 @@ fn http(settings: &mut tenure_settings, status: u32, headers: &str, body: &str) 
     unsafe { tenure_settings_read_http(settings, &raw const answer) }
 }
 
+/// Passes these result rows to the check, and then the end of the result.
 fn rows(settings: &mut tenure_settings, rows: &[&[&str]]) {
     let cell = |text: &&str| tenure_value {
         kind: tenure_value_kind::TENURE_VALUE_TEXT as u32,
@@ -92,6 +95,7 @@ fn rows(settings: &mut tenure_settings, rows: &[&[&str]]) {
     assert_eq!(unsafe { tenure_settings_read_sql(settings, &raw const answer) }, TENURE_OK);
 }
 
+/// Passes an error with this SQLSTATE to the check.
 fn sql_error(settings: &mut tenure_settings, state: [u8; 5]) -> tenure_result {
     let state = state.map(|letter| letter.try_into().unwrap());
     let answer = tenure_answer { kind: TENURE_ANSWER_ERROR as u32, state, ..unsafe { zeroed() } };
@@ -116,6 +120,7 @@ fn redis_with_allkeys_eviction_is_refused_after_a_temporary_error() {
 fn hidden_settings_are_a_warning() {
     for store in [TENURE_STORE_POSTGRES, TENURE_STORE_MYSQL] {
         let (refused, text) = check(store, |settings, _| {
+            // A connection failure (08006) repeats the query, but an access error (42000) ends it.
             assert_eq!(sql_error(settings, *b"08006"), TENURE_AGAIN);
             assert_eq!(sql_error(settings, *b"42000"), TENURE_OK);
         });
@@ -126,6 +131,7 @@ fn hidden_settings_are_a_warning() {
 #[test]
 fn postgres_standby_is_refused() {
     let verdict = |standby, backend| {
+        // The columns of the dialect's `settings.sql`. All but the first describe a safe server.
         let row =
             [standby, "180001", "t", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
         check(TENURE_STORE_POSTGRES, |settings, query| match query {
@@ -133,6 +139,9 @@ fn postgres_standby_is_refused() {
             _ => rows(settings, &[&row]),
         })
     };
+
+    // A primary passes. A backend PID other than `CONNECTION_ID` reveals a pooler, which is a
+    // warning. A standby is refused.
     assert_eq!(verdict("f", "7"), (false, String::new()));
     assert!(matches!(verdict("f", "8"), (false, pooled) if !pooled.is_empty()));
     assert!(matches!(verdict("t", "7"), (true, text) if text.contains("standby")));
@@ -141,6 +150,7 @@ fn postgres_standby_is_refused() {
 #[test]
 fn synchronous_standbys_need_a_program_that_sees_notices() {
     let is_warned = |declares: bool| {
+        // The sixth and seventh columns say that the server has one synchronous standby.
         let row = ["f", "180001", "t", "t", "on", "t", "1", "read committed", "f", "f", "1", "t"];
         let (_, text) = check(TENURE_STORE_POSTGRES, |settings, query| {
             assert_eq!(unsafe { tenure_settings_sees_notices(settings) }, TENURE_INCOMPLETE);

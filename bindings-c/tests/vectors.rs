@@ -24,9 +24,11 @@ use tenure_vectors::{Machine, replay_by};
 #[test]
 fn traces_replay_identically_through_c() {
     let vectors = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/vectors");
-    for (folder, count) in [("lease", 50), ("quorum", 20)] {
+
+    // Each folder must have at least this many traces, so that the test cannot pass on nothing.
+    for (folder, min_traces) in [("lease", 50), ("quorum", 20)] {
         let traces: Vec<_> = fs::read_dir(vectors.join(folder)).unwrap().collect();
-        assert!(traces.len() >= count, "{} traces in {folder}", traces.len());
+        assert!(traces.len() >= min_traces, "{} traces in {folder}", traces.len());
         for trace in traces {
             let file = trace.unwrap().path();
             let replayed =
@@ -60,6 +62,8 @@ impl Machine for CLease {
         let result = unsafe { tenure_lease_poll(&mut self.0, &mut output) };
         assert_eq!(result, tenure_result::TENURE_OK);
         let request = output.request;
+
+        // The kinds are TENURE_OUTPUT_WAIT (1), _EVENT (2) and _REQUEST (3).
         match output.kind {
             1 => Output::Wait(instant(output.until)),
             2 => Output::Event { generation: output.event.generation, event: event(output.event) },
@@ -102,6 +106,8 @@ impl<const N: u32> Machine for CQuorum<N> {
         let result = unsafe { tenure_quorum_poll(&mut self.0, &mut output) };
         assert_eq!(result, tenure_result::TENURE_OK);
         let request = output.request;
+
+        // The kinds are the same as for a lease.
         match output.kind {
             1 => QuorumOutput::Wait(instant(output.until)),
             2 => QuorumOutput::Event {

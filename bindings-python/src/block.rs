@@ -64,6 +64,7 @@ impl SlotGuard {
 
 impl Drop for SlotGuard {
     fn drop(&mut self) {
+        // A forked child must not release its parent's lease.
         if self.process == process::id() {
             self.slot.get().close();
         }

@@ -18,11 +18,13 @@ use crate::{
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct Connector(Arc<Attempts>);
 
+// The state that all callers of `connect` share.
 struct Attempts {
     address: String,
     client: OnceLock<Client>,
     /// The error of the last failed attempt. The mutex is held during an attempt.
     failure: Mutex<Option<Error>>,
+    // How many attempts have ended, with or without success.
     completed: AtomicU64,
     closed: watch::Sender<bool>,
 }

@@ -31,6 +31,7 @@ impl Election {
     }
 }
 
+// An observer, and its store, which tells whether the connection was closed meanwhile.
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct Observer(Arc<Mutex<tenure::Observer>>, Client);
 
@@ -46,6 +47,7 @@ impl Observer {
     }
 }
 
+// Returns the leader's token and its published value.
 fn to_tuple(leader: Leader) -> (u64, Vec<u8>) {
     (leader.token.get(), leader.value)
 }

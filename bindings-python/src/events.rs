@@ -91,6 +91,7 @@ fn enqueue(event: events::Record) {
     queue.added.notify_one();
 }
 
+// Returns the number of the same level in Python's `logging`.
 fn python_level(level: Level) -> u8 {
     match level {
         Level::ERROR => 40,

@@ -41,6 +41,7 @@ impl FencedQueue {
     }
 }
 
+// One call's place in the queue.
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct FencedPlace(fenced_queue::Place);
 
@@ -60,6 +61,7 @@ impl FencedPlace {
     }
 }
 
+// A call's right to run, which it keeps until `end`. The next call in the queue waits for it.
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct FencedTurn(Mutex<Option<fenced_queue::Turn>>);
 
@@ -92,6 +94,7 @@ pub(crate) struct FencedCall {
 /// What a [`Call`] borrows.
 struct Settings {
     server: Server,
+    // Each resource's name, and the token to check for it.
     tokens: Vec<(PyBackedBytes, Token)>,
     isolation: Option<Isolation>,
     idle_timeout: Option<Duration>,

@@ -53,6 +53,7 @@ pub(crate) struct Lease {
 
 impl Lease {
     pub(crate) fn new(grant: Grant, ttl: f64, attempt_timeout: f64) -> Self {
+        // `first` is the first member's holding, which has the slot and the read token, if any.
         let (watch, mut tokens, first) = match &grant {
             Grant::Locks(guard, _) => {
                 let tokens = guard.holdings().iter().filter_map(|holding| {
@@ -126,6 +127,7 @@ impl Lease {
         })
     }
 
+    // Installs the lease's token at its fence, or without `install` only checks it there.
     fn fence(&self, install: bool) -> Result<Operation> {
         let grant = self.grant()?;
         Ok(Operation::new(async move {

@@ -40,6 +40,7 @@ impl Lock {
         let names: Vec<_> = locks.iter().map(|lock| lock.name().to_string()).collect();
         let config = locks.first().map(|lock| lock.config());
         Self {
+            // `Error::about` adds the outer quotes.
             name: names.join("', '"),
             ttl: config.map_or(0.0, |config| config.term().as_secs_f64()),
             attempt_timeout: config.map_or(0.0, |config| config.attempt_timeout().as_secs_f64()),

@@ -42,6 +42,7 @@ impl Mailbox {
     }
 }
 
+// A waker that adds its key to the mailbox.
 struct Post {
     mailbox: Arc<Shared>,
     key: u64,
@@ -54,7 +55,8 @@ impl Wake for Post {
         let first = keys.len() == 1;
         drop(keys);
         if first {
-            // This fails if the socket is full, which wakes the reader too, or if nothing reads.
+            // Ignore an error. Either the socket is full, which also wakes the reader, or nothing
+            // reads it any more.
             drop((&self.mailbox.socket).write(&[0]));
         }
     }

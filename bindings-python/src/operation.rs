@@ -33,6 +33,7 @@ pub(crate) struct Operation {
 enum State {
     Running(Pin<Box<dyn Future<Output = Output> + Send>>),
     Completed(Output),
+    // The result was taken, or the operation was cancelled.
     Empty,
 }
 
@@ -51,6 +52,7 @@ impl Operation {
         Self { state: Mutex::new(State::Running(Box::pin(future))), process: process::id() }
     }
 
+    // Polls the future, and keeps its result once it completes.
     fn advance(&self, cx: &mut Context<'_>) -> Poll<()> {
         let mut state = locked(&self.state);
         if let State::Running(future) = &mut *state {
@@ -78,6 +80,7 @@ impl Operation {
         let started = SystemClock::default().now();
         let mut left = timeout;
         loop {
+            // An interruptible wait returns to Python regularly, to run its signal handlers.
             let slice = if interruptible { left.min(SIGNAL_INTERVAL) } else { left };
             let wait = || Pending::new(poll_fn(|cx| self.advance(cx))).wait_timeout(slice);
             if py.detach(wait).is_some() {

@@ -14,7 +14,9 @@ type Setter = fn(LockBuilder, Duration) -> LockBuilder;
 
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct Settings {
+    // Each builder method, and its argument in seconds if the user gave one.
     durations: [(Setter, Option<f64>); 4],
+    // Whether the store records who holds the lock.
     identify: bool,
     label: Option<String>,
 }

@@ -13,6 +13,8 @@ use crate::{
     store::Store,
 };
 
+// Tests the user's code under every pause. The code runs twice, as two "sides": the first holder
+// and its rival. The explorer decides which side runs, and when the lease expires.
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct Explorer(explorer::Explorer);
 
@@ -96,6 +98,7 @@ impl Explorer {
     }
 }
 
+// One side's connection to the store, through which it also reports its progress.
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct Participant(Arc<explorer::Participant>);
 
@@ -107,6 +110,7 @@ impl Participant {
         Operation::new(async move { Ok(Store(tenure::connect_with(open).await?)) })
     }
 
+    // Reports that this side has reached the pause point `label`. Returns whether it may go on.
     fn reach(&self, label: &str) -> bool {
         self.0.reach(label)
     }
@@ -137,6 +141,7 @@ impl Participant {
     }
 }
 
+// Makes the holder of `name` on a memory store lose its lease. Returns whether there was one.
 #[pyfunction]
 pub(crate) fn lose(address: String, name: Vec<u8>) -> Operation {
     Operation::new(async move {

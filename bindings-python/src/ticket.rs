@@ -25,10 +25,12 @@ impl Ticket {
         self.0.token().get()
     }
 
+    // Returns the ticket's secret text.
     fn expose(&self) -> &str {
         self.0.expose()
     }
 
+    // Extends the lease, and completes with the seconds for which the caller can rely on it.
     fn extend(&self, store: &Store, ttl: Option<f64>) -> Operation {
         let store = store.0.clone();
         let ticket = self.0.clone();

@@ -1,4 +1,7 @@
-//! The plan for a reader, a writer or a permit, and the names of the locks that it uses.
+//! Tells JavaScript how to acquire a name as a reader, a writer or a semaphore's permit.
+//!
+//! The core computes a *plan*: which leases to take, and in which order. A *role* is a helper lock
+//! or fence that belongs to a name, such as its turnstile or one of its slots.
 
 use alloc::string::ToString as _;
 
@@ -35,7 +38,8 @@ pub fn plan_access(
 #[wasm_bindgen]
 pub fn waiter_timing(config: &JsValue, entry: &JsValue) -> Result<JsValue, JsValue> {
     let entry = WaiterEntry::from_js(entry)?;
-    // The caller's own request reports invalid settings, and a dialect raises a TTL that is too short.
+    // Invalid settings are ignored here, because the caller's own request reports them. The minimum
+    // TTL is zero, because a dialect raises a TTL that is too short.
     let config = read_config(config).ok().and_then(|config| match entry {
         WaiterEntry::Ordering => Some(config.for_waiter(Micros::ZERO)),
         WaiterEntry::PermitQueue => Some(config.for_permit_queue(Micros::ZERO)),

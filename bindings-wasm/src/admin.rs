@@ -1,5 +1,7 @@
 //! Operators' requests on Redis and PostgreSQL: who holds a lock, holders' records, and breaking a
-//! lock.
+//! lock. A *record* is the text with which a holder describes itself.
+//!
+//! [`crate::conversation`] explains the `question` and the `exchange` of each function.
 
 use alloc::{string::String, vec::Vec};
 
@@ -96,8 +98,8 @@ dialect! {
             return Ok(false);
         }
 
-        // A claim by any client hands a free lock to the first waiter in its fair queue. Errors are
-        // ignored, because that waiter also polls.
+        // Send a claim for a client that does not exist. Any claim hands a free lock to the first
+        // waiter in its fair queue. Errors are ignored, because that waiter also polls.
         let key = redis::related_key(queue::key_prefix, &name);
         let no_client = queue::Client::from_bytes([0; 8]);
         let claim = RequestKind::Claim { nonce: Nonce::from_bytes([0; 16]), term: queue::HANDED };

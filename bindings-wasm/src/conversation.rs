@@ -4,8 +4,9 @@
 //! operation from its start with all responses so far, and stops at the first message that has
 //! none. An operation must therefore be deterministic.
 //!
-//! The question (the operation's argument), the responses and the outcome are fields of one object,
-//! which is open during the call. `js/stores/converse.ts` declares it as `History` and `Step`.
+//! The *step* is one JavaScript object whose fields are the *question* (the operation's argument),
+//! the responses and the outcome. It is open during the call, so the functions of [`host`] read and
+//! write its fields. `js/stores/converse.ts` declares it as `History` and `Step`.
 
 use alloc::string::{String, ToString as _};
 use core::{fmt::Display, marker::PhantomData};

@@ -1,4 +1,5 @@
-//! A grant that no machine holds any more, as JavaScript sees it.
+//! Converts a *detached* grant to and from JavaScript. Such a grant is still in the store, but no
+//! state machine renews it, because it is being transferred with a ticket.
 
 use tenure_core::{Detached, Drift, Nonce, Token};
 

@@ -1,4 +1,7 @@
 //! The state machines of elections, and their inputs and outputs as JavaScript sees them.
+//!
+//! To *proclaim* is to publish the leader's value, and to *look* is to read it. `Proclaimed` and
+//! `Seen` are the replies to those two requests.
 
 use tenure_core::{
     Election, ElectionInput, ElectionOutput, Input, Instant, Leader as Leading, OpId, Output,

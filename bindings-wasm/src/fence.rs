@@ -1,5 +1,8 @@
 //! `Fence` and `SharedFence`. Their state is a few numbers, which JavaScript keeps and passes with
 //! each call.
+//!
+//! A shared fence also has a *note*, which a reader writes when it is installed: the highest token
+//! at that time (`at`), and the last writer's token (`written`).
 
 use tenure_core::{
     Fence, OutOfOrder, ReadNote, ReadToken, SharedFence, StaleToken, Token, WriteRefused,
@@ -84,6 +87,7 @@ fn restore(state: &FenceState) -> Fence {
 
 /// Returns a fence's state. A fence reveals its last write number only by refusing a lower one.
 fn save(mut fence: Fence, highest: Token) -> FenceState {
+    // Probe with write number 0, which is never above the last one. `fence` is only a copy.
     let last_write = match fence.admit_in_order(highest, 0) {
         Err(WriteRefused::OutOfOrder(refused)) => Some(refused.last),
         Ok(()) | Err(_) => None,

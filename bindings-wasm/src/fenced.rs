@@ -1,5 +1,8 @@
-//! One transaction of a fenced call on PostgreSQL. JavaScript begins and ends it on the user's
-//! client.
+//! Runs one transaction of a *fenced call* on PostgreSQL: a call that runs the user's code (the
+//! *block*) in a transaction that also checks fencing tokens.
+//!
+//! A *claim* is a resource and the token to check for it. A call may need several transactions,
+//! which JavaScript begins and ends on the user's client.
 
 use alloc::{
     string::{String, ToString as _},

@@ -1,4 +1,5 @@
-//! Publishes and reads the value of an election's leader.
+//! Publishes (*proclaims*) and reads (*looks at*) the value of an election's leader, on etcd and
+//! Azure Blob Storage.
 
 use alloc::string::String;
 
@@ -67,6 +68,8 @@ dialect! {
         let Proclamation { lock, leader, .. } = question;
         published(azure_leads(&lock, leader, exchange)?)?;
         let blob = BlobName::of_leader(lock.as_bytes());
+
+        // Repeat the compare-and-swap until no other write comes between the read and the write.
         loop {
             let (current, _) = ask_azure(&blob, azure::look(), exchange, azure::read)?;
             let Some(write) = azure::show(leader, current) else { return published(false) };

@@ -1,4 +1,5 @@
-//! The class that holds a state machine of any kind.
+//! `RawMachine`, the one class through which JavaScript drives any state machine: a lease, a quorum
+//! or an election.
 
 use alloc::{boxed::Box, string::ToString as _};
 use core::{task::Poll, time::Duration};

@@ -1,5 +1,10 @@
-//! The check that runs a job once per period. Times are in milliseconds, as JavaScript's dates are,
-//! because a period can be too long for a number of microseconds to be exact.
+//! The check that runs a job once per period.
+//!
+//! A job's *record* is a fence whose token is the time until which the job is done. To *raise* it
+//! is to offer that fence a token.
+//!
+//! Times are in milliseconds, as JavaScript's dates are, because a period can be too long for a
+//! number of microseconds to be exact.
 
 use core::time::Duration;
 

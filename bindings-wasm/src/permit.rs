@@ -1,4 +1,7 @@
-//! A permit as one lease. The module keeps no state for it, so each call restores its `PermitLease`.
+//! Lets one lease hold a semaphore's permit, which is a slot and a shared hold on the name.
+//!
+//! The core's `PermitLease` translates that lease's requests and replies. This module keeps no
+//! state between calls, so each call rebuilds the `PermitLease` from a `PermitState`.
 
 use core::time::Duration;
 
@@ -39,6 +42,7 @@ impl PermitState {
         if let Some(granted @ PermitReply { reply: Reply::Granted { nonce, .. }, .. }) =
             self.granted
         {
+            // Replay the acquire and its grant, so that the permit knows its slot.
             permit.request(Request::Acquire { nonce, term: Duration::ZERO, block: false });
             permit.reply(granted);
         }

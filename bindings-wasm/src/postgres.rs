@@ -1,5 +1,5 @@
 //! Operations on PostgreSQL's lease table. JavaScript sends each statement through the user's
-//! client.
+//! client. [`crate::conversation`] explains the `question` and the `exchange` of each function.
 
 use alloc::{
     string::{String, ToString as _},

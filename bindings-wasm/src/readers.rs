@@ -1,4 +1,5 @@
-//! The reader list, for a store whose server is written in JavaScript.
+//! Applies a request to a *reader list*, the stored text that lists the readers of a shared lock.
+//! It is for a store whose server is written in JavaScript.
 
 use alloc::string::{String, ToString as _};
 

@@ -1,5 +1,8 @@
 //! Redis operations. A command is an array of strings, which JavaScript sends over TCP, over HTTP
 //! or through the user's client.
+//!
+//! Most structs here are the `question` (the argument) of one operation; see
+//! [`crate::conversation`]. A *census* reads or changes a server's membership in a quorum.
 
 use alloc::{
     string::{String, ToString as _},

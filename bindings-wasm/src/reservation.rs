@@ -1,4 +1,5 @@
-//! What a waiter's acquire tells a store that has reservations.
+//! Computes a waiter's *seniority*: the ID and the age that its acquire sends to a store with
+//! reservations, so that a long waiter can reserve the next grant.
 
 use alloc::string::String;
 

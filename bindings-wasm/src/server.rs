@@ -109,7 +109,8 @@ dialect! {
 /// Returns whether Tenure uses `name` itself, in any of the endpoint's stores.
 #[wasm_bindgen]
 pub fn is_reserved_name(name: &str) -> bool {
-    // `split` finds no suffix after the empty name, which JavaScript can lock.
+    // `split` finds no role's suffix after an empty name, which JavaScript can lock. So put a
+    // character before the name.
     let prefixed = [b" ", name.as_bytes()].concat();
     is_reserved(name.as_bytes()) || Role::split(&prefixed).1 != Role::Lock
 }

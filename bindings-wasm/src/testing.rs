@@ -1,4 +1,8 @@
-//! The exploration behind `tenure/testing`. JavaScript runs the sides and the user's callbacks.
+//! The exploration behind `tenure/testing`, which tests the user's code under every pause.
+//!
+//! The code runs twice, as two *sides*: the first holder and its *rival*. A *point* is a place in
+//! the code at which a side can be paused. The exploration decides which side runs and when the
+//! lease expires. JavaScript runs the sides and the user's callbacks.
 
 use alloc::string::String;
 

@@ -1,4 +1,4 @@
-//! The text of a ticket, and its requests on Redis and PostgreSQL.
+//! Parses and writes the text of a ticket, and runs its requests on Redis and PostgreSQL.
 
 use alloc::{
     string::{String, ToString as _},

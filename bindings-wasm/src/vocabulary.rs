@@ -1,4 +1,7 @@
-//! The inputs and outputs of a `Lease`, as JavaScript sees them. The comments are published.
+//! The inputs and outputs of a `Lease`, as JavaScript sees them. The doc comments here are
+//! published in the TypeScript declarations.
+//!
+//! In these names, a *term* is a TTL, a *hint* is a wake-up, and a *place* is an entry in a queue.
 
 pub(crate) use core::time::Duration as Micros;
 

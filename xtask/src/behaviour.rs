@@ -1,4 +1,8 @@
 //! Runs the tests of one store, and the behaviour suite on real servers.
+//!
+//! The *behaviour suite* is the set of cases that every store must pass. A *configuration* is one
+//! way to deploy a store, such as `redis-cluster`. A *current server* is a newer release of a
+//! server than the system's package.
 
 use std::process::Command;
 
@@ -118,6 +122,7 @@ fn mysql_adapter(report: &mut Report) {
     }
 }
 
+/// Returns the command that runs the behaviour suite in each configuration of `store`.
 fn suite(store: &str) -> Command {
     let mut suite = cargo_test(&shell::selection(&only(store)));
     suite.arg("--test=stores").env("TENURE_TEST_FEATURE", store);

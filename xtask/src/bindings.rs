@@ -12,7 +12,8 @@ use crate::{
     wasm,
 };
 
-/// A suite whose build and tests are separate, so that CI can run them at different priorities.
+/// A test suite with its own build. Most are language bindings. The build and the tests are
+/// separate, so that CI can run them at different priorities.
 pub(crate) struct Binding {
     pub(crate) name: &'static str,
     /// Compiles it.
@@ -21,7 +22,7 @@ pub(crate) struct Binding {
     pub(crate) tests: fn(&mut Queues) -> Result<()>,
 }
 
-/// The slowest come first.
+/// All such suites, with the slowest first.
 pub(crate) const ALL: &[Binding] = &[
     Binding { name: "wasm", build: wasm::build, tests: wasm::tests },
     Binding { name: "python", build: python::build, tests: python::tests },

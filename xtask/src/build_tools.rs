@@ -1,4 +1,5 @@
-//! The tools that build the packages. They are checked and named, and never installed.
+//! Checks for the tools that build the packages. A missing tool is reported with the command that
+//! installs it, but is never installed.
 
 use std::env;
 
@@ -14,7 +15,9 @@ use crate::{
 pub(crate) struct Tool {
     name: &'static str,
     is_present: fn() -> bool,
+    /// How to install the tool on Debian.
     debian: &'static str,
+    /// How to install the tool on macOS.
     macos: &'static str,
 }
 
@@ -90,7 +93,7 @@ fn exists(program: &str, variable: &str) -> bool {
     env::var_os(variable).is_some() || command(program).arg("--version").output().is_ok()
 }
 
-/// Follows the search of `openssl-sys`.
+/// Returns whether `openssl-sys` would find OpenSSL, through a variable or through pkg-config.
 fn has_openssl() -> bool {
     ["OPENSSL_DIR", "OPENSSL_LIB_DIR"].iter().any(|name| env::var_os(name).is_some())
         || succeeds(command("pkg-config").args(["--exists", "openssl"]))

@@ -1,4 +1,4 @@
-//! Runs processes that write under a lock, while faults of every kind are injected.
+//! Runs the chaos tests: processes write under a lock, while faults of every kind are injected.
 
 use anyhow::Result;
 

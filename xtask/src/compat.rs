@@ -11,7 +11,8 @@ use crate::{
     shell::{build, cargo, command, run, target},
 };
 
-/// Checks that the two exclude each other, and that tokens rise across both.
+/// Checks that each released command and the current one exclude each other, and that tokens rise
+/// across both.
 pub(crate) fn steps(report: &mut Report) {
     let mut commits = Vec::new();
     report.step("compat: build the released commands and the current one", || {
@@ -50,6 +51,7 @@ fn build_released(commit: &str) -> Result<()> {
     Ok(())
 }
 
+/// Returns where the command that was built from `commit` is kept.
 fn released(commit: &str) -> PathBuf {
     target().join(commit).join("tenure")
 }

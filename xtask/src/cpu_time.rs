@@ -52,6 +52,7 @@ pub(crate) const fn at_exit(_: &Child) -> Option<Duration> {
     None
 }
 
+/// Reads a process's entry in `/proc`.
 fn read(process: u32) -> Option<Usage> {
     let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
     // proc_pid_stat(5) numbers the fields. The one after the program's name is 3.

@@ -74,8 +74,8 @@ pub(crate) fn add_targets() -> Vec<&'static str> {
     vec!["rustc-web", "cargo-web", "rust-web-src", "rust-web-llvm"]
 }
 
-/// Returns the package of the linker that `rust-web-llvm` links to, such as `lld-22`, if it is
-/// needed and missing. No package depends on it.
+/// Returns the Debian package that has the linker, such as `lld-22`, if it is needed and missing.
+/// `rust-web-llvm` installs a symbolic link to that linker, but does not depend on its package.
 pub(crate) fn missing_linker() -> Option<String> {
     let package = fs::read_link(LINKER).ok()?;
     if is_installed() {

@@ -53,12 +53,14 @@ fn on_thumb(compiler: Compiler) -> Result<String> {
     output(qemu.arg(built(THUMB).join("tenure-determinism")))
 }
 
+/// Returns the command that builds the replay program for the target `name`.
 fn cross(compiler: Compiler, name: &str) -> Command {
     let mut cargo = compiler.cargo();
     cargo.args(PACKAGE).args(["--target", name]).env("CARGO_TARGET_DIR", folder());
     cargo
 }
 
+/// Returns the folder of the release build for the target `name`.
 fn built(name: &str) -> std::path::PathBuf {
     folder().join(name).join("release")
 }

@@ -1,4 +1,5 @@
-//! The logs in `docs/figures`, each with the commit and the machine of its run.
+//! Reads and writes the logs in `docs/figures`. Each records its *origin*: the commit and the
+//! machine of its run.
 
 use std::{env, fmt::Write as _, fs, path::PathBuf, thread};
 
@@ -25,6 +26,7 @@ pub(crate) fn record(name: &str, commands: &[&str]) -> Result<()> {
     write(name, &log)
 }
 
+/// Returns the log `name`. If it is missing, the error names the command that writes it.
 pub(crate) fn read(name: &str) -> Result<String> {
     let writer = match name {
         "fuzz" => "fuzz --seconds N",

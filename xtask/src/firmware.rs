@@ -39,7 +39,7 @@ const PROGRAMS: &[Program] = &[
     Program { title: "An election over Ethernet", file: "election", scenario: Some("election") },
 ];
 
-/// The ways to use Tenure in the program `share`, and the feature for each.
+/// The runner's methods whose cost the program `share` measures, and the cargo feature for each.
 const SHARES: [(&str, &str); 2] = [("run", "run"), ("run_with", "run-with")];
 
 /// Builds the programs, measures them, and runs them in QEMU against a real Redis.
@@ -88,6 +88,8 @@ fn own_shares() -> Result<String> {
     let mut rows = String::new();
     for (method, feature) in SHARES {
         let with = measure(&format!("share-{feature}"))?;
+
+        // Subtract the flash, RAM and stack of the same program without Tenure.
         let [flash, ram, stack] = [0, 1, 2].map(|column| with[column] - without[column]);
         writeln!(
             rows,
@@ -126,6 +128,7 @@ fn run_scenarios() -> Result<Vec<Option<u64>>> {
     stacks.into_iter().collect()
 }
 
+/// Runs the firmware `file` in QEMU under the scenario `name`, and returns its bytes of stack.
 fn run_scenario(name: &str, file: &str) -> Result<u64> {
     let mut host = command(target().join("debug/tenure-firmware"));
     let result = host.arg(name).arg(built(file)).output()?;

@@ -65,6 +65,7 @@ mod tests {
 
     #[test]
     fn a_run_replaces_only_that_of_its_target() {
+        // The columns are the target, executions, seconds, CPU seconds and origin.
         let log = "lease 1 300 200 at a, on 2\nrole 2 300 200 at a, on 2\n";
         let runs = parse(&with_run(log, "role", run(5, "at b, on 2")).unwrap()).unwrap();
         assert_eq!(runs["lease"], run(1, "at a, on 2"));

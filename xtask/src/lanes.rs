@@ -11,6 +11,8 @@ pub(crate) fn map<T: Send, R: Send>(
 ) -> Vec<R> {
     let queue = Mutex::new(items.into_iter().enumerate());
     let next = || queue.lock().ok()?.next();
+
+    // Each lane takes the next item until none is left, and keeps each result with its index.
     let lane = || iter::from_fn(next).map(|(index, item)| (index, task(item))).collect::<Vec<_>>();
     let mut results: Vec<_> = thread::scope(|scope| {
         let threads: Vec<_> = (0..lanes).map(|_| scope.spawn(lane)).collect();

@@ -52,6 +52,7 @@ fn unpublishable(root: &Path, text: &str) -> impl Iterator<Item = String> {
     relative.map(move |link| format!("the link {link} {advice}")).chain(missing)
 }
 
+/// Returns whether the file and the anchor of a `link` on `page` exist.
 fn resolves(page: &Path, link: &str) -> bool {
     // Skip links to other sites, and links to Rust items, which rustdoc checks.
     if link.contains(':') {

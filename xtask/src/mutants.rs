@@ -1,5 +1,5 @@
 //! Runs cargo-mutants on the core. It complements `sabotage` with mutants from a tool that knows
-//! nothing about the protocol.
+//! nothing about the protocol. A *survivor* is a mutant that no test detects.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -12,7 +12,8 @@ use anyhow::{Result, ensure};
 use crate::shell::{command, run, succeeds, target, tools};
 
 const VERSION: &str = env!("CARGO_PKG_RUST_VERSION");
-/// Names the prefix of an existing toolchain that has what [`install`] installs.
+/// The environment variable that names an existing toolchain to use instead. That toolchain must
+/// have what [`install`] installs.
 const INSTALLATION: &str = "TENURE_PORTABILITY_RUST";
 
 pub(crate) const WINDOWS: &str = "x86_64-pc-windows-msvc";

@@ -69,6 +69,8 @@ pub(crate) fn steps(report: &mut Report) {
     report.step("package: use the crates from git", from_git);
 }
 
+/// Unpacks every package outside the checkout, installs the commands, and builds with the
+/// libraries.
 fn from_packages() -> Result<()> {
     let outside = tempfile::tempdir()?;
     let outside = outside.path();
@@ -117,6 +119,7 @@ fn from_git() -> Result<()> {
     library_takes_a_lock(outside.path(), &format!("tenure = {{ git = '{url}' }}"))
 }
 
+/// Unpacks a package, checks its licences, README and docs.rs settings, and returns its folder.
 fn unpack(package: &Crate, into: &Path) -> Result<PathBuf> {
     let name = format!("{}-{}", package.name, package.version);
     // `-m` gives the files the current time, since cargo decides by file times what to rebuild.
@@ -124,6 +127,8 @@ fn unpack(package: &Crate, into: &Path) -> Result<PathBuf> {
     let folder = into.join(&name);
     for file in ["LICENSE-MIT", "LICENSE-APACHE", "README.md"] {
         let text = fs::read(folder.join(file)).with_context(|| format!("{name} has no {file}"))?;
+
+        // A file of at most 100 bytes is no real text, but perhaps the target of a symbolic link.
         ensure!(text.len() > 100, "{name}: {file} is empty or a link");
     }
     let all_features = package.metadata.pointer("/docs/rs/all-features");

@@ -46,12 +46,14 @@ pub(crate) fn build(report: &mut Report) {
 /// Changes a cargo command so that it compiles the portable command. The dependencies are those of
 /// the ordinary build, and the program goes into `target/portable`.
 pub(crate) fn make_portable(cargo: &mut Command) -> &mut Command {
-    // A profile of its own gives each variant its own files. The value is arbitrary.
+    // A different profile setting makes cargo keep this variant's files apart from those of the
+    // ordinary build. The value is arbitrary.
     cargo.arg("--config=profile.dev.package.tenure-cli.codegen-units=64");
     cargo.env("CARGO_BUILD_BUILD_DIR", target()).env("CARGO_TARGET_DIR", target().join("portable"));
     cargo.env("TENURE_TEST_PORTABLE_BUILD", "1")
 }
 
+/// Adds a job for each test binary that [`build`] has listed.
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
     let binaries: Vec<(String, PathBuf)> = serde_json::from_slice(&fs::read(list())?)?;
     for (name, executable) in binaries {

@@ -125,7 +125,8 @@ pub(crate) fn test_installed(
 }
 
 /// Makes `folder` a virtual environment with nothing but `requirement`, takes a lock with it, and
-/// returns its Python. The tests' packages could hide a missing dependency.
+/// returns its Python. The tests' packages are left out, because they could hide a missing
+/// dependency.
 pub(crate) fn install_and_lock(
     requirement: &OsStr,
     folder: &Path,

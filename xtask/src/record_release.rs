@@ -1,5 +1,5 @@
-//! Records what the checked-out commit adds to the interfaces and the stored data of the earlier
-//! releases, so that CI guards it.
+//! Records a release: what the checked-out commit adds to the interfaces and stored data of the
+//! earlier releases. CI then fails if any of that is removed or changed.
 
 use std::{
     collections::BTreeSet,
@@ -95,6 +95,9 @@ mod tests {
             fs::create_dir_all(path(name).parent().unwrap()).unwrap();
             fs::write(path(name), text).unwrap();
         }
+
+        // "three" stays in `a.txt`, because only `b.txt` had it before. `b.txt` has no new line, so
+        // it is deleted. A file that is not a `.txt` listing is kept whole.
         keep_additions(&path("new"), &[path("first"), path("second")]).unwrap();
         assert_eq!(fs::read_to_string(path("new/rust/a.txt")).unwrap(), "one more\nthree\n");
         assert!(!path("new/rust/b.txt").exists());

@@ -1,5 +1,5 @@
-//! The Rust tests that put a tight upper bound on real time, because that bound is the
-//! kill-switch's promise. Each runs while nothing else does, and is never repeated.
+//! Lists the Rust tests that put a tight upper bound on real time. They check that `tenure run`
+//! stops its command in time. Each runs while nothing else does, and is never repeated.
 
 /// The timing tests in `cli/tests`.
 pub(crate) const WITHOUT_SERVERS: [&str; 1] =

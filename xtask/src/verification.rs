@@ -1,4 +1,4 @@
-//! Records the logs in `docs/figures` on which the verification pages rest, and checks them.
+//! Records the logs in `docs/figures` that the verification pages cite, and checks them.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -45,11 +45,16 @@ const PARTS: &[(&str, &[&str])] = &[
     ("takeover", &["model --deep --row takeover"]),
 ];
 
-/// Each flag that removes an assumption, and the rules that depend on that assumption.
+/// Each simulator flag that removes an assumption, and the invariants of which at least one must
+/// then break. See `docs/invariants.md`.
 const ASSUMPTIONS: [(&str, &[&str]); 5] = [
+    // Clocks drift beyond the bound.
     ("--drift-beyond", &["S1", "S2"]),
+    // A holder does not install its token before it reads.
     ("--no-install", &["S18"]),
+    // The resource's fence forgets its highest token.
     ("--gate-forgets", &["S17", "S18"]),
+    // The store forgets its data when it restarts.
     ("--amnesia", &["S1", "S2", "S13"]),
     ("--delayed-restart", &["S13"]),
 ];
@@ -84,6 +89,7 @@ pub(crate) fn check() -> Result<()> {
     every_mutant_was_detected(&page)
 }
 
+/// Checks that the log shows a broken invariant for each assumption that was removed.
 fn assumptions_are_necessary() -> Result<()> {
     let log = figures::read("assumptions")?;
     for (flag, rules) in ASSUMPTIONS {
@@ -93,6 +99,7 @@ fn assumptions_are_necessary() -> Result<()> {
     Ok(())
 }
 
+/// Checks that the log and the page cover exactly the listed mutants, and that their tests exist.
 fn every_mutant_was_detected(page: &str) -> Result<()> {
     let log = figures::read("sabotage")?;
     let mutants = mutant::list()?;

@@ -35,8 +35,8 @@ const FEATURES: [&str; 6] = [
     "--enable-sign-ext",
 ];
 
-/// The smaller implementation of SHA-256, a stack of 128 KiB in place of 1 MiB, and no `externref`
-/// (see `bindgen/src/main.rs`).
+/// Selects the smaller implementation of SHA-256, a stack of 128 KiB in place of 1 MiB, and no
+/// `externref` (see `bindgen/src/main.rs`).
 const RUSTFLAGS: [&str; 3] = [
     r#"--cfg=sha2_backend_soft="compact""#,
     "-Clink-arg=-zstack-size=131072",

@@ -37,6 +37,7 @@ fn main() -> Result<()> {
             (Case::NewName, "released, new names"),
             (Case::Keep, "kept, new names"),
         ] {
+            // The ranges number the tasks: one task, and then 256 others.
             let one = rate(&store, case, 0..1).await?;
             let many = rate(&store, case, 1..257).await?;
             println!("| {label} | {one:.0} | {many:.0} |");

@@ -46,6 +46,7 @@ fn compare(name: &str, runtime: &Runtime, url: &str) -> Result<()> {
     tenure()?;
     rslock()?;
 
+    // Each round has Tenure's rate and rslock's.
     let mut rounds = [(0.0, 0.0); ROUNDS];
     for (round, (ours, theirs)) in rounds.iter_mut().enumerate() {
         // The clients alternate in going first, so that a machine that slows down favours neither.

@@ -27,6 +27,7 @@ use tokio::{
 
 use crate::memory::memory_kib;
 
+/// How long a task holds each grant.
 const HOLD: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Copy)]
@@ -46,7 +47,8 @@ const WORKLOADS: [Workload; 5] = [
     Workload { tasks: 10_000, limit: 50, grants: 20_000 },
 ];
 
-/// The peer is run with at most this many tasks. It polls, and would not finish with more.
+/// The peer, `redis-semaphore`, is run with at most this many tasks. It polls, and would not finish
+/// with more.
 const MAX_PEER_TASKS: u32 = 1_000;
 
 fn main() -> Result<()> {
@@ -115,7 +117,7 @@ fn scripts(port: u32) -> Result<f64> {
 /// Runs a workload with Tenure, and prints the three figures that [`run`] reads.
 async fn run_tasks(port: u32, Workload { tasks, limit, grants }: Workload) -> Result<()> {
     let store = tenure::connect(&url(port)).await?;
-    let left = Arc::new(AtomicI64::new(grants.into()));
+    let grants_left = Arc::new(AtomicI64::new(grants.into()));
     let mut running = JoinSet::new();
     let memory = memory_kib("VmRSS:")?;
     let started = Instant::now();
@@ -126,10 +128,10 @@ async fn run_tasks(port: u32, Workload { tasks, limit, grants }: Workload) -> Re
             _ => Semaphore::new(store.clone(), "bench-crowd", limit)?.into(),
         };
         let permits = MultiLock::from(member);
-        let left = Arc::clone(&left);
+        let grants_left = Arc::clone(&grants_left);
         running.spawn(async move {
             let mut longest = Duration::ZERO;
-            while left.fetch_sub(1, Ordering::Relaxed) > 0 {
+            while grants_left.fetch_sub(1, Ordering::Relaxed) > 0 {
                 let requested = Instant::now();
                 let permit = permits.acquire().await?;
                 longest = longest.max(requested.elapsed());

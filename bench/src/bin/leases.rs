@@ -54,6 +54,7 @@ async fn measure(count: u64) -> Result<()> {
         async { anyhow::Ok(lock.build()?.try_acquire().await?) }
     };
 
+    // Acquire all leases.
     let memory = memory_kib("VmRSS:")?;
     let started = cpu_micros();
     let guards: Vec<Guard> =
@@ -67,6 +68,7 @@ async fn measure(count: u64) -> Result<()> {
     ensure!(guards.iter().all(renewed), "a lease was not renewed in time");
     let bytes = (memory_kib("VmHWM:")? - memory) * 1_024 / count;
 
+    // Release all leases.
     let started = cpu_micros();
     let releases = stream::iter(guards).map(Guard::release).buffer_unordered(CONCURRENCY);
     ensure!(releases.all(async |released| released.confirmed).await, "a release failed");

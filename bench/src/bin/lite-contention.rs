@@ -1,5 +1,5 @@
-//! Measures `tenure-lite`'s shared client on one saturated lock, with other clients and under
-//! overload.
+//! Measures `tenure-lite`'s shared client on one saturated lock: alone, beside other clients, and
+//! under overload. A *lite* client uses `tenure-lite`, and a *full* client the crate `tenure`.
 //!
 //! Usage: `lite-contention TITLE URL PORT`, where `PORT` is that of the URL's server on 127.0.0.1.
 
@@ -15,20 +15,22 @@ use tenure_lite::{RedisOptions, RedisRs, Sqlx, Tokio};
 use tokio::time::{Instant, sleep};
 
 const NAME: &str = "bench-lite-contention";
-const LENGTH: Duration = Duration::from_secs(12);
+/// How long each case runs.
+const CASE_DURATION: Duration = Duration::from_secs(12);
+/// How long a task holds each grant.
 const WORK: Duration = Duration::from_millis(20);
 
 /// The extra round-trip time of a distant client.
-const DISTANCE: Duration = Duration::from_millis(1);
+const EXTRA_DELAY: Duration = Duration::from_millis(1);
 
-/// The tasks of each client, which ask again as soon as a call ends.
+/// The tasks of each client, and their timeout. A task acquires again as soon as a call ends.
 #[derive(Clone, Copy)]
 struct Load {
     tasks: u32,
     timeout: Duration,
 }
 
-const SATURATED: Load = Load { tasks: 4, timeout: LENGTH };
+const SATURATED: Load = Load { tasks: 4, timeout: CASE_DURATION };
 const OVERLOADED: Load = Load { tasks: 500, timeout: Duration::from_secs(1) };
 
 enum Client {
@@ -45,10 +47,12 @@ async fn main() -> Result<()> {
     };
     tenure::init(near).await?;
 
-    let relay = delay::relay((Ipv4Addr::LOCALHOST, port.parse()?).into(), DISTANCE)?;
+    // Every third client is distant: it connects through a relay that adds delay.
+    let relay = delay::relay((Ipv4Addr::LOCALHOST, port.parse()?).into(), EXTRA_DELAY)?;
     let far = &near.replace(&format!(":{port}"), &format!(":{}", relay.port()));
     let urls = |count| [near, near, far].into_iter().cycle().take(count);
 
+    // Each case has its label, the numbers of lite and of full clients, and their load.
     for (label, lite, full, load) in [
         ("1 lite", 1, 0, SATURATED),
         ("3 lite", 3, 0, SATURATED),
@@ -61,16 +65,17 @@ async fn main() -> Result<()> {
         let mut clients = try_join_all(urls(lite).map(|url| Client::lite(url))).await?;
         clients.extend(try_join_all(urls(full).map(|url| Client::full(url))).await?);
 
-        let end = Instant::now() + LENGTH;
+        let end = Instant::now() + CASE_DURATION;
         let grants = try_join_all(clients.iter().map(|client| client.run(load, end))).await?;
 
-        let working = 100.0 * (WORK * grants.iter().sum()).div_duration_f64(LENGTH);
+        let working = 100.0 * (WORK * grants.iter().sum()).div_duration_f64(CASE_DURATION);
         let (lite, full) = grants.split_at(lite);
         println!("| {title} | {label} | {} | {} | {working:.0}% |", range(lite), range(full));
     }
     Ok(())
 }
 
+/// Formats the range of the clients' numbers of grants.
 fn range(grants: &[u32]) -> String {
     match grants.iter().min().zip(grants.iter().max()) {
         None => "–".into(),

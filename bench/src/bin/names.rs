@@ -39,7 +39,7 @@ fn main() -> Result<()> {
     })
 }
 
-/// Prints a row. The first of `clients` is rslock.
+/// Measures rslock and one other client, in that order in `clients`, and prints their row.
 async fn compare(title: &str, clients: [&Client; 2], tasks: u32) -> Result<()> {
     let mut rounds = [[0.0; 2]; ROUNDS];
     for (round, rates) in rounds.iter_mut().enumerate() {

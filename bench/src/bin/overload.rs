@@ -34,10 +34,14 @@ struct Load {
     store: PostgresStore,
     ttl: Duration,
     end: Instant,
+    /// How many leases the callers ask for in total.
     wanted: u64,
+    /// How many of those a caller has started to acquire.
     requested: AtomicU64,
     granted: AtomicU64,
+    /// The requests that failed because the store was overloaded.
     overloaded: AtomicU64,
+    /// The requests that failed for any other reason.
     failed: AtomicU64,
 }
 
@@ -120,6 +124,7 @@ impl Load {
 
 /// Returns how many leases per second the server renews when it does nothing else.
 async fn renewal_rate(store: &PostgresStore) -> Result<f64> {
+    // Acquire the probe's leases.
     let nonce = Nonce::from_bytes([1; 16]);
     let term = Duration::from_secs(60);
     let name = |number| LockName::new(format!("bench-overload-{}-probe-{number}", process::id()));
@@ -129,6 +134,7 @@ async fn renewal_rate(store: &PostgresStore) -> Result<f64> {
     let call = |lock| store.execute(Call { lock, request, time_left: Some(term), notices });
     try_join_all(locks.iter().map(call)).await?;
 
+    // Renew them in batches for two seconds, and count the renewals.
     let renewals: Vec<_> = locks.iter().map(|lock| Renewal { lock, nonce, term }).collect();
     let renewer = store.renewals().context("the store does not renew in batches")?;
     let started = Instant::now();

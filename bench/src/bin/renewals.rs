@@ -135,7 +135,7 @@ impl Bench {
     }
 
     /// Acquires the locks with the raw client, and measures `renew`, which loops until it is
-    /// dropped.
+    /// dropped. `renew` gets the connection, the timer for its renewals, and the TTL in ms.
     async fn measure_raw(
         &self,
         label: &str,

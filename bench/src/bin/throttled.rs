@@ -16,6 +16,7 @@ use tokio::{
 };
 
 const WAITERS: usize = 500;
+/// How long the first holder keeps the lock while the waiters queue.
 const HOLD: Duration = Duration::from_secs(15);
 const TIME_LIMIT: Duration = Duration::from_secs(80);
 
@@ -40,6 +41,7 @@ fn main() -> Result<()> {
     kill_process(pid, Signal::CONT)?;
     let times = times?;
 
+    // The time until `MIN_GRANTS` waiters had been served, and until all had.
     let [some, all] = [MIN_GRANTS, WAITERS].map(|count| {
         times.get(count - 1).map_or_else(|| "–".into(), |it| format!("{:.1} s", it.as_secs_f64()))
     });
@@ -82,7 +84,7 @@ async fn throttle<T>(pid: Pid, share: f64) -> Result<T> {
 fn cpu_time(pid: Pid) -> Result<Duration> {
     let stat = fs::read_to_string(format!("/proc/{}/stat", pid.as_raw_nonzero()))?;
     let (_, fields) = stat.rsplit_once(") ").context("an unknown format of /proc/PID/stat")?;
-    // The user and system times, in ticks of 10 ms.
+    // Fields 14 and 15 of the file are the user and system times, in ticks of 10 ms.
     let ticks = fields.split(' ').skip(11).take(2).map(str::parse::<u32>);
     Ok(Duration::from_millis(10) * ticks.sum::<Result<u32, _>>()?)
 }

@@ -85,7 +85,7 @@ pub unsafe extern "C" fn tenure_client_acquire_all(
         // SAFETY: the header requires valid pointers.
         let (lease, settings) =
             unsafe { (Output::handle("lease", lease)?, Settings::read(store, options)?) };
-        settings.refuse_mode("tenure_client_acquire_all")?;
+        settings.ensure_no_mode("tenure_client_acquire_all")?;
         // SAFETY: as above.
         let acquiring =
             unsafe { acquire(&settings, array("members", members, count)?, None, timeout_ms) }?;
@@ -126,6 +126,7 @@ pub(crate) unsafe fn acquire(
 
 impl tenure_client_member {
     fn access(&self) -> Result<Access> {
+        // The three fields are `shared`, `limit` (0 for none) and `slots_only`.
         match (self.shared != 0, self.limit, self.slots_only != 0) {
             (false, 0, false) => Ok(Access::Exclusive),
             (true, 0, false) => Ok(Access::Shared),

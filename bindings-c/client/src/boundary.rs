@@ -117,6 +117,7 @@ impl<T> Output<T> {
     }
 }
 
+/// Fails if the pointer in the argument `name` is NULL or misaligned.
 fn check<T>(name: &str, pointer: *const T) -> Result {
     if pointer.is_null() {
         Err(Error::argument(format!("`{name}` is NULL")))

@@ -14,15 +14,18 @@ thread_local! {
     static IN_CALLBACK: Cell<bool> = const { Cell::new(false) };
 }
 
+/// Tracks the callbacks of one lease that are running, so that a release can wait for them.
 #[derive(Default)]
 pub(crate) struct Callbacks {
     state: Mutex<State>,
+    /// Notified whenever a callback returns.
     returned: Condvar,
 }
 
 #[derive(Default)]
 struct State {
     closed: bool,
+    /// The threads that are in a callback now.
     running: Vec<ThreadId>,
 }
 
@@ -57,8 +60,8 @@ impl Callbacks {
         }));
     }
 
-    /// Like [`close`](Self::close), for a release that came second. In a callback it does nothing,
-    /// because the first release may be waiting for that callback.
+    /// Like [`close`](Self::close), for a second release of the same lease. Inside a callback it
+    /// does nothing, because the first release may be waiting for that callback.
     pub(crate) fn close_again(&self) {
         if !IN_CALLBACK.get() {
             self.close();

@@ -20,14 +20,16 @@ pub struct tenure_client_canceller {
     pub id: u64,
 }
 
+/// What a canceller handle refers to.
 #[derive(Default)]
 pub(crate) struct Canceller {
     pub(crate) token: CancellationToken,
+    /// What kept the last cancelled wait from its lock: another holder, or a failed request.
     obstacle: Mutex<Option<Error>>,
 }
 
 impl Canceller {
-    /// Keeps the obstacle of a wait for a lock that was cancelled, and returns the wait's error.
+    /// Records why a cancelled wait had not got its lock, and returns the wait's error.
     pub(crate) fn end_wait(&self, obstacle: Option<Error>) -> Error {
         let clause = obstacle.as_ref().map(|it| format!(" ({})", it.message.to_string_lossy()));
         *locked(&self.obstacle) = obstacle;

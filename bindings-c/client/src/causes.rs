@@ -13,7 +13,7 @@ use crate::{
     status::tenure_client_status::{TENURE_CLIENT_LEASE_LOST, TENURE_CLIENT_STOPPING},
 };
 
-/// The last failed request of an acquire and of its lease.
+/// The time and the message of the last failed request of an acquire or of its lease.
 #[derive(Clone, Default)]
 pub(crate) struct LastFailure(Arc<Mutex<Option<(Instant, String)>>>);
 
@@ -40,7 +40,8 @@ pub(crate) struct Causes {
 }
 
 impl Causes {
-    /// Starts at the grant, and forgets the failures of the wait.
+    /// Call this at the grant. It clears `failure`, because failures during the wait do not explain
+    /// the end of the lease.
     pub(crate) fn new(failure: LastFailure, at_most: Option<Duration>, grace: Duration) -> Self {
         *locked(&failure.0) = None;
         // Half a grace period early, because the grant reaches the caller with a delay.
@@ -48,6 +49,7 @@ impl Causes {
         Self { failure, limit_warning: warning.and_then(|delay| now().checked_add(delay)) }
     }
 
+    /// Returns the status for the grace period, with its likely cause.
     pub(crate) fn stopping(&self, remaining: Duration) -> Error {
         let cause = if self.limit_warning.is_some_and(|due| due <= now()) {
             "it is near its time limit (at_most)"

@@ -67,7 +67,9 @@ pub unsafe extern "C" fn tenure_client_acquire_async(
     unsafe {
         begin(completion, data, || {
             let settings = Settings::read(store, options)?;
-            settings.refuse_mode("tenure_client_acquire_async")?;
+            settings.ensure_no_mode("tenure_client_acquire_async")?;
+
+            // A schedule is optional: it is read as an array of one element, or of none if NULL.
             let schedule = array("schedule", schedule, (!schedule.is_null()).into())?;
             let period = schedule.first().map(tenure_client_schedule::period).transpose()?;
             let lease = acquire(&settings, array("members", members, count)?, period, timeout_ms)?;
@@ -93,7 +95,7 @@ pub unsafe extern "C" fn tenure_client_campaign_async(
     unsafe {
         begin(completion, data, || {
             let settings = Settings::read(store, options)?;
-            settings.refuse_mode("tenure_client_campaign_async")?;
+            settings.ensure_no_mode("tenure_client_campaign_async")?;
             let name = bytes("name", name, name_length)?;
             let value = bytes("value", value, value_length)?;
             let lease = campaign(&settings, name, value, timeout_ms)?;

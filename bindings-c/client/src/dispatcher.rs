@@ -1,6 +1,6 @@
 //! The one thread that performs the waits of the asynchronous functions, and calls their completions.
 //!
-//! Leases are renewed on another thread, so a completion that blocks loses none.
+//! Leases are renewed on another thread, so a completion that blocks cannot delay a renewal.
 
 use std::{future::pending, sync::Mutex};
 
@@ -17,6 +17,7 @@ use crate::{
     thread,
 };
 
+/// The handle of the dispatcher's runtime, once its thread has started.
 #[derive(Default)]
 struct Runtime(Mutex<Option<Handle>>);
 
@@ -50,6 +51,7 @@ impl Dispatcher {
     }
 }
 
+/// Starts a thread that runs a runtime for ever, and returns that runtime's handle.
 fn start() -> Result<Handle> {
     let (sender, receiver) = oneshot::channel();
     thread::spawn("tenure-complete", move || {

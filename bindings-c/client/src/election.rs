@@ -43,7 +43,7 @@ pub unsafe extern "C" fn tenure_client_campaign(
                 bytes("value", value, value_length)?,
             )
         };
-        settings.refuse_mode("tenure_client_campaign")?;
+        settings.ensure_no_mode("tenure_client_campaign")?;
         lease.write(campaign(&settings, name, value, timeout_ms)?.wait()?);
         Ok(())
     })
@@ -135,7 +135,7 @@ impl Object for Observer {
 }
 
 impl Observer {
-    /// Waits for the next change. Dropping the future loses none.
+    /// Waits for the next change of leader. No change is lost if the future is dropped.
     pub(crate) async fn next(&self) -> Result<Option<Leader>> {
         let changed = async { self.changes.lock().await.changed().await };
         let change = self.closed.run_until_cancelled(changed).await;

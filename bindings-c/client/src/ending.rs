@@ -1,4 +1,4 @@
-//! The end of a lease: its release, and for a scheduled job the record before that.
+//! Ends a lease: releases it, and for a scheduled job first records the successful run.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,7 +16,7 @@ const RELEASE_WAIT: Duration = Duration::from_secs(5);
 /// A release that has begun. It continues in the background if this is dropped.
 pub(crate) struct Ending {
     lease: Arc<Lease>,
-    /// Whether the lease was held until now.
+    /// `Ok` if the lease was held until the release began, and otherwise the error for its loss.
     held: Result,
     release: Pending<'static, Result<Released>>,
     /// Whether `release` first records a run. It then has its own timeouts.
@@ -34,17 +34,19 @@ impl Ending {
     pub(crate) fn done(lease: Arc<Lease>) -> Result<Self> {
         let Some(due) = &lease.due else { return Self::release(lease) };
         let watch = lease.with(|any| either!(any, guard => guard.as_async().watch()))?;
-        // A release reports a loss with its cause.
+        // The job was told to stop and the lease is lost. Only release it, which reports the loss
+        // with its cause.
         if watch.end_job() && watch.check().is_err() {
             return Self::release(lease);
         }
         let AnyGuard::Locks(guard) = lease.take()? else { unreachable!("a leader has no period") };
-        let both = due.finish_and_release(guard.into_async());
+        let record_and_release = due.finish_and_release(guard.into_async());
         lease.callbacks.close();
-        let release = Pending::new(async { Ok(both.await?) });
+        let release = Pending::new(async { Ok(record_and_release.await?) });
         Ok(Self { lease, held: Ok(()), release, records: true })
     }
 
+    /// Blocks until the store answers the release or the timeout passes, and returns the status.
     pub(crate) fn wait(mut self) -> Result {
         let released = self.release.wait_timeout(self.timeout());
         self.held?;

@@ -52,9 +52,13 @@ pub unsafe extern "C" fn tenure_client_fence_admit(
 ) -> tenure_client_status {
     // SAFETY: the header requires valid pointers.
     call(|| unsafe {
-        ask(store, resource, resource_length, Token::new(token), |fences, resource, token| {
-            fences.admit(resource, token)
-        })
+        request_fence(
+            store,
+            resource,
+            resource_length,
+            Token::new(token),
+            |fences, resource, token| fences.admit(resource, token),
+        )
     })
 }
 
@@ -69,9 +73,13 @@ pub unsafe extern "C" fn tenure_client_fence_install_read(
 ) -> tenure_client_status {
     // SAFETY: the header requires valid pointers.
     call(|| unsafe {
-        ask(store, resource, resource_length, ReadToken::new(read_token), |fences, name, token| {
-            fences.install_read(name, token)
-        })
+        request_fence(
+            store,
+            resource,
+            resource_length,
+            ReadToken::new(read_token),
+            |fences, name, token| fences.install_read(name, token),
+        )
     })
 }
 
@@ -86,16 +94,22 @@ pub unsafe extern "C" fn tenure_client_fence_admit_read(
 ) -> tenure_client_status {
     // SAFETY: the header requires valid pointers.
     call(|| unsafe {
-        ask(store, resource, resource_length, ReadToken::new(read_token), |fences, name, token| {
-            fences.admit_read(name, token)
-        })
+        request_fence(
+            store,
+            resource,
+            resource_length,
+            ReadToken::new(read_token),
+            |fences, name, token| fences.admit_read(name, token),
+        )
     })
 }
 
+/// Checks the arguments, sends `request` to the store's fences, and waits for the result.
+///
 /// # Safety
 ///
 /// `resource` is NULL, or points to `length` bytes.
-unsafe fn ask<T>(
+unsafe fn request_fence<T>(
     store: tenure_client_store,
     resource: *const c_char,
     length: usize,

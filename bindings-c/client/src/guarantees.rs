@@ -56,7 +56,8 @@ pub enum tenure_client_fairness {
     TENURE_CLIENT_FAIRNESS_FIFO = 2,
 }
 
-// The levels of each enum above, from 1.
+// The levels of each enum above, in order: the C number of a level is its index plus 1.
+// `Tenancy::Term` is a lease with a TTL.
 pub(crate) const FENCING: &[Fencing] = &[Fencing::None, Fencing::LostWithData, Fencing::Durable];
 pub(crate) const TENANCY: &[Tenancy] = &[Tenancy::Session, Tenancy::Term];
 pub(crate) const FAILOVER: &[Failover] =

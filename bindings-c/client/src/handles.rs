@@ -25,9 +25,11 @@ pub(crate) trait Object: Any + Send + Sync {
     const NAME: &'static str;
 }
 
+/// The objects, by id and type. One id can have objects of several types.
 type Table = Mutex<BTreeMap<(u64, TypeId), Arc<dyn Any + Send + Sync>>>;
 
-/// Far from small numbers and addresses, so that an uninitialised handle is unlikely to be valid.
+/// The first id. It is far from small numbers and addresses, so that an uninitialised handle is
+/// unlikely to be valid.
 const FIRST_ID: u64 = 0x7465_6e75_0000_0000;
 
 static NEXT_ID: AtomicU64 = AtomicU64::new(FIRST_ID);
@@ -49,7 +51,7 @@ pub(crate) fn insert_with<T: Object>(object: impl FnOnce(u64) -> T) -> u64 {
     id
 }
 
-/// Returns the `T` that is kept beside the handle `id`, and creates it if there is none.
+/// Returns the `T` that shares the id of the handle `id`, and creates it if there is none.
 pub(crate) fn beside<T: Object + Default>(id: u64) -> Arc<T> {
     let create = || Arc::<T>::default() as _;
     let object = Arc::clone(locked(table()).entry(key::<T>(id)).or_insert_with(create));
@@ -58,6 +60,7 @@ pub(crate) fn beside<T: Object + Default>(id: u64) -> Arc<T> {
 
 /// Returns this process's only `T`. A forked child gets a new one.
 pub(crate) fn of_process<T: Object + Default>() -> Arc<T> {
+    // No handle has the id 0.
     beside(0)
 }
 

@@ -116,7 +116,8 @@ pub unsafe extern "C" fn tenure_client_held(
         let output = || unsafe { Output::new("remaining_ms", remaining_ms) };
         let output = (!remaining_ms.is_null()).then(output).transpose()?;
         let lease = handles::get::<Lease>(lease.id)?;
-        // Read first, so that a deadline that passes in between is not taken for a session lock.
+        // Both a lost lease and a session lock have no remaining time. So check the lease after
+        // reading that time, in case the deadline passes in between.
         let remaining = lease.with(|any| either!(any, guard => guard.remaining()))?;
         lease.check()?;
         let remaining = remaining.and_then(|time| time.as_millis().try_into().ok());

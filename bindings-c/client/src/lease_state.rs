@@ -1,4 +1,4 @@
-//! What a lease handle refers to.
+//! The state behind a lease handle: its guard, its callbacks and the cause of its end.
 
 use std::{
     sync::{Arc, PoisonError, RwLock, TryLockError},
@@ -38,9 +38,11 @@ pub(crate) struct Lease {
     id: u64,
     /// `None` after the release, for calls that looked the handle up before it.
     guard: RwLock<Option<AnyGuard>>,
+    /// For a scheduled job, the period that a successful run completes.
     pub(crate) due: Option<Due>,
     pub(crate) causes: Causes,
-    /// Also kept beside the handle, where a second release finds them for as long as one can run.
+    /// The handle table also keeps these under the lease's id, so that a second release can still
+    /// wait for them after the first has removed the lease.
     pub(crate) callbacks: Arc<Callbacks>,
     pub(crate) attempt_timeout: Duration,
 }
@@ -83,9 +85,10 @@ impl Lease {
         })
     }
 
-    /// Calls `access`, unless the lease's release has begun. A release waits for it.
+    /// Calls `access` with the guard, or fails if the lease's release has begun. A release waits
+    /// until `access` returns.
     ///
-    /// This never blocks, although that release may be waiting for a fence's request.
+    /// This never blocks, even while a release is waiting for another call's request to a fence.
     pub(crate) fn with<T>(&self, access: impl FnOnce(&AnyGuard) -> T) -> Result<T> {
         let guard = match self.guard.try_read() {
             Ok(guard) => guard,

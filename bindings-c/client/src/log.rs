@@ -116,6 +116,7 @@ pub unsafe extern "C" fn tenure_client_set_logger(
     })
 }
 
+/// The process's current logger, if there is one.
 #[derive(Default)]
 struct Slot(Mutex<Option<Logger>>);
 
@@ -139,6 +140,7 @@ struct Logger {
 
 #[derive(Default)]
 struct State {
+    /// How many records did not fit into the queue.
     dropped: AtomicUsize,
     /// The logger has replaced itself.
     stopped: AtomicBool,
@@ -146,7 +148,8 @@ struct State {
 
 impl Logger {
     fn start(write: impl Fn(&tenure_client_log_record) + Send + 'static) -> Result<Self> {
-        let ((queue, records), state) = (sync_channel(CAPACITY), Arc::<State>::default());
+        let (queue, records) = sync_channel(CAPACITY);
+        let state = Arc::<State>::default();
         let shared = Arc::clone(&state);
         let thread = thread::spawn("tenure-log", move || shared.deliver(&records, write))?;
         Ok(Self { queue, state, thread })

@@ -130,7 +130,8 @@ pub unsafe extern "C" fn tenure_client_lost_fd(
     })
 }
 
-/// Returns the event, or `None` after the timeout.
+/// Waits for `pending`. Returns its event, `None` after the timeout, or an error if the lease is
+/// released first.
 fn wait<T>(mut pending: Pending<'_, Option<T>>, timeout_ms: i64) -> Result<Option<T>> {
     let waited = pending.wait_timeout(timeout(timeout_ms)?.unwrap_or(Duration::MAX));
     waited.map(|event| event.ok_or_else(released)).transpose()

@@ -66,6 +66,8 @@ pub(crate) struct Settings<'a> {
 }
 
 impl Settings<'_> {
+    /// Copies and checks the caller's options. NULL selects the defaults.
+    ///
     /// # Safety
     ///
     /// `options` and its label are each NULL, misaligned, or valid during the call.
@@ -115,7 +117,7 @@ impl Settings<'_> {
     }
 
     /// Fails if the options select a mode, which `function` would ignore.
-    pub(crate) fn refuse_mode(&self, function: &str) -> Result {
+    pub(crate) fn ensure_no_mode(&self, function: &str) -> Result {
         let tenure_client_options { shared, limit, slots_only, .. } = self.options;
         if (shared, limit, slots_only) == (0, 0, 0) {
             return Ok(());

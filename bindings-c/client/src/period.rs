@@ -1,4 +1,7 @@
 //! Jobs that run once per period.
+//!
+//! To *record* a run is to raise a fence in the store to the time until which the job is done, so
+//! that other machines skip it.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -62,6 +65,7 @@ pub unsafe extern "C" fn tenure_client_acquire_scheduled(
     lease: *mut tenure_client_lease,
 ) -> tenure_client_status {
     call(|| {
+        // Check the output pointer, and read the three inputs.
         // SAFETY: the header requires valid pointers.
         let (lease, settings, members, schedule) = unsafe {
             (
@@ -71,7 +75,7 @@ pub unsafe extern "C" fn tenure_client_acquire_scheduled(
                 array("schedule", schedule, 1)?[0],
             )
         };
-        settings.refuse_mode("tenure_client_acquire_scheduled")?;
+        settings.ensure_no_mode("tenure_client_acquire_scheduled")?;
         let period = schedule.period()?;
         // SAFETY: as above.
         lease.write(unsafe { acquire(&settings, members, Some(period), timeout_ms) }?.wait()?);
@@ -122,6 +126,7 @@ pub extern "C" fn tenure_client_end_job(lease: tenure_client_lease) -> tenure_cl
 }
 
 impl tenure_client_schedule {
+    /// Checks the schedule, and converts it to a [`Period`].
     pub(crate) fn period(&self) -> Result<Period> {
         if self.reserved.iter().any(|word| *word != 0) {
             return Err(Error::argument(
@@ -129,8 +134,10 @@ impl tenure_client_schedule {
                  that is at least as new as the header",
             ));
         }
-        let explicit = (self.start, self.end) != (0, 0);
-        let mut period = match (self.once_per_ms, self.at_least_ms, explicit) {
+
+        // Exactly one of `once_per_ms`, `at_least_ms` and the two bounds must be set.
+        let has_bounds = (self.start, self.end) != (0, 0);
+        let mut period = match (self.once_per_ms, self.at_least_ms, has_bounds) {
             (length @ 1.., 0, false) => Period::of(Duration::from_millis(length))
                 .offset(Duration::from_millis(self.offset_ms)),
             _ if self.once_per_ms == 0 && self.offset_ms != 0 => {

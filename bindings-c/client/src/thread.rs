@@ -9,6 +9,7 @@ use crate::{
 
 /// Starts a thread whose asynchronous signals are blocked.
 pub(crate) fn spawn(name: &str, body: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>> {
+    // The new thread inherits this thread's signal mask.
     #[cfg(unix)]
     let _inherited = tenure_support::BlockedSignals::block();
     Builder::new().name(name.to_owned()).spawn(body).map_err(|error| {

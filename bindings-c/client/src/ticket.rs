@@ -40,7 +40,8 @@ pub unsafe extern "C" fn tenure_client_detach(
             )),
         })??;
         let ticket = blocking::Pending::new(detaching).wait()?;
-        // This only ends the handle and its callbacks, unless another thread has just done so.
+        // The lease is detached, so this releases nothing in the store. It only ends the handle and
+        // its callbacks, unless another thread has just done so.
         drop(Lease::remove(lease.id).and_then(|state| state.begin_release()));
         output.write(allocate(ticket.expose().as_bytes())?);
         Ok(())

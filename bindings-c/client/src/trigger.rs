@@ -14,8 +14,8 @@ use crate::{
 
 /// Makes the other end of its socket pair readable when it is dropped.
 ///
-/// It writes nothing, so a closed peer raises no SIGPIPE. Closing would not be enough, because a
-/// forked child keeps a copy of the descriptor.
+/// It shuts the socket down instead of writing, so a closed peer raises no SIGPIPE. Closing the
+/// socket would not be enough, because a forked child keeps a copy of the descriptor.
 pub(crate) struct Trigger(#[cfg(unix)] UnixStream);
 
 impl Trigger {

@@ -1,4 +1,4 @@
-//! include/tenure_client.h matches the library, and stays compatible.
+//! Checks that include/tenure_client.h matches the library, and stays compatible with releases.
 #![allow(
     missing_docs,
     clippy::unwrap_used,
@@ -30,9 +30,13 @@ fn released_cpp_programs_still_compile() {
 
     let name = "wrapper.cpp";
     let current = include_str!("wrapper.cpp");
+
+    // When a release is being recorded, keep the program unless an earlier release has the same.
     if abi::released_files(name).iter().all(|file| fs::read_to_string(file).unwrap() != current) {
         abi::record(name, current);
     }
+
+    // Every released version of the program must compile against the current header.
     let mut compiler = Command::new("g++");
     compiler.current_dir(env!("CARGO_MANIFEST_DIR"));
     compiler.args(["-std=c++20", "-fsyntax-only", "-Iinclude", "-Itests"]);

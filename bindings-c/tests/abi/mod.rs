@@ -26,6 +26,7 @@ pub(crate) fn assert_compatible_with_releases(header: &str) {
     let gone: Vec<_> = released.iter().filter(|old| !is_kept(old, &declared)).collect();
     assert!(gone.is_empty(), "changed or removed, which breaks existing programs: {gone:#?}");
 
+    // When a release is being recorded, keep only the declarations that are new in it.
     let added = declared.into_iter().filter(|new| !released.contains(new));
     record(header, &added.map(|line| line + "\n").collect::<String>());
 }

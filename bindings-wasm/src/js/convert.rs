@@ -42,6 +42,7 @@ pub(crate) struct Bytes(pub(crate) Vec<u8>);
 /// store shows it.
 pub(crate) type Entropy = [u8; 16];
 
+// Implements `FromJs` and `ToJs` for each listed type, from the bodies of `read` and `write`.
 macro_rules! conversions {
     ($($Type:ty { read($from:pat) $read:block write($this:pat, $to:pat) $write:block })*) => {$(
         impl FromJs for $Type {

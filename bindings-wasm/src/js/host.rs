@@ -38,9 +38,15 @@ extern "C" {
     /// Whether the field is neither `undefined` nor `null`.
     pub(crate) fn has(key: Key) -> bool;
     pub(crate) fn flag(key: Key) -> bool;
+
+    // Reads a whole number from 0 to `max`.
     pub(crate) fn whole(key: Key, max: u32) -> u32;
+
+    // Reads any number that is 0 or more.
     pub(crate) fn micros(key: Key) -> f64;
     pub(crate) fn token(key: Key) -> u64;
+
+    // Reads a `bigint` that fits into 64 bits.
     pub(crate) fn wide(key: Key) -> u64;
     /// Returns 64 bits of any `bigint`.
     pub(crate) fn bits(key: Key, shift: u32) -> u64;

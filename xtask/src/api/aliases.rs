@@ -1,5 +1,8 @@
-//! Spells a signature with every public name of its types. A type that is renamed, and re-exported
-//! under its old name, then changes no released signature.
+//! Lets the API check accept a renamed type that is still re-exported under its old name.
+//!
+//! [`annotate`] replaces each mention of a type with all of its public names, as in `New|Old`.
+//! [`spellings`] then expands a signature into one line for each choice of names, so the released
+//! spelling is among them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +10,7 @@ use serde_json::Value;
 
 use super::signature::text;
 
-/// Stands between the names of one type, as in `Error|Trouble`.
+/// Separates the names of one type, as in `New|Old`.
 const OR: &str = "|";
 
 /// The names under which each item is re-exported, by its [`identity`].
@@ -32,7 +35,7 @@ pub(super) fn annotate(crates: &mut BTreeMap<String, Value>) {
     }
 }
 
-/// Returns `line` with each combination of the names in it.
+/// Expands each `New|Old` in `line`, and returns one line for each combination of names.
 pub(super) fn spellings(line: &str) -> Vec<String> {
     let is_separator = |c: char| !(c.is_alphanumeric() || c == '_' || OR.contains(c));
     let mut lines = vec![String::new()];
@@ -55,6 +58,7 @@ fn identity(paths: &Value, id: &Value) -> Option<String> {
     Some(format!("{} {}", summary["kind"], summary["path"]))
 }
 
+/// Replaces every type path in or below `value` with all public names of that type.
 fn annotate_mentions(value: &mut Value, paths: &Value, names: &Names) {
     if let Some(written) = value["path"].as_str()
         && let Some(exported) = identity(paths, &value["id"]).and_then(|it| names.get(&it))

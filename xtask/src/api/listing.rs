@@ -26,6 +26,7 @@ pub(super) fn of<'j>(json: &'j Value, crates: &'j Crates) -> BTreeSet<String> {
     listing.lines.iter().flat_map(|line| aliases::spellings(line)).collect()
 }
 
+/// The listing of one crate, while it is being collected.
 struct Listing<'j> {
     json: &'j Value,
     crates: &'j Crates,
@@ -85,6 +86,7 @@ impl<'j> Listing<'j> {
         }
     }
 
+    /// Lists `item` under the path `name`, with its members and implementations.
     fn item(&mut self, item: &Value, name: &str) {
         let (kind, inner) = tagged(&item["inner"]);
         let prefix = format!("{name}::");
@@ -102,21 +104,21 @@ impl<'j> Listing<'j> {
                 let private =
                     fields["has_stripped_fields"] == true || elements(ids).any(Value::is_null);
                 if exhaustive && !private && elements(ids).count() > 0 {
-                    self.whole(name, shape, ids, |_| true);
+                    self.list_on_one_line(name, shape, ids, |_| true);
                 }
                 kind.to_owned()
             }
             "enum" => {
                 self.members(&inner["variants"], &prefix);
                 if exhaustive {
-                    self.whole(name, "exhaustive", &inner["variants"], |_| true);
+                    self.list_on_one_line(name, "exhaustive", &inner["variants"], |_| true);
                 }
                 kind.to_owned()
             }
             "trait" => {
                 self.members(&inner["items"], &prefix);
                 let required = |item: &Value| item["inner"]["function"]["has_body"] != true;
-                self.whole(name, "requires", &inner["items"], required);
+                self.list_on_one_line(name, "requires", &inner["items"], required);
                 kind.to_owned()
             }
             "function" => function(inner),
@@ -132,14 +134,21 @@ impl<'j> Listing<'j> {
         }
     }
 
-    /// Adds one line with the names of all `ids` that `keep` accepts, so that adding one changes
-    /// it.
-    fn whole(&mut self, name: &str, label: &str, ids: &Value, keep: impl Fn(&Value) -> bool) {
+    /// Adds one line with the names of all `ids` that `keep` accepts. A new member changes that
+    /// line, and so counts as an incompatible change.
+    fn list_on_one_line(
+        &mut self,
+        name: &str,
+        label: &str,
+        ids: &Value,
+        keep: impl Fn(&Value) -> bool,
+    ) {
         let items = elements(ids).map(|id| self.get(id)).filter(|item| keep(item));
         let names: Vec<_> = items.map(|item| text(&item["name"])).collect();
         self.lines.insert(format!("{name}: {label} {{{}}}", names.join(", ")));
     }
 
+    /// Lists the members of an inherent `impl` block, or the trait that the block implements.
     fn implementation(&mut self, block: &Value, name: &str) {
         if block["trait"].is_null() {
             return self.members(&block["items"], &format!("{name}::"));

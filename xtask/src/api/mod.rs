@@ -19,8 +19,8 @@ use crate::{
 
 const RUSTDOC: &str = "xtask/rustdoc-unstable.sh";
 
-/// What a listing is for. A release promises only its documented items, but a hidden item or an alias
-/// is enough to keep that promise.
+/// What a listing is for. A release's listing has only documented items. The listing that is
+/// checked against it also has hidden items and aliases, because those keep old code compiling.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     Record,
@@ -67,6 +67,7 @@ impl Purpose {
         format!("-D warnings -Zunstable-options --output-format=json{hidden}")
     }
 
+    /// Adds the aliases of each type if the listing is for a check.
     fn prepare(self, mut crates: Crates) -> Crates {
         if self == Self::Check {
             aliases::annotate(&mut crates);
@@ -75,6 +76,7 @@ impl Purpose {
     }
 }
 
+/// Runs rustdoc on the workspace, and returns its JSON for each published library.
 fn document(purpose: Purpose) -> Result<Crates> {
     let mut doc = cargo(["doc", "--workspace", "--lib", "--all-features", "--no-deps", "--locked"]);
     // An example brings in the features that the tests enable, so clippy's build is reused.

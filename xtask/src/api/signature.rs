@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+/// Prints a function's signature, such as `async fn(&Self, u32) -> bool`.
 pub(super) fn function(function: &Value) -> String {
     let qualifiers: String = ["const", "async", "unsafe"]
         .into_iter()
@@ -14,6 +15,7 @@ pub(super) fn function(function: &Value) -> String {
     format!("{qualifiers}fn({inputs}){output}")
 }
 
+/// Prints a type.
 pub(super) fn ty(value: &Value) -> String {
     let (kind, inner) = tagged(value);
     let mutable = if inner["is_mutable"] == true { "mut " } else { "" };
@@ -36,6 +38,7 @@ pub(super) fn ty(value: &Value) -> String {
     }
 }
 
+/// Prints the last segment of a path with its type arguments, such as `Option<u32>`.
 pub(super) fn path(path: &Value) -> String {
     let name = text(&path["path"]).rsplit("::").next().unwrap_or_default();
     let arguments = &path["args"]["angle_bracketed"];
@@ -46,7 +49,7 @@ pub(super) fn path(path: &Value) -> String {
     if types.is_empty() { name.to_owned() } else { format!("{name}<{types}>") }
 }
 
-/// Splits `{"kind": inner}`.
+/// Splits an enum value, which rustdoc writes as `{"kind": inner}`, into those two parts.
 pub(super) fn tagged(value: &Value) -> (&str, &Value) {
     let entry = value.as_object().and_then(|object| object.iter().next());
     entry.map_or(("", &Value::Null), |(kind, inner)| (kind, inner))

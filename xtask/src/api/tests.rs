@@ -1,8 +1,10 @@
-//! The check on two small crates, through the real rustdoc.
+//! Tests the API check with the real rustdoc, on two small crates: `base`, and `user`, which
+//! depends on it. Each has a released version, and a later one in which types were renamed.
 
 use super::*;
 use crate::shell::command;
 
+/// The released source of `base`.
 const RELEASED: &str = "
     pub enum Seat { Free }
     pub type Asking = Option<Seat>;
@@ -17,12 +19,14 @@ const RELEASED: &str = "
     }
     pub mod other { pub struct Error; }";
 
+/// The released source of `user`.
 const RELEASED_USER: &str = "
     pub mod all { pub use base::*; }
     pub fn ask(_: base::Asking) {}
     pub use base::sql::Sight;
     pub fn explain(_: base::sql::Trouble) {}";
 
+/// `base` after the renames. The old names remain as hidden aliases.
 const RENAMED: &str = "
     pub enum Slot { Free }
     pub type Answer = Option<Slot>;
@@ -41,6 +45,7 @@ const RENAMED: &str = "
     }
     pub mod other { pub struct Error; }";
 
+/// `user` after the renames.
 const RENAMED_USER: &str = "
     pub mod all { pub use base::*; }
     pub fn ask(_: base::Answer) {}
@@ -77,18 +82,19 @@ fn lines(base: &str, user: &str, purpose: Purpose) -> BTreeSet<String> {
     crates.keys().flat_map(|name| list(&crates, name).unwrap()).collect()
 }
 
+/// Returns the lines of the released listing that these sources no longer provide.
 fn missing(base: &str, user: &str) -> Vec<String> {
     let released = lines(RELEASED, RELEASED_USER, Purpose::Record);
     released.difference(&lines(base, user, Purpose::Check)).cloned().collect()
 }
 
 #[test]
-fn hidden_old_names_keep_a_release() {
+fn hidden_aliases_keep_the_api_compatible() {
     assert_eq!(missing(RENAMED, RENAMED_USER), [""; 0]);
 }
 
 #[test]
-fn a_private_old_name_does_not() {
+fn a_private_alias_breaks_compatibility() {
     let base = RENAMED.replace("pub use Error as", "#[allow(unused)] pub(crate) use Error as");
     assert!(missing(&base, RENAMED_USER).contains(&"sql::Trouble: struct".into()));
 }
@@ -109,5 +115,7 @@ fn another_type_with_the_new_name_is_a_change() {
 fn a_release_records_no_hidden_name() {
     let recorded = lines(RENAMED, RENAMED_USER, Purpose::Record);
     assert!(recorded.contains("explain: fn(Error)"));
+
+    // "rouble" matches both `Trouble` and `of_trouble`.
     assert!(!recorded.iter().any(|line| line.contains("rouble")), "{recorded:?}");
 }

@@ -13,6 +13,7 @@ use crate::{
 /// The number of runs of each command. It is odd, so that there is a median.
 const RUNS: usize = 501;
 
+/// Times each command, and appends a table of the medians to `figures`.
 pub(super) fn compare(figures: &mut String) -> Result<()> {
     run(&mut cargo(["build", "--release", "--quiet", "--locked", "--package", "tenure-cli"]))?;
     let (_redis, url) = servers::start("redis")?;

@@ -1,4 +1,5 @@
-//! The round trips from the start of `tenure run` to its job, as the command's tests count them.
+//! Counts the round trips to the store between the start of `tenure run` and the start of its job.
+//! The command's tests print the counts, and this module puts them in a table.
 
 use std::{env, fmt::Write as _};
 
@@ -30,6 +31,8 @@ pub(super) fn count(figures: &mut String) -> Result<()> {
     for (name, title) in ROWS {
         let start = format!("round trips of {name}: ");
         let counts = lines.iter().find_map(|line| line.strip_prefix(&start)?.split_once(' '));
+
+        // The counts are for a name that is new to the store, and for a name that was held before.
         let (new, again) = counts.with_context(|| format!("no count for {name}"))?;
         writeln!(table, "| {title} | {again} | {new} |")?;
     }

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::shell::command;
 
+/// Compiles the cases for each store, and returns one test for each.
 pub(super) fn on_every_store() -> Result<Vec<Test>> {
     let on = |store, program: PathBuf, start: fn() -> Result<Vec<Server>>| {
         test(format!("the sans-IO cases on {store}"), move || {
@@ -37,6 +38,7 @@ pub(super) fn on_every_store() -> Result<Vec<Test>> {
     ])
 }
 
+/// Returns the test of the rules for periods and time limits, which needs no server.
 pub(super) fn without_a_store() -> Result<Test> {
     let libraries = toolchain::pkg_config(&["--libs", "tenure"])?;
     let options = [&toolchain::C[..], &toolchain::SANITISED].concat();
@@ -44,6 +46,7 @@ pub(super) fn without_a_store() -> Result<Test> {
     Ok(test("periods and time limits without I/O", move || run_cases(&program, [])))
 }
 
+/// Runs a test program with these server addresses, for at most 200 s.
 fn run_cases(program: &Path, addresses: impl IntoIterator<Item = String>) -> Result<()> {
     passes(command("timeout").arg("200").arg(program).args(addresses))
 }
@@ -52,6 +55,8 @@ fn run_cases(program: &Path, addresses: impl IntoIterator<Item = String>) -> Res
 fn quorum_node(number: u8) -> Result<Server> {
     let server = redis::start(&[])?;
     let node = format!("{number:032x}");
+
+    // The quorum's ID is arbitrary, but must be the same on all three servers.
     let quorum = format!("{:032x}", 9);
     let join = ["HSET", "__tenure:1:quorum", "node", &node, "quorum", &quorum, "nodes", "3"];
     redis::cli(&server, &join)?;

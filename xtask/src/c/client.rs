@@ -1,4 +1,6 @@
-//! Runs the client's test programs.
+//! Compiles and runs the test programs of the C client, the library that does its own I/O.
+//!
+//! The *core cases* are the part of the behaviour suite that `behaviour.c` implements.
 
 use std::path::Path;
 
@@ -24,7 +26,8 @@ const WRAPPER: &str = "bindings-c/client/tests/wrapper.cpp";
 const DAILY: &str = "bindings-c/client/examples/daily.c";
 const PROCESS: &str = "bindings-c/client/tests/process.c";
 
-/// ZooKeeper's default limit is below the longest grace period of the cases.
+/// Raises ZooKeeper's limit on session timeouts. The default is below the longest grace period of
+/// the cases.
 const LONG_SESSIONS: &str = "maxSessionTimeout=60000";
 
 /// Returns the shared library's tests. The sanitisers see the C code, and the library's heap and
@@ -64,6 +67,7 @@ pub(super) fn shared() -> Result<Vec<Test>> {
     Ok(tests)
 }
 
+/// Checks that one program can link both static libraries, in either order.
 pub(super) fn linked_statically() -> Result<()> {
     for order in [["tenure", "tenure-client"], ["tenure-client", "tenure"]] {
         let program = compiled("gcc", &C, PROCESS, &pkg_config_static(&order)?)?;
@@ -74,7 +78,8 @@ pub(super) fn linked_statically() -> Result<()> {
     Ok(())
 }
 
-/// Uses the static library, from which a linker takes only the objects that something refers to.
+/// Runs the core cases on the stores that [`shared`] leaves out. This uses the static library, to
+/// check that the linker keeps the code of every store.
 pub(super) fn on_more_stores() -> Result<()> {
     let libraries = pkg_config_static(&["tenure-client"])?;
     let behaviour = compiled("gcc", &[&C[..], &SANITISED].concat(), BEHAVIOUR, &libraries)?;
@@ -108,6 +113,7 @@ fn with_sasl(behaviour: &Path) -> Result<()> {
 pub(super) fn without_a_server(behaviour: &Path, hostile: &Path, completions: &Path) -> Vec<Test> {
     let [behaviour, hostile, completions] = [behaviour, hostile, completions].map(Path::to_owned);
     vec![
+        // The argument is the number of random calls.
         test("hostile calls", move || in_a_folder(&hostile, &["8000"])),
         test("the core cases on a folder", move || in_a_folder(&behaviour, &[])),
         test("completions on a folder", move || in_a_folder(&completions, &[])),

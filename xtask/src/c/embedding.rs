@@ -24,8 +24,10 @@ use crate::{
 /// The exit code of `tenure run -n` if the lock is held.
 const EXIT_BUSY: i32 = 75;
 
+/// Returns one test for the C driver and one for the Python host of the WebAssembly module.
 pub(super) fn beside_the_command() -> Result<[Test; 2]> {
-    // The arguments for the user, the password, the database, the prefix and clock tokens.
+    // Edit the C driver's arguments: the user, the password, the database, the prefix and the flag
+    // for clock tokens. Each string is followed by its length.
     let default_options = r#""", 0, "", 0, 0, "", 0, 0"#;
     let options = r#""app", 3, "secret", 6, 2, "shop:", 5, 1"#;
     let source = edited("driver.c", &[(default_options, options)])?;
@@ -33,6 +35,7 @@ pub(super) fn beside_the_command() -> Result<[Test; 2]> {
     let library = pkg_config(&["--libs", "tenure"])?;
     let c = command(compiled("gcc", &flags, &source.to_string_lossy(), &library)?);
 
+    // Give the Python host the same settings.
     let options = r#"put(b"app", BUFFER + 100), put(b"secret", BUFFER + 200), put(b"shop:", BUFFER + 300), 2"#;
     let edits = [("(0, 0), (0, 0), (0, 0), 0", options), ("*prefix, 0", "*prefix, 1")];
     let mut host = command(setup::python()?);
@@ -57,6 +60,7 @@ fn edited(name: &str, edits: &[(&str, &str)]) -> Result<PathBuf> {
     Ok(copy)
 }
 
+/// Checks that `driver` and `tenure run` exclude each other, and that the driver stops on a loss.
 fn exclude(driver: &Command) -> Result<()> {
     let server = redis::start(&[])?;
     redis::cli(&server, &["ACL", "SETUSER", "app", "on", ">secret", "~shop:*", "&*", "+@all"])?;
@@ -75,6 +79,8 @@ fn exclude(driver: &Command) -> Result<()> {
     let mut holder = run("echo held; cat")?;
     ensure!(lines(&mut holder)?.next().is_some(), "the command got no lock");
     redis::cli(&server, &["CONFIG", "RESETSTAT"])?;
+
+    // The driver's arguments are the port, the TTL in ms, the number of steps and the lock's name.
     let mut driver = shell::under("timeout", &["120"], driver)
         .args([&port, "12000", "1", "job"])
         .stdout(Stdio::piped())
@@ -84,6 +90,8 @@ fn exclude(driver: &Command) -> Result<()> {
     tenure_servers::until("the driver finds the lock busy", || {
         Ok(redis::cli(&server, &["INFO", "commandstats"])?.contains("cmdstat_pttl"))
     })?;
+
+    // Only the command has been granted the lock so far, so the token counter is 1.
     ensure!(redis::cli(&server, &["-n", "2", "GET", "shop:__tenure:1:token"])? == "1");
 
     // `wait` closes the command's input, which ends its job. The driver then gets the lock.

@@ -28,12 +28,15 @@ pub(super) fn takes_a_lock(targets: &[&str]) -> Result<()> {
     targets.iter().try_for_each(|target| run_example(&build, target, server.port()))
 }
 
+/// Checks that the example loads the kind of library that `target` names, and acquires a lock.
 fn run_example(build: &Path, target: &str, port: u16) -> Result<()> {
     let program = build.join(target);
     let loaded = output(command("ldd").arg(&program).env_remove("LD_LIBRARY_PATH"))?;
     let is_shared = loaded.contains("moved prefix/lib/libtenure");
     ensure!(is_shared != target.ends_with("_static"), "{target} loads {loaded}");
     let store = if target.contains("client") { url("redis", &[port]) } else { port.to_string() };
+
+    // The example's arguments are the store, the lock's name and the seconds to work.
     let printed = output(command("timeout").arg("120").arg(program).args([&store, target, "0"]))?;
     ensure!(printed.starts_with("acquired with token"), "{target} printed {printed}");
     Ok(())

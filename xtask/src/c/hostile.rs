@@ -1,4 +1,5 @@
-//! Makes random valid and invalid calls to the C library, with both sides built with ASan.
+//! Makes random valid and invalid calls to the C library. Both the library and the calling C
+//! program are built with ASan.
 
 use std::{env::consts::ARCH, path::PathBuf, process::Command};
 
@@ -24,6 +25,7 @@ pub(super) fn program(sequences: u64) -> Command {
     program
 }
 
+/// Builds the library with ASan, and links the calling program to it.
 pub(super) fn build() -> Result<()> {
     let built = build_folder();
     let target = format!("{ARCH}-unknown-linux-gnu");

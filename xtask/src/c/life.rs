@@ -1,5 +1,6 @@
-//! Tests the three cases that every example must handle: a lease that it releases, a lease that it
-//! loses, and a server that stops answering.
+//! Tests the four cases that every example must handle: a lease that it keeps and releases, a lease
+//! that it loses while it works, a loss that it first detects during the release, and a server that
+//! stops answering.
 //!
 //! An example takes an address, a lock name and the seconds to work. It prints "acquired with token
 //! N", and then either "released", or "stopped: " with the cause and exits with 1.
@@ -22,8 +23,11 @@ use crate::{report, shell};
 /// The TTL that every example sets.
 const TTL: Duration = Duration::from_secs(10);
 
-/// The test that puts an upper bound on real time.
-pub(super) const TIMED: &str = "stops in time without a server";
+/// The name of the one test that puts an upper bound on real time. CI runs it alone.
+pub(super) const TIMING_TEST: &str = "stops in time without a server";
+
+/// The seconds after which an example counts as hung, and is killed.
+const HANG_SECONDS: &str = "120";
 
 /// An example, ready to run.
 pub(super) struct Program {
@@ -52,7 +56,7 @@ impl Program {
             ("keeps its lease", Self::keeps_its_lease as fn(&Self, &Store) -> Result<()>),
             ("reports a loss", Self::reports_a_loss),
             ("reports a loss that only its release finds", Self::reports_a_late_loss),
-            (TIMED, Self::stops_in_time),
+            (TIMING_TEST, Self::stops_in_time),
         ]
         .map(|(name, body)| {
             let program = Arc::clone(&program);
@@ -86,12 +90,14 @@ impl Program {
         Ok(())
     }
 
+    /// Checks that the example stops before its lease expires if the server freezes.
     fn stops_in_time(&self, store: &Store) -> Result<()> {
         let run = self.run(store, 10 * TTL, || {
             store.server.freeze();
             Ok(())
         })?;
-        // These are given only while the lease is held. The second is the cause of a failed write.
+        // An example prints these causes only while it still holds the lease, so they show that it
+        // stopped in time. The second is the cause of a failed write.
         let causes = ["could not be renewed", "did not answer"];
         let cause = run.cause()?;
         let warned = causes.iter().any(|text| cause.contains(text)) && !cause.contains("was lost");
@@ -103,7 +109,7 @@ impl Program {
     fn run(&self, store: &Store, work: Duration, disturb: impl Fn() -> Result<()>) -> Result<Run> {
         let (output, writer) = io::pipe()?;
         // The command is a temporary, so that its copies of `writer` are closed here.
-        let mut process = shell::under("timeout", &["120"], &self.command)
+        let mut process = shell::under("timeout", &[HANG_SECONDS], &self.command)
             .args([&store.address(), "lock", &work.as_secs().to_string()])
             .stdout(writer.try_clone()?)
             .stderr(writer)

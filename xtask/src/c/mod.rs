@@ -28,7 +28,7 @@ use anyhow::{Result, bail, ensure};
 use self::{
     install::Profile,
     library::{CLIENT, SANS_IO},
-    life::{Program, TIMED},
+    life::{Program, TIMING_TEST},
     parallel::Test,
     sanitisers::Sanitiser,
     stores::Address,
@@ -43,7 +43,7 @@ use crate::{
     shell::{command, output, run},
 };
 
-/// The number of sequences of hostile calls that CI runs.
+/// The number of sequences of hostile (random, partly invalid) calls that CI runs.
 pub(crate) const CALLS: u64 = 100_000;
 
 /// Runs `cargo xtask c PART`.
@@ -92,11 +92,12 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
 /// Adds the jobs of `cargo xtask programs BINDING`.
 pub(crate) fn add_programs(queues: &mut Queues, binding: &str) {
     let job = Job::xtask(format!("programs {binding}"));
-    // These mostly sleep and have seconds of slack, so they can run in parallel with each other.
-    let mut timed = job.clone().select([TIMED]);
+    // The timing test runs alone. The others mostly sleep and have seconds of slack, so they can
+    // run beside other jobs.
+    let mut timed = job.clone().select([TIMING_TEST]);
     timed.name += ": the kill-switch's timing";
     queues.alone.push(timed);
-    queues.waiting.push(job.select(["--skip", TIMED]).repeatable(Harness::Libtest, |_| true));
+    queues.waiting.push(job.select(["--skip", TIMING_TEST]).repeatable(Harness::Libtest, |_| true));
 }
 
 /// Runs `cargo xtask programs c`.

@@ -22,6 +22,7 @@ pub(super) fn of_the_examples() -> Result<Test> {
 }
 
 fn check(sans_io: &Path, client: &Path, libpq: &Path) -> Result<()> {
+    // The sans-IO example refuses a malformed address, an eviction policy and a missing password.
     let server = redis::start(&[])?;
     refuses(sans_io, &format!("{}?db=3", server.port()), "usage")?;
     redis::cli(&server, &["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"])?;
@@ -29,10 +30,12 @@ fn check(sans_io: &Path, client: &Path, libpq: &Path) -> Result<()> {
     let guarded = redis::start(&["--requirepass", "secret"])?;
     refuses(sans_io, &guarded.port().to_string(), "NOAUTH")?;
 
+    // The client refuses the eviction policy, a missing password and a wrong one.
     refuses(client, &format!("redis://127.0.0.1:{}", server.port()), "allkeys-lru")?;
     refuses(client, &format!("redis://127.0.0.1:{}", guarded.port()), "password")?;
     refuses(client, &format!("redis://:hunter2@127.0.0.1:{}", guarded.port()), "WRONGPASS")?;
 
+    // The libpq example must not print the password of a malformed address.
     for address in ["postgres://app:hunter%zz@127.0.0.1", "password=one hunter"] {
         refuses(libpq, address, "cannot connect")?;
     }

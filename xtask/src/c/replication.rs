@@ -1,4 +1,4 @@
-//! The libpq example on a primary whose synchronous standby is away.
+//! Tests the libpq example on a PostgreSQL primary whose synchronous standby is down.
 
 use std::{path::Path, process::Stdio, thread::sleep, time::Duration};
 
@@ -12,11 +12,11 @@ use super::{
 };
 use crate::shell::command;
 
-/// Cancels every wait for the standby, and counts those of acquires.
+/// Cancels every statement that is waiting for the standby, and counts the acquires among them.
 const CANCEL: &str = "SELECT count(*) FILTER (WHERE pg_cancel_backend(pid) AND query LIKE 'WITH %taken%') \
                       FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
 
-/// Checks that the example works only on a grant that the standby has.
+/// Returns the test that the example starts its work only after the standby has its grant.
 pub(super) fn of_the_example() -> Result<Test> {
     let example = compiled("gcc", &C, POSTGRES, &pkg_config(&["--libs", "tenure", "libpq"])?)?;
     Ok(test("libpq waits for the standby", move || waits_for_the_standby(&example)))
@@ -31,7 +31,8 @@ fn waits_for_the_standby(example: &Path) -> Result<()> {
     process.arg("120").arg(example).args([&address, "lock", "0"]);
     let mut process = process.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
 
-    // A third acquire shows that neither the first nor its repeat counted as a grant.
+    // A cancelled wait leaves the acquire committed on the primary alone. A third acquire shows
+    // that the example counted neither the first nor its retry as a grant.
     let mut acquires = 0;
     while acquires < 3 {
         if process.try_wait()?.is_some() {
@@ -41,6 +42,8 @@ fn waits_for_the_standby(example: &Path) -> Result<()> {
         acquires += String::from_utf8(cancelled.stdout)?.trim().parse::<u32>()?;
         sleep(Duration::from_millis(20));
     }
+
+    // Once the standby is back, the example gets the lock.
     standby.restart()?;
     let ended = process.wait_with_output()?;
     let warned = String::from_utf8_lossy(&ended.stderr).contains("notices do not reach");

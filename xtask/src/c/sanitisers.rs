@@ -27,6 +27,7 @@ pub(super) enum Sanitiser {
 }
 
 impl Sanitiser {
+    /// Builds the client with this sanitiser, and runs the tests that need no server.
     pub(super) fn test(self) -> Result<()> {
         clean()?;
         let archive = self.build()?;
@@ -38,7 +39,8 @@ impl Sanitiser {
                 let options = [&C[..], &SANITISED].concat();
                 compiled("gcc", &options, source, &format!("{common} {STATIC}"))
             }
-            // The runtime must be as new as Rust's LLVM, so the C compiler's will not do.
+            // TSan's runtime must be as new as Rust's LLVM, so link Rust's copy instead of the C
+            // compiler's.
             Self::Thread => {
                 let options = [&C[..], &["-g", "-fsanitize=thread", "-fno-sanitize-link-runtime"]];
                 let runtime = thread_runtime()?;

@@ -1,4 +1,4 @@
-//! The servers that the examples are tested on, and what the tests do there.
+//! Starts the servers for the examples' tests, and inspects or frees a lock on them.
 
 use std::{io::Write as _, process::Stdio};
 
@@ -15,6 +15,7 @@ pub(super) enum Address {
     Libpq,
 }
 
+/// A running server, and the form of address that the example under test needs.
 pub(super) struct Store {
     pub(super) server: Server,
     form: Address,

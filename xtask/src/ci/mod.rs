@@ -1,4 +1,7 @@
 //! The CI tier: one build of the workspace, and then its tests and all other checks as jobs.
+//!
+//! The *quick* tests are those that need no server. `.ci/run` runs them first, in a separate
+//! process, and both processes share one allowance of [flaky] tests.
 
 mod binaries;
 mod options;
@@ -85,6 +88,8 @@ pub(crate) fn steps(report: &mut Report, options: Options<'_>, quick_has_run: bo
     }
 
     let finished = schedule::run(report, queues, &bindings, options);
+
+    // Tests that timed out in the quick run have used up a part of the allowance.
     let used = if quick_has_run { read_quick_timeouts() } else { 0 };
     let allowed = if options.strict { 0 } else { flaky::LIMIT.saturating_sub(used) };
     flaky::report(report, finished, allowed);
@@ -114,6 +119,7 @@ fn is_quick(binary: &Binary) -> bool {
         || ["tenure-c", "tenure-c-client"].contains(&&*binary.package)
 }
 
+/// Adds the jobs of the tests that match `filter`, which is a package or a part of a test's name.
 fn select(queues: &mut Queues, binaries: &[Binary], filter: Option<&str>) -> Result<()> {
     for binary in binaries {
         match filter {

@@ -6,13 +6,13 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Options<'a> {
-    /// A test that timed out is not repeated.
+    /// If set, a test that timed out fails without being repeated.
     pub(crate) strict: bool,
     /// How often each test runs.
     pub(crate) repeat: Option<usize>,
     /// How many of those runs are concurrent.
     pub(crate) copies: Option<usize>,
-    /// A binding, a package, or a part of a Rust test's name.
+    /// Selects what runs: a binding, a package, or a part of a Rust test's name.
     pub(crate) filter: Option<&'a str>,
 }
 

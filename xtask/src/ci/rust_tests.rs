@@ -1,6 +1,6 @@
-//! The jobs of the workspace's test binaries.
+//! Turns the workspace's test binaries into CI jobs.
 //!
-//! They are run directly, so that none waits for cargo's lock while the linter holds it.
+//! The binaries run without cargo, so that none waits for cargo's lock while clippy holds it.
 
 use std::{fs, process::Command};
 
@@ -18,8 +18,11 @@ use crate::{
 const BEHAVIOUR_SUITE: &str = "tenure-catalogue";
 const SIMULATORS: [&str; 3] = ["tenure-sim", "tenure-sim-sharing", "tenure-model"];
 
-/// Besides the stores' packages, those whose integration tests use real time.
+/// The packages whose integration tests use real time, besides the stores' packages.
 const REAL_TIME: [&str; 5] = ["catalogue", "cli", "cli-tests", "compat", "guide"];
+
+/// The seconds after which a job of the behaviour suite counts as hung.
+const BEHAVIOUR_LIMIT_SECONDS: u32 = 2_400;
 
 /// Adds all tests of `binary`.
 pub(super) fn add(queues: &mut Queues, binary: &Binary) {
@@ -27,7 +30,7 @@ pub(super) fn add(queues: &mut Queues, binary: &Binary) {
     if binary.package == BEHAVIOUR_SUITE && binary.is_integration {
         let on_mysql = job(binary, true);
         for job in [all, on_mysql] {
-            queues.heavy.push(job.select(["--skip", LOAD_CASE]).limit(2_400));
+            queues.heavy.push(job.select(["--skip", LOAD_CASE]).limit(BEHAVIOUR_LIMIT_SECONDS));
         }
     } else if SIMULATORS.contains(&&*binary.package) {
         queues.background.push(all);

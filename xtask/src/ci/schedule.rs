@@ -1,7 +1,9 @@
-//! The order in which CI runs its jobs. Nothing compiles at a test's priority.
+//! Decides the order in which CI runs its jobs. A *lane* is a thread that runs one job at a time.
 //!
-//! The background runs at the lowest priority, beside all tests but those that run alone. It builds
-//! the bindings, and then runs the lints, the proofs and the simulators.
+//! The *background* lanes build the bindings, and then run the lints, the proofs and the
+//! simulators. They have the lowest priority, so that compiling does not delay the tests. Meanwhile
+//! the behaviour suite runs, and then the tests that can run side by side. The tests that must run
+//! alone come last, after the background has finished.
 
 use std::{
     iter,
@@ -103,8 +105,8 @@ fn build_all(bindings: &[&Binding], tests: Sender<Job>) -> Vec<Built> {
     })
 }
 
-/// Yields the items of both, and prefers those that have arrived: the bindings have the longest
-/// jobs. It ends only when every sender is gone.
+/// Yields the items of `arriving` and `ready`. It prefers an item that has arrived, because those
+/// are the bindings' jobs, which take longest. It ends only when every sender is gone.
 fn merged<T>(arriving: Receiver<T>, ready: Vec<T>) -> impl Iterator<Item = T> {
     let mut ready = ready.into_iter();
     iter::from_fn(move || {

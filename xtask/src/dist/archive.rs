@@ -1,4 +1,5 @@
-//! A `.tar.gz` with one top folder, which says nothing about the machine or the user that made it.
+//! Writes a `.tar.gz` with one top folder. Its entries have a fixed owner and time, so they reveal
+//! nothing about the machine or the user that made it.
 
 use std::{
     fs::{self, File},

@@ -27,7 +27,7 @@ pub(super) fn build() -> Result<()> {
     for (path, source) in files {
         archive.file(&path, &source)?;
     }
-    // The objects' dependencies are among those of a native build.
+    // List the licences of a native build, whose dependencies include those of the objects.
     licences::add(&mut archive, "licenses", SANS_IO.package, X86_64_GLIBC)?;
     archive.finish()
 }

@@ -27,6 +27,8 @@ pub(super) fn name(platform: Platform) -> Name {
 pub(super) fn build(platform: Platform) -> Result<()> {
     let compiler = Compiler::find(platform)?;
     let libraries = [SANS_IO, CLIENT];
+
+    // `needed` has each library's linker options for static linking.
     let needed = libraries.iter().map(|library| compile(library, &compiler, platform.system));
     let needed = needed.collect::<Result<Vec<_>>>()?;
 
@@ -51,7 +53,7 @@ pub(super) fn build_wasm() -> Result<()> {
     let mut archive = Archive::create(name)?;
     archive.file("lib/tenure.wasm", &module)?;
     archive.file("include/tenure.h", &SANS_IO.header())?;
-    // The module's dependencies are among those of a native build.
+    // List the licences of a native build, whose dependencies include those of the module.
     licences::add(&mut archive, "share/doc/tenure-c", SANS_IO.package, X86_64_GLIBC)?;
     archive.finish()
 }
@@ -99,6 +101,7 @@ fn add_binaries(
     Ok(format!("lib/{versioned}"))
 }
 
+/// Returns the format of shared libraries on `system`, or `None` for Windows.
 fn format_of(system: System) -> Option<Format> {
     match system {
         System::Musl | System::Glibc => Some(Format::Elf),

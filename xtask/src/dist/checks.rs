@@ -45,8 +45,8 @@ pub(crate) fn steps(report: &mut Report) {
     report.tests("dist: the command's tests, on the static executable", &mut tests);
 }
 
-/// Builds only the file store, without optimisation. Cargo reads every crate's manifest all the
-/// same.
+/// Checks that the Python source distribution installs and takes a lock. To save time, this builds
+/// only the file store, without optimisation. Cargo still reads every crate's manifest.
 fn sdist_builds() -> Result<()> {
     let sdist = folders::release().join(format!("tenure-{VERSION}.tar.gz"));
     let outside = tempfile::tempdir()?;

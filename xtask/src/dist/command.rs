@@ -58,7 +58,8 @@ pub(super) fn without_stores(mut cargo: Command) -> Command {
     cargo
 }
 
-/// Builds a command that can print the pages here. They do not depend on its features.
+/// Builds a command that runs on this machine, to print the man pages and completions for another
+/// platform's archive. They do not depend on the command's features.
 fn build_for_this_machine() -> Result<PathBuf> {
     run(&mut without_stores(cargo(["build", "--locked"])))?;
     Ok(folders::build().join("debug/tenure"))

@@ -35,7 +35,8 @@ pub(super) struct Compiler {
 }
 
 impl Compiler {
-    /// Returns the toolchain in use if it has the target, and otherwise that of `portability`.
+    /// Returns the toolchain in use if it has the target, and otherwise the one that `cargo xtask
+    /// setup portability` installs.
     pub(super) fn find(platform: Platform) -> Result<Self> {
         let triple = platform.triple();
         let sysroot = sysroot_of(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()))?;
@@ -100,6 +101,7 @@ impl Compiler {
         let path = iter::once(DIST_TOOLS.folder()).chain(env::split_paths(&path));
         build.env("PATH", env::join_paths(path)?);
 
+        // Keep this machine's folder names out of the binaries.
         let renamed = renamed_folders()?;
         let mut flags: Vec<_> = renamed
             .iter()
@@ -117,7 +119,7 @@ impl Compiler {
         build.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"));
 
         if self.platform.system != System::Windows {
-            // The variable is split at spaces.
+            // `CFLAGS` is split at spaces, so it cannot carry a path that contains one.
             let renamed = renamed.iter().filter(|pair| !pair.contains(' '));
             let flags: Vec<_> = renamed.map(|pair| format!("-ffile-prefix-map={pair}")).collect();
             build.env("CFLAGS", flags.join(" "));

@@ -9,7 +9,8 @@ pub(super) fn release() -> PathBuf {
     target().join("dist")
 }
 
-/// Returns Cargo's target folder for them. Their compiler flags differ from every other build's.
+/// Returns Cargo's target folder for the release builds. It is separate, because their compiler
+/// flags differ from every other build's.
 pub(super) fn build() -> PathBuf {
     target().join("dist-build")
 }

@@ -69,12 +69,13 @@ pub(super) fn third_party(package: &str, platform: Platform, features: &[&str]) 
     Ok(page)
 }
 
+/// Returns the crates from registries that are linked into `package` on `platform`.
 fn dependencies(package: &str, platform: Platform, features: &[&str]) -> Result<Vec<Package>> {
     #[derive(Deserialize)]
     struct Metadata {
         packages: Vec<Package>,
     }
-    // Unlike `cargo metadata`, this resolves the features of one package.
+    // `cargo tree` resolves the features of one package, but only `cargo metadata` has licences.
     let mut tree = cargo(["tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=none"]);
     let tree =
         output(tree.args(features).args(["--package", package, "--target", &platform.triple()]))?;

@@ -62,6 +62,8 @@ fn tools_for(products: &[Product]) -> &'static str {
     }
 }
 
+/// Returns what to build for the command line's `targets`. Without any, that is the files for
+/// x86-64 Linux and those that are the same on every platform.
 fn products(targets: &[&str]) -> Result<Vec<Product>> {
     if targets.is_empty() {
         let portable = [
@@ -93,6 +95,7 @@ fn products(targets: &[&str]) -> Result<Vec<Product>> {
     Ok(products)
 }
 
+/// Returns a platform's builds. Windows has no command, and musl has only the command.
 fn products_of(platform: Platform) -> Vec<Product> {
     let mut products = Vec::from_iter(platform.of_the_command().map(Product::Command));
     if platform.system != System::Musl {

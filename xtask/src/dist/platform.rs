@@ -76,7 +76,7 @@ impl Platform {
         self.arch == ARCH && self.os() == OS
     }
 
-    /// Fails for another operating system than this one, whose SDK would be missing.
+    /// Fails if the platform has another operating system than this machine, which lacks its SDK.
     pub(super) fn ensure_buildable(self) -> Result<()> {
         let triple = self.triple();
         let os = self.os();

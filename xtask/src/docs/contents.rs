@@ -1,4 +1,4 @@
-//! The sidebar: `docs/SUMMARY.md`, and a place for each page that it does not list.
+//! Builds the site's sidebar from `docs/SUMMARY.md`, and adds the pages that it does not list.
 
 use std::{collections::BTreeSet, fs};
 
@@ -20,9 +20,9 @@ enum Line {
 }
 
 impl Contents {
-    /// Reads the list. A page that it lacks goes below the README of its folder, if that is a
-    /// listed index, and otherwise into a last group. The latter is an error for a page under
-    /// `docs`.
+    /// Reads `docs/SUMMARY.md`, and adds the unlisted pages among `files`. Such a page goes below
+    /// its folder's README if that is listed, and otherwise into a last group. A page under `docs`
+    /// that would go into the last group is an error.
     pub(super) fn read(files: &BTreeSet<String>) -> Result<Self> {
         let text = fs::read_to_string(root().join(SUMMARY))?;
         let listed = Self(text.lines().map(Line::parse).collect());

@@ -19,7 +19,8 @@ use crate::{
 /// mdBook's settings, and the scripts that list the APIs.
 const SETTINGS: &str = "docs/site";
 
-/// In the site, the interactive page takes the place of this one, which only shows a picture of it.
+/// The page about fencing, which only shows a picture of the interactive demonstration. In the
+/// site, the demonstration replaces it.
 const FENCING: &str = "docs/why-fencing.md";
 
 /// Builds the npm package and the interactive page, and then the site.

@@ -15,7 +15,7 @@ pub(super) fn page(path: &str, files: &BTreeSet<String>) -> Result<String> {
         let Ok(text) = String::from_utf8(bytes) else {
             return Ok(format!("# `{path}`\n\nThis binary file is only in the repository.\n"));
         };
-        // The fence is longer than any in a comment of the file.
+        // The code fence has six backticks, so that a shorter one in the file does not end it.
         return Ok(format!(
             "# `{path}`\n\n``````{}\n{}\n``````\n",
             language(path),
@@ -23,6 +23,7 @@ pub(super) fn page(path: &str, files: &BTreeSet<String>) -> Result<String> {
         ));
     }
 
+    // A folder's page links to its files, and names its subfolders.
     let own = page::chapter(path);
     let link = |file| format!("- [`{file}`]({})\n", page::relative(&own, &page::chapter(file)));
     let links: String = files_in(path, files).map(|file| link(file)).collect();

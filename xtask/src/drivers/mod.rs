@@ -1,5 +1,5 @@
-//! Runs `tenure-driver-check` on the example drivers, on planted mistakes and on each language's
-//! library.
+//! Runs `tenure-driver-check` on the example drivers and on each language's library, which must
+//! pass. It also runs it on drivers with a *planted* (deliberate) mistake, which it must name.
 
 mod variants;
 
@@ -121,6 +121,7 @@ fn lite(client: &str) -> Command {
     program
 }
 
+/// Returns a test that runs the check on `program`. Without a `mistake`, the program must pass.
 fn test(name: &str, program: &Command, seed: u32, mistake: Option<&'static str>) -> Test {
     let check = target().join("debug").join(CHECK);
     let check =

@@ -6,7 +6,9 @@ use anyhow::{Result, ensure};
 
 use crate::shell::{command, root, run, target};
 
+/// The example driver, which uses the library's complete Redis lock.
 const EXAMPLE: &str = "examples/embedding/driver.c";
+/// A driver that uses the lower-level lease API, and manages its own connection.
 const ON_LEASES: &str = "tests/system/drivers/lease_driver.c";
 
 /// Text of the source, and its replacement.
@@ -21,47 +23,51 @@ pub(super) struct Variant {
     pub(super) mistake: Option<&'static str>,
 }
 
-const CLOCK: Option<&str> = Some("a cached clock");
-const UNITS: Option<&str> = Some("milliseconds for microseconds");
-const ENTROPY: Option<&str> = Some("fixed entropy");
-const WEAK: Option<&str> = Some("weak entropy");
-const TOKEN: Option<&str> = Some("a truncated or rounded token");
-const KEPT: Option<&str> = Some("a kept connection after a timeout");
-const STOP: Option<&str> = Some("an ignored stop");
+// The mistakes, as `tenure-driver-check` names them.
+const CACHED_CLOCK: Option<&str> = Some("a cached clock");
+const WRONG_UNITS: Option<&str> = Some("milliseconds for microseconds");
+const FIXED_ENTROPY: Option<&str> = Some("fixed entropy");
+const WEAK_ENTROPY: Option<&str> = Some("weak entropy");
+const LOSSY_TOKEN: Option<&str> = Some("a truncated or rounded token");
+const KEPT_CONNECTION: Option<&str> = Some("a kept connection after a timeout");
+const IGNORED_STOP: Option<&str> = Some("an ignored stop");
 const HANG: Option<&str> = Some("the program hangs or does not recover");
 
+// Source text and edits that several variants share.
 const GET_ENTROPY: &str = "if (getentropy(entropy, sizeof entropy) != 0)";
 const MILLISECONDS: Edit =
     ("1000000 + (uint64_t)time.tv_nsec / 1000", "1000 + time.tv_nsec / 1000000");
 const NO_CHECK: Edit = (" && !tenure_redis_lock_should_stop(&lock, now())", "");
 const NO_STOP: Edit = ("action == TENURE_ACTION_STOPPING || action == TENURE_ACTION_LOST", "0");
 const NO_CLOSE: Edit = ("if (timed_out) return disconnect(),", "if (timed_out) return");
-const IN_TURN: Edit =
+const ONE_NAME_AT_A_TIME: Edit =
     ("run(argv + 4, argc - 4)", "for (int i = 4; i < argc; i++) run(argv + i, 1)");
 
+/// The variants that CI runs.
 #[rustfmt::skip]
 pub(super) const IN_CI: &[Variant] = &[
     variant("the C example", EXAMPLE, None, &[]),
-    variant("no close after a timeout", ON_LEASES, KEPT, &[NO_CLOSE]),
-    variant("one clock reading for all steps", EXAMPLE, CLOCK, &[
+    variant("no close after a timeout", ON_LEASES, KEPT_CONNECTION, &[NO_CLOSE]),
+    variant("one clock reading for all steps", EXAMPLE, CACHED_CLOCK, &[
         ("if (left > 0) until = 0;", "if (left > 0) until = 0; uint64_t cached = now();"),
         ("should_stop(&lock, now())", "should_stop(&lock, cached)"),
     ]),
-    variant("no stop and no check", EXAMPLE, STOP, &[NO_STOP, NO_CHECK]),
-    variant("constant entropy", EXAMPLE, ENTROPY, &[(GET_ENTROPY, "if (!memset(entropy, 7, 16))")]),
-    variant("a clock in milliseconds", EXAMPLE, UNITS, &[MILLISECONDS]),
-    variant("a token in a double", EXAMPLE, TOKEN, &[("token = value,", "token = (double)value,")]),
+    variant("no stop and no check", EXAMPLE, IGNORED_STOP, &[NO_STOP, NO_CHECK]),
+    variant("constant entropy", EXAMPLE, FIXED_ENTROPY, &[(GET_ENTROPY, "if (!memset(entropy, 7, 16))")]),
+    variant("a clock in milliseconds", EXAMPLE, WRONG_UNITS, &[MILLISECONDS]),
+    variant("a token in a double", EXAMPLE, LOSSY_TOKEN, &[("token = value,", "token = (double)value,")]),
 ];
 
+/// The variants that only the long suite runs.
 #[rustfmt::skip]
 pub(super) const OTHERS: &[Variant] = &[
     variant("a shared connection", ON_LEASES, None, &[]),
-    variant("a slow start", ON_LEASES, None, &[IN_TURN, ("port = atoi", "sleep(3), port = atoi")]),
-    variant("no close, with the names in turn", ON_LEASES, KEPT, &[NO_CLOSE, IN_TURN]),
-    variant("no close after a renewal", ON_LEASES, KEPT, &[
+    variant("a slow start", ON_LEASES, None, &[ONE_NAME_AT_A_TIME, ("port = atoi", "sleep(3), port = atoi")]),
+    variant("no close, with the names in turn", ON_LEASES, KEPT_CONNECTION, &[NO_CLOSE, ONE_NAME_AT_A_TIME]),
+    variant("no close after a renewal", ON_LEASES, KEPT_CONNECTION, &[
         ("if (timed_out)", "if (timed_out && request.kind == TENURE_REQUEST_RENEW) return input; if (timed_out)"),
     ]),
-    variant("CLOSE ignored", EXAMPLE, KEPT, &[
+    variant("CLOSE ignored", EXAMPLE, KEPT_CONNECTION, &[
         ("action == TENURE_ACTION_CLOSE || ", ""),
         ("if (action == TENURE_ACTION_CONNECT) {",
          "if (action == TENURE_ACTION_CONNECT && sock.fd >= 0) {
@@ -69,21 +75,21 @@ pub(super) const OTHERS: &[Variant] = &[
           } else if (action == TENURE_ACTION_CONNECT) {"),
         ("EAGAIN)) tenure_redis_lock_closed(", "EAGAIN)) close(sock.fd), sock.fd = -1, tenure_redis_lock_closed("),
     ]),
-    variant("no check between steps", EXAMPLE, CLOCK, &[NO_CHECK]),
-    variant("no stop", EXAMPLE, STOP, &[NO_STOP]),
-    variant("work after the stop", ON_LEASES, STOP, &[("it->left = 0, input.kind = TENURE_INPUT_RELEASE;", "")]),
-    variant("Lost ignored", EXAMPLE, STOP, &[(" || action == TENURE_ACTION_LOST", "")]),
-    variant("an unseeded generator", EXAMPLE, ENTROPY, &[
+    variant("no check between steps", EXAMPLE, CACHED_CLOCK, &[NO_CHECK]),
+    variant("no stop", EXAMPLE, IGNORED_STOP, &[NO_STOP]),
+    variant("work after the stop", ON_LEASES, IGNORED_STOP, &[("it->left = 0, input.kind = TENURE_INPUT_RELEASE;", "")]),
+    variant("Lost ignored", EXAMPLE, IGNORED_STOP, &[(" || action == TENURE_ACTION_LOST", "")]),
+    variant("an unseeded generator", EXAMPLE, FIXED_ENTROPY, &[
         (GET_ENTROPY, "for (int i = 0; i < 16; i++) entropy[i] = rand(); if (0)"),
     ]),
-    variant("a generator seeded with the time", EXAMPLE, ENTROPY, &[
+    variant("a generator seeded with the time", EXAMPLE, FIXED_ENTROPY, &[
         (GET_ENTROPY, "srand(time(0)); for (int i = 0; i < 16; i++) entropy[i] = rand(); if (0)"),
     ]),
-    variant("a clock and a TTL in milliseconds", EXAMPLE, UNITS, &[MILLISECONDS, ("ttl * 1000", "ttl")]),
+    variant("a clock and a TTL in milliseconds", EXAMPLE, WRONG_UNITS, &[MILLISECONDS, ("ttl * 1000", "ttl")]),
     variant("no second connection", EXAMPLE, HANG, &[("== TENURE_ACTION_CONNECT", "== TENURE_ACTION_CONNECT && !number")]),
-    variant("a token in 32 bits", EXAMPLE, TOKEN, &[("token = value,", "token = (uint32_t)value,")]),
-    variant("two random bytes", EXAMPLE, WEAK, &[(GET_ENTROPY, "if (getentropy(memset(entropy, 0, 16), 2))")]),
-    variant("the same entropy for each name", EXAMPLE, ENTROPY, &[
+    variant("a token in 32 bits", EXAMPLE, LOSSY_TOKEN, &[("token = value,", "token = (uint32_t)value,")]),
+    variant("two random bytes", EXAMPLE, WEAK_ENTROPY, &[(GET_ENTROPY, "if (getentropy(memset(entropy, 0, 16), 2))")]),
+    variant("the same entropy for each name", EXAMPLE, FIXED_ENTROPY, &[
         (GET_ENTROPY, "static uint64_t drawn[2]; if (!*drawn) getentropy(drawn, 16); if (!memcpy(entropy, drawn, 16))"),
     ]),
     variant("a grace period of 0", EXAMPLE, Some("no grace period"), &[("1000, TENURE_NEVER", "1000, 0")]),

@@ -18,7 +18,8 @@ use crate::{
 /// Rust and a C toolchain, which the build of xtask itself needs.
 const RUST_TOOLS: [&str; 6] = ["cargo", "rustc", "cc", "ar", "as", "ld"];
 
-/// These fail, and record that they were called.
+/// The programs that a build must not call. Each is replaced by a stub that logs the call and
+/// fails.
 const FORBIDDEN: [&str; 3] = ["sudo", "apt-get", "micromamba"];
 
 /// The variables that keep the real user's toolchains, registry settings and download caches, each
@@ -30,6 +31,7 @@ const KEPT: [(&str, &str); 4] = [
     ("NPM_CONFIG_CACHE", ".npm"),
 ];
 
+/// A temporary folder that holds the clone, the home folder, the project and the `PATH` folder.
 pub(super) struct Machine(TempDir);
 
 impl Machine {

@@ -18,6 +18,7 @@ const CASES: [(&str, &[&str], &[&str]); 7] = [
     ("c install prefix --features default,sqlserver", &["cc", "ar"], &["pkg-config"]),
 ];
 
+/// Checks that each command in [`CASES`] names exactly the tools that it lacks.
 pub(crate) fn are_named() -> Result<()> {
     for (arguments, present, missing) in CASES {
         let named = named_by(arguments, present)?;
@@ -26,7 +27,8 @@ pub(crate) fn are_named() -> Result<()> {
     Ok(())
 }
 
-/// Runs xtask with only the `present` tools, which all succeed and print nothing.
+/// Runs xtask with only the `present` tools, and returns the tools that it reports as missing. Each
+/// present tool is a stub that succeeds and prints nothing.
 fn named_by(arguments: &str, present: &[&str]) -> Result<Vec<String>> {
     let path = tempfile::tempdir()?;
     for tool in present {
@@ -46,7 +48,8 @@ fn named_by(arguments: &str, present: &[&str]) -> Result<Vec<String>> {
         ensure!(tool.contains("Debian: ") && tool.contains("macOS: "), "no advice: {tool}");
         names.extend(tool.trim().split([' ', ',', '\n']).next().map(String::from));
     }
-    // Debian's own compiler is found without the `PATH`, so this one depends on the machine.
+    // Ignore "Rust's target …". Debian's compiler is found without the `PATH`, so whether that
+    // entry appears depends on the machine.
     names.retain(|name| name != "Rust's");
     Ok(names)
 }

@@ -10,7 +10,7 @@ use crate::report::Report;
 /// How many tests of one run may be flaky.
 pub(crate) const LIMIT: usize = 3;
 
-/// How often in a row such a test must pass.
+/// How many times in a row a test that timed out must pass, to count as flaky instead of failed.
 const PASSES: usize = 3;
 
 /// Adds the jobs to `report`, and returns how many tests timed out. If there are at most `allowed`,
@@ -106,10 +106,15 @@ mod tests {
 
     #[test]
     fn a_test_that_timed_out_must_pass_three_times_alone() {
+        // The test times out, and then passes all three repetitions.
         let timeout = &*failing(&[TIMEOUT]);
         let thrice = vec!["--exact t0".to_owned(); 3];
         assert_eq!(outcome(&[timeout], LIMIT, |job| job), (true, thrice.clone()));
+
+        // A timeout in the third repetition fails the run.
         assert_eq!(outcome(&[timeout, PASS, PASS, timeout], LIMIT, |job| job), (false, thrice));
+
+        // A repetition that runs no test also fails the run.
         let nothing = "echo 'test result: ok. 0 passed; 0 failed; 9 filtered out'";
         assert!(!outcome(&[timeout, nothing], LIMIT, |job| job).0);
     }

@@ -54,6 +54,7 @@ impl Harness {
     pub(super) fn failures(self, exit_code: Option<i32>, output: &str) -> Vec<Failure> {
         let failures = match exit_code {
             Some(1) if self == Self::Go => go_failures(output),
+            // Rust's runner exits with 101 after a failed test, and the others with 1.
             Some(1 | 101) => libtest_failures(output),
             _ => None,
         };
@@ -134,6 +135,7 @@ test result: FAILED. 1 passed; 2 failed; 0 ignored
 FAIL
 ";
 
+    /// Returns each failure in `output` as `TEST=MESSAGE|MESSAGE…`.
     fn read(harness: Harness, code: Option<i32>, output: &str) -> Vec<String> {
         let failures = harness.failures(code, output);
         failures.iter().map(|it| format!("{}={}", it.test, it.messages().join("|"))).collect()

@@ -1,4 +1,4 @@
-//! One job, and how it is run.
+//! A *job* is a command that CI runs with a time limit, and whose output goes to a log file.
 
 use std::{
     env, fs,
@@ -19,6 +19,12 @@ use crate::{
 
 /// Returns a job's command, and the servers that were started for it.
 type Launch = dyn Fn() -> Result<(Command, Vec<Server>)> + Send + Sync;
+
+/// The seconds after which a job counts as hung, unless it sets its own limit.
+const DEFAULT_LIMIT_SECONDS: u32 = 1_200;
+
+/// The same limit for a job in the background.
+const BACKGROUND_LIMIT_SECONDS: u32 = 4_800;
 
 /// The exit code of `timeout` when the limit is reached.
 const TIMED_OUT: i32 = 124;
@@ -67,7 +73,7 @@ impl Job {
             harness: Harness::Libtest,
             selection: Vec::new(),
             is_repeatable: Arc::new(|_| false),
-            limit_seconds: 1_200,
+            limit_seconds: DEFAULT_LIMIT_SECONDS,
             in_background: false,
         }
     }
@@ -117,7 +123,7 @@ impl Job {
 
     /// Gives the job only the processor time that other jobs leave, and so a longer time limit.
     pub(crate) fn in_background(self) -> Self {
-        Self { in_background: true, ..self.limit(4_800) }
+        Self { in_background: true, ..self.limit(BACKGROUND_LIMIT_SECONDS) }
     }
 
     pub(super) fn may_repeat(&self, test: &str) -> bool {

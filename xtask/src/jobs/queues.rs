@@ -10,12 +10,13 @@ pub(crate) struct Queues {
     pub(crate) waiting: Vec<Job>,
     /// Jobs that only compute and depend on no timing.
     pub(crate) background: Vec<Job>,
-    /// Jobs beside which nothing runs.
+    /// Jobs that need an otherwise idle machine.
     pub(crate) alone: Vec<Job>,
 }
 
 impl Queues {
-    /// Adds a job that takes libtest's arguments. Each test in `alone` becomes a separate job.
+    /// Adds a job that takes libtest's arguments to the `waiting` queue. It skips the tests named
+    /// in `alone`, each of which becomes a separate job in the `alone` queue.
     pub(crate) fn split(&mut self, job: Job, alone: &[&str]) {
         self.alone.extend(alone.iter().map(|test| job.only(test)));
         self.waiting.push(job.select(alone.iter().flat_map(|test| ["--skip", test])));

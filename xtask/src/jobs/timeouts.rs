@@ -5,6 +5,7 @@
 
 use regex_lite::Regex;
 
+/// Regular expressions for the messages of such failures.
 const TIMEOUTS: &[&str] = &[
     // No connection or no answer in time.
     r"no (connection|session|answer|reply|response) within [\d.]+m?s(; check the host, the port and any firewall(, or raise connect_timeout)?)?",

@@ -4,7 +4,7 @@ use std::{ffi::OsStr, fs, path::Path, process::Command};
 
 use anyhow::{Result, ensure};
 
-use super::{newcomer, workplace::Workplace};
+use super::{newcomer, workplace::WorkFolder};
 use crate::{
     c,
     jobs::{Harness, Job, Queues},
@@ -14,7 +14,7 @@ use crate::{
 };
 
 const SOURCE: &str = "bindings-dotnet";
-const PLACE: Workplace = Workplace("dotnet");
+const WORK_FOLDER: WorkFolder = WorkFolder("dotnet");
 
 /// With these variables, the SDK sends no telemetry or update checks, creates no certificate and
 /// needs no ICU.
@@ -35,7 +35,7 @@ const MISSING_AWAIT: &str =
     "class Slip { void Run(Tenure.DistributedLock job) { using (job.AcquireAsync()) { } } }";
 
 pub(crate) fn build(report: &mut Report) {
-    report.step("dotnet: the C client and the command", || PLACE.prepare());
+    report.step("dotnet: the C client and the command", || WORK_FOLDER.prepare());
     report.step("dotnet: the build, with the analysers", || run(&mut of_the_solution("build")?));
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn test_example(args: &[&str]) -> Result<()> {
 
 /// Builds the project `name` in `folder`, and returns the command that runs it.
 pub(crate) fn program(folder: &Path, name: &str) -> Result<Command> {
-    PLACE.prepare()?;
+    WORK_FOLDER.prepare()?;
     run(&mut of_project("build", folder)?)?;
     built(name)
 }
@@ -91,7 +91,7 @@ pub(crate) fn follow_readme(packages: &Path, variables: &[(&str, &OsStr)]) -> Re
 
 /// Writes the listing of the public API into the folder of a release.
 pub(crate) fn record(release: &Path) -> Result<()> {
-    PLACE.prepare()?;
+    WORK_FOLDER.prepare()?;
     run(&mut of_the_solution("build")?)?;
     run(built("Tenure.Tests")?.arg("ReleasedApi").env("TENURE_RECORD", release))
 }
@@ -104,32 +104,34 @@ pub(crate) fn pack(runtimes: &Path, folder: &Path) -> Result<()> {
         .arg(format!("-p:PackageOutputPath={}", folder.display())))
 }
 
+/// Returns the command that runs `dotnet SUBCOMMAND` on the packages' solution.
 fn of_the_solution(subcommand: &str) -> Result<Command> {
     of_project(subcommand, Path::new(SOURCE))
 }
 
+/// Returns the command that runs `dotnet SUBCOMMAND` on the project in `folder`.
 fn of_project(subcommand: &str, folder: &Path) -> Result<Command> {
     let mut dotnet = dotnet()?;
-    fs::write(PLACE.path("global.json"), PREFER_SDK_8)?;
-    dotnet.current_dir(PLACE.path(""));
+    fs::write(WORK_FOLDER.path("global.json"), PREFER_SDK_8)?;
+    dotnet.current_dir(WORK_FOLDER.path(""));
 
     dotnet.arg(subcommand).arg(root().join(folder));
     dotnet.args(["--disable-build-servers", "--artifacts-path"]);
-    dotnet.arg(PLACE.path("artifacts"));
+    dotnet.arg(WORK_FOLDER.path("artifacts"));
     Ok(dotnet)
 }
 
 /// Returns the command that runs a program of the solution.
 fn built(name: &str) -> Result<Command> {
     let mut program = dotnet()?;
-    program.arg(PLACE.path(&format!("artifacts/bin/{name}/debug/{name}.dll")));
+    program.arg(WORK_FOLDER.path(&format!("artifacts/bin/{name}/debug/{name}.dll")));
     Ok(program)
 }
 
 /// Returns `dotnet`, with its own home folder and the [`SETTINGS`].
 fn dotnet() -> Result<Command> {
-    let mut dotnet = PLACE.command(setup::DOTNET.program()?);
-    let home = PLACE.path("home");
+    let mut dotnet = WORK_FOLDER.command(setup::DOTNET.program()?);
+    let home = WORK_FOLDER.path("home");
     fs::create_dir_all(&home)?;
     dotnet.env("DOTNET_CLI_HOME", &home).envs(SETTINGS);
     // NuGet keeps its own state there.

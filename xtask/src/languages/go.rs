@@ -5,7 +5,7 @@ use std::{fs, path::Path, process::Command};
 use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
-use super::{newcomer, workplace::Workplace};
+use super::{newcomer, workplace::WorkFolder};
 use crate::{
     c,
     jobs::{Harness, Job, Queues},
@@ -15,10 +15,10 @@ use crate::{
 };
 
 const SOURCE: &str = "bindings-go";
-const PLACE: Workplace = Workplace("go");
+const WORK_FOLDER: WorkFolder = WorkFolder("go");
 
 pub(crate) fn build(report: &mut Report) {
-    report.step("go: the C client and the command", || PLACE.prepare());
+    report.step("go: the C client and the command", || WORK_FOLDER.prepare());
     report.step("go: go vet", || {
         // `-race` matches the tests, so that both use one build of the standard library.
         run(tool("go")?.args(["vet", "-race", "./..."]))
@@ -31,9 +31,15 @@ pub(crate) fn build(report: &mut Report) {
     });
     report.step("go: the tests and the example, with the race detector", || {
         let mut tests = tool("go")?;
-        run(tests.args(["test", "-race", "-c", "-o"]).arg(PLACE.emptied("tests")?).arg("./..."))?;
+        run(tests
+            .args(["test", "-race", "-c", "-o"])
+            .arg(WORK_FOLDER.emptied("tests")?)
+            .arg("./..."))?;
         let mut example = tool("go")?;
-        run(example.args(["build", "-race", "-o"]).arg(PLACE.path("hold")).arg("./examples/hold"))
+        run(example
+            .args(["build", "-race", "-o"])
+            .arg(WORK_FOLDER.path("hold"))
+            .arg("./examples/hold"))
     });
 }
 
@@ -43,7 +49,7 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
         let (package, folder) = line.split_once(' ').context("go listed no folder")?;
         let name = package.rsplit('/').next().unwrap_or(package);
         let job = |title: &str, filter: String| {
-            let program = PLACE.path(&format!("tests/{name}.test"));
+            let program = WORK_FOLDER.path(&format!("tests/{name}.test"));
             let folder = folder.to_owned();
             let job = Job::new(format!("tests: go, {title}"), move || {
                 let mut tests = in_module(&program);
@@ -71,24 +77,24 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
 
 /// Runs `cargo xtask programs go`.
 pub(crate) fn test_example(args: &[&str]) -> Result<()> {
-    c::test_example("Go", PLACE.command(PLACE.path("hold")), args)
+    c::test_example("Go", WORK_FOLDER.command(WORK_FOLDER.path("hold")), args)
 }
 
 /// Vets and builds a file that imports the module, and returns the command that runs it.
 pub(crate) fn program(source: &Path) -> Result<Command> {
-    PLACE.prepare()?;
+    WORK_FOLDER.prepare()?;
     run(tool("go")?.args(["vet", "-race"]).arg(source))?;
-    run(tool("go")?.args(["build", "-race", "-o"]).arg(PLACE.path("program")).arg(source))?;
-    Ok(PLACE.command(PLACE.path("program")))
+    run(tool("go")?.args(["build", "-race", "-o"]).arg(WORK_FOLDER.path("program")).arg(source))?;
+    Ok(WORK_FOLDER.command(WORK_FOLDER.path("program")))
 }
 
 /// Follows the README in a new module outside the checkout.
 pub(crate) fn install_step(report: &mut Report) {
     report.step("go: the README's example in a new module", || {
-        PLACE.prepare()?;
+        WORK_FOLDER.prepare()?;
         let outside = new_module()?;
         run(tool("go")?.arg("build").current_dir(&outside))?;
-        newcomer::waits_for_the_command(|| Ok(PLACE.command(outside.path().join("nightly"))))
+        newcomer::waits_for_the_command(|| Ok(WORK_FOLDER.command(outside.path().join("nightly"))))
     });
     report.step("go: the README's static executable", static_executable);
 }
@@ -101,7 +107,7 @@ fn static_executable() -> Result<()> {
     let recipe = recipe.context("the README has no static build")?;
 
     let outside = new_module()?;
-    let prefix = PLACE.emptied("static")?;
+    let prefix = WORK_FOLDER.emptied("static")?;
     c::install::client(&prefix, &c::install::Options::parse(&[])?)?;
     let mut build = in_module(Path::new("sh"));
     build.args(["-c", &recipe.replacen("go", "\"$0\"", 1)]).arg(setup::GO.program()?);
@@ -131,7 +137,7 @@ fn new_module() -> Result<TempDir> {
 
 /// Writes the listing of the exported API into the folder of a release.
 pub(crate) fn record(release: &Path) -> Result<()> {
-    PLACE.prepare()?;
+    WORK_FOLDER.prepare()?;
     let test = ["test", "-race", "-count=1", "-run=ReleasedAPI", "."];
     run(tool("go")?.args(test).env("TENURE_RECORD", release))
 }
@@ -141,9 +147,10 @@ fn tool(name: &str) -> Result<Command> {
     Ok(in_module(&setup::GO.program()?.with_file_name(name)))
 }
 
+/// Returns a command that runs in the module's folder, with cgo and without downloads.
 fn in_module(program: &Path) -> Command {
-    let mut tool = PLACE.command(program);
-    tool.current_dir(root().join(SOURCE)).env("GOCACHE", PLACE.path("cache"));
+    let mut tool = WORK_FOLDER.command(program);
+    tool.current_dir(root().join(SOURCE)).env("GOCACHE", WORK_FOLDER.path("cache"));
     tool.envs([("CC", "gcc"), ("CGO_ENABLED", "1"), ("GOFLAGS", "-buildvcs=false")]);
     tool.envs([("GOPROXY", "off"), ("GOTOOLCHAIN", "local")]).env_remove("GOROOT");
     tool

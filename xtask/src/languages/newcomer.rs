@@ -39,12 +39,14 @@ pub(crate) fn waits_on(url: &str, example: &mut Command) -> Result<()> {
     shell::run(example)?;
     let hold_time = 3 * started.elapsed();
 
+    // The job acquires the lock, prints its token, and runs until its input is closed.
     let mut job = command(target().join("debug/tenure"));
     job.args(["run", "--store", url, "nightly", "--", "sh", "-c", "echo $TENURE_TOKEN; cat"]);
     let mut job = job.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut first = String::new();
     BufReader::new(job.stdout.as_mut().context("no output")?).read_line(&mut first)?;
 
+    // The example must still be waiting after three times its usual run time.
     let mut waiter = example.stdout(Stdio::piped()).spawn()?;
     thread::sleep(hold_time);
     let waited = waiter.try_wait()?.is_none();
@@ -54,6 +56,7 @@ pub(crate) fn waits_on(url: &str, example: &mut Command) -> Result<()> {
     let stdout = String::from_utf8(output.stdout)?;
     ensure!(waited && job.success() && output.status.success(), "on {url}: {stdout}");
 
+    // The last number that the example printed is its token.
     let second = stdout.split_whitespace().rev().find_map(|word| word.parse::<u64>().ok());
     let second = second.context("the example printed no token")?;
     ensure!(second > first.trim().parse()?, "token {second} after {first}");

@@ -9,11 +9,11 @@ use crate::{
     shell::{self, command, target},
 };
 
-/// A folder in the target folder. The C client is installed below it.
+/// The name of a subfolder of Cargo's target folder. The C client is installed below it.
 #[derive(Clone, Copy)]
-pub(super) struct Workplace(pub(super) &'static str);
+pub(super) struct WorkFolder(pub(super) &'static str);
 
-impl Workplace {
+impl WorkFolder {
     pub(super) fn path(self, name: &str) -> PathBuf {
         target().join(self.0).join(name)
     }

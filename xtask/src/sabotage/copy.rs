@@ -29,7 +29,8 @@ const SHARING_MEMBERS: [&str; 6] = [
     "tests/verification/sim-client",
 ];
 
-/// Mutants are chosen at run time, so the core's `const fn`s and their callers lose that keyword.
+/// The paths in which `const fn`s become plain `fn`s, because mutants are chosen at run time. They
+/// are the core, and the callers of its `const fn`s.
 const NOT_CONST: [&str; 3] = [
     "core/src",
     "adapters/dialects/src/endpoint/mod.rs",

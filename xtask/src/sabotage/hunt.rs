@@ -1,4 +1,6 @@
-//! Enables one mutant at a time, and looks for a seed or a test that detects it.
+//! Enables one mutant at a time, and looks for a seed or a test that detects it, or *kills* it.
+//!
+//! A *control* run has no mutant enabled, and must pass.
 
 use std::{
     collections::BTreeSet,
@@ -19,13 +21,14 @@ const SEEDS: u64 = 20_000;
 /// The number of seeds that must pass with no mutant enabled.
 const CONTROL_SEEDS: u64 = 2_000;
 
-/// Replaces both numbers for the simulator of shared locks, whose seeds take much longer.
+/// The seeds, for both the search and the control run, of the simulator of shared locks. Its seeds
+/// take much longer.
 const SHARING_SEEDS: u64 = 200;
 
-/// Replaces both numbers for that simulator with `--waiting`.
+/// Like [`SHARING_SEEDS`], with `--waiting`.
 const WAITING_SEEDS: u64 = 2_000;
 
-/// Replaces both numbers for that simulator with `--scenarios`.
+/// Like [`SHARING_SEEDS`], with `--scenarios`.
 const SCENARIO_SEEDS: u64 = 2;
 
 /// The search gives up after this many seeds that break only other invariants than the expected.
@@ -71,8 +74,8 @@ pub(super) fn kill(copy: &MutatedCopy, mutant: &Mutant) -> Result<Kill> {
     }
 }
 
-/// Continues after a seed that breaks only other invariants, because any change to the simulator
-/// can change which invariant a mutant breaks first.
+/// Searches for a seed that kills the mutant. It continues after a seed that breaks only other
+/// invariants, because any change to the simulator can change which one a mutant breaks first.
 fn by_simulation(copy: &MutatedCopy, mutant: &Mutant) -> Result<Kill> {
     let mut other_invariants = BTreeSet::new();
     let mut other_failures = 0;

@@ -1,9 +1,10 @@
-//! Adapts the project's manifests for the mutated copy, in which every crate depends on the switch.
+//! Adapts the project's manifests for the mutated copy of the code. Every crate in that copy
+//! depends on the *switch*, a small crate that tells a mutant whether it is enabled.
 
 use anyhow::{Context as _, Result};
 use toml::{Table, Value};
 
-/// The folder of the switch: the crate that reports which mutant is enabled.
+/// The folder of the switch crate.
 pub(super) const SWITCH: &str = "switch";
 
 pub(super) const SWITCH_MANIFEST: &str = "\

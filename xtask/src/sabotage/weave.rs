@@ -25,6 +25,8 @@ pub(super) fn weave(source: &str, mutants: &[&Mutant]) -> Result<String> {
         woven.push_str(source.get(copied..end).unwrap_or_default());
         copied = end;
     };
+
+    // Before each edit, close the `else` blocks that end before it. Then open its own.
     for edit in &edits {
         while let Some(outer) = open.pop_if(|outer| outer.span.end <= edit.span.start) {
             copy_to(outer.span.end, &mut woven);
@@ -38,6 +40,7 @@ pub(super) fn weave(source: &str, mutants: &[&Mutant]) -> Result<String> {
         open.push(edit);
     }
 
+    // Close the remaining blocks, and copy the rest of the source.
     while let Some(outer) = open.pop() {
         copy_to(outer.span.end, &mut woven);
         woven.push_str(outer.suffix());

@@ -1,4 +1,5 @@
-//! Current server releases, which the system does not have. All but etcd are from conda-forge.
+//! Installs newer releases of the servers than the system's packages have. All but etcd are from
+//! conda-forge.
 
 use std::{env, path::PathBuf};
 
@@ -17,11 +18,12 @@ pub(crate) struct CurrentServer {
     pub(crate) name: &'static str,
     /// The store whose tests run on it.
     pub(crate) store: &'static str,
-    /// The variable that makes `tenure-servers` start it.
+    /// The environment variable that makes `tenure-servers` start this release.
     pub(crate) selector: &'static str,
     /// The variable that names an existing installation's `bin` folder.
     installation: &'static str,
     origin: Origin,
+    /// The name of the server's executable.
     program: &'static str,
     /// The system packages that its tests use as well.
     pub(super) clients: &'static [Package],

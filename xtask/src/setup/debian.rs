@@ -11,6 +11,8 @@ const KEYRING: &str = "/usr/share/keyrings/debian-archive-keyring.gpg";
 /// Copies `program` from `package` into `folder`. apt verifies the download.
 pub(super) fn unpack(package: &str, program: &str, folder: &Path) -> Result<()> {
     ensure!(Path::new(KEYRING).exists(), "install debian-archive-keyring, to verify {package}");
+
+    // Give apt its own sources, lists and cache in a temporary folder.
     let scratch = tempfile::tempdir()?;
     let at = |name: &str| scratch.path().join(name);
     ["lists/partial", "parts", "cache", "download"]
@@ -28,6 +30,8 @@ pub(super) fn unpack(package: &str, program: &str, folder: &Path) -> Result<()> 
         ("Cache", "cache"),
     ];
     let options = options.map(|(option, name)| format!("-oDir::{option}={}", at(name).display()));
+
+    // Download the package, and copy the program out of it.
     for action in [&["update"][..], &["download", package]] {
         run(command("apt-get").args(&options).args(action).current_dir(at("download")))?;
     }

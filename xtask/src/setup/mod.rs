@@ -1,5 +1,7 @@
 //! Lists and installs what each suite needs. Only `cargo xtask setup` and `prepare` install
 //! anything; other commands report what is missing.
+//!
+//! A *part* is a name that `cargo xtask setup` accepts, such as `redis` or `ci`.
 
 mod actionlint;
 mod conda;
@@ -81,6 +83,8 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         BROWSER, C_FIRMWARE, C_TOOLS, CMAKE, CURATOR, ETCD, MARIADB, NODE, OPENSSL, POSTGRES,
         PYTHON, QEMU, REDIS, ZOOKEEPER,
     };
+
+    // Combines the needs of other `parts` with `more` needs.
     let all = |parts: &[&str], more: &[Need]| {
         let needs = parts.iter().map(|part| needs(part)).collect::<Result<Vec<_>>>()?;
         anyhow::Ok([needs.concat(), more.to_vec()].concat())

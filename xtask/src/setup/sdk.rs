@@ -36,7 +36,7 @@ pub(crate) const DOTNET: Sdk = Sdk {
 pub(crate) const GO: Sdk = Sdk {
     name: "go",
     installation: "TENURE_GO",
-    // It can use the system's C compiler, whereas `go-cgo` installs another.
+    // This package can use the system's C compiler, whereas `go-cgo` installs another.
     packages: &["go-nocgo=1.26"],
     folder: "bin",
     marker: "bin/go",

@@ -1,4 +1,5 @@
-//! A copy of a test executable whose constants can be overwritten.
+//! Runs tests in a copy of a test executable, in which the text of a script or statement is
+//! overwritten with a mutant of the same length.
 
 use std::{
     fs::{self, File},
@@ -21,6 +22,7 @@ const MALFORMED: [&str; 4] = [
 ];
 
 pub(super) struct Executable {
+    /// The bytes of the unmodified executable.
     original: Vec<u8>,
     copy: PathBuf,
     crate_folder: PathBuf,

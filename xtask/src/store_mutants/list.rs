@@ -103,7 +103,8 @@ impl Mutant {
     }
 }
 
-/// Joins the parts into `length` bytes. It pads with spaces, and drops optional ones to make room.
+/// Joins the parts into exactly `length` bytes, so that they can overwrite the original text. A
+/// shorter text is padded with spaces, and a longer one loses indentation and optional spaces.
 fn fit(before: &str, replace: &str, after: &str, length: usize) -> Result<String> {
     let padding = length.saturating_sub(before.len() + replace.len() + after.len());
     let mut text = format!("{before}{replace}{}{after}", " ".repeat(padding));

@@ -27,6 +27,7 @@ const NEED_WINDOWS: &[&str] = &[
 ];
 
 pub(crate) fn steps(report: &mut Report) {
+    // Start a Redis, and prepare one test command for each of the three stores.
     let mut ready = None;
     report.step("wine: set-up", || {
         prepare()?;

@@ -1,4 +1,5 @@
-//! The Rust locks under test. Each contest runs in its own process.
+//! The Rust locks under test, called *contenders*. In a *contest*, several clients acquire and
+//! release one such lock as fast as they can. Each contest runs in its own process.
 
 use std::{
     env,

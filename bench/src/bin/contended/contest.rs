@@ -23,6 +23,7 @@ const PHASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One client of the lock under test.
 pub(crate) trait Contender: Send + 'static {
+    /// What `lock` returns and `unlock` takes, such as a guard.
     type Hold: Send;
 
     fn lock(&mut self) -> impl Future<Output = Result<Self::Hold>> + Send;

@@ -1,4 +1,4 @@
-//! Runs the same contest with other libraries, in their own languages.
+//! Runs the contest of [`crate::contest`] with other libraries (*peers*), in their own languages.
 
 use std::{env, process::Command, time::Duration};
 

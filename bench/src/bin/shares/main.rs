@@ -1,5 +1,8 @@
 //! Measures how evenly processes with different latencies share one saturated lock.
 //!
+//! It compares *reserving* processes, whose long waiters reserve the next grant, with *racing*
+//! ones, which never do. A *distant* process connects through a relay that adds delay.
+//!
 //! Usage: `shares TITLE URL PORT`, where `PORT` is that of the URL's server on 127.0.0.1.
 
 #[path = "../../delay.rs"]
@@ -17,7 +20,7 @@ use std::{
 use anyhow::{Context as _, Result, bail, ensure};
 
 /// The extra round-trip time of a distant process.
-const DISTANCE: Duration = Duration::from_millis(1);
+const EXTRA_DELAY: Duration = Duration::from_millis(1);
 
 /// The last third of the processes are distant.
 const DISTANT_SHARE: usize = 3;
@@ -27,6 +30,7 @@ struct Addresses {
     far: String,
 }
 
+/// The processes of one run, and the lock or semaphore that they share.
 #[derive(Clone, Copy)]
 struct Fleet {
     processes: usize,
@@ -37,6 +41,7 @@ struct Fleet {
 /// The result of one process.
 struct Share {
     grants: u32,
+    /// In seconds.
     longest_wait: f64,
 }
 
@@ -54,7 +59,7 @@ fn main() -> Result<()> {
 fn compare(title: &str, url: &str, port: u16) -> Result<()> {
     tokio::runtime::Runtime::new()?.block_on(tenure::init(url))?;
 
-    let relay = delay::relay((Ipv4Addr::LOCALHOST, port).into(), DISTANCE)?;
+    let relay = delay::relay((Ipv4Addr::LOCALHOST, port).into(), EXTRA_DELAY)?;
     let far = url.replace(&format!(":{port}"), &format!(":{}", relay.port()));
     let addresses = Addresses { near: url.to_owned(), far };
 
@@ -69,6 +74,7 @@ fn compare(title: &str, url: &str, port: u16) -> Result<()> {
         println!("| {title}, {kind} | {} | {columns} | {rate:.2} |", fleet.processes);
     }
 
+    // In a mixed fleet, the even processes race and the odd ones reserve.
     let mixed = lock(12).run(&addresses, |number| number % 2 == 1)?;
     let racing = describe(mixed.iter().step_by(2));
     let reserving = describe(mixed.iter().skip(1).step_by(2));

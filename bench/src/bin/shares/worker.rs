@@ -1,4 +1,4 @@
-//! One process, which locks, works and rests in a loop.
+//! One process of the benchmark, which acquires, works, releases and rests in a loop.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -9,10 +9,11 @@ use tenure::{
 };
 use tokio::time::{Instant, sleep, timeout_at};
 
-const LENGTH: Duration = Duration::from_secs(15);
+const RUN_DURATION: Duration = Duration::from_secs(15);
 const NAME: &str = "bench-shares";
 
 /// Prints a line once it is connected, and later its grants and its longest wait in seconds.
+/// `limit` is a semaphore's limit, or 0 for an exclusive lock.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run(url: &str, limit: u32, reserves: bool) -> Result<()> {
     let client = tenure::connect(url).await?;
@@ -23,9 +24,11 @@ pub(crate) async fn run(url: &str, limit: u32, reserves: bool) -> Result<()> {
     };
     let lock = MultiLock::from(member);
     println!("connected");
+
+    // The parent closes the standard input of all workers to start them together.
     io::read_to_string(io::stdin())?;
 
-    let end = Instant::now() + LENGTH;
+    let end = Instant::now() + RUN_DURATION;
     let mut grants = 0;
     let mut longest_wait = Duration::ZERO;
     while Instant::now() < end {
@@ -48,7 +51,8 @@ fn about_50_ms() -> Duration {
     Duration::from_millis(fastrand::u64(25..=75))
 }
 
-/// A store that sends its requests without a seniority, so that it never makes a reservation.
+/// A store that never makes a reservation, because it removes the waiter's seniority (its ID and
+/// age) from each request.
 #[derive(Debug)]
 struct Racing(Client);
 

@@ -24,6 +24,8 @@ const MS: Duration = Duration::from_millis(1);
 
 fn main() -> Result<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
+
+    // `duration` is the measured time of each round.
     let (redis, zookeeper, rounds, duration) = match &arguments[..] {
         [redis, zookeeper] => (redis, zookeeper, 3, 5_000 * MS),
         [redis, zookeeper, quick] if quick == "--quick" => (redis, zookeeper, 1, 1_000 * MS),
@@ -87,7 +89,8 @@ fn compare_rates(
     Ok(ratios)
 }
 
-/// Measures one writer among overlapping readers. Returns its extra wait, in readers' holds.
+/// Measures one writer among overlapping readers. Returns how long it waits after all earlier
+/// requests have ended, as a multiple of the time for which a reader holds the lock.
 fn writers_extra_wait(server: &Server, duration: Duration) -> Result<f64> {
     let hold = 50 * MS;
     let readers = Clients { count: CLIENTS - 1, kind: Kind::Read, hold, pause: Duration::ZERO };
@@ -98,6 +101,7 @@ fn writers_extra_wait(server: &Server, duration: Duration) -> Result<f64> {
     Ok(extra / hold.as_secs_f64())
 }
 
+/// A server to run on, and the number of rounds for each workload.
 struct Server {
     name: &'static str,
     scheme: &'static str,

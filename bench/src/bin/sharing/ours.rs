@@ -35,6 +35,7 @@ pub(crate) fn run(url: &str, workload: &Workload) -> Result<Vec<Grant>> {
         #[expect(clippy::disallowed_methods, reason = "times a benchmark, not a lease")]
         let start = Instant::now();
         let running = connected.into_iter().enumerate().map(|(client, (lock, plan))| {
+            // The first half of the run is the warm-up.
             spawn(run_client(client, lock, plan, start, 2 * workload.duration))
         });
         let grants: Result<Vec<_>> = try_join_all(running).await?.into_iter().collect();

@@ -33,6 +33,8 @@ impl Peer {
         let [clients] = workload.clients[..] else { bail!("a peer runs one kind of client") };
         let limit = if clients.kind.has_limit() { LIMIT } else { 0 };
         let numbers = [port.into(), clients.count, limit as usize, WRITE_EVERY];
+
+        // The run lasts twice the measured time, because its first half is the warm-up.
         let times = [clients.hold, clients.pause, 2 * workload.duration];
         let output = Command::new(self.interpreter)
             .args(self.options)

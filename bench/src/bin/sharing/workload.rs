@@ -20,17 +20,22 @@ pub(crate) struct Workload {
 pub(crate) struct Clients {
     pub(crate) count: usize,
     pub(crate) kind: Kind,
+    /// How long a client holds each grant.
     pub(crate) hold: Duration,
+    /// How long it waits between a release and its next acquire.
     pub(crate) pause: Duration,
 }
 
+/// What a client acquires.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
+    /// A permit of a semaphore.
     Permit,
     /// A permit that does not exclude an exclusive lock. The peers' permits work this way.
     Slot,
     Read,
     Write,
+    /// A read lock, or a write lock once in [`WRITE_EVERY`] requests.
     Mixed,
 }
 

@@ -21,7 +21,9 @@ pub(crate) fn files(
         .map(|(kind, text)| (format!("lib/cmake/{name}/{name}-{kind}.cmake"), text)))
 }
 
-/// Returns a CMake list. CMake would take a framework's name for a library, and `/option` for a path.
+/// Converts linker options into a CMake list. CMake would take a framework's name for a library, so
+/// it stays in one item with `-framework`. It would take `/option` for a path, so that becomes
+/// `-option`.
 fn link_items(options: &str) -> String {
     let items = options.split_whitespace().collect::<Vec<_>>().join(";");
     items.replace("-framework;", "-framework ").replace("/defaultlib:", "-defaultlib:")

@@ -25,7 +25,8 @@ pub(crate) struct Usage {
     pub(crate) stack: u64,
 }
 
-/// Tenure's share. The stack is what `docs/guide/firmware-c.md` tells users to allow.
+/// The most memory that Tenure may add to the firmware. The stack is what
+/// `docs/guide/firmware-c.md` tells users to allow.
 const BUDGET: Usage = Usage { flash: 58 * 1024, ram: 4 * 1024, stack: 2560 };
 
 pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
@@ -47,6 +48,8 @@ pub(crate) fn measure(compiler: Compiler) -> Result<[Usage; 2]> {
     let firmware = project.build("lock")?;
     let [main_stack, stack] = lock::run(&firmware)?.map(u64::from);
     let whole = Usage { stack, ..size(&firmware)? };
+
+    // Tenure's share is the whole firmware without the program's own objects and stack.
     let mut own =
         Usage { ram: whole.ram + size_of_lock(&firmware)?, stack: stack - main_stack, ..whole };
     for object in ["lock.c.obj", "modem.c.obj", "board.c.obj"] {
@@ -63,7 +66,7 @@ fn size(file: &Path) -> Result<Usage> {
     Ok(Usage { flash: text + data, ram: data + bss, stack: 0 })
 }
 
-/// The program declares the `tenure_lock`, but it counts as Tenure's.
+/// Returns the size of the program's `tenure_lock` variable, which counts as Tenure's RAM.
 fn size_of_lock(firmware: &Path) -> Result<u64> {
     let symbols = output(command("arm-none-eabi-nm").args(["-S", "--radix=d"]).arg(firmware))?;
     let size = symbols.lines().find_map(|line| line.strip_suffix(" b lock")?.split(' ').nth(1));

@@ -1,5 +1,9 @@
-//! Runs a firmware in QEMU, and plays the modem on its UART, which opens sockets to one port.
-//! `tests/system/firmware-c/board.h` describes the frames.
+//! Runs a firmware in QEMU, and emulates a modem on its UART. The modem connects the firmware to
+//! one local TCP port.
+//!
+//! Both sides send *frames*, each with a kind, a number and some bytes; see
+//! `tests/system/firmware-c/board.h`. A *report* is a frame in which the firmware tells the test
+//! what has happened.
 
 use std::{
     io::{self, Read, Write as _},
@@ -18,6 +22,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::shell::command;
 
+// The kinds of frame.
 const OPEN: u8 = b'O';
 const DATA: u8 = b'D';
 const CLOSE: u8 = b'C';
@@ -35,7 +40,7 @@ pub(super) struct Device {
 }
 
 impl Device {
-    /// Without a `port`, every connect fails.
+    /// Starts the firmware, and waits until it runs. Without a `port`, every connect fails.
     pub(super) fn start(firmware: &Path, port: Option<u16>) -> Result<Self> {
         let mut qemu = command("qemu-system-arm");
         qemu.args(["-machine", "lm3s6965evb", "-display", "none", "-monitor", "none"]);

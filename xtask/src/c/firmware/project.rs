@@ -66,6 +66,7 @@ impl Project {
         Ok(())
     }
 
+    /// Returns the CMake command that configures the project of `repository`.
     fn configuration(&self, repository: &Path) -> Command {
         let mut cmake = self.cmake();
         cmake.arg("-S").arg(repository.join("tests/system/firmware-c")).arg("-B").arg(&self.build);
@@ -87,6 +88,7 @@ impl Project {
     }
 }
 
+/// Checks that CMake fails with useful advice for each wrong option.
 pub(super) fn explains_errors(compiler: Compiler) -> Result<()> {
     for (option, advice) in [
         ("-DTENURE_RUST_TARGET=", "set TENURE_RUST_TARGET"),

@@ -1,5 +1,5 @@
-//! Plants a panic in a copy of the source. CMake must rebuild the firmware, whose hook must then
-//! run.
+//! Inserts a panic into a copy of the Rust source. Checks that CMake then rebuilds the firmware,
+//! and that the firmware's panic hook runs.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -14,6 +14,7 @@ use crate::{
     shell::{root, source_files},
 };
 
+/// The file, and the function in it, into which the panic is inserted.
 const FILE: &str = "bindings-c/src/version.rs";
 const FUNCTION: &str = "fn tenure_version() -> u32 {";
 
@@ -28,6 +29,7 @@ pub(super) fn with_a_panic(compiler: Compiler) -> Result<()> {
     ensure!(source.contains(FUNCTION), "{FILE} lacks `{FUNCTION}`");
     let planted = format!("{FUNCTION} assert!(core::hint::black_box(false));");
     for generator in ["Unix Makefiles", "Ninja"] {
+        // Without the panic, the firmware exits normally, and a second build does nothing.
         update(&copy)?;
         let project = Project::configure(&copy, &format!("with {generator}"), generator, compiler)?;
         let firmware = project.build("app")?;
@@ -36,6 +38,7 @@ pub(super) fn with_a_panic(compiler: Compiler) -> Result<()> {
         let linked = firmware.metadata()?.modified()?;
         ensure!(project.build("app")?.metadata()?.modified()? == linked, "linked needlessly");
 
+        // With the panic, only an installed hook reports it. The firmware is silent afterwards.
         fs::write(copy.join(FILE), source.replace(FUNCTION, &planted))?;
         project.build("app")?;
         for mode in [HOOK, NO_HOOK, REMOVED_HOOK] {
@@ -49,6 +52,7 @@ pub(super) fn with_a_panic(compiler: Compiler) -> Result<()> {
     Ok(())
 }
 
+/// Starts the firmware in `mode`, and waits until it calls the function that may panic.
 fn call(firmware: &Path, mode: u32) -> Result<Device> {
     let device = Device::start(firmware, None)?;
     device.send(ACQUIRE, mode, &[])?;

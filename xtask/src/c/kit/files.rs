@@ -1,4 +1,4 @@
-//! The files that the kit ships, apart from its licences.
+//! Builds and lists the files of the C kit's archive, apart from its licences.
 
 use std::{
     fs,

@@ -1,4 +1,7 @@
-//! The C kit in `bindings-c/kit`: its files, and its tests on the release archive.
+//! Builds the release archive of the C kit, and tests it.
+//!
+//! The *kit* (`bindings-c/kit`) is a Redis lock for C projects without Rust: a few C sources, and a
+//! prebuilt object file for each processor.
 
 pub(crate) mod files;
 mod newcomer;

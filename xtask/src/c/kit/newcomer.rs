@@ -15,8 +15,10 @@ use crate::{
     shell::{self, command, output, run, target},
 };
 
+/// The exit code of `tenure run -n` if the lock is held.
 const EXIT_BUSY: i32 = 75;
 
+/// Builds the README's program as C and as C++, with no Rust on the `PATH`, and runs it.
 pub(super) fn follow_readme(kit: &Path) -> Result<()> {
     let readme = fs::read_to_string(kit.join("README.md"))?;
     let source = first_block(&readme, "c")?;
@@ -49,11 +51,13 @@ fn first_block<'a>(page: &'a str, language: &str) -> Result<&'a str> {
     Ok(block.with_context(|| format!("the README has no block in {language}"))?.0)
 }
 
+/// Checks that `program` and `tenure run` exclude each other, in both orders.
 fn excludes_the_command(program: &Path) -> Result<()> {
     let server = redis::start(&[])?;
     let state = tempfile::tempdir()?;
     let rival = |script| tenure_run(&server, state.path(), script);
 
+    // The command holds the lock with token 1, and the program must wait for it.
     let mut holder =
         rival("echo held; cat").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut lines = BufReader::new(holder.stdout.take().context("no output")?).lines();
@@ -69,6 +73,7 @@ fn excludes_the_command(program: &Path) -> Result<()> {
     })?;
     ensure!(holder.wait()?.success(), "the command lost its lock");
 
+    // After the command's release, the program gets the next token.
     let mut steps = BufReader::new(hold.stdout.take().context("no output")?).lines();
     let first = steps.next().context("the program got no lock")??;
     ensure!(first == "step 0 with token 2", "the program printed {first}");
@@ -81,6 +86,7 @@ fn excludes_the_command(program: &Path) -> Result<()> {
     signal("-CONT")?;
     ensure!(refused?.code() == Some(EXIT_BUSY), "the command ran beside the program");
 
+    // The program does the other nine of its ten steps, and releases the lock.
     ensure!(steps.count() == 9 && hold.wait()?.success(), "the program did not finish its work");
     ensure!(output(&mut rival("echo $TENURE_TOKEN"))?.trim() == "3", "the lock was not released");
     Ok(())

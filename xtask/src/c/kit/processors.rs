@@ -44,6 +44,7 @@ pub(crate) fn triples() -> Vec<&'static str> {
     DEVICES.iter().map(|(triple, ..)| *triple).chain([LINUX]).collect()
 }
 
+/// Checks each object's exports, and links a test program with each device's object.
 pub(super) fn link_each(kit: &Path) -> Result<()> {
     for triple in triples() {
         exports_only_the_lock(&kit.join(object_path(triple))).context(triple)?;
@@ -79,7 +80,8 @@ fn exports_only_the_lock(object: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Debian's configuration of lwIP is for Unix, so this shows only that the port keeps to lwIP's API.
+/// Compiles the kit's socket code against lwIP's headers. Debian configures lwIP for Unix, so this
+/// shows only that the code uses nothing but lwIP's API.
 pub(super) fn compile_for_lwip(kit: &Path) -> Result<()> {
     let mut gcc = command("gcc");
     gcc.args(["-fsyntax-only", "-Wall", "-Wextra", "-Werror", "-DTENURE_LOCK_LWIP"]);

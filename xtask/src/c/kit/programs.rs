@@ -1,4 +1,4 @@
-//! The kit's test programs in `bindings-c/kit/tests`.
+//! Compiles and runs the C kit's test programs in `bindings-c/kit/tests`.
 
 use std::{
     ops::RangeInclusive,
@@ -36,6 +36,7 @@ pub(in crate::c) fn on_the_whole_library() -> Result<Test> {
     Ok(parallel::test("the kit under faults", move || behaves(&program)))
 }
 
+/// Runs the fault tests on the prebuilt object of the unpacked `kit`.
 pub(super) fn behaves_with_its_object(kit: &Path) -> Result<()> {
     behaves(&compile(kit, "behaviour", &["behaviour.c", "faulty_host.c"])?)
 }
@@ -45,6 +46,7 @@ pub(super) fn passes_the_driver_check(kit: &Path) -> Result<()> {
     drivers::passes("the C kit", &command(driver), DRIVER_SEEDS)
 }
 
+/// Runs a fault-test program against a new Redis, for at most 300 s.
 fn behaves(program: &Path) -> Result<()> {
     let server = redis::start(&[])?;
     parallel::passes(command("timeout").arg("300").arg(program).arg(server.port().to_string()))
