@@ -70,13 +70,15 @@ impl Admin for FileStore {
     }
 }
 
-/// Returns the held locks among the first `size` lock files whose stems sort after `after`.
+/// Returns the held locks among the first `size` lock files whose stems sort after `after`. A stem
+/// is a file's name without its suffix.
 fn page(folder: &Folder, prefix: &[u8], after: &[u8], size: usize) -> Result<Page, Failure> {
     let mut names = BTreeSet::new();
     let mut has_more = false;
     for file_name in folder.file_names()? {
         let Some(name) = FileName::of_lock_file(&file_name?) else { continue };
         let stem = name.stem().as_bytes();
+        // A stem with `~` is hashed, so only the file's content shows whether it matches.
         if stem > after && (stem.starts_with(prefix) || stem.contains(&b'~')) {
             names.insert(name);
         }
@@ -143,6 +145,7 @@ mod tests {
         let mut pages = Vec::new();
         let mut after = Some(Vec::new());
         while let Some(cursor) = after {
+            // A page covers three files. `a3` is free and `a7` is a folder, so neither is listed.
             let page = page(&folder, b"a", &cursor, 3).unwrap();
             pages.push(page.locks.iter().map(|lock| lock.name.to_string()).collect::<String>());
             after = page.next;

@@ -1,3 +1,5 @@
+//! Classifies the operating system's errors, and gives a remedy for each class.
+
 use tenure_store::ErrorKind;
 
 /// What an error number of the system means to the store.

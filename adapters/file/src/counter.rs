@@ -1,4 +1,8 @@
 //! The durable counters from which fencing tokens are drawn.
+//!
+//! Each lock has a counter file with its last token. Pruning removes the files of free locks, and
+//! first saves their highest token as the *floor*. Every new token in the folder is above the
+//! floor, so a pruned lock's tokens never start again at 1.
 
 use std::{
     fs::File,
@@ -18,15 +22,18 @@ use crate::{
     open_mode::OpenMode,
 };
 
-/// The file that holds the highest token of any lock that was pruned. No name's file ends like it.
+/// The file that holds the floor. No lock's file has this suffix, so it cannot collide with one.
 const FLOOR: &str = "tokens.floor";
 
 /// On Windows, this file is locked while the floor is replaced. NTFS can report a file as missing
 /// during that rename, and a missing floor would let the tokens of a pruned lock start again.
 const FLOOR_RENAME: &str = "tokens.floor.rename";
 
-/// Returns the next fencing token, which is durable (S15) and above both `seen` and the floor. The
-/// caller must hold the lock.
+/// Returns the next fencing token, after it has been synced to disk: a token is handed out only
+/// once it is durable (S15). The caller must hold the lock.
+///
+/// The token is above the floor, and above `seen`, the highest token that this process knows of.
+/// `last` is the lock file's record, against which the counter is checked for damage.
 pub(crate) fn next(
     folder: &Folder,
     name: &FileName,
@@ -79,7 +86,7 @@ pub(crate) fn restore(folder: &Folder, lock: &LockName, token: Token) -> Result<
     if !file.try_lock()? {
         return Ok(());
     }
-    // A pruner may have removed the file before it was locked, and then it excludes no holder.
+    // A pruner may have removed the file before it was locked. Locking it then excludes nobody.
     let written = file.is_in_force().and_then(|in_force| {
         if in_force && is_behind()? { write(folder, &name.counter(), token) } else { Ok(()) }
     });

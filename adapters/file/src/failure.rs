@@ -145,7 +145,7 @@ pub(crate) mod fault {
         static NEXT: Cell<Option<(Operation, i32)>> = const { Cell::new(None) };
     }
 
-    /// Makes the next such operation fail with `cause`.
+    /// Makes the next `operation` on this thread fail with `cause`.
     pub(crate) fn inject(operation: Operation, cause: Cause) {
         let (errno, _) = CAUSES.iter().find(|(_, known)| *known == cause).unwrap();
         NEXT.set(Some((operation, *errno)));

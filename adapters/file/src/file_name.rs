@@ -104,8 +104,8 @@ pub(crate) fn temporary(counter: &str) -> String {
     format!("{counter}.new")
 }
 
-/// The length of the readable part. With the hash and the longest suffix, a file name stays far
-/// below the limit of 255 bytes.
+/// The greatest length of the readable part. With the hash and the longest suffix, a file name
+/// stays far below the limit of 255 bytes.
 const LONGEST_READABLE: usize = 64;
 
 const fn is_plain(byte: u8) -> bool {

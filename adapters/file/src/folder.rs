@@ -46,7 +46,8 @@ impl Folder {
         Ok(Self::from_open(path, attempt(Operation::Open, path, || Directory::open(path))?))
     }
 
-    /// Like [`open`](Self::open), but fails if the folder is [unfit](Self::unfit).
+    /// Like [`open`](Self::open), but fails if another user could take locks in the folder away;
+    /// see [`unfit`](Self::unfit).
     pub(crate) fn open_fit(path: &Path) -> Result<Self, Failure> {
         let folder = Self::open(path)?;
         match folder.unfit()? {
@@ -69,7 +70,7 @@ impl Folder {
         }
     }
 
-    /// Like [`unfit`](Self::unfit), for any owner.
+    /// Like [`unfit`](Self::unfit), but accepts a folder that belongs to another user.
     pub(crate) fn writable_by_others(&self) -> Result<Option<String>, Failure> {
         attempt(Operation::Stat, &self.path, || {
             platform::foreign_writer(&self.directory, &self.path)

@@ -1,3 +1,5 @@
+//! Short-lived file locks that protect the store's own updates. They are not users' locks.
+
 use std::fs::File;
 
 use crate::{
@@ -18,7 +20,7 @@ impl Guard {
         loop {
             let guard = Self::open(folder, name)?;
             attempt(Operation::Lock, &path, || platform::lock(&guard.0))?;
-            // If it was replaced during the wait, others lock the new one.
+            // If the file was replaced during the wait, others lock the new file, so try again.
             if is_at_path(&path, &guard.0)? {
                 return Ok(guard);
             }

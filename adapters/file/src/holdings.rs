@@ -1,4 +1,7 @@
 //! Tracks the locks that a store holds, and the acquires that are in progress.
+//!
+//! A *holding* is one held lock with its open files. Its descriptor can be *lent* to the caller,
+//! which passes it to another process so that the lock outlives this one.
 
 use std::{
     collections::{HashMap, hash_map::Entry},
@@ -23,6 +26,7 @@ use crate::{
 #[derive(Debug, Default)]
 pub(crate) struct Holdings {
     slots: Mutex<HashMap<Key, Slot>>,
+    /// Signalled when an acquire that was in progress has ended.
     settled: Condvar,
 }
 
@@ -38,11 +42,13 @@ pub(crate) struct Key {
 pub(crate) struct Holding {
     pub(crate) file: LockFile,
     pub(crate) token: Token,
-    /// The edition of the last value that this holder has published as the leader.
+    /// The edition (sequence number) of the last value that this holder has published as the
+    /// leader.
     pub(crate) edition: Mutex<u32>,
     /// The reader's entry, if the lock is shared.
     pub(crate) entry: Option<LockFile>,
-    /// Locked while the record is written, which must not happen after the release.
+    /// Whether the lock was released. The mutex is held while the record is written, because no
+    /// write may follow the release.
     released: Mutex<bool>,
     /// Whether its descriptor was given out, to keep the lock beyond this holding.
     lent: AtomicBool,

@@ -42,10 +42,11 @@ impl Leaders for FileStore {
 }
 
 impl Inner {
+    /// Publishes the leader's value, unless a later edition (version) of it has been published.
     fn proclaim(&self, key: &Key, leader: Leader, value: &[u8]) -> Result<(), StoreError> {
         let holding = self.holdings.get(key).ok_or_else(StoreError::deposed)?;
-        // Held until the value is written, so that an earlier write that hangs cannot land after
-        // this one (S32).
+        // This mutex is held until the value is written, so that an earlier write that hangs cannot
+        // land after this one. A leader's values must be published in order (S32).
         let mut edition = holding.edition.lock().unwrap_or_else(PoisonError::into_inner);
         if *edition > leader.edition {
             return Err(StoreError::deposed());
@@ -63,6 +64,7 @@ impl Inner {
         Ok(())
     }
 
+    /// Returns the published value, if it belongs to the lock's current holder.
     fn look(&self, lock: &LockName) -> Result<Option<LeaderRecord>, Failure> {
         let Inspection::Held { token: Some(token), .. } = self.inspect(lock)? else {
             return Ok(None);

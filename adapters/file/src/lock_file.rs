@@ -99,7 +99,8 @@ impl LockFile {
         attempt(Operation::Lock, &self.path, || platform::try_lock(&self.file))
     }
 
-    /// Takes a shared lock unless the lock is held. Acquirers wait briefly for it to end.
+    /// Takes a shared lock, unless the file is locked exclusively. An acquirer waits briefly for
+    /// such a lock to end, so it can serve as a probe.
     pub(crate) fn try_lock_shared(&self) -> Result<bool, Failure> {
         attempt(Operation::Lock, &self.path, || platform::try_lock_shared(&self.file))
     }
@@ -124,8 +125,9 @@ impl LockFile {
         })
     }
 
-    /// Returns whether the lock still excludes others. They lock whichever file is at the path, so
-    /// that must be this one. On a network file system that has lost the lock, the read fails.
+    /// Returns whether the lock still excludes other clients. They lock whichever file is at the
+    /// path, so that must still be this file. On a network file system that has lost the lock, the
+    /// read fails.
     pub(crate) fn is_in_force(&self) -> Result<bool, Failure> {
         attempt(Operation::Read, &self.path, || platform::read_start(&self.file, &mut [0]))?;
         is_at_path(&self.path, &self.file)

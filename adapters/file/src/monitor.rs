@@ -1,6 +1,7 @@
 //! Notifies holders when their lock file is deleted or replaced, without waiting for a renewal.
 //!
-//! It polls: a change notification would miss the rename of a folder higher up, and a mount.
+//! A background thread polls the files. The system's change notifications would miss the rename of
+//! a parent folder, and a mount over the path.
 
 use std::{
     io,
@@ -69,6 +70,8 @@ impl Monitor {
         }
     }
 
+    /// Returns the grants to check. If the store holds and acquires nothing, this marks the thread
+    /// as stopped, and returns `None`.
     fn grants_or_stop(&self) -> Option<Vec<Arc<Grant>>> {
         let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
         let grants = self.holdings.grants();
@@ -76,8 +79,10 @@ impl Monitor {
         grants
     }
 
-    /// Restores the counters first, because a holder may exit as soon as it is notified.
+    /// Tells the holders that their locks are lost. It restores the counters first, because a
+    /// holder may exit as soon as it is notified.
     fn revoke(self: &Arc<Self>, lost: Vec<Arc<Grant>>) {
+        // Restore them on another thread, so that a slow disk delays the notices only briefly.
         let (done, restored) = mpsc::channel::<()>();
         let monitor = Arc::clone(self);
         let counters: Vec<_> = lost.iter().map(|it| (it.key.lock.clone(), it.token)).collect();

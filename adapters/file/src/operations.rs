@@ -21,7 +21,7 @@ use crate::{
     workers,
 };
 
-/// How often one acquire opens a lock file that turns out to have been removed.
+/// How many times one acquire opens the lock file, if it keeps turning out to have been removed.
 const MAX_REOPENS: usize = 8;
 
 /// What an acquire asks for.
@@ -62,6 +62,7 @@ impl Inner {
     ) -> Result<Reply, StoreError> {
         let pending = match pending {
             Some(pending) => pending,
+            // A repeated request gets its earlier grant if that is still valid, or starts again.
             None => loop {
                 match self.holdings.get(key) {
                     Some(holding) if in_force(&holding)? => return Ok(granted(key, &holding)),

@@ -1,10 +1,12 @@
 //! Removes the files of free locks.
 //!
-//! The floor is raised durably to the highest token of any free lock before a file is removed, and
-//! every grant is above the floor. A lock's files are removed under a *shared* lock on its lock file.
-//! That excludes writers, but one that arrives waits for it instead of reporting the lock as busy.
-//! The readers' guard excludes new readers. The lock file goes last, so no new holder can exist while
-//! the other files are being removed.
+//! The *floor* is a folder-wide minimum for new tokens: every grant is above it. It is raised
+//! durably to the highest token of any free lock before a file is removed.
+//!
+//! A lock's files are removed under a *shared* lock on its lock file. That excludes writers, but a
+//! writer that arrives waits briefly instead of reporting the lock as busy. The readers' guard, a
+//! file that each new reader locks, excludes new readers. The lock file is removed last, so no new
+//! holder can exist while the other files are being removed.
 
 use std::sync::Arc;
 
@@ -38,10 +40,12 @@ impl Pruner for FileStore {
     }
 }
 
-/// Reads the folder twice and remembers no names, so its memory does not grow with the folder.
+/// Prunes the folder, and returns how many locks were removed. It reads the folder twice and
+/// remembers no names, so its memory does not grow with the folder.
 fn prune(folder: &Folder) -> Result<u64, Failure> {
     let _guard = Guard::lock(folder, GUARD)?;
 
+    // First pass: raise the floor to the highest token of any free lock.
     let old_floor = counter::floor(folder)?;
     let mut floor = old_floor;
     for_each_free_lock(folder, old_floor, |_, _, token| {
@@ -49,12 +53,14 @@ fn prune(folder: &Folder) -> Result<u64, Failure> {
         Ok(())
     })?;
     let Some(floor) = floor else { return Ok(0) };
-    // Also if it is unchanged: an earlier pruner may have failed before its floor was durable.
+    // Write the floor even if it is unchanged: an earlier pruner may have failed before its floor
+    // was durable.
     counter::set_floor(folder, floor)?;
 
+    // Second pass: remove the files.
     let mut removed = 0;
     for_each_free_lock(folder, old_floor, |name, file, token| {
-        // A higher token was granted since the first pass.
+        // A lock whose token is above the floor was granted since the first pass, so it stays.
         if token <= floor && remove_unless_shared(folder, name, file, floor)? {
             removed += 1;
         }
@@ -100,7 +106,7 @@ fn last_token(
     let token = match (counter::current(folder, name)?, file.last_grant()?) {
         (Some(counter), LastGrant::Never) => Some(counter),
         (Some(counter), LastGrant::Known(last)) => (last.token <= counter).then_some(counter),
-        // An earlier pruner was interrupted between the two files.
+        // An earlier pruner was interrupted after it had removed the counter.
         (None, LastGrant::Known(last)) => {
             floor.is_some_and(|floor| last.token <= floor).then_some(last.token)
         }

@@ -17,7 +17,8 @@ pub(crate) fn open(path: &Path) -> Result<Option<Folder>, Failure> {
     }) {
         Ok(Some(directory)) => directory,
         Ok(None) => return Ok(None),
-        // Root reaches a folder of its own by any path on which it could also lock there.
+        // As root, `open_to_read` refuses other users' symbolic links. If the folder is root's own,
+        // accept any path through which root could also take a lock there.
         Err(refusal) if is_root => return Folder::open_fit(path).map(Some).map_err(|_| refusal),
         Err(failure) => return Err(failure),
     };

@@ -3,6 +3,9 @@
 //! A reader holds a shared `flock` on the lock file, and that alone excludes writers. But such a lock
 //! cannot be observed without disturbing others, so each reader also locks an entry: a numbered file
 //! with its record. An unlocked entry is free for the next reader.
+//!
+//! The *readers' guard* is another file, which a reader locks while it draws its token and takes an
+//! entry. A pruner locks it to keep new readers out.
 
 use tenure_store::LockName;
 

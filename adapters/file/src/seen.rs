@@ -1,3 +1,5 @@
+//! Remembers the highest token of each lock in memory.
+
 use std::{
     collections::HashMap,
     sync::{Mutex, MutexGuard, PoisonError},
@@ -19,6 +21,7 @@ impl SeenTokens {
         self.tokens().get(lock).copied()
     }
 
+    /// Records `token`, unless a higher one is known. When the map is full, it is emptied first.
     pub(crate) fn note(&self, lock: &LockName, token: Token) {
         let mut tokens = self.tokens();
         if tokens.len() >= Self::CAPACITY && !tokens.contains_key(lock) {

@@ -18,8 +18,10 @@ pub(crate) enum Holders {
     Readers(Vec<Grant>),
 }
 
-/// Reads the holders of a lock by trying a shared lock, which an exclusive holder refuses. On any
-/// other file this takes one for an instant, which acquirers do not mistake for a holder.
+/// Reads the holders of a lock.
+///
+/// It probes each file by trying a shared lock, which fails if the file has an exclusive holder.
+/// Otherwise the probe holds that lock for an instant, which acquirers do not mistake for a holder.
 pub(crate) fn read(folder: &Folder, name: &FileName) -> Result<Holders, Failure> {
     let mut grants = Vec::new();
     let Some(file) = LockFile::open_to_read(folder, name)? else {

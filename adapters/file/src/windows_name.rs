@@ -13,7 +13,7 @@ pub(crate) fn is_device(name: &[u8]) -> bool {
     }
 }
 
-/// Returns why `name` is not an ordinary file's own name on Windows, if it is not.
+/// Returns why Windows would not treat `name` as the name of an ordinary file, if it would not.
 pub(crate) fn flaw(name: &str) -> Option<&'static str> {
     if name.contains(|char| char < ' ' || r#"<>:"/\|?*"#.contains(char)) {
         Some("has a character that Windows reserves")

@@ -2,6 +2,9 @@
 //!
 //! They belong to the store. A process-wide pool would hang in a forked child, which inherits the
 //! pool's state but not its threads.
+//!
+//! A job is *short* unless it calls [`expect_a_long_job`]. A pool has a limit for its short jobs.
+//! Long jobs, and short ones that hang, get additional threads.
 
 use std::{
     cell::Cell,
@@ -20,7 +23,7 @@ use tenure_store::{Clock as _, SystemClock};
 /// The most threads of a pool. It is far more than a healthy disk needs.
 const MAX_THREADS: usize = 500;
 
-/// After this long, a job is taken to hang, and other threads take the place of its own.
+/// After this long, a short job is considered hung, and the pool may start more threads.
 const HANG_TIME: Duration = Duration::from_secs(2);
 
 /// How long a thread waits for more work before it ends.
@@ -43,6 +46,7 @@ pub(crate) struct Pools {
 
 impl Default for Pools {
     fn default() -> Self {
+        // The numbers are each pool's most threads for short jobs.
         Self {
             locks: Workers::new(12),
             renewals: Workers::new(4),
@@ -93,7 +97,8 @@ impl State {
         (self.long + hung + hung.max(self.usual)).min(MAX_THREADS)
     }
 
-    /// While long jobs keep coming, their threads stay. Otherwise each would have to start a new one.
+    /// Returns whether a thread should end. While long jobs keep coming, their threads stay,
+    /// because otherwise each such job would have to start a new one.
     fn has_too_many_threads(&self) -> bool {
         let now = SystemClock::default().now();
         self.threads > self.limit()

@@ -59,15 +59,21 @@ impl FencedFile {
 #[test]
 fn older_write_is_refused_after_a_newer_install() {
     let data = FencedFile::new();
+
+    // Token 33 may write repeatedly until 34 is installed.
     write(&data.fence, 33, "of 33").unwrap();
     write(&data.fence, 33, "again of 33").unwrap();
     data.fence.install(token(34)).unwrap();
     data.fence.install(token(34)).unwrap();
+
+    // From then on, 33 is stale, and only 34 may write.
     assert_eq!(stale(write(&data.fence, 33, "too late")), (33, 34));
     assert_eq!(stale(data.fence.install(token(33))), (33, 34));
     assert_eq!(data.read(), "again of 33");
     write(&data.fence, 34, "of 34").unwrap();
     assert_eq!(data.read(), "of 34");
+
+    // Only the fence and its guard are left beside the file.
     let beside = ["orders.json", "orders.json.fence", "orders.json.fence.guard"];
     assert_eq!(names(data.folder.path()), beside);
     assert_eq!(fs::read_to_string(data.folder.path().join(beside[1])).unwrap(), "34\n");
@@ -113,6 +119,8 @@ fn permissions_stay_and_links_are_replaced() {
     let data = FencedFile::new();
     write(&data.fence, 1, "one").unwrap();
     assert_eq!(fs::metadata(&data.path).unwrap().mode() & 0o777, 0o600);
+
+    // Change the owner and mode of the file and its fence. A write must keep them.
     let files = [&data.path, &data.folder.path().join("orders.json.fence")];
     let permissions = || {
         files.map(|file| {
@@ -132,6 +140,7 @@ fn permissions_stay_and_links_are_replaced() {
     write(&data.fence, 2, "two").unwrap();
     assert_eq!(permissions(), given);
 
+    // A write replaces a symbolic link, and leaves its target alone.
     let target = data.folder.path().join("target");
     fs::write(&target, "untouched").unwrap();
     fs::remove_file(&data.path).unwrap();

@@ -1,4 +1,7 @@
 //! Tests the files in the store's folder, their permissions, and what happens if they are damaged.
+//!
+//! The last argument of `acquire` and `release` is a client's number. `token(reply, n)` checks that
+//! the reply is a grant to client `n`, and returns its fencing token.
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -99,6 +102,8 @@ fn lowered_or_deleted_counter_is_detected() {
         token(acquire(&fixture.store, "nightly", number), number);
         release(&fixture.store, "nightly", number).unwrap();
     }
+
+    // The lock file records token 3, so a counter of 2, or none, is damage.
     for content in [Some("2\n"), None] {
         match content {
             Some(content) => fs::write(&counter, content).unwrap(),

@@ -1,5 +1,8 @@
 //! Tests that need other processes: exclusion, a killed or stopped holder, an inherited descriptor,
 //! and a failing write.
+//!
+//! The last argument of a request is a client's number. `token(reply, n)` checks that the reply is
+//! a grant to client `n`, and returns its fencing token.
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -17,6 +20,8 @@ use tenure_core::Reply;
 use tenure_file::FileStore;
 use tenure_store::Inspection;
 
+/// The variable that passes the store's folder to a child. Without it, the child's test does
+/// nothing.
 const FOLDER: &str = "TENURE_FILE_TEST_FOLDER";
 
 /// A process that holds the lock "nightly" until its standard input ends.
@@ -89,6 +94,7 @@ fn processes_exclude_each_other() {
     };
     assert!(who.starts_with(&format!("pid {} on ", holder.child.id())), "{who}");
 
+    // Closing its input makes the child release the lock.
     drop(holder.stdin.take());
     holder.stdout.read_to_end(&mut Vec::new()).unwrap();
     assert!(holder.child.wait().unwrap().success());

@@ -1,4 +1,7 @@
-//! Pruning, alone and beside other processes.
+//! Tests pruning, which removes the files of free locks, alone and beside other processes.
+//!
+//! Pruning saves the highest removed token as the *floor*, and every later token is above it. The
+//! last argument of a request, and of `token`, is a client's number.
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -16,11 +19,12 @@ use tenure_core::{Leader, Reply, Token};
 use tenure_file::FileStore;
 use tenure_store::{FenceError, Store as _};
 
+/// Prunes the store, and returns how many locks were removed.
 fn prune(store: &FileStore) -> u64 {
     block_on(store.pruner().unwrap().prune()).unwrap()
 }
 
-/// Acquires and releases `lock` through a new store, which remembers no tokens.
+/// Acquires and releases `lock` through a new store, which remembers no tokens. Returns the token.
 fn use_once(folder: &Path, lock: &str) -> u64 {
     let store = FileStore::open(folder).unwrap();
     let token = token(acquire(&store, lock, 1), 1);
@@ -42,6 +46,8 @@ fn free_locks_go_while_held_locks_and_fences_stay_and_tokens_rise() {
     let Fixture { store, folder } = Fixture::new();
     let folder = folder.path();
     assert_eq!(prune(&store), 0);
+
+    // Set up three free locks, one of them an election, and also a held lock and a fence.
     assert_eq!([(); 3].map(|()| use_once(folder, "order-1")), [1, 2, 3]);
     use_once(folder, "Order/2");
     let elected = Token::new(token(acquire(&store, "election", 1), 1)).unwrap();
@@ -52,10 +58,13 @@ fn free_locks_go_while_held_locks_and_fences_stay_and_tokens_rise() {
     let install = |token| block_on(store.fences().unwrap().install(b"order-1", token));
     install(Token::new(3).unwrap()).unwrap();
 
+    // Only the free locks are removed.
     assert_eq!(prune(&store), 3);
     assert_eq!(files(folder), ["held.lock", "held.token", "order-1.fence", "order-1.fence.guard"]);
     assert_reply(renew(&store, "held", 2), Reply::Renewed { term: TTL });
     assert!(matches!(install(Token::new(2).unwrap()), Err(FenceError::Stale(_))));
+
+    // A pruned lock continues above the floor, which is 3.
     assert_eq!(use_once(folder, "order-1"), 4);
     assert_eq!(prune(&store), 1);
     assert_eq!(use_once(folder, "order-1"), 5);
@@ -69,6 +78,8 @@ fn foreign_and_damaged_files_stay() {
     for lock in ["garbled", "lowered", "lost", "lowered", "huge"] {
         use_once(folder, lock);
     }
+
+    // Damage four locks, and add files of other programs.
     write("garbled.token", "?");
     write("lowered.token", "1\n");
     write("huge.token", &format!("{}\n", Token::MAX.get() - 1));
@@ -78,12 +89,15 @@ fn foreign_and_damaged_files_stay() {
     fs::create_dir(folder.join("folder.lock")).unwrap();
     #[cfg(unix)]
     std::os::unix::fs::symlink("yarn.lock", folder.join("link.lock")).unwrap();
+
+    // Only the intact lock is removed.
     let before = files(folder);
     use_once(folder, "intact");
     assert_eq!(prune(&store), 1);
     assert_eq!(files(folder), before);
     assert_eq!(use_once(folder, "intact"), 2);
 
+    // A damaged floor stops both grants and pruning.
     write("tokens.floor", "?");
     let error = acquire(&store, "new", 1).unwrap_err().to_string();
     assert!(error.contains("tokens.floor") && error.contains("echo TOKEN"), "{error}");
@@ -94,6 +108,7 @@ fn foreign_and_damaged_files_stay() {
 fn interrupted_pruning_leaves_a_usable_lock() {
     let Fixture { store, folder } = Fixture::new();
     let folder = folder.path();
+    // Simulate a pruner that wrote the floor and removed the counters, but not the lock files.
     for lock in ["used", "unused"] {
         use_once(folder, lock);
         fs::remove_file(folder.join(format!("{lock}.token"))).unwrap();

@@ -1,4 +1,7 @@
-//! What happens when the files of a held lock are deleted or replaced.
+//! Tests what happens when the files of a held lock are deleted or replaced.
+//!
+//! The *monitor* is the store's thread that notices this and notifies the holder. The last argument
+//! of a request, and of `token`, is a client's number.
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -19,6 +22,7 @@ use tenure_store::{Call, Notices, Store as _};
 /// These holders never renew, so only the monitor can end the wait.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Acquires `lock` as the client `number`, and returns the notices that the store sends to it.
 fn hold(store: &FileStore, lock: &str, number: u8) -> Receiver<Input> {
     let (sender, receiver) = channel();
     let notices = Notices::new(move |notice| sender.send(notice).unwrap_or_default());
@@ -65,7 +69,7 @@ fn holder_is_notified_without_a_renewal() {
             fs::rename(parent, parent.with_file_name("moved")).unwrap();
         },
     ];
-    // Windows refuses the others, or some of its versions do.
+    // Windows, or some of its versions, allows only the first two changes.
     let possible = if cfg!(windows) { 2 } else { changes.len() };
     for (index, change) in changes.into_iter().take(possible).enumerate() {
         let fixture = Fixture::new();
@@ -99,12 +103,15 @@ fn the_holder_restores_a_counter_that_was_deleted_with_the_lock_file() {
     for renews in [false, true] {
         let fixture = Fixture::new();
         let counter = fixture.path("nightly.token");
+        // The holder gets token 42.
         fs::write(&counter, "41\n").unwrap();
         hold(&fixture.store, "nightly", 1);
         remove_lock_and_counter(&fixture);
         if renews {
             assert_reply(renew(&fixture.store, "nightly", 1), Reply::Gone);
         }
+
+        // Wait for the counter to reappear.
         for _ in 0..1_000 {
             if counter.exists() {
                 break;
@@ -120,6 +127,8 @@ fn a_waiter_continues_above_the_token_that_it_saw() {
     let fixture = Fixture::new();
     fs::write(fixture.path("nightly.token"), "41\n").unwrap();
     let waiter = FileStore::open(fixture.folder.path()).unwrap();
+
+    // The waiter sees the holder's token 42, which is then deleted with the counter.
     hold(&fixture.store, "nightly", 1);
     assert_busy(acquire(&waiter, "nightly", 2));
     release(&fixture.store, "nightly", 1).unwrap();

@@ -1,4 +1,7 @@
 //! Tests each kind of request, within one process.
+//!
+//! The last argument of a request is a client's number. `token(reply, n)` checks that the reply is
+//! a grant to client `n`, and returns its fencing token.
 
 use std::{
     fs,
@@ -27,11 +30,15 @@ fn store_is_polled_and_has_session_locks() {
 fn holders_in_one_process_exclude_each_other() {
     let Fixture { store, folder } = Fixture::new();
     let other_store = FileStore::open(folder.path()).unwrap();
+
+    // The holder excludes clients of both stores, but only from its own lock.
     let first = token(acquire(&store, "nightly", 1), 1);
     let busy = Reply::Busy { retry_after: None, holder: Token::new(first) };
     assert_reply(acquire(&store, "nightly", 2), busy);
     assert_reply(acquire(&other_store, "nightly", 3), busy);
     token(acquire(&store, "weekly", 4), 4);
+
+    // After the release, the other store gets the lock with a higher token.
     assert_reply(release(&store, "nightly", 1), Reply::Released);
     assert!(token(acquire(&other_store, "nightly", 3), 3) > first);
     assert_busy(acquire(&store, "nightly", 2));
@@ -72,6 +79,8 @@ fn a_lock_file_that_was_replaced_or_removed_is_gone() {
             remove_open(&file);
             fs::write(&file, "").unwrap();
         }
+
+        // Client 2 locks the new file, and client 1 has lost the lock.
         assert!(token(acquire(store, "nightly", 2), 2) > first, "the new file is not locked");
         assert_reply(renew(store, "nightly", 1), Reply::Gone);
         assert_reply(release(store, "nightly", 1), Reply::Gone);
@@ -108,6 +117,7 @@ fn disconnect_closes_and_release_also_unlocks_what_was_inherited() {
     let Fixture { store, folder: _folder } = Fixture::new();
     assert!(store.descriptor(&name("nightly")).is_none());
 
+    // After a disconnect, the duplicated descriptor still holds the lock.
     token(acquire(&store, "nightly", 1), 1);
     let inherited = store.descriptor(&name("nightly")).unwrap();
     assert!(store.descriptor(&name("weekly")).is_none());
@@ -115,6 +125,7 @@ fn disconnect_closes_and_release_also_unlocks_what_was_inherited() {
     assert_busy(acquire(&store, "nightly", 2));
     drop(inherited);
 
+    // After a release, it does not.
     token(acquire(&store, "nightly", 2), 2);
     let _inherited = store.descriptor(&name("nightly")).unwrap();
     assert_reply(release(&store, "nightly", 2), Reply::Released);

@@ -1,4 +1,7 @@
-//! Readers, their fence, and what operators see.
+//! Tests readers, their fence, and what operators see.
+//!
+//! The last argument of a request is a client's number. `token(reply, n)` checks that the reply is
+//! a grant to client `n`, and returns its fencing token.
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 
 use std::{
@@ -18,6 +21,7 @@ use tenure_store::{
     StoreError,
 };
 
+/// Acquires `lock` in shared mode, as the client `number`.
 fn read(store: &FileStore, lock: &str, number: u8) -> Result<Reply, StoreError> {
     let request = RequestKind::Acquire { nonce: nonce(number), term: TTL, block: false };
     let lock = name(lock);
@@ -35,11 +39,15 @@ fn files(fixture: &Fixture) -> BTreeSet<String> {
 fn readers_share_with_flock_s_and_exclude_flock() {
     let fixture = Fixture::new();
     let store = &fixture.store;
+
+    // Readers exclude an exclusive `flock`, and share the file with a shared one.
     token(read(store, "a", 1), 1);
     let flock = File::open(fixture.path("a.lock")).unwrap();
     flock.try_lock().unwrap_err();
     flock.try_lock_shared().unwrap();
     token(read(store, "a", 2), 2);
+
+    // A writer is refused while either reader, or the shared `flock`, remains.
     for number in [1, 2] {
         assert_busy(acquire(store, "a", 3));
         assert_reply(release(store, "a", number), Reply::Released);
@@ -73,6 +81,8 @@ fn concurrent_readers_draw_different_tokens() {
 fn entries_are_reused_and_pruned_only_without_readers() {
     let fixture = Fixture::new();
     let store = &fixture.store;
+
+    // An entry is the file that records one reader. Four successive readers use the same one.
     for number in 1..=3 {
         token(read(store, "a", number), number);
         release(store, "a", number).unwrap();
@@ -90,6 +100,7 @@ fn entries_are_reused_and_pruned_only_without_readers() {
     assert_eq!(block_on(store.prune()).unwrap(), 0);
     assert_busy(acquire(store, "a", 5));
 
+    // Once the lock is free it is pruned, and the next token follows the fourth reader's.
     drop(inherited);
     assert_eq!(block_on(store.prune()).unwrap(), 1);
     let left = ["tokens.floor", "tokens.floor.guard"].into_iter();
@@ -103,14 +114,20 @@ fn a_fenced_file_refuses_deposed_readers_and_writers() {
     let fence = FileFence::beside(fixture.path("orders")).unwrap();
     let reader = |number| ReadToken::new(number).unwrap();
     let write = |number| fence.write(Token::new(number).unwrap(), |file| write!(file, "{number}"));
+
+    // The numbers are tokens. Writer 2 makes reader 1 stale.
     fence.install_read(reader(1)).unwrap();
     assert!(fence.read(reader(1)).unwrap().is_none());
     write(2).unwrap();
     assert!(matches!(fence.install_read(reader(1)), Err(FenceError::Stale(_))));
+
+    // Readers 3 and 4 do not reject each other, but make writer 2 stale.
     for number in [4, 3] {
         fence.install_read(reader(number)).unwrap();
     }
     assert!(matches!(write(2), Err(FenceError::Stale(_))));
+
+    // Writer 5 makes the readers stale, but a file that is already open keeps its content.
     let opened = fence.read(reader(3)).unwrap().unwrap();
     write(5).unwrap();
     assert!(matches!(fence.read(reader(4)), Err(FenceError::Stale(_))));
@@ -143,9 +160,12 @@ fn a_late_record_does_not_replace_the_next_holders() {
     token(acquire(store, "a", 1), 1);
     release(store, "a", 1).unwrap();
     token(acquire(store, "a", 2), 2);
+
+    // Client 1 records its details only after client 2 has taken the lock.
     record(2, "new");
     record(1, "old");
     assert_eq!(block_on(store.status(&lock)).unwrap().grants[0].info, Some(info("new")));
+
     let refused = block_on(store.break_lock(&lock, Token::new(2).unwrap())).unwrap_err();
     assert_eq!(refused.kind(), ErrorKind::Unsupported);
 }

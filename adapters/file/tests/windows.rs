@@ -1,4 +1,7 @@
-//! Names, paths and sharing modes on Windows.
+//! Tests names, paths and sharing modes on Windows.
+//!
+//! The last argument of a request is a client's number. `token(reply, n)` checks that the reply is
+//! a grant to client `n`, and returns its fencing token.
 
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
 

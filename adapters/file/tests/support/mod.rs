@@ -1,4 +1,6 @@
 //! A store in a temporary folder, and shorthands for its requests.
+//!
+//! A request's `number` identifies the client: it is expanded into the request's nonce.
 
 #![allow(dead_code, reason = "each test file uses its part")]
 #![allow(clippy::unwrap_used, reason = "what fails here fails the test")]
@@ -54,6 +56,7 @@ pub(crate) fn name(name: impl AsRef<[u8]>) -> LockName {
     LockName::new(name).unwrap()
 }
 
+/// Returns the nonce of the client `number`.
 pub(crate) fn nonce(number: u8) -> Nonce {
     Nonce::from_bytes([number; 16])
 }

@@ -1,4 +1,4 @@
-//! Owners and permissions.
+//! Checks a folder's owner and permissions on Unix, and copies them from one file to another.
 
 use std::{
     fs::{self, File},
@@ -14,7 +14,7 @@ use rustix::{
 
 use super::directory::Directory;
 
-/// Ends each message about a folder that another user has or may use.
+/// The advice at the end of each message about a folder that another user owns or may write to.
 pub(crate) const SEVERAL_USERS: &str = "for one lock between several Unix users, use an SQLite \
     database that all of them can write (sqlite:///PATH), or a server such as Redis";
 
@@ -43,7 +43,7 @@ pub(crate) fn foreign_writer(folder: &Directory, path: &Path) -> io::Result<Opti
     let user = geteuid().as_raw();
     let mode = Mode::from_raw_mode(fstat(&folder.0)?.st_mode);
     Ok(mode.intersects(Mode::WGRP | Mode::WOTH).then(|| {
-        // Never `chmod`: other programs may depend on a folder such as /run/lock.
+        // Never advise `chmod`: other programs may depend on a folder such as /run/lock.
         let advice = if mode.contains(Mode::SVTX) {
             format!("use a folder of your own inside it, such as {path}/tenure-{user}")
         } else {
@@ -67,7 +67,8 @@ pub(crate) fn keep_access(replaced: &Path, file: &File, _: &Path) -> io::Result<
     Ok(())
 }
 
-/// If the group was not kept, the new group may do only what both the old one and other users may.
+/// Returns the mode for the new file. If the old group could not be kept, the new group gets only
+/// the permissions that both the old group and other users had.
 const fn kept_mode(mode: u32, has_group: bool) -> u32 {
     const GROUP_BITS: u32 = 0o070;
     if has_group {

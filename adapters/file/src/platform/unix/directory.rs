@@ -1,3 +1,5 @@
+//! Operations on a folder on Unix, relative to its open descriptor.
+
 use std::{
     ffi::OsStr,
     fs::{DirBuilder, File},
@@ -40,7 +42,7 @@ impl Directory {
         File::open(parent)?.sync_all()
     }
 
-    /// Refuses a symbolic link.
+    /// Opens the folder, and refuses a symbolic link.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         Ok(Self(openat(CWD, path, FLAGS, Mode::empty())?.into()))
     }
@@ -59,7 +61,7 @@ impl Directory {
         Ok(Self(fd.into()))
     }
 
-    /// Refuses a symbolic link. A new file gets mode 0600.
+    /// Opens a file in the folder, and refuses a symbolic link. A new file gets mode 0600.
     pub(crate) fn open_file(&self, name: &str, mode: OpenMode) -> io::Result<File> {
         let flags = match mode {
             OpenMode::Read => OFlags::RDONLY,
@@ -96,13 +98,16 @@ impl Directory {
     }
 }
 
-/// On macOS, the loser of a race to create a file can get `ENOENT`. If that persists, the folder is gone.
+/// Calls `open` again after `ENOENT`, which the loser of a race to create a file can get on macOS.
+/// If the error persists, the folder is gone.
 fn retry_creation<T>(mut open: impl FnMut() -> Result<T, Errno>) -> Result<T, Errno> {
-    let mut attempts = (0..5).map(|_| open());
+    const ATTEMPTS: u32 = 5;
+    let mut attempts = (0..ATTEMPTS).map(|_| open());
     attempts.find(|result| !matches!(result, Err(Errno::NOENT))).unwrap_or(Err(Errno::NOENT))
 }
 
-/// Opens the folder at `path`, following only the symbolic links that belong to root.
+/// Opens the folder at `path`, following only the symbolic links that belong to root. `links`
+/// counts the links that have been followed.
 fn walk(start: BorrowedFd<'_>, path: &Path, links: &mut u32) -> Result<OwnedFd, Errno> {
     let mut folder = None::<OwnedFd>;
     for name in path {
@@ -110,7 +115,7 @@ fn walk(start: BorrowedFd<'_>, path: &Path, links: &mut u32) -> Result<OwnedFd, 
         let stat = statat(parent, name, AtFlags::SYMLINK_NOFOLLOW)?;
         folder = Some(if FileType::from_raw_mode(stat.st_mode) == FileType::Symlink {
             *links += 1;
-            // The owner of the folder could replace root's link between two calls.
+            // The folder must be root's too, or its owner could replace the link between two calls.
             if stat.st_uid != 0
                 || statat(parent, ".", AtFlags::empty())?.st_uid != 0
                 || *links > MAX_LINKS

@@ -1,3 +1,5 @@
+//! Maps the error numbers of Unix to the store's causes.
+
 use rustix::io::Errno;
 
 use crate::cause::Cause;

@@ -14,7 +14,7 @@ pub(crate) fn identity(file: &File) -> io::Result<Identity> {
     file.metadata().map(|metadata| (metadata.dev(), metadata.ino()))
 }
 
-/// Does not follow a symbolic link.
+/// Returns the identity of the file at `path`, without following a symbolic link.
 pub(crate) fn identity_at(path: &Path) -> io::Result<Identity> {
     fs::symlink_metadata(path).map(|metadata| (metadata.dev(), metadata.ino()))
 }
@@ -42,7 +42,7 @@ pub(crate) fn try_downgrade(file: &File) -> io::Result<bool> {
     try_lock_shared(file)
 }
 
-/// Succeeds if the file is not locked, too.
+/// Unlocks the file. This also succeeds if it is not locked.
 pub(crate) fn unlock(file: &File) -> io::Result<()> {
     file.unlock()
 }

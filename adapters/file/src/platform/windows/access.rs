@@ -1,4 +1,4 @@
-//! Owners and permissions.
+//! Checks a folder's owner and permissions on Windows, and copies permissions between files.
 
 use std::{fs::File, io, os::windows::fs::OpenOptionsExt as _, path::Path};
 
@@ -16,12 +16,12 @@ use super::{
     security::{Security, current_user},
 };
 
-/// Ends each message about a folder that another user has or may use.
+/// The advice at the end of each message about a folder that another user owns or may write to.
 pub(crate) const SEVERAL_USERS: &str = "for one lock between several users, use an SQLite database \
     that all of them can write (sqlite:///PATH), or a server such as Redis";
 
-/// The system and the administrators, who can take any file as root can, and the two names for the
-/// owner: CREATOR OWNER and OWNER RIGHTS.
+/// The accounts that may have access besides this user: the system and the administrators, who can
+/// take over any file anyway, and the two names for the owner, CREATOR OWNER and OWNER RIGHTS.
 const TRUSTED: [&str; 4] = ["S-1-5-18", "S-1-5-32-544", "S-1-3-0", "S-1-3-4"];
 
 /// Each of these rights to a folder or its files is enough to take a lock away.
@@ -39,7 +39,7 @@ pub(crate) const fn is_root() -> bool {
     false
 }
 
-/// If the folder at `path` belongs to another user, says so and what to do about it.
+/// Returns a message with a remedy if the folder at `path` belongs to another user.
 pub(crate) fn foreign_owner(folder: &Directory, path: &Path) -> io::Result<Option<String>> {
     let owner = Security::of(&folder.handle)?.owner()?;
     Ok(first_foreign([owner])?.map(|owner| {
@@ -51,7 +51,7 @@ pub(crate) fn foreign_owner(folder: &Directory, path: &Path) -> io::Result<Optio
     }))
 }
 
-/// If other users may write to the folder at `path`, says so and what to do about it.
+/// Returns a message with a remedy if other users may write to the folder at `path`.
 pub(crate) fn foreign_writer(folder: &Directory, path: &Path) -> io::Result<Option<String>> {
     let writers = Security::of(&folder.handle)?.accounts_with(WRITE)?;
     Ok(first_foreign(writers)?.map(|writer| {
@@ -71,7 +71,7 @@ pub(crate) fn keep_access(replaced: &Path, _: &File, path: &Path) -> io::Result<
         return Ok(());
     }
     let old = Security::of(&options().access_mode(READ_CONTROL).open(replaced)?)?;
-    // A handle for reading and writing does not have the second right.
+    // Open the file again, because a handle for reading and writing lacks `WRITE_DAC`.
     old.apply_permissions(&options().access_mode(READ_CONTROL | WRITE_DAC).open(path)?)
 }
 

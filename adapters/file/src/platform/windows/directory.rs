@@ -1,3 +1,5 @@
+//! Operations on a folder on Windows.
+
 use std::{
     fs::{self, File},
     io,
@@ -51,7 +53,7 @@ impl Directory {
         flush_folder(parent, FILE_ADD_SUBDIRECTORY)
     }
 
-    /// Refuses a symbolic link or a junction.
+    /// Opens the folder, and refuses a symbolic link or a junction.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let share = FILE_SHARE_READ | FILE_SHARE_WRITE;
         let handle = retry(|| options().read(true).share_mode(share).open(path))?;
@@ -65,7 +67,7 @@ impl Directory {
         Self::open(path)
     }
 
-    /// Refuses a symbolic link. A new file inherits the folder's permissions.
+    /// Opens a file, and refuses a symbolic link. A new file inherits the folder's permissions.
     pub(crate) fn open_file(&self, name: &str, mode: OpenMode) -> io::Result<File> {
         let mut options = options();
         options.read(true).write(mode != OpenMode::Read);
@@ -108,7 +110,8 @@ impl Directory {
     }
 }
 
-/// A flush needs some right to write. `access` is the one that the change itself has needed.
+/// Flushes a folder to disk. That needs a right to write, so `access` is the right that the
+/// preceding change has already needed.
 fn flush_folder(path: &Path, access: u32) -> io::Result<()> {
     let mut options = File::options();
     options.access_mode(access).custom_flags(FILE_FLAG_BACKUP_SEMANTICS);

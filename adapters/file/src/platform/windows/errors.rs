@@ -1,3 +1,5 @@
+//! Maps the error codes of Windows to the store's causes, and converts the results of its calls.
+
 use std::io;
 
 use windows_sys::{

@@ -39,7 +39,7 @@ pub(crate) fn identity(file: &File) -> io::Result<Identity> {
     Ok((info.VolumeSerialNumber, info.FileId.Identifier))
 }
 
-/// Does not follow a symbolic link.
+/// Returns the identity of the file at `path`, without following a symbolic link.
 pub(crate) fn identity_at(path: &Path) -> io::Result<Identity> {
     // A handle without access rights conflicts with no other program's sharing mode.
     identity(&options().access_mode(0).open(path)?)
@@ -80,7 +80,7 @@ pub(crate) fn try_downgrade(file: &File) -> io::Result<bool> {
     unlock(file).and(shared)
 }
 
-/// Succeeds if the file is not locked, too.
+/// Unlocks the file. This also succeeds if it is not locked.
 pub(crate) fn unlock(file: &File) -> io::Result<()> {
     // SAFETY: the handle is open.
     match check(unsafe { UnlockFile(file.as_raw_handle(), 0, OFFSET_HIGH, 1, 0) }) {

@@ -1,3 +1,5 @@
+//! The store's system calls on Windows.
+
 mod access;
 mod directory;
 mod errors;

@@ -38,7 +38,7 @@ const EVERYONE: &str = "S-1-1-0";
 
 /// The owner and the permissions of a file or folder.
 pub(super) struct Security {
-    /// Contains what the other two point to.
+    /// Owns the memory that `owner` and `permissions` point into.
     descriptor: Allocation,
     owner: PSID,
     /// Null if everyone may do everything.
@@ -46,7 +46,7 @@ pub(super) struct Security {
 }
 
 impl Security {
-    /// `file` must be open with the right to read its permissions.
+    /// Reads the security of `file`, which must be open with the right to read its permissions.
     pub(super) fn of(file: &File) -> io::Result<Self> {
         let (mut descriptor, mut owner, mut permissions) = (null_mut(), null_mut(), null_mut());
         // SAFETY: the handle is open, and each pointer is null or valid for a write.
