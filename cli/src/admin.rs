@@ -31,7 +31,8 @@ async fn init(store: StoreOperand) -> Result<u8, Failure> {
     let address = Address::of(store.into())?;
     address.check_creation()?;
     tenure::init(address.expose()).await?;
-    // The outcome stands even if this fails: an administrator's login may be unfit for locking.
+    // The store is initialised even if opening it fails: an administrator's login may be unfit for
+    // locking.
     let cause = match address.open().await {
         Ok(store) => {
             for text in warnings::ignored_options(&*store) {
@@ -65,7 +66,8 @@ async fn prune(all_clients_upgraded: bool, store: StoreOperand) -> Result<u8, Fa
     }
     let address = Address::of(store.into())?;
     address.check_creation()?;
-    // `prune` keeps its connection to itself, and reports any failure to connect.
+    // `prune` does not expose its connection, so the warnings need one of their own. A failure to
+    // connect is ignored here, because `prune` reports it.
     if warnings::are_wanted(&address, stderr().is_terminal())
         && let Ok(store) = address.open().await
     {

@@ -1,8 +1,10 @@
 //! `tenure break`.
 //!
-//! Unless the store has one token counter for all names, a permit needs `--slot`. Without it, this
-//! exits 64 and prints the command for each permit that has the token. On those stores, a reader
-//! that cannot be told from a permit's shared hold is never freed.
+//! A permit consists of a slot and a shared hold on the lock's name, and each has a token. Unless
+//! the store has one token counter for all names, several permits can have the same token, so
+//! breaking a permit needs `--slot`. Without it, this exits 64 and prints the command for each
+//! permit that has the token. On those stores, a reader that cannot be told from a permit's shared
+//! hold is never freed.
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt as _, sync::Arc, time::Duration};
 
@@ -37,7 +39,8 @@ pub(crate) async fn main(args: args::Break) -> Result<u8, Failure> {
         needs_slot(&permits, &args.name, token, is_store_named.then_some(&address))
     })?;
     let slot = holder.map_or(args.slot, Holder::slot);
-    // The user means a slot's token, which may equal another permit's read token.
+    // The token must not free a permit's shared hold: the user means a slot's token, which may
+    // equal the read token of another permit.
     let is_read_token = slot.is_none()
         && holders.all.iter().any(|it| {
             let is_unmerged = !unique_tokens && holders.may_be_part_of_permit(it);
@@ -49,6 +52,7 @@ pub(crate) async fn main(args: args::Break) -> Result<u8, Failure> {
         free(&store, &name, slot, token, holder.and_then(|holder| holder.read_token)).await?
     };
 
+    // `None` if nothing was freed. Otherwise it has the freed lease's remaining time, if known.
     let remaining =
         if let BreakOutcome::Freed { remaining } = outcome { Some(remaining) } else { None };
     if args.json {
@@ -75,8 +79,10 @@ pub(crate) async fn main(args: args::Break) -> Result<u8, Failure> {
     print(format!("{freed}\n{}\n", consequence(remaining)).as_bytes())
 }
 
-/// Finds the holder that `tenure status` shows with this token. The error has the permits that may be
-/// meant: unless tokens are unique, even a single one may be in another slot than the user saw.
+/// Finds the holder that `tenure status` shows with this token.
+///
+/// If `--slot` is needed, the error lists the permits that may be meant. Unless tokens are unique,
+/// even a single matching permit may be in another slot than the user saw.
 fn choose(
     holders: &Holders,
     token: Token,

@@ -1,4 +1,4 @@
-//! `tenure doctor`.
+//! `tenure doctor`: shows a store's guarantees, warnings and latency, and this machine's clock.
 
 use std::{env, fmt, time::Duration};
 
@@ -131,6 +131,8 @@ impl ClockReading {
         let read = |clock| clock_gettime(clock).map(Duration::from);
         let pair = || Ok::<_, nix::Error>((read(LEASES)?, read(ClockId::CLOCK_REALTIME)?));
         let suspended = read(LEASES)?.saturating_sub(read(AWAKE)?);
+
+        // Compare how far the lease clock and the wall clock advance over a short time.
         let (boot, wall) = pair()?;
         sleep(CLOCK_WATCH).await;
         let (boot_after, wall_after) = pair()?;

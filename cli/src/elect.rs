@@ -1,4 +1,4 @@
-//! `tenure elect`.
+//! `tenure elect`: campaigns in an election, and runs a command while this process is the leader.
 
 use std::os::unix::ffi::OsStrExt as _;
 

@@ -40,8 +40,8 @@ pub(crate) fn by_signal(signal: i32) -> u8 {
     u8::try_from(signal.saturating_add(128)).unwrap_or(u8::MAX)
 }
 
-/// Precedes an INT that passes a Ctrl-C on, so that an enclosing run can tell it from its job's own.
-/// Other programs ignore this signal by default.
+/// The signal that `tenure` sends just before an INT that passes on a Ctrl-C. By it, an enclosing
+/// run can tell that INT from one that its job has sent. Other programs ignore it by default.
 pub(crate) const CTRL_C_MARK: Signal = Signal::SIGURG;
 
 /// Whether this process ends itself with an INT at exit; see [`finish`].

@@ -1,4 +1,4 @@
-//! `tenure fence`.
+//! `tenure fence`: installs a fencing token at a fence in the store, or checks a token against it.
 
 use std::{env, os::unix::ffi::OsStrExt as _, str::FromStr};
 
@@ -69,8 +69,9 @@ fn token_of_the_run(read: bool) -> Result<u64, Failure> {
 /// Returns the slot whose fence to use. Tokens of different slots are not comparable, so a permit's
 /// token goes to its slot's fence.
 fn slot(fence: &args::Fence, token: u64) -> Result<Option<u8>, Failure> {
-    let is_the_runs = !fence.read && env::var(TOKEN).is_ok_and(|text| text == token.to_string());
-    if fence.slot.is_none() && is_the_runs { number_in(SLOT) } else { Ok(fence.slot) }
+    let is_token_of_the_run =
+        !fence.read && env::var(TOKEN).is_ok_and(|text| text == token.to_string());
+    if fence.slot.is_none() && is_token_of_the_run { number_in(SLOT) } else { Ok(fence.slot) }
 }
 
 fn number_in<T: FromStr>(variable: &str) -> Result<Option<T>, Failure> {

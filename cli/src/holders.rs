@@ -1,4 +1,7 @@
-//! Who holds a lock: reading it from the store, and describing it in text and JSON.
+//! Reads from the store who holds a lock, and describes the holders in text and JSON.
+//!
+//! A semaphore's permit consists of two grants: a *slot*, which is a lock with a derived name, and
+//! a *shared hold* on the lock itself. Where possible, they are merged and shown as one holder.
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
 
@@ -21,7 +24,7 @@ pub(crate) struct Holders {
     pub(crate) all: Vec<Holder>,
     /// The keys that block the lock and may be application data.
     pub(crate) warnings: Vec<String>,
-    /// A writer that holds off new readers.
+    /// A writer that waits for the lock, and keeps new readers out.
     pub(crate) waiting_writer: Option<Holder>,
     /// For each limit of a semaphore, the waiter that is next.
     waiting_permits: BTreeMap<u32, Holder>,
@@ -42,8 +45,9 @@ pub(crate) struct Holder {
 pub(crate) enum Mode {
     Exclusive,
     Shared,
+    /// A permit, with the number of its slot.
     Permit(u8),
-    /// It holds a turnstile or the head of a semaphore's queue.
+    /// A waiter that holds a turnstile, or the first place in a semaphore's queue.
     Waiting,
 }
 
@@ -130,8 +134,9 @@ impl Holders {
         self.all.append(&mut permits);
     }
 
-    /// Returns whether `holder` is a reader that may be a permit's shared hold. The two are merged
-    /// only if their process has identified itself, and has no other.
+    /// Returns whether `holder` is a reader that may be a permit's shared hold. A slot and its
+    /// shared hold stay unmerged unless their process has identified itself and has only one of
+    /// each.
     pub(crate) fn may_be_part_of_permit(&self, holder: &Holder) -> bool {
         let process =
             |it: &Holder| it.grant.info.as_ref().map(|info| (info.host.clone(), info.pid));

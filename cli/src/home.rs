@@ -1,5 +1,6 @@
-//! Keeps root from creating files in another user's home, which `sudo -E` leaves in `HOME`. They
-//! would belong to root, and could shut that user out of their own `~/.local`.
+//! Keeps root from creating files in another user's home folder. After `sudo -E`, `HOME` still
+//! names that folder. The files would belong to root, and could shut the user out of their own
+//! `~/.local`.
 
 use std::{
     env, fs,

@@ -1,4 +1,4 @@
-//! `tenure leader`.
+//! `tenure leader`: prints the leader of an election.
 
 use std::ffi::OsStr;
 
@@ -36,10 +36,10 @@ pub(crate) async fn main(args: args::Leader) -> Result<u8, Failure> {
     }
 
     // An observer starts from "no leader", so it never reports that as the first state.
-    let mut has_reader = leader.is_some() || print_leader(None)?;
+    let mut is_output_open = leader.is_some() || print_leader(None)?;
     let mut leaders = election.observe();
-    while has_reader {
-        has_reader = print_leader(leaders.changed().await.as_ref())?;
+    while is_output_open {
+        is_output_open = print_leader(leaders.changed().await.as_ref())?;
     }
     Ok(0)
 }

@@ -73,7 +73,7 @@ fn objects(locks: impl Iterator<Item = LockStatus>, store: &str) -> String {
     locks.map(line).collect()
 }
 
-/// The widths of the columns so far.
+/// The widths of the columns so far, or `None` until the headings have been printed.
 #[derive(Default)]
 struct Table(Option<[usize; HEADINGS.len()]>);
 

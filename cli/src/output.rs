@@ -51,7 +51,9 @@ pub(crate) fn json_line(value: &Value) -> String {
 /// Writes to standard error, which may be a terminal that has gone away. Drops what is not read
 /// in time, because nothing renews the lease while this blocks.
 pub(crate) fn write_error(text: &str) {
-    let timeout = PollTimeout::from(100_u8);
+    const STALL_TIMEOUT_MS: u8 = 100;
+
+    let timeout = PollTimeout::from(STALL_TIMEOUT_MS);
     let stderr = stderr();
     // While the command has the terminal, writing to it could stop this process: see `stty tostop`.
     let mask = SigSet::from(Signal::SIGTTOU).thread_swap_mask(SigmaskHow::SIG_BLOCK);

@@ -1,4 +1,5 @@
-//! `tenure period`: showing and repairing the record of a scheduled job.
+//! `tenure period`: shows and repairs the record of a scheduled job, which is the time until which
+//! the job is done.
 
 use std::{
     sync::Arc,
@@ -68,6 +69,7 @@ async fn reset(job: Job, until: u64) -> Result<u8, Failure> {
     let old =
         outcome.map_err(|lost| Failure::new(exit::LOST, format!("{lost}; {UNCERTAIN}")))??;
 
+    // The record is a fence, whose lowest token is 1. That value stands for "no record".
     let new = Record((until > 1).then_some(until));
     if job.json {
         let mut object = new.object(&name, &address);

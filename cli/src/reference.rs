@@ -92,6 +92,7 @@ fn variables_below(path: &Path) -> Vec<String> {
     }
     let code = text.split("#[cfg(test)]").next().unwrap();
     let pieces: Vec<_> = code.split('"').collect();
+    // The text is split at quotes, so a pair may be the code before a literal, and that literal.
     let is_variable = |pair: &&[&str]| {
         let is_read =
             ["var(", "var_os(", "env(", "variable("].iter().any(|it| pair[0].ends_with(it));

@@ -1,6 +1,7 @@
 //! Keeps secrets that were typed in the wrong place out of messages, file names and stores.
 //!
-//! Refusing an argument is narrow, so that ordinary names work. Hiding one in a message is broad.
+//! The rules for refusing an argument match little, so that ordinary names work. The rules for
+//! hiding an argument in a message match much more.
 
 use std::ffi::{OsStr, OsString};
 

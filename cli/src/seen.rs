@@ -1,5 +1,8 @@
 //! The highest token of each lock, kept from run to run to detect a store that has lost its data.
-//! This is best effort: a file that cannot be read or written is left out.
+//! This is best effort: a file that cannot be read or written is ignored.
+//!
+//! Each lock has one file. To bound their number, the oldest are removed. A file is *cold* if its
+//! name was used only once or long ago, and otherwise *warm*. Each kind has its own limit.
 
 use std::{
     fs,
@@ -19,7 +22,7 @@ const COLD: Duration = Duration::from_secs(400 * 24 * 60 * 60);
 /// How many cold files are kept, and how many others.
 const MAX_COLD: usize = 200;
 const MAX_WARM: usize = 2_000;
-/// Bounds the delay of a job by the files that an earlier release has collected.
+/// The most files that one run removes, so that a large backlog does not delay its job for long.
 const MAX_REMOVALS: usize = 10_000;
 
 /// The file of one lock.
@@ -40,6 +43,7 @@ impl SeenToken {
         &self.path
     }
 
+    /// Reads the stored token.
     pub(crate) fn recall(&self) -> Option<Token> {
         fs::read_to_string(&self.path).ok()?.trim().parse().ok().and_then(Token::new)
     }
@@ -71,7 +75,8 @@ impl SeenToken {
     }
 }
 
-/// Removes the oldest cold and warm files beyond their limits. It touches no file of another name.
+/// Removes the oldest cold and warm files beyond their limits. Only files that are named by a
+/// digest are considered.
 fn remove_oldest(folder: &Path, cold_since: SystemTime) -> io::Result<()> {
     let mut files: Vec<_> = fs::read_dir(folder)?
         .filter_map(|entry| {
@@ -102,6 +107,8 @@ mod tests {
         let count = || fs::read_dir(folder.path()).unwrap().count();
         let [one, two] = [1, 2].map(|n| Token::new(n).unwrap());
         fs::write(folder.path().join("other.token"), "1").unwrap();
+
+        // File 0 is used twice, so it is warm, and survives many names that are used once.
         file(0).keep(one);
         file(0).keep(two);
         for n in 1..=2 * MAX_COLD {

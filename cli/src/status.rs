@@ -1,4 +1,4 @@
-//! `tenure status`. It names the store, because `free` from the wrong store means nothing.
+//! `tenure status`. Its output names the store, because `free` from the wrong store means nothing.
 //!
 //! A semaphore's limit is not stored, so finding its permits takes a read of all 128 slots. That is
 //! done if the lock has readers, or is free in a store without shared locks. Unless the lock is
@@ -79,7 +79,8 @@ async fn semaphore_locks(
     known: &Holders,
 ) -> Result<Vec<LockStatus>, StoreError> {
     let Some(mut locks) = list_briefly(&**store, &[name.as_bytes(), b"~"].concat()).await else {
-        // Each queue costs a request, so they are read only where the slots are, and have a TTL.
+        // The store cannot list the names, so each queue costs a request. Read the queues only in a
+        // store with TTLs, and only if a semaphore may be in use.
         let Guarantees { sharing, tenancy, .. } = *store.guarantees();
         let reads_queues =
             tenancy == Tenancy::Term && (sharing == Sharing::None || !known.is_empty());

@@ -85,6 +85,8 @@ pub(crate) async fn retrying<T>(
 ) -> Result<T, Failure> {
     let (failures, mut last) = watch::channel("the store did not answer".to_owned());
     let retries = Retries { limit: Some(limit), attempt_timeout, failures: Some(failures) };
+
+    // This future warns about the first failure, and then waits until the timeout cancels it.
     let report = async {
         if last.changed().await.is_ok() {
             let text = format!("{}; retrying for up to {}", *last.borrow(), humanize(limit));
@@ -97,6 +99,7 @@ pub(crate) async fn retrying<T>(
         _ = timeout(limit, report) => {}
         result = work(retries) => return result,
     }
+
     let cause = last.borrow().clone();
     let limit = typed(limit);
     let text = format!("{cause}; gave up after --release-timeout {limit}, so {consequence}");

@@ -27,6 +27,8 @@ pub(crate) fn message<A: Parser>(error: &clap::Error) -> StyledStr {
         Err(again) if again.use_stderr() == error.use_stderr() => again,
         Ok(_) | Err(_) => clap::Error::new(error.kind()),
     };
+
+    // Shorten and escape the arguments that the message quotes.
     for kind in [ContextKind::InvalidValue, ContextKind::InvalidArg, ContextKind::InvalidSubcommand]
     {
         if let Some(ContextValue::String(text)) = error.get(kind) {
@@ -51,6 +53,8 @@ fn replace_tips(error: &mut clap::Error) {
     let has_similar = [ContextKind::SuggestedArg, ContextKind::SuggestedSubcommand]
         .into_iter()
         .any(|kind| error.get(kind).is_some());
+
+    // Choose a tip of our own, or none. An early return keeps clap's tips.
     let tip = if error.kind() == ErrorKind::InvalidSubcommand {
         let word = text(ContextKind::InvalidSubcommand);
         if subcommand == *word { subcommand_tip(&word, has_similar) } else { None }

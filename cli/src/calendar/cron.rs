@@ -20,8 +20,9 @@ const FIELDS: [(&str, &str, u8); 5] = [
 #[derive(Clone, Debug)]
 pub(crate) struct Cron {
     matcher: croner::Cron,
+    /// See [`has_fixed_times`](Self::has_fixed_times).
     fixed_times: bool,
-    /// The spelling of what Kubernetes takes this expression to mean, if that has more days.
+    /// If Kubernetes fires this expression on more days, an expression for those days.
     either_day: Option<String>,
 }
 
@@ -53,7 +54,9 @@ impl Cron {
         Self { fixed_times: false, ..self.clone() }
     }
 
-    /// Returns whether neither the minute nor the hour starts with `*` or `?`, or has `N/STEP`.
+    /// Returns whether the expression fires at fixed times of day, which cron treats specially when
+    /// clocks change. That is so unless the minute or the hour starts with `*` or `?`, or has
+    /// `N/STEP`.
     pub(super) const fn has_fixed_times(&self) -> bool {
         self.fixed_times
     }
@@ -90,10 +93,11 @@ impl Cron {
             }
         }
 
-        // Vixie cron accepts either day field only if neither starts with `*`, which includes `*/2`.
+        // A day must normally match only one of the two day fields. But Vixie cron requires both if
+        // either starts with `*`, which includes `*/2`.
         let both_days = day.starts_with('*') || weekday.starts_with('*');
         let parser = CronParser::builder().dom_and_dow(both_days).build();
-        // Kubernetes accepts either unless one has a `*` that leaves out no day.
+        // Kubernetes requires both only if one has a `*` that leaves out no day.
         let is_every_day = |item: &str| {
             item == "*" || item.strip_prefix("*/").is_some_and(|step| step.parse() == Ok(1_u8))
         };
@@ -109,6 +113,7 @@ impl Cron {
             fixed_times,
             either_day,
         };
+        // Any start date would do for this check.
         if cron.next(date(2000, 1, 1).at(0, 0, 0, 0), true).is_none() {
             return Err("it never fires, because none of its months has such a day".to_owned());
         }

@@ -1,7 +1,11 @@
 //! Finds out whether a start is skipped only because its scheduler reads the expression differently.
 //!
-//! That is so if two of the scheduler's firings fall into one period, and the start belongs to the
-//! later one. A reading that merely shifts the firings loses no run, so its duplicates are not reported.
+//! A *firing* is a time at which an expression is due, and a *reading* is one interpretation of the
+//! expression: a time zone, and a rule for days and clock changes.
+//!
+//! A run is lost if two of the scheduler's firings fall into one of our periods, and the start
+//! belongs to the later one. A reading that merely shifts the firings loses no run, so its
+//! duplicate starts are not reported.
 
 use std::{
     cmp::Reverse,
@@ -25,7 +29,7 @@ pub(crate) fn explain_skip(
 ) -> Option<String> {
     let start = calendar.period(time)?.start;
 
-    // Each other interpretation of the days or the zone has its advice. Our own has none.
+    // Pair each reading of the expression with the advice for it. Our own reading needs none.
     let mut crons = vec![(calendar.cron.clone(), None)];
     if let Some(text) = calendar.cron.as_in_kubernetes() {
         let advice = format!(
@@ -43,7 +47,8 @@ pub(crate) fn explain_skip(
         crons.push((calendar.cron.following_the_clock(), Some(advice.to_owned())));
     }
 
-    // The latest firing explains the start best. A tie goes to the one with the least to change.
+    // Returns the advice for the reading whose latest firing is closest to the start. Of equal
+    // readings, the one with the least advice wins.
     let explain = |zones: Vec<(TimeZone, Option<String>)>, earliest: SystemTime| {
         let readings = zones.iter().flat_map(|zone| crons.iter().map(move |cron| (zone, cron)));
         let lost = readings.filter_map(|((zone, for_zone), (cron, for_days))| {

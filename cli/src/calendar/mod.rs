@@ -1,4 +1,5 @@
-//! The instants at which a cron expression fires in a time zone, and the periods between them.
+//! Computes the *firings* of a cron expression, which are the instants that it matches in a time
+//! zone, and the periods between them.
 //!
 //! When clocks change, it does what cron does:
 //!
@@ -25,7 +26,7 @@ use jiff::{
 
 pub(crate) use self::{cron::Cron, mismatch::explain_skip, zone::parse as parse_zone};
 
-/// How long before a firing a start already belongs to it.
+/// A run that starts at most this long before a firing already belongs to that firing.
 const EARLY_START: Duration = Duration::from_secs(5);
 
 /// A cron expression in a time zone. Its methods return `None` outside the years 1970 to 5000.
@@ -42,7 +43,8 @@ impl Calendar {
         Some(system_time(self.last_by(time)?)?..system_time(self.first_after(time)?)?)
     }
 
-    /// Returns the second firing after the end of the period of `time`. A later record is wrong.
+    /// Returns the second firing after the end of the period of `time`. A job that is recorded as
+    /// done beyond this point indicates a wrong clock.
     pub(crate) fn horizon(&self, time: SystemTime) -> Option<SystemTime> {
         let end = timestamp(self.period(time)?.end)?;
         system_time(self.first_after(self.first_after(end)?)?)
@@ -55,6 +57,7 @@ impl Calendar {
             let offset = self.zone.to_offset(time);
             let local = self.cron.next(offset.to_datetime(time), inclusive)?;
             let firing = offset.to_timestamp(local).ok()?;
+            // If the clocks change before this firing, search again from the change.
             (time, inclusive) = match self.zone.following(time).next() {
                 Some(change) if change.timestamp() <= firing => {
                     if self.cron.has_fixed_times()
@@ -76,6 +79,7 @@ impl Calendar {
             let offset = self.zone.to_offset(time);
             let local = self.cron.previous(offset.to_datetime(time))?;
             let firing = offset.to_timestamp(local).ok()?;
+            // If the clocks have changed since this firing, search again from before the change.
             time = match self.zone.preceding(shifted(time, 1)?).next().map(|it| it.timestamp()) {
                 Some(change) if firing < change => {
                     let before = shifted(change, -1)?;
@@ -92,7 +96,8 @@ impl Calendar {
         }
     }
 
-    /// Returns whether `local` comes for the second time at `offset`, and fires only once.
+    /// Returns whether `local` at `offset` is the repetition of a fixed time after the clocks went
+    /// back. Such a time has already fired, at its first occurrence.
     fn has_fired(&self, local: DateTime, offset: Offset) -> bool {
         let offsets = self.zone.to_ambiguous_timestamp(local).offset();
         self.cron.has_fixed_times()

@@ -25,7 +25,8 @@ const ZONES: [(&str, i16); 13] = [
     ("Antarctica/Troll", 2023), // two hours
 ];
 
-/// An expression, whether it follows the clock, and its meaning.
+/// An expression, whether it follows the clock when that changes (unlike fixed times), and a
+/// predicate for the local times that it matches.
 type Case = (&'static str, bool, fn(Local) -> bool);
 
 const CASES: [Case; 20] = [
@@ -59,6 +60,7 @@ struct Local {
     day: i8,
     /// Sunday is 0.
     weekday: i8,
+    /// The hour and the minute.
     time: (i8, i8),
 }
 
@@ -71,6 +73,7 @@ struct Reading {
     is_repeated: bool,
 }
 
+/// Reads the clock of `zone` every [`STEP`] seconds, for three years from the start of `year`.
 fn read_clock(zone: &TimeZone, year: i16) -> Vec<Reading> {
     let new_year = |year| Offset::UTC.to_timestamp(date(year, 1, 1).at(0, 0, 0, 0)).unwrap();
     let local = |seconds| {
@@ -104,6 +107,9 @@ fn time(unix: i64) -> SystemTime {
 
 #[test]
 fn each_firing_has_exactly_one_period_and_the_periods_tile_time() {
+    /// A period within this many seconds of a clock change is always checked.
+    const NEAR: i64 = 4 * 3_600;
+
     let mut checked = 0;
     let mut at_changes = 0;
     for (zone, year) in ZONES {
@@ -120,13 +126,15 @@ fn each_firing_has_exactly_one_period_and_the_periods_tile_time() {
             // Far from a change, a frequent expression is only sampled.
             let stride = if repeats { (firings.len() / 100) | 1 } else { 1 };
             for (index, pair) in firings.windows(2).enumerate() {
-                let (start, end) = (pair[0], pair[1]);
-                let nearby = &changes[changes.partition_point(|it| *it < start - 4 * 3_600)..];
-                let is_near = nearby.first().is_some_and(|it| *it < end + 4 * 3_600);
+                let start = pair[0];
+                let end = pair[1];
+                let nearby = &changes[changes.partition_point(|it| *it < start - NEAR)..];
+                let is_near = nearby.first().is_some_and(|it| *it < end + NEAR);
                 if !is_near && index % stride != 0 {
                     continue;
                 }
-                // The first and the last second, and the seconds around each change in between.
+                // Check the period's first and last second, and the seconds around each change in
+                // between. A run may start 5 s early, so all boundaries are 5 s earlier.
                 let around = nearby.iter().take_while(|it| **it <= end);
                 let around = around.flat_map(|it| [it - 6, it - 5, it - 4, it + 450]);
                 let inside = around.filter(|it| (start - 5..end - 5).contains(it));

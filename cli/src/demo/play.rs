@@ -124,7 +124,8 @@ impl Scene {
         }
     }
 
-    /// Returns the transcript, ending with the balance and the `conclusion`.
+    /// Returns the transcript, ending with the balance and the `conclusion`. The last line is red
+    /// unless the balance equals `correct`.
     pub(super) fn finish(mut self, correct: i64, conclusion: &str) -> Result<String, ConfigError> {
         let balance = self.balance;
         let style = if balance == correct { GOOD } else { BAD };

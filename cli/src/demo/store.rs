@@ -1,3 +1,5 @@
+//! The simulated lock store of the demo.
+
 use std::time::Duration;
 
 use tenure::{Instant, Token};
@@ -30,6 +32,7 @@ impl Store {
                 let token = Token::new(self.last_token.get() + 1).unwrap_or(Token::MAX);
                 self.last_token = token;
                 self.lease = Some(Lease { nonce, token, until: after(now, term) });
+                // `Promise::Term` says that the lease has a TTL, which the request calls `term`.
                 Reply::Granted { nonce, token, promise: Promise::Term(term) }
             }
             (RequestKind::Acquire { .. }, Some(lease)) => Reply::Busy {

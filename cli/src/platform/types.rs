@@ -1,3 +1,5 @@
+//! Definitions that the Linux and the portable implementations share.
+
 use nix::unistd::Pid;
 
 /// Another process, as far as the system shows it.

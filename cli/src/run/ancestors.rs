@@ -4,6 +4,8 @@
 //! for one of them would wait forever. The watchdog is an ancestor of them all, and lists the locks in
 //! its command line. An environment variable would not do: it is lost through `sudo` and `env -i`, and
 //! leaks to unrelated processes through `at` or a terminal multiplexer.
+//!
+//! Each lock's entry in that command line is called a *mark*.
 
 use std::{
     ffi::OsString,
@@ -28,7 +30,7 @@ use crate::{
 pub(super) enum Obstacle {
     /// An enclosing run holds the lock until the caller has ended.
     EnclosingRun(Pid),
-    /// An enclosing run is a reader, and a writer that waits for it holds off the caller.
+    /// An enclosing run is a reader, and a writer that waits for it keeps the caller out.
     WaitingWriter(Pid),
     /// The caller has inherited a descriptor that holds the lock's file.
     Descriptor(i32),
@@ -48,6 +50,7 @@ struct Watchdog {
     holder: Pid,
     /// Whether it keeps the locks until the caller has ended.
     waits: bool,
+    /// The marks of the locks that the run holds.
     marks: Vec<String>,
 }
 
@@ -64,6 +67,9 @@ impl StoreIdentity {
     }
 
     /// Describes a granted lock for the watchdog's command line, as `STORE:NAME:MODE`.
+    ///
+    /// The mode is `x` for an exclusive holder and `s` for a reader. A permit has its slot's
+    /// number, after an `s` if it also has a shared hold.
     pub(super) fn mark(&self, target: &Target, tokens: &Tokens) -> String {
         let mode = match (tokens.slot, tokens.read_token) {
             (Some(slot), Some(_)) => format!("s{slot}"),
@@ -75,12 +81,12 @@ impl StoreIdentity {
     }
 
     /// Checks whether the caller's own process tree blocks a lock that the store has refused.
-    /// `again` means that the caller has been kept out since an earlier check.
+    /// `is_repeated_check` means that the caller has been kept out since an earlier check.
     pub(super) fn obstacle(
         &self,
         target: &Target,
         holders: &Holders,
-        again: bool,
+        is_repeated_check: bool,
     ) -> Option<Obstacle> {
         if let Some(descriptor) = self.inherited_descriptor(target, holders) {
             return Some(Obstacle::Descriptor(descriptor));
@@ -92,7 +98,8 @@ impl StoreIdentity {
         // The slots that enclosing runs keep until the caller has ended.
         let mut slots = Vec::new();
         for Watchdog { holder, waits, marks } in watchdogs() {
-            // This also recognises a store whose address is spelled differently.
+            // If the store lists that process as a holder, it is the same store even if its address
+            // is spelled differently.
             let is_listed =
                 holders.all.iter().any(|it| it.is(&host, holder.as_raw().cast_unsigned()));
             let mode = marks.iter().find_map(|mark| {
@@ -117,9 +124,10 @@ impl StoreIdentity {
                 return Some(Obstacle::EnclosingRun(holder));
             }
 
-            // Little else keeps a reader out for long, even if the store shows no waiting writer.
-            let is_held_off =
-                holders.waiting_writer.is_some() || (again && target.access == Access::Shared);
+            // A reader that is refused again is most likely behind a waiting writer, even if the
+            // store does not show one.
+            let is_held_off = holders.waiting_writer.is_some()
+                || (is_repeated_check && target.access == Access::Shared);
             if is_held_off && mode.starts_with('s') && waits {
                 return Some(Obstacle::WaitingWriter(holder));
             }

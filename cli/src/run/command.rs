@@ -1,3 +1,5 @@
+//! Starts the user's command from the watchdog process.
+
 use std::{
     ffi::OsString,
     io,

@@ -1,4 +1,4 @@
-//! What was granted, whether to a run or to a leader.
+//! A common interface to the locks that `tenure run` and `tenure elect` hold.
 
 use std::{os::fd::OwnedFd, time::Duration};
 
@@ -12,10 +12,13 @@ pub(crate) trait Grant {
     /// Returns the earliest deadline, or `None` once any lease is lost.
     fn basis(&self) -> Option<Basis>;
 
+    /// Returns the time until the earliest deadline.
     fn remaining(&self) -> Option<Duration>;
 
+    /// Returns why a lease was lost, if one was.
     fn loss(&self) -> Option<LossReason>;
 
+    /// Returns a receiver for changes of the leases' status.
     fn status(&self) -> StatusReceiver;
 
     /// Returns the tokens of each lock, in the order of the command line.
@@ -31,6 +34,7 @@ pub(crate) struct Tokens {
     pub(super) token: Option<Token>,
     pub(super) read_token: Option<ReadToken>,
     pub(super) slot: Option<u32>,
+    /// Set if the token is not above an earlier one, which shows that the store has lost data.
     pub(super) went_back: Option<TokenWentBack>,
 }
 

@@ -1,4 +1,4 @@
-//! The life of a run: connecting, waiting, holding and releasing.
+//! The steps of a run: connecting to the store, waiting for the locks, holding and releasing them.
 
 use std::{ffi::OsString, time::Duration};
 
@@ -41,10 +41,10 @@ pub(crate) struct Holder<'a> {
     targets: Vec<Target>,
     /// What is left of `--wait` after connecting.
     wait: Option<Duration>,
-    /// The timeout of a period's check after a short wait. Such a wait begins with a single
-    /// attempt, whose check would otherwise get half the TTL.
+    /// The timeout for reading a period's record after a short `--wait`. A short wait begins with a
+    /// single attempt, after which that read would otherwise be allowed half the TTL.
     check_limit: Option<Duration>,
-    /// The value of `--at-most`, and its limit, which is not counting yet.
+    /// The value of `--at-most`, and the time limit for it, which starts at the grant.
     at_most: Option<(Duration, TimeLimit)>,
     granted_at: Instant,
     /// The index of the target that the store has last refused.
@@ -54,7 +54,7 @@ pub(crate) struct Holder<'a> {
     releases: Releases,
     signals: Signals,
     report: &'a Report,
-    /// The last wait brought no grant, and may have left something in the store.
+    /// Whether the last wait ended without a grant, and may have left an entry in the store.
     needs_clean_up: bool,
     /// Whether that clean-up is retried like a release.
     retries_clean_up: bool,

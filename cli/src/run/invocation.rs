@@ -22,7 +22,8 @@ impl Invocation {
             let shell = env::var_os("SHELL").filter(|shell| !shell.is_empty());
             return Ok(Self(vec![shell.unwrap_or_else(|| "/bin/sh".into()), "-c".into(), script]));
         }
-        // In `tenure run $UNSET -- rm -r x`, the program must not be taken for the name.
+        // In `tenure run $UNSET -- rm -r x`, the program must not be taken for the name. The parser
+        // drops the `--`, so look for it in the raw arguments, just before the name.
         let mut before = env::args_os().rev().skip(words.len());
         if before.next().is_some_and(|it| it == name) && before.next().is_some_and(|it| it == "--")
         {
@@ -33,6 +34,7 @@ impl Invocation {
             }
             words.remove(0);
         }
+
         if words.is_empty() {
             let is_descriptor = name.to_str().is_some_and(|name| name.parse::<u16>().is_ok());
             let missing =

@@ -1,4 +1,7 @@
 //! Starts the watchdog process, and talks to it from `tenure run`.
+//!
+//! [`Keeper`] is the handle to that process. It sends *orders* (deadlines and signals), and
+//! receives *notes* about what has happened to the command.
 
 use std::{
     env,
@@ -42,6 +45,7 @@ pub(super) struct Inheritance {
 pub(super) struct Keeper {
     watchdog: Child,
     control: UnixStream,
+    /// The job's processes, which this process must kill if the watchdog dies.
     orphans: Orphans,
     /// The bytes received so far of the watchdog's first message, the command's process ID.
     leader: Vec<u8>,
@@ -122,6 +126,7 @@ impl Keeper {
     }
 
     /// Blocks until the watchdog and all that it had started are gone. Call it after the last note.
+    /// `done` says whether the watchdog has sent [`Note::Done`].
     ///
     /// Blocking is safe, because Tenure's thread renews the lease meanwhile. The process limit may
     /// not allow another thread to wait in.
@@ -131,6 +136,8 @@ impl Keeper {
         if done && let Some(code) = watchdog.wait()?.code() {
             return Ok(End::Exited(u8::try_from(code).unwrap_or(u8::MAX)));
         }
+
+        // The watchdog has died or hangs, so this process kills the job itself.
         watchdog.kill()?;
         watchdog.wait()?;
         orphans.kill(wire::decode_leader(&leader))?;

@@ -70,6 +70,7 @@ async fn run_if_due(
 ) -> Result<u8, Failure> {
     let mut variables = Vec::new();
     if let Some((schedule, due)) = &period {
+        // The outer error is the exit code after a signal, and the inner one is a failed check.
         match holder.check(schedule.check(due)).await {
             Ok(Ok(None)) => variables = schedule.variables(due),
             Ok(Ok(Some(skip))) => {
@@ -80,6 +81,7 @@ async fn run_if_due(
             Err(code) => return Ok(code),
         }
     }
+
     let (ending, work) =
         holder.hold(guard, command, variables, leftovers, quiet_standard_streams).await?;
     if let Some((schedule, due)) = &period {

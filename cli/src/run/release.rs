@@ -1,4 +1,4 @@
-//! The wait for a release, which outlasts a short outage of the store.
+//! Waits for a lock's release to be confirmed, even across a short outage of the store.
 
 use std::{pin::pin, time::Duration};
 
@@ -40,6 +40,7 @@ impl Releases {
         let mut release = pin!(start());
         let mut released = timeout(FIRST_ATTEMPT.min(limit), &mut release).await.ok();
 
+        // Keep waiting until the limit or a signal, and report the first failure.
         let mut signal = None;
         let mut reported = false;
         while released.is_none() && signal.is_none() {
@@ -64,8 +65,10 @@ impl Releases {
         signal
     }
 
-    /// Waits until a waiter that got this `refusal` has `left` the store's queue, where its entry
-    /// lasts for at most `ttl`. Returns whether it has.
+    /// Waits until a waiter has left the store's queue, which is when the future `left` completes.
+    /// Returns whether it has left in time.
+    ///
+    /// The waiter's entry lasts for at most `ttl`. `refusal` is shown as the cause if this is slow.
     pub(super) async fn leave_queue(
         &self,
         left: impl Future<Output = ()>,

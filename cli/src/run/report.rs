@@ -84,8 +84,8 @@ impl Report {
         self.notice("waiting", holder_fields(lock, holders), || waiting_line(lock, holders));
     }
 
-    /// Reports a refused lock. `behind_writer` means that its holders alone would have let the
-    /// caller in.
+    /// Reports a refused lock. `behind_writer` means that the lock's holders would have let the
+    /// caller in, so a waiting writer must be the cause.
     pub(super) fn busy(&self, lock: &OsStr, holders: &Holders, behind_writer: bool) {
         let mut fields = holder_fields(lock, holders);
         fields["kind"] = ErrorKind::Busy.as_str().into();
@@ -106,6 +106,7 @@ impl Report {
         });
     }
 
+    /// Reports that the caller's own process tree holds the lock, or may hold it.
     pub(super) fn obstacle(&self, lock: &OsStr, holders: &Holders, obstacle: Obstacle) {
         let text = match obstacle {
             Obstacle::EnclosingRun(pid) => format!(

@@ -1,4 +1,6 @@
-//! `--schedule`, `--once-per` and `--at-least`: which period a run is for, and what its record means.
+//! `--schedule`, `--once-per` and `--at-least`: finds a run's period, and checks the job's record.
+//!
+//! The *record* is kept in the store, and is the time until which the job is done.
 
 use std::{
     ffi::OsString,
@@ -23,7 +25,7 @@ const MONTH: u64 = 2_630_016;
 
 /// The schedule of one run.
 pub(super) struct Schedule {
-    /// The option that gave it.
+    /// The option that defined the schedule, for messages.
     option: &'static str,
     period: Period,
     calendar: Option<Calendar>,
@@ -36,6 +38,8 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
+    /// Returns the schedule that `options` define, if any.
+    ///
     /// A run belongs to the period in which it was `started`, however long it then waits for the
     /// store and the lock.
     pub(super) fn of(
@@ -139,7 +143,7 @@ impl Schedule {
     }
 }
 
-/// Returns the failure of a check whose request for the record has failed.
+/// Returns the failure for a run whose record could not be read.
 pub(super) fn unchecked(error: &StoreError) -> Failure {
     let is_usage = matches!(error.kind(), ErrorKind::InvalidArgument | ErrorKind::Unsupported);
     let text = format!("cannot tell whether the job is due, so it was not started: {error}");

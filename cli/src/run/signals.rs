@@ -35,8 +35,8 @@ pub(super) struct Signals {
 }
 
 impl Signals {
-    /// Starts catching the signals. Those that `tenure` was started with ignored, as by `nohup`,
-    /// stay ignored, and the command inherits that.
+    /// Starts catching the signals. A signal that was already ignored when `tenure` started, as
+    /// under `nohup`, stays ignored, and the command inherits that.
     pub(super) fn catch() -> io::Result<Self> {
         let streams = FORWARDED
             .into_iter()

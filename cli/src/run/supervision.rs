@@ -82,7 +82,8 @@ pub(super) async fn supervise(
     let mut done = false;
     // Only the watchdog sees the command's signals and its end in their true order.
     let mut job = JobProgress::default();
-    // If this is set, losing the lease while the leftovers are stopped does not change the outcome.
+    // Set if the command has exited, and its leftover processes are being stopped. Losing the lease
+    // after that does not change the outcome.
     let mut exited_by_itself = false;
 
     keeper.order(Order::Stop(limits));

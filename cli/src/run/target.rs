@@ -65,7 +65,8 @@ impl Target {
             *slots_only = false;
         }
 
-        // The counters of a folder in memory restart at every boot, and each slot has its own.
+        // Track the highest token only where it should always rise. The counters of a folder in
+        // memory restart at every boot, and each slot of a semaphore has its own.
         let volatile = address.is_folder() && store.guarantees().fencing != Fencing::Durable;
         let tracked = !volatile && !matches!(access, Access::Permit { .. });
         let identity = if tracked { address.identity() } else { None };
@@ -114,8 +115,8 @@ pub(super) fn request(targets: &[Target]) -> Result<tenure::Request, Failure> {
     }
 }
 
-/// Returns the limit of `--at-most`. Without `--grace`, the command gets TERM no earlier than a
-/// tenth of the limit before it.
+/// Returns the time limit for `--at-most`. Without `--grace`, the grace period is at most a tenth
+/// of the limit, or [`MIN_GRACE`] if that is longer.
 pub(super) fn time_limit(
     limit: Duration,
     grace: Option<Duration>,
@@ -134,7 +135,8 @@ pub(super) fn time_limit(
     })
 }
 
-/// Explains invalid settings by the options to change. `works` tries another TTL.
+/// Explains invalid settings by naming the options to change. `works` returns whether another TTL
+/// would be valid.
 fn in_terms_of_options(
     error: &LockError,
     lease: &args::Lease,

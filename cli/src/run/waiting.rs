@@ -36,11 +36,13 @@ use crate::{
     store::{self, Address},
 };
 
+/// The pause between attempts to connect starts at this, and doubles up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// A shorter wait may end before a working store has answered once.
 pub(super) const SHORT_WAIT: Duration = Duration::from_secs(1);
-/// The time that the first connect gets even with a shorter `--wait`. One hung host takes 5 s.
+/// The time that the first connect gets even with a shorter `--wait`. It is enough to skip one hung
+/// host, which takes 5 s.
 const SHORTEST_CONNECT: Duration = Duration::from_secs(6);
 /// For how long a waiter that has connected retries a refused login.
 const REFUSED_LOGINS: Duration = Duration::from_secs(30);
@@ -64,6 +66,8 @@ pub(super) async fn connect(
         text: format!("{}; gave up after --wait {}", failure.text, typed(limit)),
         ..failure
     };
+
+    // The first attempt.
     let first_timeout = limit.max(SHORTEST_CONNECT).max(attempt_timeout.unwrap_or_default());
     let mut error = match timeout(first_timeout, address.connect()).await {
         Ok(Ok(store)) => {
@@ -79,6 +83,7 @@ pub(super) async fn connect(
         }
     };
 
+    // Retry with growing pauses, and report each distinct failure once.
     let left = || limit.saturating_sub(SystemClock::default().now().saturating_since(started));
     let mut pause = FIRST_PAUSE;
     let mut reported = BTreeSet::new();
@@ -117,6 +122,7 @@ pub(super) async fn retry_refused_logins<G>(
         let attempt_started = Instant::now();
         let result = attempt(left).await;
         let is_refused = matches!(&result, Err(error) if error.kind() == ErrorKind::Authentication);
+        // After a long attempt, the login has worked in between, so this is a new series.
         if attempt_started.elapsed() > REFUSED_LOGINS {
             refused_since = None;
         }
@@ -147,6 +153,7 @@ pub(super) async fn acquire(
         return first;
     }
     match locks.acquire_locks(Some(left)).await {
+        // If the second attempt fails temporarily, the first answer stands: the lock is busy.
         Err(AcquireError::Failed(error)) if !store::is_permanent(&error) => first,
         second => second,
     }

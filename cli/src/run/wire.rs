@@ -1,4 +1,7 @@
 //! The messages between `tenure run` and its watchdog, which are sent over a socket pair.
+//!
+//! An [`Order`] goes to the watchdog, and a [`Note`] comes back from it. The *leader* is the
+//! command's own process, which leads its process group.
 
 use nix::unistd::Pid;
 use tenure::Instant;

@@ -16,7 +16,8 @@ use crate::{args::StoreArgs, exit::Failure, home, secrets, state};
 /// The variable that names the store. It may hold a password.
 pub(crate) const VARIABLE: &str = "TENURE_STORE";
 
-/// The variable's value for the command, which must not fall back to the default store.
+/// The value of [`VARIABLE`] that a run's command gets. It hides the address, and keeps a nested
+/// `tenure` from falling back to the default store.
 pub(crate) const WITHHELD: &str = "withheld://";
 
 /// The options of a URL that choose among a server's stores. None is a secret.
@@ -29,9 +30,11 @@ const KEPT_SCHEMES: [&str; 6] =
 
 /// A store's address. It is displayed without credentials.
 pub(crate) struct Address {
+    /// The parsed address, in its canonical spelling.
     clean: StoreAddress,
     /// The folder of a file store, as the user wrote it.
     folder: Option<PathBuf>,
+    /// The scheme as the user wrote it, if it is one of [`KEPT_SCHEMES`].
     kept_scheme: Option<&'static str>,
 }
 

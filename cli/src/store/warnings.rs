@@ -21,8 +21,10 @@ pub(crate) fn show(store: &dyn Store, address: &Address, json: bool) {
     }
 }
 
-/// Returns whether to show the warnings about the server, given that a person or a program
-/// `is_watching`. The user has not chosen the default store, so its warnings need `--verbose`.
+/// Returns whether to show the warnings about the server. `is_watching` says whether a person or a
+/// program reads standard error.
+///
+/// The user has not chosen the default store, so its warnings are shown only with `--verbose`.
 pub(crate) fn are_wanted(address: &Address, is_watching: bool) -> bool {
     verbose::is_enabled() || (is_watching && !address.is_default())
 }

@@ -1,7 +1,10 @@
-//! A job is the command's process group. A process that leaves the group is not followed.
+//! Follows a job as the command's process group. A process that leaves the group is not followed.
 //!
-//! The system does not reuse a group's ID while the group has a member. A group is seen to be empty
-//! only after the command has been reaped, so its ID is free until the next poll, a fraction of a
+//! The `leader` is the command's own process, whose ID is also the group's. The *sentinel* is a
+//! helper process that kills the group if the watchdog dies.
+//!
+//! The system does not reuse a group's ID while the group has a member. After the last member has
+//! ended, the ID is free, and the watchdog learns that only at its next poll, a fraction of a
 //! second later. Process IDs would have to wrap around in that time for a signal to go astray.
 
 mod sentinel;

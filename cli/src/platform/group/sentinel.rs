@@ -17,6 +17,7 @@ use nix::{errno::Errno, libc};
 
 const SHELL: &str = "/bin/sh";
 
+/// Reads the job's process group, waits for the end of the pipe, and then kills the group.
 const SCRIPT: &str = "trap '' HUP INT QUIT TERM; read group || exit; read end; \
     while kill -s KILL -- \"-$group\"; do sleep 0.01; done";
 

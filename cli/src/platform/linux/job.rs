@@ -1,4 +1,8 @@
-//! A job is the command and all its descendants, or its process group if there are no subreapers.
+//! Follows a job on Linux, where it consists of the command and all its descendants.
+//!
+//! The watchdog is a *child subreaper*: orphaned descendants become its children. On a system
+//! without subreapers, the job is only the command's process group. The `leader` is the command's
+//! own process, and *leftovers* are processes that still run after it has ended.
 
 use std::{
     collections::BTreeSet,
@@ -30,6 +34,7 @@ pub(crate) fn limitation() -> Option<&'static str> {
 
 /// The watchdog's handle to the job's processes.
 pub(crate) struct Job {
+    /// Set if this system has no child subreapers.
     fallback: Option<group::Job>,
 }
 

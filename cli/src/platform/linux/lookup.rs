@@ -49,13 +49,15 @@ pub(crate) fn ancestors() -> Vec<Process> {
     iter::successors(read(getppid()), |process| read(process.parent)).take(MAX_DEPTH).collect()
 }
 
-/// Returns whether a watchdog follows `_descendant`, which is below its child `_child`.
+/// Returns whether a watchdog follows `_descendant`, which is below its child `_child`. On Linux it
+/// follows every descendant.
 pub(crate) const fn is_in_job(_descendant: Pid, _child: Pid) -> bool {
     true
 }
 
 /// Returns whether this process, whose parent is a watchdog, is its command and not an orphan.
 pub(crate) fn is_the_command() -> bool {
+    // The watchdog sets this signal for its command, and a fork clears it.
     prctl::get_pdeathsig() == Ok(Some(Signal::SIGKILL))
 }
 
@@ -69,6 +71,7 @@ pub(crate) fn inherited_flock(file: &Path, or_shared: bool) -> Option<i32> {
         let descriptor = entry.file_name().to_str()?.parse().ok()?;
         let info = fs::read_to_string(format!("/proc/self/fdinfo/{descriptor}")).ok()?;
         let field = |name| info.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+        // Our own descriptors are close-on-exec, and the kernel prints the flags in octal.
         let inherited = i32::from_str_radix(field("flags:")?, 8).ok()? & libc::O_CLOEXEC == 0;
         let lock = field("lock:").filter(|lock| lock.contains("FLOCK"))?;
         (inherited && (or_shared || lock.contains("WRITE"))).then_some(descriptor)

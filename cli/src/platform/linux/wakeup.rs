@@ -1,3 +1,5 @@
+//! Lets the watchdog sleep until something happens, with `signalfd` and `timerfd`.
+
 use std::{
     os::fd::{AsFd, BorrowedFd},
     time::Duration,

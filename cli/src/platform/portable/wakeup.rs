@@ -1,3 +1,5 @@
+//! Lets the watchdog sleep until something happens, with only POSIX calls.
+
 use std::{
     os::fd::BorrowedFd,
     sync::atomic::{AtomicBool, Ordering},
@@ -12,7 +14,8 @@ use nix::{
 };
 use tenure::{Clock as _, Instant, SystemClock};
 
-/// The timeout of `poll` does not run while the machine is suspended.
+/// The longest single wait. It is short because the timeout of `poll` does not count the time in
+/// which the machine is suspended.
 const LONGEST_WAIT: Duration = Duration::from_millis(100);
 
 static CHILD_CHANGED: AtomicBool = AtomicBool::new(false);

@@ -1,4 +1,5 @@
-//! The state of the command's own process. nix has no `waitid` on macOS.
+//! Reads the state of the command's own process, which is the leader of its process group. It calls
+//! `waitid` through libc, because nix has no wrapper for it on macOS.
 
 use std::mem::MaybeUninit;
 

@@ -2,11 +2,19 @@
 //!
 //! It is small and single-threaded, so that it keeps working whatever happens to `tenure run`,
 //! which sends it the deadlines and may itself be killed, be stopped or hang. It runs in its own
-//! process group, with every signal blocked. It keeps the file store's lock open, and exits only
-//! after the command has and, without `--close`, everything that the command has started.
+//! process group, with every signal blocked. It keeps the file store's lock open until it exits. It
+//! exits only after the command has ended. Without `--close`, it also waits for the leftovers.
 //!
 //! If it is stopped at the same moment as `tenure run`, nothing stops the command in time; when it
 //! continues, it kills the job. If both are killed, [`Job::enrol`] describes what dies with them.
+//!
+//! Terms:
+//!
+//! - The *job* is the command and the processes that it starts.
+//! - The *leader* is the command's own process, which leads the job's process group.
+//! - *Leftovers* are the job's processes that still run after the command has ended.
+//! - The *parent* is `tenure run`. It sends an [`Order`], and receives a [`Note`] about each event.
+//! - The [`Witness`] is a helper process in the job's group that records which signals arrive.
 
 mod leader;
 mod parent;
@@ -52,20 +60,24 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
     let adopt = |fd| unsafe { adopt(fd) };
     let control = UnixStream::from(adopt(args.control)?);
     let _held_until_exit = args.lock.iter().copied().map(adopt).collect::<Result<Vec<_>, _>>()?;
-    let mut held = [&args.lock[..], &[args.control]].concat();
+    let mut private_fds = [&args.lock[..], &[args.control]].concat();
 
+    // Block all signals, and leave the parent's process group. The command gets the old mask.
     let mask = SigSet::thread_get_mask().map_err(Failure::system)?;
     SigSet::all().thread_block().map_err(Failure::system)?;
     let terminal = Terminal::of(getpgrp()).map(Arc::new);
     setpgid(Pid::from_raw(0), Pid::from_raw(0)).map_err(Failure::system)?;
-    let job = Job::new(&held).map_err(Failure::system)?;
-    held.extend(job.private_descriptor());
-    let witness = terminal.as_ref().and_then(|_| Witness::start(&held));
+    let job = Job::new(&private_fds).map_err(Failure::system)?;
+    private_fds.extend(job.private_descriptor());
+    // Only a job on a terminal needs a witness.
+    let witness = terminal.as_ref().and_then(|_| Witness::start(&private_fds));
 
     let mut parent = Parent::new(control);
     // The command starts after the limits are known, and not at all if `tenure run` is gone.
     let limits = parent.first_limits()?;
     let wakeup = Wakeup::new().map_err(Failure::system)?;
+
+    // Start the command. Before its exec, it is tied to the watchdog and joined by the witness.
     let enrol = |command: &mut Command| {
         job.enrol(command);
         if let Some(witness) = &witness {
@@ -75,6 +87,7 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
     let child = match command::spawn(&args.command, enrol, terminal.clone(), mask) {
         Ok(child) => child,
         Err(failure) => {
+            // The command did not start, so end the helper processes and tell the parent.
             if let Some(witness) = witness {
                 witness.dismiss();
             }
@@ -89,6 +102,7 @@ pub(crate) fn main(args: args::Watchdog) -> Result<u8, Failure> {
     parent.send_leader(Some(leader));
     quiet_standard_streams();
 
+    // Supervise the job until it is gone.
     let mut watched = Watched {
         job,
         child,
@@ -173,6 +187,7 @@ impl Watched {
     /// command's exit code.
     fn supervise(&mut self, parent: &mut Parent, wakeup: &Wakeup) -> std::io::Result<u8> {
         loop {
+            // Send TERM when the grace period begins, and leave the loop to kill at the deadline.
             let now = SystemClock::default().now();
             if now >= self.limits.term_at.min(self.limits.kill_at) && self.state != State::Stopping
             {
@@ -183,6 +198,7 @@ impl Watched {
                 break;
             }
 
+            // Sleep until the next limit, an order, or a change in a child process.
             let next_limit = match self.state {
                 State::Stopping => self.limits.kill_at,
                 State::Running | State::Ended => self.limits.term_at.min(self.limits.kill_at),
@@ -196,6 +212,7 @@ impl Watched {
                     Err(Gone) => return self.kill(),
                 }
             }
+
             if self.reap(parent)? {
                 self.report_interrupt(parent);
                 if self.signalled || witness::all_were_signalled() {

@@ -1,3 +1,6 @@
+//! The watchdog's end of the socket to its parent process, `tenure run`. It receives orders, and
+//! sends notes about what has happened to the command.
+
 use std::{
     io::{ErrorKind, Read, Write},
     os::{

@@ -1,8 +1,12 @@
 //! Notices termination signals that reach a job without passing through `tenure run`.
 //!
-//! A job may handle such a signal and exit. A scheduled one must then not be recorded as done, and a
-//! Ctrl-C must still reach the caller of `tenure run`. The watchdog blocks every signal, so one that it
-//! gets together with the job is still pending when the job has ended.
+//! A job may handle such a signal and exit. A scheduled job must then not be recorded as done, and
+//! a Ctrl-C must still reach the caller of `tenure run`. There are two ways to notice the signal:
+//!
+//! - The watchdog blocks every signal. So a signal that is sent to it as well as to the job is
+//!   still pending when the job has ended.
+//! - The *witness*, a forked helper process, joins the job's process group. So it receives the
+//!   signals that a terminal sends only to that group.
 
 use std::{
     ffi::c_void,
@@ -76,13 +80,16 @@ impl Witness {
             quiet_standard_streams();
             watch(orders_reader, reports_writer)
         };
-        let (orders, reports) = (Arc::new(orders), Arc::new(reports));
+        let orders = Arc::new(orders);
+        let reports = Arc::new(reports);
         Some(Self { process: child, orders, _orders_reader: orders_reader, reports })
     }
 
-    /// Makes `command`, which leads a process group, execute nothing until the witness has joined it.
-    /// So no signal is missed, and the job cannot stop the witness while its copies of the descriptors
-    /// would hide the watchdog's death.
+    /// Makes `command`, which leads a process group, wait before its exec until the witness has
+    /// joined that group.
+    ///
+    /// So no signal is missed. The witness has also closed its copies of the watchdog's descriptors
+    /// by then. If the job stopped it earlier, those copies would hide the watchdog's death.
     pub(super) fn enrol(&self, command: &mut Command) {
         let (orders, reports) = (Arc::clone(&self.orders), Arc::clone(&self.reports));
         let wait_for_witness = move || {
@@ -94,7 +101,8 @@ impl Witness {
         unsafe { command.pre_exec(wait_for_witness) };
     }
 
-    /// Ends the process. The command that it was enrolled in must have been dropped.
+    /// Ends the witness, and returns what it has noticed. The `Command` that was passed to
+    /// [`enrol`](Self::enrol) must have been dropped, because it keeps `orders` open.
     pub(super) fn dismiss(self) -> Noticed {
         let Self { process, orders, reports, .. } = self;
         let has_ended = waitpid(process, Some(WaitPidFlag::WNOHANG)) != Ok(WaitStatus::StillAlive);
