@@ -1,4 +1,4 @@
-//! The command line, environment, exit codes and JSON of the first release (commit 09fa933).
+//! Checks that the first release's command line, environment, exit codes and JSON still work.
 //!
 //! Add to these lists, but never remove from them. The events that need a server are checked in
 //! `tests/system/cli`.
@@ -11,7 +11,9 @@ use nix::{
     unistd::Pid,
 };
 
+/// The flags that select a store.
 const STORE: &str = "--store=file:///locks --store-file=locks";
+/// The flags that `run` and `elect` share.
 const LEASE: &str = "--ttl=1m30s --grace=500ms --json -q --quiet";
 
 fn hold(home: &Home, verb: &str, script: &str) -> Running {
@@ -69,16 +71,22 @@ fn defaults_and_environment_variables_are_unchanged() {
         let help = stdout(&home.output([verb, "--help"]));
         assert!(help.contains("[default: 30s]"), "{help}");
     }
+
+    // The default folder is below `XDG_STATE_HOME`, or else below `HOME`.
     let base = home.folder.path();
     let show = ["run", "n", "--", "sh", "-c", "echo $TENURE_NAME $TENURE_TOKEN $TENURE_STORE"];
     assert_eq!(stdout(&home.output(show)), "n 1\n");
     assert!(base.join("tenure/locks/n.lock").exists());
     home.tenure(show).env_remove("XDG_STATE_HOME").env("HOME", base).output().unwrap();
     assert!(base.join(".local/state/tenure/locks/n.lock").exists());
+
+    // `TENURE_STORE` selects the store, but its value is not passed on to the command.
     let url = format!("file://{}/named", base.display());
     let named = home.tenure(show).env("TENURE_STORE", url).output().unwrap();
     assert_eq!(stdout(&named), "n 1 withheld://\n");
     assert!(base.join("named/n.lock").exists());
+
+    // `fence` reads its token from `TENURE_TOKEN`.
     let fence = home.tenure(["fence", "install", "r"]).env("TENURE_TOKEN", "5").output().unwrap();
     assert!(fence.status.success());
 }
@@ -112,6 +120,7 @@ fn exit_codes_are_unchanged() {
 
 #[test]
 fn json_fields_are_unchanged() {
+    // Each field is written as `name:type`; see `assert_fields`.
     const HELD: &str = "held:b token:n holder:s remaining_ms:n?";
     let home = Home::new();
     let answer = |line: &str, fields| assert_fields(&stdout(&home.output(line.split(' '))), fields);
@@ -125,6 +134,7 @@ fn json_fields_are_unchanged() {
     home.start(["run", "--json", "", "--", "true"]).expect_event("failed", "text:s");
     hold(&home, "run", "true").expect_event("released", "confirmed:b");
 
+    // The events and answers while a lock is held.
     let mut holder = hold(&home, "run", "sleep 1000 &");
     holder.expect_event("acquired", "token:n remaining_ms:n?");
     holder.expect_event("still_running", "");
@@ -132,6 +142,8 @@ fn json_fields_are_unchanged() {
     home.start(["run", "--json", "-n", "n", "--", "true"]).expect_event("busy", HELD);
     let mut next = hold(&home, "elect", "echo; exec sleep 1000");
     next.expect_event("waiting", HELD);
+
+    // Deleting the lock file makes the holder lose its lock, and the candidate is elected.
     fs::remove_file(home.folder.path().join("tenure/locks/n.lock")).unwrap();
     holder.expect_event("lost", "reason:s");
     assert_eq!(holder.code(), 70);

@@ -4,12 +4,14 @@
 
 use std::{fs, os::unix::process::ExitStatusExt as _};
 
-use crate::support::{Home, Running, exists, stderr, stdout};
+use crate::support::{Home, Running, exists, exit, stderr, stdout};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
+/// A leader's job: it prints the election's name and its token, and keeps running.
 const LEAD: &str = "echo $TENURE_NAME $TENURE_TOKEN; exec sleep 1000";
 
+/// Starts a candidate for the election `office`, which publishes `value` and runs `script`.
 fn candidate(home: &Home, value: &str, script: &str) -> Running {
     let options = ["elect", "--ttl", "60s", "--value", value, "office"];
     home.start(options.iter().chain(&["--", "sh", "-c", script]))
@@ -23,7 +25,7 @@ fn leader(home: &Home) -> String {
 }
 
 /// Deletes every lock file, so that the leader loses its lock.
-fn depose(home: &Home) {
+fn delete_lock_files(home: &Home) {
     for file in fs::read_dir(home.folder.path().join("tenure/locks")).unwrap() {
         let path = file.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "lock") {
@@ -42,8 +44,9 @@ fn command_runs_only_on_the_current_leader() {
     let mut second = candidate(&home, "b:2", LEAD);
     second.expect_stderr(r#"waiting for "office": held by "#);
 
+    // When the first leader stops, the second is elected with the next token.
     first.signal(Signal::SIGTERM);
-    assert_eq!(first.code(), 143, "the command's own code");
+    assert_eq!(first.code(), exit::TERMINATED, "the command's own code");
     assert_eq!(second.line(), "office 2");
     assert_eq!(leader(&home), "2 b:2");
 }
@@ -68,7 +71,7 @@ fn waiting_candidate_exits_on_term() {
     let mut second = candidate(&home, "b", LEAD);
     second.expect_stderr("waiting");
     second.signal(Signal::SIGTERM);
-    assert_eq!((second.code(), second.rest()), (143, Vec::new()));
+    assert_eq!((second.code(), second.rest()), (exit::TERMINATED, Vec::new()));
 }
 
 #[test]
@@ -79,7 +82,7 @@ fn command_is_stopped_on_loss_and_restarted_on_reelection() {
         assert_eq!(leader.line(), token);
         let command = leader.line();
         assert!(exists(&command));
-        depose(&home);
+        delete_lock_files(&home);
         leader.expect_stderr("was lost: the store no longer has it");
         leader.expect_stderr("leading");
         assert!(!exists(&command), "the previous command ends first");
@@ -94,8 +97,8 @@ fn leader_that_got_term_does_not_campaign_again() {
     leader.line();
     leader.signal(Signal::SIGTERM);
     assert_eq!(leader.line(), "told");
-    depose(&home);
-    assert_eq!(leader.code(), 143);
+    delete_lock_files(&home);
+    assert_eq!(leader.code(), exit::TERMINATED);
 }
 
 #[test]
@@ -116,6 +119,8 @@ fn watch_prints_each_change() {
         let object: Value = serde_json::from_str(&objects.line()).unwrap();
         (watch.line(), object["token"].clone(), object["value"].clone())
     };
+
+    // The watchers report no leader, then the elected one, and then none again.
     assert_eq!(next_change(), ("-".to_owned(), Value::Null, Value::Null));
     let mut leader = candidate(&home, "a value\nof two lines", LEAD);
     leader.line();
@@ -125,7 +130,7 @@ fn watch_prints_each_change() {
     );
     leader.signal(Signal::SIGINT);
     assert_eq!(next_change(), ("-".to_owned(), Value::Null, Value::Null));
-    assert_eq!(leader.wait().signal(), Some(2));
+    assert_eq!(leader.wait().signal(), Some(Signal::SIGINT as i32));
 }
 
 #[test]
@@ -139,7 +144,7 @@ fn a_command_that_exited_is_not_restarted_if_the_lock_is_lost_during_the_cleanup
     let script = "trap '' TERM; sleep 100 & echo led; exit 7";
     let mut leader = home.start(["elect", "--grace", "2s", "office", "--", "sh", "-c", script]);
     leader.expect_stderr("still runs");
-    depose(&home);
+    delete_lock_files(&home);
     assert_eq!((leader.line(), leader.next_line()), ("led".to_owned(), None));
     assert_eq!(leader.code(), 7);
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use crate::support::{
-    FOLLOWS_DESCENDANTS, Home, Running, SETSID, boottime_ms, exists, program, until_gone,
+    FOLLOWS_DESCENDANTS, Home, Running, SETSID, boottime_ms, exists, exit, program, until_gone,
 };
 use nix::{
     fcntl::{FcntlArg, OFlag, fcntl},
@@ -50,7 +50,8 @@ fn a_killed_holders_command_is_gone_before_the_next_holder_starts() {
     holder.signal(Signal::SIGKILL);
     assert_eq!(next.line(), "held");
     let took = boottime_ms() - killed;
-    // A process group is gone only once process 1 has reaped its orphans.
+    // Without `FOLLOWS_DESCENDANTS`, the watchdog waits for the job's process group, which is gone
+    // only once process 1 has reaped its orphans.
     assert!(
         took < if FOLLOWS_DESCENDANTS { 500 } else { 30_000 },
         "the next holder had to wait for {took} ms"
@@ -81,6 +82,7 @@ fn killing_or_stopping_the_watchdog_kills_the_command() {
         let watchdog = holder.line();
         let pids = family(&mut holder);
         kill(Pid::from_raw(watchdog.parse().unwrap()), signal).unwrap();
+
         // Each forwarded signal is an order to the watchdog. A stopped watchdog reads none, so
         // they fill its socket.
         let tenure = holder.pid();
@@ -89,8 +91,9 @@ fn killing_or_stopping_the_watchdog_kills_the_command() {
                 thread::yield_now();
             }
         });
+
         holder.expect_stderr("the watchdog has died");
-        assert_eq!(holder.code(), 71);
+        assert_eq!(holder.code(), exit::SYSTEM);
         for pid in pids {
             assert!(!exists(&pid), "{pid} is still there");
         }
@@ -106,7 +109,7 @@ fn a_child_from_before_the_run_survives_a_killed_watchdog() {
     let earlier = holder.line();
     let watchdog = holder.line();
     kill(Pid::from_raw(watchdog.parse().unwrap()), Signal::SIGKILL).unwrap();
-    assert_eq!(holder.code(), 71);
+    assert_eq!(holder.code(), exit::SYSTEM);
     assert!(exists(&earlier));
     kill(Pid::from_raw(earlier.parse().unwrap()), Signal::SIGKILL).unwrap();
 }
@@ -118,6 +121,8 @@ fn killing_tenure_and_its_watchdog_ends_the_command() {
     let mut holder = home.start(["run", "n", "--", "sh", "-c", script]);
     let watchdog = Pid::from_raw(holder.line().parse().unwrap());
     let command = holder.line();
+
+    // `tenure run` is stopped first, so that it cannot react to the watchdog's death.
     holder.signal(Signal::SIGSTOP);
     kill(watchdog, Signal::SIGKILL).unwrap();
     holder.signal(Signal::SIGKILL);
@@ -174,9 +179,11 @@ fn a_signal_ends_the_waiting() {
     let home = Home::new();
     let mut holder = home.start(["run", "n", "--", "sh", "-c", "echo held; sleep 1000"]);
     assert_eq!(holder.line(), "held");
-    for (signal, code) in
-        [(Signal::SIGTERM, Some(143)), (Signal::SIGINT, None), (Signal::SIGHUP, Some(129))]
-    {
+    for (signal, code) in [
+        (Signal::SIGTERM, Some(exit::TERMINATED)),
+        (Signal::SIGINT, None),
+        (Signal::SIGHUP, Some(129)),
+    ] {
         let mut waiter = home.start(["run", "n", "--", "echo", "run"]);
         waiter.expect_stderr("waiting for");
         waiter.signal(signal);
@@ -197,7 +204,7 @@ fn a_lost_lock_stops_the_command() {
     home.delete_locks();
     assert_eq!(holder.line(), "TERM");
     holder.expect_stderr(r#""event":"lost""#);
-    assert_eq!(holder.code(), 70);
+    assert_eq!(holder.code(), exit::LOST);
 }
 
 #[test]
@@ -207,7 +214,7 @@ fn command_that_ignores_term_is_killed() {
     let mut holder = home.start(["run", "--ttl", "15s", "n", "--", "sh", "-c", &script]);
     let pids = family(&mut holder);
     home.delete_locks();
-    assert_eq!(holder.code(), 70);
+    assert_eq!(holder.code(), exit::LOST);
     for pid in pids {
         assert!(!exists(&pid), "{pid} is still there");
     }

@@ -1,6 +1,6 @@
-//! `status`, `doctor` and `demo`.
+//! Tests the subcommands that only show something: `status`, `doctor` and `demo`.
 
-use crate::support::{Home, stdout};
+use crate::support::{Home, exit, stdout};
 use serde_json::Value;
 
 #[test]
@@ -12,7 +12,7 @@ fn status_shows_the_holder() {
     let mut holder = home.start(["run", "n", "--", "sh", "-c", "echo held; sleep 1000"]);
     assert_eq!(holder.line(), "held");
     let held = home.output(["status", "n"]);
-    assert_eq!(held.status.code(), Some(75));
+    assert_eq!(held.status.code(), Some(exit::BUSY));
     let text = stdout(&held);
     assert!(text.starts_with("held by "), "{text}");
     assert!(text.contains(&holder.pid().to_string()), "{text}");
@@ -47,6 +47,7 @@ fn the_demo_shows_the_three_scenes() {
     let text = stdout(&home.output(["demo"]));
     assert!(!text.contains('\x1b'), "colours are only for a terminal");
     let scenes: Vec<&str> = text.split("\n\n").collect();
+    // The scenes have no fence, a fence, and a fence that is installed too late.
     let [_, without, fenced, late, _] = scenes[..] else { panic!("{text}") };
     assert!(without.contains("A writes 110, replacing 130"), "{without}");
     assert!(without.contains("The balance is 110"), "{without}");
@@ -78,13 +79,14 @@ fn a_file_url_with_options_or_a_fragment_is_refused() {
     let home = Home::new();
     for suffix in ["?prefix=a", "#2"] {
         let url = format!("file://{}/locks{suffix}", home.folder.path().display());
-        assert_eq!(home.output(["doctor", &url]).status.code(), Some(64), "{url}");
+        assert_eq!(home.output(["doctor", &url]).status.code(), Some(exit::USAGE), "{url}");
     }
 }
 
 #[test]
 fn status_shows_what_is_in_the_way_of_a_permit() {
     let home = Home::new();
+    // A waiter for a permit holds `NAME~queue~LIMIT`. The second lock belongs to the name `n~x`.
     let _queues = ["n~queue~3", "n~x~queue~2"].map(|name| home.hold(&[name]));
     let status = home.output(["status", "n"]);
     let text = stdout(&status);
@@ -92,6 +94,7 @@ fn status_shows_what_is_in_the_way_of_a_permit() {
     assert_eq!((status.status.code(), text.lines().count()), (Some(0), 2));
     assert_eq!(home.objects(&["status", "--json", "n"])[0]["waiting_permits"][0]["limit"], 3);
 
+    // A slot is the lock `NAME~slot~NUMBER`. Held without the name's shared lock, it is reserved.
     let _slot = home.hold(&["n~slot~1"]);
     let status = home.output(["status", "n"]);
     assert!(stdout(&status).starts_with("free\na slot is reserved: ") && status.status.success());

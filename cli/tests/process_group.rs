@@ -1,4 +1,5 @@
-//! What is different where a job is only the command's process group.
+//! Tests the behaviour that differs on platforms where the watchdog cannot follow descendants, so
+//! that a job is only the command's process group.
 
 use nix::{
     sys::signal::{Signal, kill, killpg},
@@ -48,7 +49,8 @@ fn a_run_that_has_left_the_group_waits_for_the_enclosing_run() {
     assert_eq!(run.rest(), ["RAN"]);
 }
 
-/// Prints the process ID of the watchdog's other child.
+/// A script that prints the process ID of the sentinel. That is the watchdog's other child, which
+/// kills the job's process group if the watchdog dies.
 const SENTINEL: &str = "ps -A -o ppid= -o pid= | while read parent id; do \
     [ $parent = $PPID ] && [ $id != $$ ] && echo $id; done; true";
 

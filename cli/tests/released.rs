@@ -25,16 +25,22 @@ fn released(listing: &str, current: &BTreeSet<String>) -> BTreeSet<String> {
 /// Adds each flag that the help of `command` and its subcommands shows, after the command's words.
 fn flags(home: &Home, command: &str, found: &mut BTreeSet<String>) {
     let help = stdout(&home.output(command.split_whitespace().chain(["-h"])));
+
+    // Visit the subcommands.
     let subcommands = help.lines().skip_while(|line| *line != "Commands:").skip(1);
     let subcommands = subcommands.map_while(|line| line.strip_prefix("  ")?.split(' ').next());
     for name in subcommands.filter(|name| !matches!(*name, "help" | "")) {
         flags(home, &format!("{command}{name} "), found);
     }
+
+    // Add the flags at the start of each option's line.
     for line in help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"))
     {
         let names = line.split_whitespace().take_while(|word| word.starts_with('-'));
         found.extend(names.map(|flag| format!("{command}{}", flag.trim_end_matches([',', '.']))));
     }
+
+    // Add the flags in notes such as `[aliases: --nonblock, --nb]`.
     let aliases = help.split("[alias").skip(1).filter_map(|rest| Some(rest.split_once(']')?.0));
     let aliases = aliases.flat_map(str::split_whitespace).filter(|word| word.starts_with('-'));
     found.extend(aliases.map(|flag| format!("{command}{}", flag.trim_end_matches(','))));

@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, os::unix::ffi::OsStringExt};
 
-use crate::support::{Home, SETSID, program, stderr, stdout};
+use crate::support::{Home, SETSID, exit, program, stderr, stdout};
 
 #[test]
 fn the_command_sees_the_name_and_a_token_that_rises() {
@@ -32,6 +32,7 @@ fn the_command_does_not_see_the_store() {
     let environment = stdout(&output);
     assert!(environment.contains("TENURE_TOKEN=1\n"));
     assert!(!environment.contains("elsewhere"), "{environment}");
+    // The last line is the exit code of the nested `fence admit`: a usage error.
     assert!(environment.ends_with("\n64\n"), "{environment}");
     assert!(stderr(&output).contains("name it there"), "{}", stderr(&output));
 }
@@ -65,7 +66,7 @@ fn run_exits_with_the_commands_code() {
     assert_eq!(code("exit 0"), Some(0));
     assert_eq!(code("exit 3"), Some(3));
     assert_eq!(code("exit 255"), Some(255));
-    assert_eq!(code("kill -TERM $$"), Some(143));
+    assert_eq!(code("kill -TERM $$"), Some(exit::TERMINATED));
     assert_eq!(code("kill -KILL $$"), Some(137));
     #[cfg(target_os = "linux")]
     assert_eq!(code("kill -34 $$"), Some(128 + 34), "a signal that has no name");
@@ -93,14 +94,14 @@ fn second_run_reports_the_lock_as_busy() {
     assert_eq!(holder.line(), "held");
 
     let busy = home.output(["run", "--no-wait", "deploy", "--", "echo", "run"]);
-    assert_eq!((busy.status.code(), stdout(&busy)), (Some(75), String::new()));
+    assert_eq!((busy.status.code(), stdout(&busy)), (Some(exit::BUSY), String::new()));
     assert!(stderr(&busy).contains(r#""deploy" is held by"#), "{}", stderr(&busy));
 
     let chosen = home.output(["run", "-n", "-E", "7", "-q", "deploy", "--", "echo", "run"]);
     assert_eq!((chosen.status.code(), stderr(&chosen)), (Some(7), String::new()));
 
     let waited = home.output(["run", "--wait", "50ms", "deploy", "--", "echo", "run"]);
-    assert_eq!((waited.status.code(), stdout(&waited)), (Some(75), String::new()));
+    assert_eq!((waited.status.code(), stdout(&waited)), (Some(exit::BUSY), String::new()));
 
     let other = home.output(["run", "--no-wait", "other", "--", "echo", "run"]);
     assert_eq!(stdout(&other), "run\n");
@@ -117,6 +118,8 @@ fn a_second_run_waits_for_the_first() {
     let text = second.expect_stderr("waiting for");
     assert!(text.contains(r#"waiting for "deploy": held by "#), "{text}");
     assert!(text.contains("(token 1)"), "{text}");
+
+    // The second command reads a file that is written only now, so it must not have started yet.
     std::fs::write(&log, "the first was there\n").unwrap();
     drop(first);
     assert_eq!(second.line(), "the first was there");
@@ -131,7 +134,7 @@ fn a_process_left_in_the_background_keeps_the_lock() {
     let script = format!("{SETSID} sh -c 'read line < {}; exit 9' & exit 5", pipe.display());
     let mut run = home.start(["run", "--quiet", "n", "--", "sh", "-c", &script]);
     run.expect_stderr("something that it started still runs");
-    assert_eq!(home.output(["run", "-n", "n", "--", "true"]).status.code(), Some(75));
+    assert_eq!(home.output(["run", "-n", "n", "--", "true"]).status.code(), Some(exit::BUSY));
     std::fs::write(&pipe, "end\n").unwrap();
     assert_eq!(run.code(), 5, "the exit code is the command's own");
     assert_eq!(home.output(["run", "-n", "n", "--", "true"]).status.code(), Some(0));
@@ -158,7 +161,7 @@ fn name_may_contain_any_bytes() {
         arguments.extend(["--", "sh", "-c", script, "sh"].map(OsString::from));
         arguments.extend([tenure, "status".into(), name.clone()]);
         let output = home.output(arguments);
-        assert_eq!(output.status.code(), Some(75), "{name:?}: {}", stderr(&output));
+        assert_eq!(output.status.code(), Some(exit::BUSY), "{name:?}: {}", stderr(&output));
         let seen = OsString::from_vec(output.stdout);
         assert!(
             seen.as_encoded_bytes().starts_with(name.as_encoded_bytes()),

@@ -2,20 +2,22 @@
 
 use std::thread;
 
-use crate::support::{Home, SCHEMES, leaks, stderr, stdout};
+use crate::support::{Home, SCHEMES, exit, leaks, stderr, stdout};
 
-/// Nothing listens on port 1. Each password is tried in every connection string, and with a third
-/// of the schemes.
+/// Each password is tried in every connection string, and with a third of the schemes. Nothing
+/// listens on port 1, so each command fails.
 ///
-/// Each has its own thread, because some clients keep trying a closed port for seconds.
+/// Each password has its own thread, because some clients keep trying a closed port for seconds.
 #[test]
 fn a_password_in_the_store_url_is_never_shown() {
+    // `round` is the password's index. It varies the schemes, the URL's form and the subcommand.
     let check = |round: usize, password: &str| {
         let home = Home::new();
         let schemes = SCHEMES.into_iter().chain(["redis+sentinel", "file", "nats"]).enumerate();
         let urls = schemes.skip(round % 3).step_by(3).map(|(index, scheme)| {
             let path = if scheme.starts_with("red") { "0" } else { "app/locks" };
-            // `u!` is no host name either.
+            // The user `u!` is no valid host name, so it is never looked up if it is mistaken for
+            // one.
             match (index + round) % 5 {
                 0 => format!("{scheme}://:{password}@127.0.0.1:1/{path}"),
                 1 => format!("{scheme}://127.0.0.1:1/{path}?password={password}"),
@@ -29,13 +31,19 @@ fn a_password_in_the_store_url_is_never_shown() {
             format!("127.0.0.1:1,password={password},ssl=False"),
             format!("BlobEndpoint=http://127.0.0.1:1/a;AccountKey={password};Container=locks"),
         ];
+
+        // Pass each address to one subcommand with `--store`, or sometimes in the variable.
         for (index, url) in urls.chain(strings).enumerate() {
             let commands = leaks::with_store(&url);
             let output = match commands.get((index + round) % (commands.len() + 2)) {
                 Some(arguments) => leaks::run(&home, arguments, None),
                 None => leaks::run(&home, &["status", "n"], Some(("TENURE_STORE", &url))),
             };
-            assert!(matches!(output.status.code(), Some(64 | 69)), "{url}: {}", stderr(&output));
+            assert!(
+                matches!(output.status.code(), Some(exit::USAGE | exit::UNAVAILABLE)),
+                "{url}: {}",
+                stderr(&output)
+            );
         }
     };
     thread::scope(|scope| {
@@ -87,9 +95,16 @@ fn a_secret_in_the_wrong_place_is_refused_and_never_shown() {
                 &["help", text],
                 &["completions", text],
             ];
+
+            // Each round tries a fifth of the places, and always the place of the lock's name.
             for arguments in misplaced.iter().skip(round % 5).step_by(5).chain(&misplaced[1..2]) {
                 let output = leaks::run(&home, arguments, None);
-                assert_eq!(output.status.code(), Some(64), "{arguments:?}: {}", stderr(&output));
+                assert_eq!(
+                    output.status.code(),
+                    Some(exit::USAGE),
+                    "{arguments:?}: {}",
+                    stderr(&output)
+                );
             }
             let last = ["r", "--help"][round % 2];
             leaks::run(&home, &["fence", "admit", last], Some(("TENURE_TOKEN", text)));
@@ -109,7 +124,7 @@ fn a_store_url_in_the_wrong_place_is_refused_with_advice() {
         &["fence", "admit", url, "1"],
     ] {
         let output = leaks::run(&home, arguments, None);
-        assert_eq!(output.status.code(), Some(64), "{arguments:?}");
+        assert_eq!(output.status.code(), Some(exit::USAGE), "{arguments:?}");
         assert!(stderr(&output).contains("with --store or in TENURE_STORE"), "{arguments:?}");
     }
 }
@@ -142,7 +157,7 @@ fn a_mistyped_url_in_the_place_of_the_name_is_refused_and_never_shown() {
     let home = Home::new();
     for name in ["redis:/:S3CRET@h", ":S3CRET@127.0.0.1:1", "https://example.org/x?token=S3CRET"] {
         let output = leaks::run(&home, &["leader", name], None);
-        assert_eq!(output.status.code(), Some(64), "{name}");
+        assert_eq!(output.status.code(), Some(exit::USAGE), "{name}");
         assert!(!stderr(&output).contains("S3CRET"), "{}", stderr(&output));
     }
 }

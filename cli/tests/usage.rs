@@ -2,7 +2,7 @@
 
 use std::os::unix::process::CommandExt;
 
-use crate::support::{Home, stderr, stdout};
+use crate::support::{Home, exit, stderr, stdout};
 
 #[test]
 fn usage_errors_exit_64_with_a_hint() {
@@ -30,7 +30,7 @@ fn usage_errors_exit_64_with_a_hint() {
     for (arguments, hint) in cases {
         let output = home.output(arguments);
         let errors = stderr(&output);
-        assert_eq!(output.status.code(), Some(64), "{arguments:?}: {errors}");
+        assert_eq!(output.status.code(), Some(exit::USAGE), "{arguments:?}: {errors}");
         assert!(errors.contains(hint), "{arguments:?}: {errors}");
         assert_eq!(stdout(&output), "", "{arguments:?}");
     }
@@ -42,7 +42,7 @@ fn usage_errors_exit_64_with_a_hint() {
 fn empty_store_variable_is_refused() {
     let home = Home::new();
     let output = home.tenure(["status", "n"]).env("TENURE_STORE", "").output().unwrap();
-    assert_eq!(output.status.code(), Some(64), "{}", stderr(&output));
+    assert_eq!(output.status.code(), Some(exit::USAGE), "{}", stderr(&output));
     assert!(stderr(&output).contains("TENURE_STORE is empty"), "{}", stderr(&output));
 }
 
@@ -52,7 +52,7 @@ fn watchdog_cannot_be_started_by_hand() {
     for control in ["0", "77", "-1"] {
         let mut command = home.tenure(["--control", control, "--", "true"]);
         let output = command.arg0("tenure-watchdog").output().unwrap();
-        assert_eq!(output.status.code(), Some(64), "{}", stderr(&output));
+        assert_eq!(output.status.code(), Some(exit::USAGE), "{}", stderr(&output));
     }
 }
 
@@ -76,7 +76,7 @@ fn password_is_never_printed() {
         assert_ne!(output.status.code(), Some(0));
     }
     let output = home.output(["status", "n", "redis://user:s3cret@h"]);
-    assert_eq!(output.status.code(), Some(64));
+    assert_eq!(output.status.code(), Some(exit::USAGE));
     assert!(!stderr(&output).contains("s3cret"), "{}", stderr(&output));
 }
 
@@ -126,7 +126,7 @@ fn man_pages_and_completions_are_printed() {
     assert!(page.contains("resigns") && page.contains(".SH SIGNALS"), "{page}");
     assert!(stdout(&home.output(["man", "break"])).contains(".SH RISK"));
     assert!(stdout(&home.output(["man", "period"])).contains("REPEATING A FINISHED PERIOD"));
-    assert_eq!(home.output(["man", "watchdog"]).status.code(), Some(64));
+    assert_eq!(home.output(["man", "watchdog"]).status.code(), Some(exit::USAGE));
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
         let script = stdout(&home.output(["completions", shell]));
         for word in ["no-wait", "once-per", "at-most", "limit", "also", "label", "list", "break"] {
@@ -149,10 +149,15 @@ fn a_store_that_cannot_be_reached_exits_69() {
         &["doctor", url],
     ] {
         let output = home.output(arguments);
-        assert_eq!(output.status.code(), Some(69), "{arguments:?}: {}", stderr(&output));
+        assert_eq!(
+            output.status.code(),
+            Some(exit::UNAVAILABLE),
+            "{arguments:?}: {}",
+            stderr(&output)
+        );
     }
     let output = home.output(["run", "--json", "--store", url, "n", "--", "true"]);
-    assert_eq!(output.status.code(), Some(69));
+    assert_eq!(output.status.code(), Some(exit::UNAVAILABLE));
     let event: serde_json::Value = serde_json::from_slice(&output.stderr).unwrap();
     assert_eq!((&event["event"], &event["kind"]), (&"failed".into(), &"unreachable".into()));
 }
@@ -177,7 +182,7 @@ fn the_schema_is_printed_without_a_connection() {
         assert!(sql.contains("tenure_v1_lease") && sql.contains(word), "{sql}");
     }
     let none = home.output(["store", "schema", "redis"]);
-    assert_eq!((none.status.code(), stdout(&none)), (Some(64), String::new()));
+    assert_eq!((none.status.code(), stdout(&none)), (Some(exit::USAGE), String::new()));
 }
 
 #[test]
@@ -186,7 +191,7 @@ fn prune_needs_confirmation_and_keeps_tokens_rising() {
     let token = || stdout(&home.output(["run", "n", "--", "sh", "-c", "echo $TENURE_TOKEN"]));
     assert_eq!(token(), "1\n");
     let refused = home.output(["store", "prune"]);
-    assert_eq!(refused.status.code(), Some(64));
+    assert_eq!(refused.status.code(), Some(exit::USAGE));
     assert!(stderr(&refused).contains("token 1"), "{}", stderr(&refused));
     let pruned = home.output(["store", "prune", "--all-clients-upgraded"]);
     assert_eq!(stdout(&pruned), "removed 1 free lock\n", "{}", stderr(&pruned));
@@ -198,6 +203,6 @@ fn prune_needs_confirmation_and_keeps_tokens_rising() {
 fn a_build_without_sql_server_names_the_feature() {
     let url = "sqlserver://127.0.0.1:1/app";
     let refused = Home::new().output(["run", "--store", url, "a lock", "--", "true"]);
-    assert_eq!(refused.status.code(), Some(64));
+    assert_eq!(refused.status.code(), Some(exit::USAGE));
     assert!(stderr(&refused).contains("--path cli --features sqlserver"), "{}", stderr(&refused));
 }

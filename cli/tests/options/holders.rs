@@ -41,6 +41,7 @@ fn list_has_a_row_for_each_holder() {
     ];
     let holders = options.map(|options| home.hold(options));
     let table = stdout(&home.output(["list"]));
+    // Compare the columns NAME, MODE, TOKEN and PID.
     let rows = table.lines().map(|row| row.split_whitespace().collect::<Vec<_>>());
     let rows: Vec<_> = rows.map(|row| [row[0], row[1], row[2], row[4]].join(" ")).collect();
     let [a, b, c, d] = holders.each_ref().map(|holder| holder.pid());
@@ -55,6 +56,8 @@ fn list_has_a_row_for_each_holder() {
             format!("other~slot~0 permit 1 {d}"),
         ]
     );
+
+    // With a prefix and `--json`, there is one object for each matching lock.
     let jobs = home.objects(&["list", "--json", "job-"]);
     assert_eq!((jobs.len(), &jobs[0]["label"]), (2, &"x y".into()));
     assert_eq!(jobs[1]["holders"].as_array().unwrap().len(), 2);
@@ -83,8 +86,10 @@ fn control_characters_in_names_and_labels_are_escaped() {
 
 #[test]
 fn every_event_has_the_common_fields() {
+    // Each field is written as `name:type`; see `assert_fields`.
     const COMMON: &str = "event:s name:s time:s store:s host:s pid:n waited_ms:n held_ms:n?";
     let home = Home::new();
+    // A name that looks like a path causes a warning, and `-v` adds log events.
     let log = stderr(&home.output(["run", "--json", "-v", "/n", "sleep", "0.1"]));
     for line in log.lines() {
         assert_fields(line, COMMON);

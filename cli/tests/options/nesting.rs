@@ -1,6 +1,7 @@
-//! A wait that the caller's own process tree makes endless fails at once.
+//! Tests nested runs. A run that would wait forever for a lock that one of its own ancestors holds
+//! fails at once instead.
 
-use crate::support::{Home, Running};
+use crate::support::{Home, Running, exit};
 
 #[test]
 fn an_endless_wait_fails_and_says_why() {
@@ -22,7 +23,7 @@ fn an_endless_wait_fails_and_says_why() {
     ] {
         let mut run = Running::of(&mut home.shell(line));
         run.expect_stderr("the wait would never end");
-        assert_eq!((run.rest(), run.code()), (vec![], 75), "{line}");
+        assert_eq!((run.rest(), run.code()), (vec![], exit::BUSY), "{line}");
     }
 }
 
@@ -36,7 +37,7 @@ fn an_inherited_flock_makes_the_wait_endless() {
     let line = "tenure run n true; flock tenure/locks/n.lock tenure run n echo RAN";
     let mut run = Running::of(&mut home.shell(line));
     run.expect_stderr("the wait would never end");
-    assert_eq!((run.rest(), run.code()), (vec![], 75));
+    assert_eq!((run.rest(), run.code()), (vec![], exit::BUSY));
 }
 
 #[test]

@@ -1,8 +1,9 @@
-//! `tenure period`.
+//! Tests `tenure period`, which shows and resets a job's record: the time until which the job is
+//! done. The record is stored as the token of the fence `NAME~done`, in Unix seconds.
 
 use serde_json::json;
 
-use crate::support::{Home, stderr, stdout};
+use crate::support::{Home, exit, stderr, stdout};
 
 /// Returns the standard output of a command line that must succeed.
 fn succeeds(home: &Home, line: &str) -> String {
@@ -20,6 +21,7 @@ fn a_finished_period_is_repeated_by_hand() {
     let shown = succeeds(&home, "tenure period show job");
     assert!(shown.starts_with("done until 2020-03-02T00:00:00Z (") && shown.ends_with(" ago)\n"));
 
+    // After a reset to the period's start, the job runs once more.
     let reset = succeeds(&home, "tenure period reset job --until 2020-03-01T00:00:00Z");
     assert!(reset.starts_with("was: done until 2020-03-02T00:00:00Z ("), "{reset}");
     assert!(reset.contains("\nnow: done until 2020-03-01T00:00:00Z ("), "{reset}");
@@ -76,7 +78,7 @@ fn a_reset_is_refused_while_the_lock_is_held() {
         let holder = home.hold(&[mode, "job"]);
         let refused = home.output(["period", "reset", "job", "--until", "@1600000000"]);
         let message = stderr(&refused);
-        assert_eq!(refused.status.code(), Some(75), "{message}");
+        assert_eq!(refused.status.code(), Some(exit::BUSY), "{message}");
         assert!(message.contains(&format!("pid {} on ", holder.pid())), "{message}");
         assert_eq!(succeeds(&home, "tenure period show job"), "no record\n");
     }

@@ -1,4 +1,7 @@
-//! `--schedule`, `--once-per` and `--at-least`.
+//! Tests `--schedule`, `--once-per` and `--at-least`.
+//!
+//! A job's "record" is the time until which it is done. `--due` sets a run's scheduled time, so
+//! that the tests do not depend on the clock.
 
 use std::{fs, process::Output};
 
@@ -7,7 +10,7 @@ use nix::{
     unistd::Pid,
 };
 
-use crate::support::{Home, objects, stderr, stdout, until_gone};
+use crate::support::{Home, exit, objects, stderr, stdout, until_gone};
 
 /// Runs a command that prints `ran` and exits with `code`. Returns whether it ran.
 fn ran(home: &Home, options: &str, code: i32) -> bool {
@@ -23,8 +26,11 @@ fn ran(home: &Home, options: &str, code: i32) -> bool {
 fn a_period_is_retried_until_it_succeeds() {
     let home = Home::new();
     let at = |time: &str, code| ran(&home, &format!("--once-per 1d --due 2020-03-{time}"), code);
+
+    // `at` takes a day of March with a time, and the job's exit code. A failure is retried.
     assert!(at("01T03:00:00Z", 3));
     assert!(at("01T03:00:05Z", 0));
+    // After a success, the rest of that day in UTC is skipped.
     assert!(!at("01T02:59:00Z", 0));
     assert!(!at("02T00:59:59+01:00", 0));
     assert!(at("02T00:00:00Z", 0));
@@ -81,7 +87,7 @@ fn a_run_that_is_stopped_is_not_recorded_even_if_it_exits_0() {
     let options = "--once-per 1d --due 1600000000";
     let line =
         format!("tenure run {options} --at-most 1s job -c 'trap \"exit 0\" TERM; sleep 100'");
-    assert_eq!(home.shell(&line).output().unwrap().status.code(), Some(124));
+    assert_eq!(home.shell(&line).output().unwrap().status.code(), Some(exit::TIMED_OUT));
     assert!(ran(&home, options, 0));
 }
 
@@ -91,7 +97,7 @@ fn a_record_from_a_clock_far_ahead_is_an_error() {
     let ahead = home.shell("tenure run --once-per 1d --due 9000-01-01T00:00Z job true").output();
     assert!(stderr(&ahead.unwrap()).contains("--due is in the future"));
     let output = home.output(["run", "--once-per", "1d", "job", "echo", "ran"]);
-    assert_eq!((output.status.code(), stdout(&output)), (Some(69), String::new()));
+    assert_eq!((output.status.code(), stdout(&output)), (Some(exit::UNAVAILABLE), String::new()));
     assert!(stderr(&output).contains("clock"), "{}", stderr(&output));
 }
 
@@ -108,7 +114,11 @@ fn an_unexpected_skip_is_a_warning_with_the_times_and_the_remedy() {
             assert_eq!(output.status.code(), Some(0));
             stderr(&output)
         };
+
+        // A second run in the same period is skipped quietly.
         assert_eq!([(); 2].map(|()| run("-q --due 2020-03-09T03:00Z")), ["", ""]);
+
+        // A run for a much earlier period is skipped with a warning.
         let log = run("-q --due 2020-03-01T03:00Z");
         for part in [
             "from 2020-03-01T00:00:00Z to 2020-03-02T00:00:00Z",
@@ -135,6 +145,7 @@ fn an_edited_schedule_runs_when_the_record_has_passed() {
     assert!(ran(&home, "--schedule '0 6 * * *' --due 2020-03-02T07:00Z", 0));
 }
 
+/// The arguments of a daily job whose scheduled time is fixed.
 const DAILY: [&str; 7] = ["run", "-q", "--once-per", "1d", "--due", "@1600000000", "job"];
 
 /// A job that prints the process ids of its watchdog and of itself, and exits 0 on any signal.
@@ -228,7 +239,7 @@ fn a_schedule_runs_once_for_each_firing_and_only_it_tolerates_an_early_start() {
 fn a_record_beyond_two_more_firings_is_an_error() {
     // The period is that of 1 January 4000, and the next two end on the 3rd and the 4th.
     const JANUARY_4: u64 = 64_060_848_000;
-    for (due, code) in [(JANUARY_4 - 1, 0), (JANUARY_4, 69)] {
+    for (due, code) in [(JANUARY_4 - 1, 0), (JANUARY_4, exit::UNAVAILABLE)] {
         let home = Home::new();
         let line = format!(
             "tenure run --once-per 1s --due @{due} job true && \
@@ -262,7 +273,7 @@ fn a_short_wait_also_limits_the_check() {
     let line = "run --once-per 1d --ttl 1h --wait 0.9s job true";
     let mut run = home.start(line.split(' '));
     run.expect_stderr("so it was not started: the store did not answer in time");
-    assert_eq!(run.code(), 69);
+    assert_eq!(run.code(), exit::UNAVAILABLE);
 }
 
 #[test]

@@ -1,11 +1,14 @@
-//! `--schedule` beside a scheduler that reads the same expression differently.
+//! Tests `--schedule` under a scheduler that interprets the same cron expression differently, for
+//! example in another time zone. A start that is skipped because of this gets a warning.
 
 use crate::support::{Home, objects, stderr, stdout};
 
 const NEW_YORK: &str = "TZ=America/New_York";
+/// The variable by which the command recognises a Kubernetes pod.
 const POD: &str = "KUBERNETES_SERVICE_HOST=unused";
 
-/// Runs the job at the first time, and returns the message about its skipped start at the second.
+/// Starts the job at both `times` of 2024, and checks that only the first start runs it. Returns
+/// the message about the second, skipped start.
 fn skip(environment: &str, options: &str, times: [&str; 2]) -> String {
     let home = Home::new();
     let [first, second] = times.map(|time| {
@@ -21,18 +24,18 @@ fn skip(environment: &str, options: &str, times: [&str; 2]) -> String {
 
 #[test]
 fn a_skipped_start_that_another_reading_would_run_names_the_remedy() {
-    let office = "'0 9-17 * * 1-5'";
+    let office_hours = "'0 9-17 * * 1-5'";
     let afternoon = ["01-08T17:00", "01-08T18:00"];
     let days = "'0 3 */2 * sat'";
-    let odd = "--schedule '0 3 1-31/2 * sat'";
+    let odd_days_remedy = "--schedule '0 3 1-31/2 * sat'";
     for (environment, options, times, remedy) in [
-        (NEW_YORK, office, afternoon, "--tz America/New_York"),
-        ("CRON_TZ=America/New_York", office, afternoon, "--tz America/New_York"),
-        ("TZ=:EST5EDT,M3.2.0,M11.1.0", office, afternoon, "--tz"),
-        (POD, office, ["01-08T17:00", "01-08T18:12"], "--tz"),
+        (NEW_YORK, office_hours, afternoon, "--tz America/New_York"),
+        ("CRON_TZ=America/New_York", office_hours, afternoon, "--tz America/New_York"),
+        ("TZ=:EST5EDT,M3.2.0,M11.1.0", office_hours, afternoon, "--tz"),
+        (POD, office_hours, ["01-08T17:00", "01-08T18:12"], "--tz"),
         (POD, "'30 1 * * *' --tz America/New_York", ["11-03T05:30", "11-03T06:30"], "N/STEP"),
         ("TZ=Europe/London", "'0 3 * * *'", ["03-30T03:00", "03-31T02:00"], "--tz Europe/London"),
-        ("", days, ["06-01T03:00", "06-03T03:00"], odd),
+        ("", days, ["06-01T03:00", "06-03T03:00"], odd_days_remedy),
         (NEW_YORK, days, ["06-01T07:00", "06-03T07:00"], "on every machine; also, Kubernetes"),
         ("", "'0 3 1 * */2' --tz UTC", ["06-01T03:00", "06-02T03:00"], "'0 3 1 * 0-6/2'"),
     ] {
@@ -42,7 +45,7 @@ fn a_skipped_start_that_another_reading_would_run_names_the_remedy() {
             "{environment} {options}: {message}"
         );
     }
-    let events = objects(&skip(NEW_YORK, &format!("{office} --json"), afternoon));
+    let events = objects(&skip(NEW_YORK, &format!("{office_hours} --json"), afternoon));
     assert_eq!(events[1]["unexpected"], true);
 }
 

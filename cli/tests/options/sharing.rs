@@ -1,12 +1,16 @@
-//! `--shared`, `--limit` and `--also`, and their fences.
+//! Tests `--shared`, `--limit` and `--also`, and their fences.
+//!
+//! A holder from `start_holder` prints `SLOT:TOKEN:READ_TOKEN`, with empty parts for what it lacks.
+//! So `::1` is a reader with token 1, and `0:1:…` is the permit in slot 0 with token 1.
 
 use nix::sys::signal::Signal;
 
-use crate::support::{Home, Running, stderr, stdout};
+use crate::support::{Home, Running, exit, stderr, stdout};
 
+/// Tries once to run with `options`, and returns whether the lock was busy.
 fn is_refused(home: &Home, options: &str) -> bool {
     let output = home.shell(&format!("tenure run -n {options} true")).output().unwrap();
-    assert!(matches!(output.status.code(), Some(0 | 75)), "{}", stderr(&output));
+    assert!(matches!(output.status.code(), Some(0 | exit::BUSY)), "{}", stderr(&output));
     !output.status.success()
 }
 
@@ -17,6 +21,8 @@ fn readers_run_together_with_tokens_of_their_own() {
     assert_eq!(first.line(), "::1");
     let mut second = home.start_holder(&["--shared", "n"]);
     assert_eq!(second.line(), "::2");
+
+    // A writer is refused until both readers have ended, and then keeps readers out.
     assert!(is_refused(&home, "n"));
     first.stop();
     assert!(is_refused(&home, "n"));
@@ -43,7 +49,7 @@ fn a_run_that_waits_for_an_exclusive_holder_takes_no_other_lock() {
     let home = Home::new();
     let _holder = home.hold(&["n"]);
     let output = home.output(["run", "-v", "-w", "2", "n", "true"]);
-    assert_eq!(output.status.code(), Some(75));
+    assert_eq!(output.status.code(), Some(exit::BUSY));
     let log = stderr(&output);
     assert!(log.contains("lock=n request=") && !log.contains("turnstile"), "{log}");
 }
@@ -57,6 +63,7 @@ fn limit_admits_that_many_and_excludes_an_exclusive_run() {
     assert!(is_refused(&home, "--limit 2 n") && is_refused(&home, "n"));
     assert!(!is_refused(&home, "--limit 3 n"));
 
+    // `status` shows each permit with its slot.
     let status = stdout(&home.output(["status", "n"]));
     assert!(status.starts_with("held by 2 permits:\n"), "{status}");
     for (holder, slot) in holders.iter().zip(&slots) {
@@ -64,6 +71,7 @@ fn limit_admits_that_many_and_excludes_an_exclusive_run() {
         assert!(line.unwrap().contains(&format!("(slot {}, token 1)", &slot[..1])), "{status}");
     }
 
+    // A third holder waits, and then gets the freed slot with that slot's next token.
     let mut third = home.start_holder(&["--limit", "2", "n"]);
     third.expect_stderr("held by 2 permits");
     holders[0].stop();
@@ -77,17 +85,20 @@ fn a_newcomer_does_not_overtake_waiters() {
     let mut waiter = home.start(["run", "--limit", "1", "n", "echo", "first"]);
     let is_first_in_line = || stdout(&home.output(["status", "n~queue~1"])).starts_with("held");
     assert!((0..5_000).any(|_| is_first_in_line()));
+
+    // The permit becomes free while the waiter is stopped, but it is still the waiter's.
     waiter.signal(Signal::SIGSTOP);
     holder.stop();
     let newcomer = home.output(["run", "--limit", "1", "-w", "3", "n", "true"]);
     waiter.signal(Signal::SIGCONT);
-    assert_eq!(newcomer.status.code(), Some(75), "{}", stderr(&newcomer));
+    assert_eq!(newcomer.status.code(), Some(exit::BUSY), "{}", stderr(&newcomer));
     assert_eq!(waiter.rest(), ["first"]);
 }
 
 #[test]
 fn also_takes_all_or_nothing_and_numbers_the_variables() {
     let home = Home::new();
+    // This uses up the first token of `a`, so that its token differs from the others'.
     assert!(!is_refused(&home, "a"));
     let show = "tenure run --also a --also b c env | grep ^TENURE_ | sort | xargs";
     assert_eq!(
@@ -95,6 +106,8 @@ fn also_takes_all_or_nothing_and_numbers_the_variables() {
         "TENURE_NAME=c TENURE_NAME_2=a TENURE_NAME_3=b TENURE_TOKEN=1 TENURE_TOKEN_2=2 \
          TENURE_TOKEN_3=1\n"
     );
+
+    // If one of the locks is busy, the other is not kept.
     let _holder = home.hold(&["b"]);
     let busy = home.output(["run", "-n", "--also", "b", "a", "true"]);
     assert!(stderr(&busy).contains(r#""b" is held by"#), "{}", stderr(&busy));
@@ -119,7 +132,7 @@ fn losing_one_of_several_locks_stops_the_command() {
     let mut run = home.hold(&["--also", "b", "a"]);
     std::fs::remove_file(home.folder.path().join("tenure/locks/b.lock")).unwrap();
     run.expect_stderr(r#"the lease of "a" or "b" was lost"#);
-    assert_eq!(run.code(), 70);
+    assert_eq!(run.code(), exit::LOST);
     assert!(!is_refused(&home, "a"));
 }
 
@@ -145,16 +158,16 @@ fn fences_tell_readers_writers_and_slots_apart() {
     let home = Home::new();
     for (line, code) in [
         ("tenure run n tenure fence install r", 0),
-        ("tenure run -s n tenure fence admit r", 64),
+        ("tenure run -s n tenure fence admit r", exit::USAGE),
         ("tenure run -s n tenure fence install --read r", 0),
         ("tenure fence admit --read r 2", 0),
-        ("tenure fence admit r 1", 77),
+        ("tenure fence admit r 1", exit::STALE),
         ("tenure run n tenure fence install r", 0),
-        ("tenure fence admit --read r 3", 77),
+        ("tenure fence admit --read r 3", exit::STALE),
         // The slot's first token is 1, which the lock's own fence would reject.
         ("tenure run --limit 1 n tenure fence install r", 0),
         ("tenure run --limit 1 n -c 'tenure fence install r $TENURE_TOKEN'", 0),
-        ("tenure fence admit --slot 0 r 1", 77),
+        ("tenure fence admit --slot 0 r 1", exit::STALE),
         ("tenure fence admit --slot 1 r 1", 0),
     ] {
         let output = home.shell(line).output().unwrap();

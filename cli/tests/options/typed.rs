@@ -8,6 +8,7 @@ use crate::support::{Home, stderr, stdout};
 fn each_command_line_gives_its_result() {
     let table = include_str!("typed.tsv").lines();
     let rows: Vec<_> = table.filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+    // Share the rows among four threads.
     let failures: Vec<String> = thread::scope(|scope| {
         let parts = rows.chunks(rows.len().div_ceil(4));
         let threads: Vec<_> = parts.map(|rows| scope.spawn(|| check(rows))).collect();
@@ -28,6 +29,7 @@ fn check(rows: &[&str]) -> Vec<String> {
         let output = home.shell(line).output().unwrap();
         let out = stdout(&output);
         let err = stderr(&output);
+
         let out_matches = match expected_out {
             "*" => true,
             "-" => out.trim_end().is_empty(),

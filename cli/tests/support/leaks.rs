@@ -45,12 +45,14 @@ pub fn run(home: &Home, arguments: &[&str], variable: Option<(&str, &str)>) -> O
     let mut found = [&output.stdout[..], &output.stderr].concat();
     collect(home.folder.path(), &mut found);
     let found = String::from_utf8_lossy(&found);
+    // The `!` may have been replaced or percent-encoded.
     for form in [PIECE, "zq_xj", "zq%21xj"] {
         assert!(!found.contains(form), "{arguments:?} {variable:?} leaks: {found}");
     }
     output
 }
 
+/// Appends the name and content of every file below `folder` to `found`.
 fn collect(folder: &Path, found: &mut Vec<u8>) {
     for entry in fs::read_dir(folder).unwrap() {
         let entry = entry.unwrap();

@@ -11,6 +11,7 @@
     reason = "each test uses what it needs"
 )]
 
+pub mod exit;
 pub mod leaks;
 
 use std::{
@@ -232,7 +233,7 @@ impl Running {
     /// Ends the command with TERM, and waits until the lock is released.
     pub fn stop(&mut self) {
         self.signal(Signal::SIGTERM);
-        assert_eq!(self.code(), 143);
+        assert_eq!(self.code(), exit::TERMINATED);
     }
 
     pub fn pid(&self) -> Pid {

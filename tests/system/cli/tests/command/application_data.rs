@@ -1,8 +1,9 @@
-//! An application's data under a lock's name: it is reported by its key, and never deleted.
+//! Tests a store in which an application keeps its own data under a lock's name. The command
+//! reports the key that blocks the lock, and never shows its value or deletes it.
 
 use tenure_servers::{Server, etcd, redis, url};
 
-use crate::support::{Home, Running, stderr, stdout};
+use crate::support::{Home, Running, exit, stderr, stdout};
 
 /// A store's address, and a home folder from which to run the command on it.
 struct Fixture {
@@ -26,12 +27,13 @@ impl Fixture {
         self.home.objects(&["status", "--json", "--store", &self.url, lock])[0]["token"].to_string()
     }
 
-    /// Checks that `lock` is blocked, and that every message has `text` and no value.
+    /// Checks that `lock` is blocked, and that every message contains `text` but not the
+    /// application's value, which is `s3cr3t` in these tests.
     fn assert_blocked(&self, lock: &str, text: &str) {
         for command in ["run -n {} true", "run -w 1s {} true", "status {}", "status --json {}"] {
             let (code, output) = self.tenure(&command.replace("{}", lock));
             let output = output.replace("\\\"", "\"");
-            assert!(code == 75 && output.contains(text), "{command}: {code}: {output}");
+            assert!(code == exit::BUSY && output.contains(text), "{command}: {code}: {output}");
             assert!(!output.contains("s3cr3t"), "{output}");
         }
     }
@@ -54,6 +56,7 @@ fn etcd_data_is_named_and_not_broken() {
     let (server, fixture) = etcd_fixture();
     let granted = etcdctl(&server, &["lease", "grant", "3600"]);
     let lease = granted.split(' ').nth(1).unwrap();
+    // In etcd, the lease "0" means no lease.
     for (lock, id, value, lease, reason) in [
         ("plain", "1001", "s3cr3t", "0", "has no lease"),
         ("empty", "db", "", "0", "has no lease"),
@@ -61,7 +64,8 @@ fn etcd_data_is_named_and_not_broken() {
         ("both", "42", "", lease, "is not named after its lease"),
     ] {
         let key = format!("{lock}/{id}");
-        // Twice, like a leader's key.
+        // Write the key twice, so that it looks like the key of a leader that has published a
+        // value.
         for _ in 0..2 {
             etcdctl(&server, &["put", "--lease", lease, &key, value]);
         }
@@ -69,7 +73,7 @@ fn etcd_data_is_named_and_not_broken() {
         fixture.assert_blocked(lock, &text);
         let (code, output) =
             fixture.tenure(&format!("break {lock} --token {}", fixture.token(lock)));
-        assert!(code == 64 && output.contains(&text), "{code}: {output}");
+        assert!(code == exit::USAGE && output.contains(&text), "{code}: {output}");
         assert_eq!(etcdctl(&server, &["get", &key]), format!("{key}\n{value}\n"));
     }
 }
@@ -98,6 +102,7 @@ fn etcd_data_behind_a_holder_is_named_and_the_holder_can_be_broken() {
 #[test]
 fn etcd_data_is_named_although_it_does_not_fit_in_a_response() {
     let (server, fixture) = etcd_fixture();
+    // The 40 values add up to 4.8 MB.
     let value = "x".repeat(120_000);
     for number in 1..=40 {
         etcdctl(&server, &["put", &format!("n/{number}"), &value]);
@@ -146,7 +151,7 @@ fn redis_data_is_named_and_not_broken() {
             let text = format!("the key \"{key}\" {reason}");
             let (code, output) = fixture.tenure("break orders --token 7");
             assert_eq!(redis::cli(&server, &["EXISTS", key]).unwrap().trim(), "1", "{set:?}");
-            assert!(code == 77 && output.contains(&text), "{code}: {output}");
+            assert!(code == exit::STALE && output.contains(&text), "{code}: {output}");
             fixture.assert_blocked("orders", &text);
         }
     }
@@ -159,7 +164,10 @@ fn a_redis_key_of_another_type_is_named() {
     redis::cli(&server, &["HSET", "orders", "card", "s3cr3t"]).unwrap();
     for command in ["run orders true", "status orders", "break orders --token 1"] {
         let (code, output) = fixture.tenure(command);
-        assert!(code == 69 && output.contains("the key \"orders\" holds"), "{code}: {output}");
+        assert!(
+            code == exit::UNAVAILABLE && output.contains("the key \"orders\" holds"),
+            "{code}: {output}"
+        );
     }
 }
 

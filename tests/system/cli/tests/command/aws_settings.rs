@@ -1,4 +1,8 @@
-//! Which key, region and server the AWS files and variables select, in a container that has a role.
+//! Tests which access key, region and server the AWS files and variables select.
+//!
+//! A mock server plays S3, STS and the credentials endpoint of a container that has a role. Each
+//! key's ID tells where it came from, such as `DEV`, `VARIABLE` or `ROLE`. The mock rejects S3
+//! requests with "KEY in REGION with TOKEN_LENGTH", and the tests look for that in the error.
 
 use std::{
     fs,
@@ -15,8 +19,8 @@ const DEV: &str = "AWS_PROFILE=dev";
 
 const ROLE: &str = "role_arn = arn:aws:iam::000000000000:role/job\n";
 
-/// Issues the key `ROLE`, acts as STS, and rejects other requests with their key, region and session
-/// token.
+/// Answers one request. An unsigned request gets the container's key `ROLE`, and a request to STS
+/// gets an assumed role. Any other is rejected with its key, region and session token's length.
 fn answer(mut stream: &TcpStream) -> io::Result<u64> {
     let lines = BufReader::new(stream).lines().map_while(Result::ok);
     let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
@@ -64,6 +68,7 @@ fn key_json(id: &str) -> String {
 }
 
 /// Runs `tenure status` after the shell words `before`, and looks for `expected` in its error.
+/// `config` and `credentials` are the contents of those two files in `~/.aws`.
 #[track_caller]
 fn check(before: &str, config: &str, credentials: &str, expected: &str) {
     let home = Home::new();

@@ -27,7 +27,9 @@ pub(crate) fn issue(folder: &Path) {
 
 /// Copies the files of [`issue`] to a folder for each form, and returns the folders' names.
 pub(crate) fn in_each_form(home: &Home) -> [&'static str; 3] {
+    // A "marked" file starts with a UTF-8 byte order mark.
     let mark = r"printf '\357\273\277' | cat -";
+    // Each form has a name, a command that converts a certificate, and one that converts a key.
     let forms = [
         ("marked", mark, mark),
         ("trusted", "openssl x509 -addtrust serverAuth -setalias ours -in", "openssl ec -in"),

@@ -1,4 +1,5 @@
-//! Every store reads certificate and key files alike. `rotation` gives their forms to real servers.
+//! Tests that every store reads certificate and key files in the same way. The module `rotation`
+//! tests the files' formats against real servers.
 
 use std::{
     fs,
@@ -21,7 +22,8 @@ use crate::{
     support::{Home, stderr},
 };
 
-/// Each store's variables and address. The kubeconfig names the same three files.
+/// The variables and address of each store that can present a client certificate. The kubeconfig
+/// names the same three files as the addresses.
 const WITH_IDENTITY: [&str; 8] = [
     "TENURE_STORE='kubernetes://?kubeconfig=config'",
     "TENURE_STORE='rediss://HOST?cacert=ca.pem&cert=app.pem&key=app.key'",
@@ -60,6 +62,8 @@ impl Fixture {
         let config = ServerConfig::builder_with_provider(provider());
         let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
         let config = Arc::new(config.with_single_cert(chain, key).unwrap());
+
+        // Accept connections, and report for each whether a request arrives.
         let (seen, requests) = mpsc::channel();
         thread::spawn(move || {
             for socket in listener.incoming().flatten() {
@@ -88,11 +92,14 @@ impl Fixture {
         if connections.contains(&true) { Ok(()) } else { Err(stderr(&output)) }
     }
 
-    /// Replaces `file` by the output of each command, and expects an error with its cause.
+    /// Checks that each store refuses a bad `file`. A case is a shell command whose output replaces
+    /// the file, and the cause that the error must name. The error must not quote the private key.
     fn refuses(&self, stores: &[&str], file: &str, cases: &[(&str, &str)]) {
+        // A piece of the key could leak as text, or as a list of byte values.
         let key = fs::read_to_string(self.home.folder.path().join("app.key")).unwrap();
         let piece = &key.lines().nth(1).unwrap()[50..60];
         let numbers = format!("{:?}", piece.as_bytes()).replace(['[', ']'], "");
+
         for (command, cause) in cases {
             let line = format!("mkdir -p bad; cp *.pem *.key bad; {command} >bad/{file}");
             succeed(&mut self.home.shell(&line));

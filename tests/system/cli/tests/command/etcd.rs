@@ -3,9 +3,9 @@
 use nix::sys::signal::Signal;
 use tenure_servers::{etcd, url};
 
-use crate::support::{Home, stdout};
+use crate::support::{Home, exit, stdout};
 
-/// Otherwise the waiters behind it would have to wait for its entry's TTL.
+/// If its entry stayed in the queue, the waiters behind it would have to wait for that entry's TTL.
 #[test]
 fn terminated_waiter_leaves_the_queue() {
     let server = etcd::start(&[]).unwrap();
@@ -17,8 +17,9 @@ fn terminated_waiter_leaves_the_queue() {
     let mut waiter = start();
     waiter.expect_stderr("waiting for");
     waiter.signal(Signal::SIGTERM);
-    assert_eq!(waiter.code(), 143);
+    assert_eq!(waiter.code(), exit::TERMINATED);
 
+    // Only the holder's key is left.
     let mut etcdctl = etcd::etcdctl(server.port());
     let keys = etcdctl.args(["get", "n/", "--prefix", "--keys-only"]).output().unwrap();
     assert_eq!(stdout(&keys).split_whitespace().count(), 1, "{}", stdout(&keys));

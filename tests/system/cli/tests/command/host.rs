@@ -13,7 +13,7 @@ use tempfile::TempDir;
 
 use crate::{
     redis_server::Server,
-    support::{Running, program, stderr, stdout},
+    support::{Running, exit, program, stderr, stdout},
 };
 
 /// A folder with the command and a `home`, which belongs to a user ID that no other test uses.
@@ -25,6 +25,7 @@ struct Machine {
 impl Machine {
     fn new() -> Self {
         static NEXT: AtomicU32 = AtomicU32::new(0);
+        // The ID is above those of ordinary accounts, and leaves room for 16 tests in each process.
         let user = 100_000 + process::id() * 16 + NEXT.fetch_add(1, Ordering::Relaxed);
         let machine = Self { folder: tempfile::tempdir().unwrap(), user };
         fs::set_permissions(machine.folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
@@ -56,7 +57,7 @@ impl Machine {
         command
     }
 
-    /// Checks the exit code, and returns both outputs.
+    /// Runs `line` as root and checks its exit code. Returns standard output and standard error.
     #[track_caller]
     fn expect(&self, line: &str, code: i32) -> String {
         let output = self.shell(line).output().unwrap();
@@ -104,9 +105,12 @@ fn read_only_commands_create_nothing() {
         machine.expect(&format!("! $AS_USER tenure break {store} job --token 1"), 0);
         assert_eq!(machine.home(), before, "{store}");
     }
+
     // A store that the user cannot reach is not called empty.
-    machine
-        .expect("mkdir -m 700 private && $AS_USER tenure status --store ./private/locks job", 69);
+    machine.expect(
+        "mkdir -m 700 private && $AS_USER tenure status --store ./private/locks job",
+        exit::UNAVAILABLE,
+    );
 }
 
 #[test]
@@ -130,7 +134,7 @@ fn root_leaves_nothing_in_the_home_of_another_user() {
         "tenure run --store sqlite:home/locks.db job true",
         "XDG_STATE_HOME=$HOME/state HOME=/ tenure run job true",
     ] {
-        let text = machine.expect(line, 69);
+        let text = machine.expect(line, exit::UNAVAILABLE);
         assert!(
             text.contains("root does not create") && text.contains("sudo -H"),
             "{line}: {text}"
@@ -153,7 +157,7 @@ fn root_sees_the_holders_of_a_users_folder_but_follows_none_of_their_links() {
     for folder in ["home/app/locks", "ours/locks"] {
         assert!(
             machine
-                .expect(&format!("tenure status --store ./{folder} job"), 75)
+                .expect(&format!("tenure status --store ./{folder} job"), exit::BUSY)
                 .contains("nightly")
         );
         assert_eq!(
@@ -162,15 +166,16 @@ fn root_sees_the_holders_of_a_users_folder_but_follows_none_of_their_links() {
         );
     }
     for arguments in ["home/theirs/locks job", "home/app/locks link"] {
-        let text = machine.expect(&format!("tenure status --store ./{arguments}"), 69);
+        let text =
+            machine.expect(&format!("tenure status --store ./{arguments}"), exit::UNAVAILABLE);
         assert!(text.contains("symbolic links are not followed"), "{text}");
     }
-    machine.expect("$AS_USER tenure status --store ./home/theirs/locks job", 75);
+    machine.expect("$AS_USER tenure status --store ./home/theirs/locks job", exit::BUSY);
     assert_eq!(machine.home(), before);
     // Root's own store may be behind any link, as in a deployment's `current`.
     machine.expect("mkdir own && $AS_USER ln -s ../own home/current", 0);
     let ask = "tenure status --store ./home/current/locks job";
-    machine.expect(&format!("tenure run --store ./own/locks job {ask}"), 75);
+    machine.expect(&format!("tenure run --store ./own/locks job {ask}"), exit::BUSY);
 }
 
 #[test]
@@ -185,7 +190,7 @@ fn two_users_are_told_how_to_share_a_lock() {
         "$AS_USER tenure status --store ./locks job",
         "tenure run --store ./all job true",
     ] {
-        let text = machine.expect(line, 69);
+        let text = machine.expect(line, exit::UNAVAILABLE);
         assert!(
             text.contains("between several Unix users, use an SQLite database"),
             "{line}: {text}"
@@ -194,7 +199,7 @@ fn two_users_are_told_how_to_share_a_lock() {
     machine.expect("install -d -m 770 -g $USER_ID both", 0);
     machine.expect("install -m 660 -g $USER_ID /dev/null both/locks.db", 0);
     let _holder = machine.hold("--store sqlite:both/locks.db");
-    machine.expect("tenure run -n --store sqlite:both/locks.db job true", 75);
+    machine.expect("tenure run -n --store sqlite:both/locks.db job true", exit::BUSY);
 }
 
 #[test]
@@ -212,7 +217,8 @@ fn a_resource_limit_gives_an_exit_code_and_leaves_no_lock() {
             let errors = run.rest_of_stderr().concat();
             let code = run.code();
             assert!(
-                [0, 69, 71, 126].contains(&code) && !errors.contains("panicked"),
+                [0, exit::UNAVAILABLE, exit::SYSTEM, 126].contains(&code)
+                    && !errors.contains("panicked"),
                 "{line}: {errors}"
             );
             machine.expect(&format!("$AS_USER tenure status --store {store} job"), 0);
@@ -223,7 +229,7 @@ fn a_resource_limit_gives_an_exit_code_and_leaves_no_lock() {
     let line = "$AS_USER prlimit --fsize=0 tenure run --store sqlite:home/locks.db job true";
     let mut run = Running::of(&mut machine.shell(line));
     run.expect_stderr("ulimit -f");
-    assert_eq!(run.code(), 71);
+    assert_eq!(run.code(), exit::SYSTEM);
     // The file that remembers the token cannot be written. The command gets the signal as usual.
     let line =
         format!("$AS_USER prlimit --fsize=0 tenure run --store {by_name} job -c 'echo >home/x'");

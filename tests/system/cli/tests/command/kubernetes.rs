@@ -1,4 +1,5 @@
-//! The command on Kubernetes, beside client-go's leader election.
+//! Tests the command on Kubernetes, where it competes for a Lease with client-go's leader election.
+//! "The scheduler" is the candidate that uses client-go.
 
 use std::{
     thread::sleep,
@@ -9,7 +10,7 @@ use tenure_servers::kubernetes::{self, Scheduler};
 
 use crate::{
     checks::{Fence, check_commands},
-    support::{Home, stdout},
+    support::{Home, exit, stdout},
 };
 
 const LEASE: &str = "shared";
@@ -18,7 +19,7 @@ const LEASE: &str = "shared";
 const TTL: u64 = 15;
 
 #[expect(clippy::disallowed_methods, reason = "it bounds a test, not a lease")]
-fn until_it_leads(scheduler: &Scheduler) {
+fn wait_until_leader(scheduler: &Scheduler) {
     let start = Instant::now();
     while !scheduler.has_led() {
         assert!(start.elapsed().as_secs() < 180, "the scheduler never became the leader");
@@ -42,20 +43,22 @@ fn elect_and_the_scheduler_never_lead_at_once_and_follow_each_other() {
     // No event shows that a candidate has not become the leader, so the test has to wait.
     let outlast_the_ttl = || sleep(Duration::from_secs(2 * TTL));
 
+    // `tenure elect` leads first, and the scheduler leads only after it has ended.
     let mut first = elect();
     assert_eq!(first.line(), "1");
     let mut scheduler = Scheduler::start(api.port(), LEASE, TTL).unwrap();
     outlast_the_ttl();
     assert!(!scheduler.has_led(), "the scheduler took the Lease from a live holder");
     drop(first);
-    until_it_leads(&scheduler);
+    wait_until_leader(&scheduler);
 
+    // A new `tenure elect` leads only after the scheduler has ended. Its grant is the third.
     std::fs::remove_file(&leading).unwrap();
     let mut second = elect();
     outlast_the_ttl();
     assert!(!leading.exists(), "tenure took the Lease from a live scheduler");
     let status = home.output(["status", "--store", &url, LEASE]);
-    assert_eq!(status.status.code(), Some(75), "{}", stdout(&status));
+    assert_eq!(status.status.code(), Some(exit::BUSY), "{}", stdout(&status));
     scheduler.0.kill();
     assert_eq!(second.line(), "3");
 }

@@ -16,17 +16,20 @@ use tenure_catalogue::find;
 
 use crate::{
     redis_server::Server,
-    support::{Home, Running, stderr},
+    support::{Home, Running, exit, stderr},
 };
 
 const PERIOD_SECONDS: u64 = 4;
 
+/// The Unix time at which the first period starts.
+const FIRST_PERIOD_START: u64 = 1_600_000_000;
+
 /// How late each machine's clock is. They differ by up to a quarter of a period.
 const SKEWS_MS: [u64; 5] = [0, 250, 500, 750, 1_000];
 
-/// What happens to the successive attempts in a period. `killed` dies before it finishes, and
-/// `unrecorded` between finishing and recording.
-const FATES: [&str; 7] = [
+/// The outcomes of the successive attempts in a period, with one entry for each period. `killed`
+/// dies before it finishes, and `unrecorded` dies between finishing and recording its success.
+const OUTCOMES: [&str; 7] = [
     "success",
     "failure success",
     "killed success",
@@ -36,7 +39,8 @@ const FATES: [&str; 7] = [
     "failure killed success",
 ];
 
-/// A job that acts out the next entry of its fates, or logs `extra` if the period should be over.
+/// A job that logs and simulates the next outcome in its arguments. It logs `extra` if none is
+/// left, which means that it should not have run.
 const JOB: &str = r#"
     log=$1; shift; touch "$log"; shift $(wc -l < "$log"); fate=${1:-extra}
     sleep 0.3; echo $fate >> "$log"
@@ -58,34 +62,39 @@ fn five_machines_succeed_once_in_each_of_twenty_periods() {
     });
 }
 
+/// Runs the job on five simulated machines in each of twenty periods, and checks its log.
+///
 /// A machine whose clock is late starts its job later, and reads the scheduled time, which `--due`
-/// supplies. The schedule pauses until a period's runs have ended, so a slow machine only takes longer.
+/// supplies. The schedule pauses until a period's runs have ended, so a slow machine only takes
+/// longer.
 fn periods(store: &str) {
     let deployment = find(store).unwrap().start().unwrap();
     let url = deployment.url();
     let machines = SKEWS_MS.map(|_| Home::new());
     assert!(machines[0].output(["store", "init", &url]).status.success());
-    for (period, fates) in (0..20).zip(FATES.iter().cycle()) {
+    for (period, outcomes) in (0..20).zip(OUTCOMES.iter().cycle()) {
         let log = machines[0].folder.path().join(format!("period-{period}"));
         let run = |home: &Home, skew: u64, second: u64| {
             sleep(Duration::from_millis(skew));
-            let due = 1_600_000_000 + period * PERIOD_SECONDS + second;
+            let due = FIRST_PERIOD_START + period * PERIOD_SECONDS + second;
             let line = format!(
                 "run -q --ttl 10s --once-per {PERIOD_SECONDS} --due {due} --store {url} job"
             );
             let mut run = home.tenure(line.split(' ').chain(["sh", "-c", JOB, "job"]));
-            let output = run.arg(&log).args(fates.split(' ')).output().unwrap();
+            let output = run.arg(&log).args(outcomes.split(' ')).output().unwrap();
             assert!(matches!(output.status.code(), None | Some(0 | 1)), "{}", stderr(&output));
         };
+
+        // All machines start the job for the period's first second.
         thread::scope(|scope| {
             for (home, skew) in machines.iter().zip(SKEWS_MS) {
                 scope.spawn(move || run(home, skew, 0));
             }
         });
-        // A start in the period's last second finds it done, too.
+        // A start in the period's last second finds the job done, too.
         run(&machines[0], 0, PERIOD_SECONDS - 1);
         let attempts = fs::read_to_string(&log).unwrap();
-        assert_eq!(attempts.trim().replace('\n', " "), *fates, "{store}, period {period}");
+        assert_eq!(attempts.trim().replace('\n', " "), *outcomes, "{store}, period {period}");
     }
 }
 
@@ -102,7 +111,8 @@ fn list_reads_100_000_locks_in_bounded_memory() {
         let mut list = home.tenure(["list", "--store", &url, "copy-"].into_iter().chain(format));
         let mut list = list.stdout(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(list.stdout.take().unwrap()).lines();
-        // The rest does not fit in the pipe, so the process is still there to be measured.
+        // Reads `count` lines, and returns the process's peak memory in kB. The remaining lines do
+        // not fit in the pipe, so the process is still there to be measured.
         let mut peak_after = |count| {
             assert_eq!(lines.by_ref().take(count).count(), count);
             let status = fs::read_to_string(format!("/proc/{}/status", list.id())).unwrap();
@@ -142,7 +152,7 @@ fn process_1_reaps_orphans_and_forwards_signals() {
         };
         assert!((0..600).any(is_reaped), "{name}: {:?}", children(first));
         kill(Pid::from_raw(first), Signal::SIGTERM).unwrap();
-        assert_eq!(container.code(), 143, "{name}");
+        assert_eq!(container.code(), exit::TERMINATED, "{name}");
     }
 }
 

@@ -8,16 +8,17 @@ use tenure_servers::{
 
 use crate::{
     sql_clients::{mysql, psql, succeed},
-    support::{Home, stderr},
+    support::{Home, exit, stderr},
 };
 
-/// Checks that `url` is refused because of `cause`, and that a waiter runs only after `promote`.
+/// Checks that a run on each of `urls` is refused because of `cause`, and that a run with `--wait`
+/// succeeds after `promote` has made the server writable.
 fn waits_for_promotion(urls: &[String], cause: &str, promote: impl FnOnce()) {
     let home = Home::new();
     let waiters = urls.iter().map(|url| {
         for wait in [&[][..], &["-n"]] {
             let refused = home.output([&["run", "--store", url], wait, &["n", "true"]].concat());
-            assert_eq!(refused.status.code(), Some(69), "{}", stderr(&refused));
+            assert_eq!(refused.status.code(), Some(exit::UNAVAILABLE), "{}", stderr(&refused));
             assert!(stderr(&refused).contains(cause), "{}", stderr(&refused));
         }
         let mut run = home.start(["run", "--json", "--store", url, "-w", "1h", "n", "echo", "ran"]);
@@ -25,6 +26,7 @@ fn waits_for_promotion(urls: &[String], cause: &str, promote: impl FnOnce()) {
         run
     });
     let waiters: Vec<_> = waiters.collect();
+
     promote();
     for mut run in waiters {
         assert_eq!((run.line(), run.code()), ("ran".to_owned(), 0));
@@ -54,7 +56,7 @@ fn wait_covers_a_read_only_mysql_and_a_replica() {
         mysql(&server, "SET GLOBAL read_only = OFF");
     });
 
-    // Replication is never started.
+    // Make the server a replica. Replication is never started, so it needs no real primary.
     mysql(
         &server,
         "CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = 1, MASTER_USER = 'none'",
@@ -79,9 +81,10 @@ fn wait_covers_an_etcd_learner() {
     let learner = etcd::start_learner(&voter).unwrap();
     waits_for_promotion(&[url("etcd", &[learner.port()])], "learner", || {
         let members = succeed(etcd::etcdctl(voter.port()).args(["member", "list"]));
+        // The last column is "is learner", and the first is the member's ID.
         let line = members.lines().find(|line| line.ends_with("true")).unwrap();
         let promote = ["member", "promote", line.split(',').next().unwrap()];
-        // It is refused until the learner has caught up.
+        // The promotion is refused until the learner has caught up.
         let mut attempts = (0..600).map(|_| etcd::etcdctl(voter.port()).args(promote).output());
         assert!(attempts.any(|output| output.unwrap().status.success()));
     });
@@ -95,11 +98,13 @@ fn skips_hung_host(url: &str, first: &Server) {
     let script = "echo up; until [ -e \"$XDG_STATE_HOME/end\" ]; do sleep 0.1; done";
     let mut holder = home.start(["run", "--store", url, "--ttl", "30s", "b", "sh", "-c", script]);
     assert_eq!(holder.line(), "up");
+
+    // A new client gets a lock although the first host hangs.
     first.freeze();
     succeed(&mut home.tenure(["run", "--store", url, "-n", "a", "true"]));
     // The lease outlives its first TTL only if it is renewed through another host.
     let waited = home.output(["run", "--store", url, "-w", "33s", "b", "true"]);
-    assert_eq!(waited.status.code(), Some(75), "{}", stderr(&waited));
+    assert_eq!(waited.status.code(), Some(exit::BUSY), "{}", stderr(&waited));
     std::fs::write(home.folder.path().join("end"), "").unwrap();
     assert_eq!(holder.code(), 0, "{:?}", holder.rest_of_stderr());
 }
@@ -111,6 +116,7 @@ fn ports<'a>(servers: impl IntoIterator<Item = &'a Server>) -> Vec<u16> {
 #[test]
 fn a_hung_etcd_member_is_passed_over() {
     let mut members = etcd::start_three(&[]).unwrap();
+    // Put the leader last, so that a follower hangs. The fifth column is "is leader".
     members.sort_by_cached_key(|member| {
         let status = succeed(etcd::etcdctl(member.port()).args(["endpoint", "status"]));
         status.split(", ").nth(4) == Some("true")
@@ -121,6 +127,7 @@ fn a_hung_etcd_member_is_passed_over() {
 #[test]
 fn a_hung_zookeeper_server_is_passed_over() {
     let mut servers = zookeeper::ensemble(&["maxSessionTimeout=30000"]).unwrap();
+    // Put the leader last, so that a follower hangs.
     servers.sort_by_cached_key(zookeeper::leads);
     skips_hung_host(&url("zookeeper", &ports(&servers)), &servers[0]);
 }
@@ -135,6 +142,7 @@ fn a_hung_postgres_host_is_passed_over_and_named() {
     let with_ips = format!("{both}?hostaddr=127.0.0.1,127.0.0.1");
     succeed(&mut home.tenure(["run", "--store", &with_ips, "-n", "a", "true"]));
 
+    // If the primary hangs instead, the error says what is wrong with each host.
     standby.thaw();
     primary.freeze();
     let error = stderr(&home.output(["run", "--store", &both, "-n", "a", "true"]));

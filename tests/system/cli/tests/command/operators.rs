@@ -4,7 +4,7 @@ use tenure_catalogue::find;
 
 use crate::{
     redis_server::Server,
-    support::{Home, Running, stderr, stdout},
+    support::{Home, Running, exit, stderr, stdout},
 };
 
 #[test]
@@ -19,22 +19,26 @@ fn a_holder_is_found_and_its_grant_broken() {
         assert!(tenure("tenure store init").status.success());
         let old = stdout(&tenure("tenure run n printenv TENURE_TOKEN"));
 
+        // `status` and `list` show the current holder.
         let mut holder = home.hold(&["--store", &url, "--label", "stuck", "--ttl", "15s", "n"]);
         let named = format!("pid {} on ", holder.pid());
         assert!(stdout(&tenure("tenure status n")).contains(&named), "{store}");
         assert!(stdout(&tenure("tenure list n")).contains("stuck"), "{store}");
         let current = token();
 
+        // An earlier grant's token breaks nothing.
         let refused = tenure(&format!("tenure break n --token {old}"));
-        assert_eq!(refused.status.code(), Some(77), "{store}: {}", stderr(&refused));
+        assert_eq!(refused.status.code(), Some(exit::STALE), "{store}: {}", stderr(&refused));
         assert!(stderr(&refused).contains("nothing was freed"), "{}", stderr(&refused));
         assert_eq!(token(), current);
 
+        // The current token frees the lock. The next token is higher, and the holder loses its
+        // lease.
         let freed = stdout(&tenure(&format!("tenure break n --token {current}")));
         assert!(freed.contains(&named) && freed.contains("may keep working"), "{store}: {freed}");
         let next = stdout(&tenure("tenure run -n n printenv TENURE_TOKEN"));
         assert!(next.trim().parse::<u64>().ok() > current.as_u64(), "{store}: {next}");
-        assert_eq!(holder.code(), 70, "{store}");
+        assert_eq!(holder.code(), exit::LOST, "{store}");
     }
 }
 
@@ -62,11 +66,15 @@ fn break_frees_exactly_one_permit() {
     assert!(tenure("tenure store init").status.success());
     let _holders =
         [(); 2].map(|()| home.hold(&["--store", &url, "--ttl", "1h", "--limit", "2", "n"]));
-    assert_eq!(tenure("tenure break n --token 1").status.code(), Some(64));
+
+    // Both slots have token 1, so `break` asks for the slot. Its advice leaves out the password.
+    assert_eq!(tenure("tenure break n --token 1").status.code(), Some(exit::USAGE));
     let secret = format!("{url}{}password=s3cr3t", if url.contains('?') { '&' } else { '?' });
     let message = stderr(&tenure(&format!("tenure break --store '{secret}' n --token 1")));
     assert!(message.contains("--token 1 --slot 1 n") && !message.contains("s3cr3t"), "{message}");
-    assert_eq!(tenure("tenure break n --token 2").status.code(), Some(77));
+
+    // With a slot, it frees that permit and leaves the other.
+    assert_eq!(tenure("tenure break n --token 2").status.code(), Some(exit::STALE));
     assert!(tenure("tenure break n --token 1 --slot 1").status.success());
     let status = stdout(&tenure("tenure status n"));
     assert!(status.starts_with("held by 1 permit:") && status.contains("(slot 0,"), "{status}");
@@ -89,8 +97,8 @@ fn break_does_not_take_a_permits_shared_hold_for_a_reader() {
     let _holders =
         [(); 2].map(|()| home.hold(&["--store", &url, "--ttl", "1h", "--limit", "2", "n"]));
     // Both slots have token 1, and the shared holds have 1 and 2.
-    assert_eq!(tenure("tenure break n --token 1").status.code(), Some(64));
-    assert_eq!(tenure("tenure break n --token 2").status.code(), Some(77));
+    assert_eq!(tenure("tenure break n --token 1").status.code(), Some(exit::USAGE));
+    assert_eq!(tenure("tenure break n --token 2").status.code(), Some(exit::STALE));
     let status = stdout(&tenure("tenure status n"));
     assert!(status.starts_with("held by 2 readers and 2 permits"), "{status}");
 }
@@ -106,13 +114,17 @@ fn a_permit_needs_its_slot_where_tokens_are_counted_for_each_name() {
         assert!(tenure(&format!("tenure store init '{url}'")).status.success());
         let _holder =
             home.hold(&["--store", &url, "--ttl", "1h", "--limit", "1", "--slots-only", "it's"]);
+
+        // Without `--slot`, `break` is refused.
         for line in [
             format!("TENURE_STORE='{url}' tenure break \"it's\" --token 1"),
             format!("tenure break --store '{url}' \"it's\" --token 1"),
         ] {
             let refused = tenure(&line);
-            assert_eq!(refused.status.code(), Some(64), "{store}: {}", stderr(&refused));
+            assert_eq!(refused.status.code(), Some(exit::USAGE), "{store}: {}", stderr(&refused));
         }
+
+        // The command that the refusal suggests works, even for a name with a quote.
         let message = stderr(&tenure(&format!("tenure break --store '{url}' \"it's\" --token 1")));
         let command = &message[message.find("tenure break").unwrap()..];
         let freed = tenure(command);
@@ -148,11 +160,14 @@ fn a_store_without_a_feature_says_so() {
         ("tenure period reset n --until @0", "keeps no record"),
     ] {
         let output = tenure(line);
-        assert_eq!(output.status.code(), Some(64), "{line}: {}", stderr(&output));
+        assert_eq!(output.status.code(), Some(exit::USAGE), "{line}: {}", stderr(&output));
         assert!(stderr(&output).contains(cause), "{line}: {}", stderr(&output));
     }
     let _permit = home.hold(&["--store", &url, "--limit", "1", "--slots-only", "n"]);
-    assert_eq!(tenure("tenure run -n --limit 1 --slots-only n true").status.code(), Some(75));
+    assert_eq!(
+        tenure("tenure run -n --limit 1 --slots-only n true").status.code(),
+        Some(exit::BUSY)
+    );
     assert!(stdout(&tenure("tenure status n")).starts_with("held by 1 permit"));
 }
 
@@ -164,5 +179,5 @@ fn a_nested_run_recognises_its_store_under_another_address() {
     let line = format!("tenure run --store {url} n tenure run --store {url}/0 n echo ran");
     let mut run = Running::of(&mut home.shell(&line));
     run.expect_stderr("the wait would never end");
-    assert_eq!(run.code(), 75);
+    assert_eq!(run.code(), exit::BUSY);
 }

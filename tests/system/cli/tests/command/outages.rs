@@ -8,7 +8,7 @@ use tenure_servers::{etcd, postgres, url};
 use crate::{
     redis_server::Server,
     sql_clients::psql,
-    support::{Home, Running, stderr, stdout},
+    support::{Home, Running, exit, stderr, stdout},
 };
 
 #[test]
@@ -19,11 +19,13 @@ fn wait_covers_a_store_that_starts_late() {
     let database = url("postgres", &[postgres.port()]);
     assert!(home.output(["store", "init", &database]).status.success());
     for (url, server) in [(redis.url(), &mut *redis), (database, &mut postgres)] {
+        // A short wait ends while the server is down.
         server.kill();
         let gave_up = home.output(["run", "--store", &url, "-w", "0.3", "n", "true"]);
-        assert_eq!(gave_up.status.code(), Some(69), "{}", stderr(&gave_up));
+        assert_eq!(gave_up.status.code(), Some(exit::UNAVAILABLE), "{}", stderr(&gave_up));
         assert!(stderr(&gave_up).contains("gave up after --wait 300ms"), "{}", stderr(&gave_up));
 
+        // A long wait lasts until the server is back.
         let mut run =
             home.start(["run", "--json", "--store", &url, "-w", "1h", "n", "echo", "ran"]);
         assert!(run.expect_stderr("no_answer").contains(r#""kind":"unreachable""#));
@@ -40,12 +42,16 @@ fn a_ticket_is_retried_for_the_release_timeout() {
     let url = server.url();
     let start = |line: &str| Running::of(home.shell(line).env("TENURE_STORE", &url));
     assert_eq!(start("tenure acquire --ttl 1h n > ticket").code(), 0);
+
+    // While the server is down, a short timeout ends with a message about the lock's state.
     server.kill();
     for (command, text) in [("release", "may stay taken"), ("extend", "may not be extended")] {
         let mut brief = start(&format!("tenure {command} --release-timeout 300ms < ticket"));
         brief.expect_stderr(text);
-        assert_eq!(brief.code(), 69);
+        assert_eq!(brief.code(), exit::UNAVAILABLE);
     }
+
+    // With a long timeout, the release succeeds after the restart.
     let mut release = start("tenure release --release-timeout 1h < ticket");
     release.expect_stderr("retrying for up to 1 h");
     server.restart().unwrap();
@@ -54,6 +60,8 @@ fn a_ticket_is_retried_for_the_release_timeout() {
 
 #[test]
 fn an_acquire_without_a_reply_is_undone_or_reported() {
+    // With a short release timeout, the command reports that the lock may stay taken. With a long
+    // one, it releases the lock once the server answers again.
     for limit in ["1s", "1h"] {
         let server = Server::start(&[]);
         let home = Home::new();
@@ -69,7 +77,7 @@ fn an_acquire_without_a_reply_is_undone_or_reported() {
             "retrying"
         });
         client("unpause");
-        assert_eq!(acquire.code(), 69);
+        assert_eq!(acquire.code(), exit::UNAVAILABLE);
         assert!(limit == "1s" || start("tenure status n").code() == 0);
     }
 }
@@ -95,7 +103,7 @@ fn wait_does_not_cover_a_refusal() {
     let database = url("postgres", &[postgres.port()]);
     for url in [redis.url(), format!("{database}_missing"), database] {
         let mut run = home.start(["run", "--store", &url, "-w", "1h", "n", "true"]);
-        assert_eq!((run.rest_of_stderr().len(), run.code()), (1, 69), "{url}");
+        assert_eq!((run.rest_of_stderr().len(), run.code()), (1, exit::UNAVAILABLE), "{url}");
     }
 }
 
@@ -132,14 +140,20 @@ fn a_holder_names_each_cause_and_outlasts_a_refusal() {
     let mut server = Server::start(&["--appendonly", "yes"]);
     let home = Home::new();
     let mut run = job(&home, &server.url(), &["run", "--ttl", "30s"]);
+
+    // The store becomes unreachable.
     server.ask("save");
     server.kill();
     assert!(run.expect_stderr("at_risk").contains(r#""kind":"unreachable""#));
+
+    // The store comes back, but denies scripts. The holder is stopped until that is set up.
     run.signal(Signal::SIGSTOP);
     server.restart().unwrap();
     server.ask("acl setuser default -@scripting");
     run.signal(Signal::SIGCONT);
     run.expect_stderr(r#""kind":"permission""#);
+
+    // The permission is restored, and the job ends with its own exit code.
     server.ask("acl setuser default +@all");
     run.expect_stderr("recovered");
     end(&mut run);
@@ -191,7 +205,7 @@ fn a_run_that_was_told_to_end_gives_its_release_one_attempt() {
     server.kill();
     run.signal(Signal::SIGTERM);
     assert!(!run.rest_of_stderr().concat().contains("releasing"));
-    assert_eq!(run.code(), 143);
+    assert_eq!(run.code(), exit::TERMINATED);
 }
 
 #[test]
@@ -220,7 +234,7 @@ fn a_waiter_whose_login_is_refused_leaves_the_queue_once_it_can() {
     assert_eq!(holder.code(), 3);
     assert!(waiter.expect_stderr("releasing").contains(r#""kind":"authentication""#));
     shell("echo second > password");
-    assert_eq!(waiter.code(), 69);
+    assert_eq!(waiter.code(), exit::UNAVAILABLE);
     assert!(home.output(["run", "--store", &root, "--no-wait", "n", "true"]).status.success());
 }
 
@@ -323,5 +337,5 @@ fn the_check_of_a_period_reports_failures_and_obeys_wait_and_signals() {
     stopped.stop();
     let mut brief = start("5s");
     brief.expect_stderr("cannot tell whether the job is due");
-    assert_eq!((brief.rest(), brief.code()), (vec![], 69));
+    assert_eq!((brief.rest(), brief.code()), (vec![], exit::UNAVAILABLE));
 }

@@ -9,10 +9,12 @@ use tenure_servers::Proxy;
 
 use crate::{
     redis_server::Server,
-    support::{Home, stderr, stdout},
+    support::{Home, exit, stderr, stdout},
 };
 
+/// The record before the reset, in Unix seconds.
 const OLD: &str = "1700000000";
+/// The record that the reset writes.
 const NEW: &str = "1600000000";
 
 /// Resets a record from `OLD` to `NEW`. When the first write is on its way, the record becomes
@@ -25,6 +27,8 @@ async fn reset(meanwhile: &'static str, reply: Option<&'static [u8]>) -> (Output
     assert!(
         home.output(["fence", "install", "--store", &server.url(), "n~done", OLD]).status.success()
     );
+
+    // Intercept the first request that contains the new time.
     let proxy = Proxy::start(server.port()).await.unwrap();
     let once = Mutex::new(Some(Arc::clone(&server)));
     proxy.intercept(move |request| {
@@ -37,6 +41,8 @@ async fn reset(meanwhile: &'static str, reply: Option<&'static [u8]>) -> (Output
         assert_eq!(server.ask(&format!("EVAL {script:?} 0 {meanwhile}")), "+OK");
         reply.map(<[u8]>::to_vec)
     });
+
+    // Reset the record through the proxy, and then read it directly.
     let url = format!("redis://127.0.0.1:{}", proxy.port());
     let run = tokio::task::spawn_blocking(move || {
         let output = home.output(["period", "reset", "--store", &url, "n", "--until", NEW]);
@@ -48,6 +54,7 @@ async fn reset(meanwhile: &'static str, reply: Option<&'static [u8]>) -> (Output
 
 #[tokio::test]
 async fn a_write_with_an_unknown_outcome_is_retried() {
+    // The first write either had no effect (`OLD`) or was executed (`NEW`).
     for executed in [OLD, NEW] {
         let (output, record) = reset(executed, Some(b"not a reply\r\n")).await;
         assert_eq!((output.status.code(), &*record), (Some(0), NEW), "{output:?}");
@@ -59,5 +66,5 @@ async fn a_write_with_an_unknown_outcome_is_retried() {
 #[tokio::test]
 async fn a_record_that_has_changed_since_the_read_stays() {
     let (output, record) = reset("1800000000", None).await;
-    assert_eq!((output.status.code(), &*record), (Some(77), "1800000000"), "{output:?}");
+    assert_eq!((output.status.code(), &*record), (Some(exit::STALE), "1800000000"), "{output:?}");
 }

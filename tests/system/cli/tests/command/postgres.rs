@@ -4,7 +4,7 @@ use std::process::Command;
 
 use tenure_servers::postgres;
 
-use crate::support::{Home, leaks, stderr};
+use crate::support::{Home, exit, leaks, stderr};
 
 /// A session lock has no deadline until its renewals fail, and is released at that deadline.
 #[test]
@@ -25,9 +25,10 @@ fn a_session_that_cannot_be_renewed_stops_the_command_in_time() {
     let options = ["run", "--json", "--ttl", "12s", "--grace", "3s", "--store", &store, "n"];
     let mut run = home.start(options.iter().chain(&["--", "sh", "-c", script]));
     assert_eq!(run.line(), "up");
+
     // A renewal calls this function, so it fails from now on.
     execute("REVOKE EXECUTE ON FUNCTION pg_backend_pid FROM PUBLIC; ALTER USER app NOSUPERUSER");
-    assert_eq!((run.line(), run.code()), ("told".to_owned(), 70));
+    assert_eq!((run.line(), run.code()), ("told".to_owned(), exit::LOST));
     let events = run.rest_of_stderr();
     assert!(!events.iter().any(|line| line.contains(r#""event":"lost""#)), "{events:#?}");
 }
@@ -41,7 +42,11 @@ fn an_accepted_password_is_never_shown() {
         let url = format!("postgres://postgres:{password}@127.0.0.1:{}/postgres", server.port());
         for arguments in leaks::with_store(&url).iter().rev() {
             let output = leaks::run(&home, arguments, None);
-            assert!(matches!(output.status.code(), Some(0 | 1 | 77)), "{}", stderr(&output));
+            assert!(
+                matches!(output.status.code(), Some(0 | 1 | exit::STALE)),
+                "{}",
+                stderr(&output)
+            );
         }
     }
 }

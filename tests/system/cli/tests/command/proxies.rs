@@ -11,15 +11,17 @@ use crate::{sql_clients::succeed, support::Home};
 fn jobs_run_through_pgpool_and_leave_no_backend_behind() {
     let primary = postgres::start(&[]).unwrap();
     let standby = postgres::standby_of(&primary).unwrap();
-    let first = (&primary, 0);
-    let second = (&standby, 1);
-    for backends in [[first, second], [second, first]] {
+    let primary_backend = (&primary, 0);
+    let standby_backend = (&standby, 1);
+    for backends in [[primary_backend, standby_backend], [standby_backend, primary_backend]] {
         let pool = pgpool::start(&backends, "").unwrap();
         for scheme in ["postgres", "postgres+advisory"] {
             let url = url(scheme, &[pool.port()]);
             succeed(&mut Home::new().tenure(["store", "init", &url]));
             run_jobs(&url);
         }
+
+        // The jobs have ended, so none of their connections may be left on the primary.
         let ours = "SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'tenure%'";
         until("no process hangs", || Ok(postgres::psql(&primary, &[ours])?.trim() == "0")).unwrap();
     }
@@ -33,7 +35,7 @@ fn jobs_run_through_the_grpc_proxy() {
     run_jobs(&url("etcd", &[proxy.port()]));
 }
 
-/// One job with two locks outlasts its TTL, while six workers take turns on a third lock.
+/// Runs a job with two locks for longer than its TTL, while six workers compete for a third lock.
 fn run_jobs(url: &str) {
     let home = Home::new();
     let folder = tempfile::tempdir().unwrap();
@@ -42,6 +44,7 @@ fn run_jobs(url: &str) {
         succeed(home.tenure(options).args(job));
     };
     let marker = folder.path().join("running");
+    // `mkdir` fails if two jobs overlap.
     let exclusive = r#"mkdir "$0" && sleep 0.02 && rmdir "$0""#;
     let contended_job = ["turns", "--", "sh", "-c", exclusive, marker.to_str().unwrap()];
     thread::scope(|scope| {

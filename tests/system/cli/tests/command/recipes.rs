@@ -22,6 +22,7 @@ fn recipe(language: &str, server: &Server) -> String {
 /// Creates a home folder in which `bin/PROGRAM` runs `script`.
 fn machine(program: &str, script: &str) -> Home {
     let home = Home::new();
+    // The first shell creates the folder `bin`.
     assert!(home.shell("true").status().unwrap().success());
     let path = home.folder.path().join("bin").join(program);
     fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
@@ -36,12 +37,15 @@ fn the_crontab_runs_the_job_once_on_three_machines() {
     let crontab = recipe("crontab", &server).replace("--tz", "--due @1600000000 --tz");
     let (variable, entry) = crontab.trim().split_once('\n').unwrap();
     let (name, value) = variable.split_once('=').unwrap();
+    // The command follows the five time fields.
     let command = entry.split_whitespace().skip(5).collect::<Vec<_>>().join(" ");
     let run = |script| {
         let output =
             machine("backup.sh", script).shell(&command).env(name, value).output().unwrap();
         (output.status.code(), stdout(&output) + &stderr(&output))
     };
+
+    // The first machine fails, the second succeeds, and the third skips the job.
     assert_eq!(run("echo failed; exit 1"), (Some(1), "failed\n".to_owned()));
     assert_eq!(run("echo ran"), (Some(0), "ran\n".to_owned()));
     assert_eq!(run("echo ran"), (Some(0), String::new()));
@@ -51,6 +55,7 @@ fn the_crontab_runs_the_job_once_on_three_machines() {
 fn the_crontab_waits_out_a_failover_at_the_scheduled_minute() {
     let mut server = Server::start(&[]);
     let crontab = recipe("crontab", &server);
+    // The command follows the variable's line and the five time fields.
     let command = crontab.split_whitespace().skip(6).collect::<Vec<_>>().join(" ");
     let home = machine("backup.sh", "echo ran");
     server.kill();
@@ -69,6 +74,8 @@ fn the_systemd_unit_hands_over_when_it_is_stopped() {
     let homes = [(); 2].map(|()| machine("scheduler", "echo leading; exec sleep 1000"));
     let command = format!("exec {}", setting("ExecStart="));
     let start = |home: &Home| Running::of(home.shell(&command).env(name, value));
+
+    // The second machine leads once the first has been stopped.
     let mut first = start(&homes[0]);
     assert_eq!(first.line(), "leading");
     let mut second = start(&homes[1]);

@@ -1,4 +1,5 @@
-//! The command on S3 and Kubernetes, with the rights that their pages list.
+//! Tests the command on S3 and Kubernetes, with only the permissions that their pages in
+//! `docs/stores` list.
 
 use std::{fs, process::Output};
 
@@ -8,7 +9,7 @@ use tenure_servers::{
     s3,
 };
 
-use crate::support::{Home, Running, stderr, stdout};
+use crate::support::{Home, Running, exit, stderr, stdout};
 
 /// Runs a shell line in an empty environment, with the store at `url`.
 fn start(home: &Home, url: &str, line: &str) -> Running {
@@ -20,6 +21,7 @@ fn output(home: &Home, url: &str, line: &str) -> Output {
     shell.env("TENURE_STORE", url).env("AWS_EC2_METADATA_DISABLED", "true").output().unwrap()
 }
 
+/// Checks that a permit, a period and a plain lock work without a warning or a denied request.
 fn runs_permits_and_periods(home: &Home, url: &str) {
     for (line, expected) in [
         (
@@ -34,7 +36,11 @@ fn runs_permits_and_periods(home: &Home, url: &str) {
         let errors = stderr(&output);
         assert!(printed.contains(expected), "{line}: {printed}{errors}");
         assert!(!errors.contains("warning") && !errors.contains("denied"), "{line}: {errors}");
-        assert_eq!(output.status.code(), Some(if expected == "ran" { 0 } else { 75 }), "{errors}");
+        assert_eq!(
+            output.status.code(),
+            Some(if expected == "ran" { 0 } else { exit::BUSY }),
+            "{errors}"
+        );
     }
 }
 
@@ -43,6 +49,8 @@ fn outlasts_a_restart(home: &Home, url: &str, server: &mut Server) {
     let work = "echo held; until [ -e done ]; do sleep 0.1; done";
     let mut holder = start(home, url, &format!("exec tenure run --ttl 1h restart -c '{work}'"));
     assert_eq!(holder.line(), "held");
+
+    // One waiter starts before the server goes down, and one while it is down.
     let wait = "exec tenure run --json --wait 1h restart echo ran";
     let mut early = start(home, url, wait);
     early.expect_stderr("waiting");
@@ -51,6 +59,8 @@ fn outlasts_a_restart(home: &Home, url: &str, server: &mut Server) {
     late.expect_stderr("no_answer");
     server.restart().unwrap();
     late.expect_stderr("waiting");
+
+    // The holder ends, and both waiters get the lock.
     fs::write(home.folder.path().join("done"), "").unwrap();
     assert_eq!(holder.code(), 0);
     for waiter in [&mut early, &mut late] {
@@ -77,7 +87,7 @@ fn the_documented_role_covers_permits_periods_and_a_restart() {
     let url = kubernetes::url(api.port(), home.folder.path());
     runs_permits_and_periods(&home, &url);
 
-    // A Role that is limited to the names that the page derives.
+    // Grant a Role that covers only the Lease names that the documented script prints for `job`.
     let page = include_str!("../../../../../docs/stores/kubernetes.md");
     let script = page.split("```sh\n").find(|block| block.contains("sha256sum")).unwrap();
     let script = script.split("```").next().unwrap().replace("nightly", "job");
@@ -92,13 +102,15 @@ fn the_documented_role_covers_permits_periods_and_a_restart() {
     let cluster = kubernetes::cluster(api.port());
     kubernetes::write_kubeconfig(&path, &cluster, &format!("token: {GUEST}")).unwrap();
     let limited = format!("k8s://?kubeconfig={}", path.display());
+
+    // The Role is enough for both slots of `job`, and for its period, but not for another name.
     let permit = "tenure run --limit 2 --slots-only job -- env TENURE_STORE=$TENURE_STORE";
     let full = output(
         &home,
         &limited,
         &format!("{permit} {permit} tenure run --limit 2 --slots-only -w 2 job true"),
     );
-    assert_eq!(full.status.code(), Some(75), "{}", stderr(&full));
+    assert_eq!(full.status.code(), Some(exit::BUSY), "{}", stderr(&full));
     assert!(output(&home, &limited, "tenure run --once-per 1d job false").status.success());
     let denied =
         stderr(&output(&home, &limited, "tenure run --limit 1 --slots-only -w 1h other true"));
@@ -125,7 +137,7 @@ fn an_endpoint_in_the_services_section_of_a_profile_gets_a_warning() {
         );
     fs::write(home.folder.path().join("config"), config).unwrap();
     for (url, line, code, warns) in [
-        (url, "tenure status job", 69, true),
+        (url, "tenure status job", exit::UNAVAILABLE, true),
         (url, "tenure store init", 0, true),
         (url, "tenure run job true", 0, true),
         (url, "AWS_PROFILE=same tenure status job", 0, false),

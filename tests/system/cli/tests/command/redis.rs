@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::{
     redis_server::Server,
-    support::{Home, Running, boottime_ms, stderr, stdout, until_gone},
+    support::{Home, Running, boottime_ms, exit, stderr, stdout, until_gone},
 };
 
 /// A script that prints heartbeats until it is killed, as does a grandchild in its own session. It
@@ -30,6 +30,12 @@ fn heartbeat_script_in_one_group() -> String {
 
 /// How long a shell on a busy machine may take to handle TERM and print the time, in milliseconds.
 const SLOW_SHELL: u64 = 500;
+
+/// The time from a request to its deadline with `--ttl 4s`, at most, in milliseconds.
+const KILL_BY: u64 = 4_000;
+
+/// The time from a request to TERM with `--ttl 4s --grace 1s`, at most, in milliseconds.
+const TERM_BY: u64 = 3_000;
 
 /// Returns the arguments for `tenure run` on `server`.
 fn run<'a>(server: &Server, options: &[&'a str], command: &[&'a str]) -> Vec<String> {
@@ -85,16 +91,18 @@ fn check_silent_server(heartbeats: &str) {
     let options = ["--ttl", "4s", "--grace", "1s", "--json", "job"];
     let mut holder = home.start(run(&server, &options, &["bash", "-c", heartbeats]));
     holder.line();
+
     let silent = boottime_ms();
     server.freeze();
     let (term, last) = read_heartbeats(&mut holder);
     // Every acknowledged request was sent before the server froze, so the deadline is at most 4 s
     // after that.
     let term = term.expect("TERM should come before KILL");
-    assert!(term <= silent + 3_000 + SLOW_SHELL, "TERM came after {} ms", term - silent);
-    assert!(last <= silent + 4_000, "it still ran after {} ms", last - silent);
+    assert!(term <= silent + TERM_BY + SLOW_SHELL, "TERM came after {} ms", term - silent);
+    assert!(last <= silent + KILL_BY, "it still ran after {} ms", last - silent);
     assert!(last > term, "there was no grace after TERM");
-    assert_eq!(holder.code(), 70);
+
+    assert_eq!(holder.code(), exit::LOST);
     let text = holder.rest_of_stderr().join("\n");
     for event in ["acquired", "at_risk", "stopping"] {
         assert!(text.contains(&format!(r#""event":"{event}""#)), "{event} is not in {text}");
@@ -117,14 +125,16 @@ fn check_stopped_tenure(heartbeats: &str) {
     let options = ["--ttl", "4s", "--grace", "1s", "job"];
     let mut holder = home.start(run(&server, &options, &["bash", "-c", heartbeats]));
     holder.line();
+
+    // While `tenure run` is stopped, the watchdog alone ends the job.
     let stopped = boottime_ms();
     holder.signal(Signal::SIGSTOP);
     let (term, last) = read_heartbeats(&mut holder);
     let term = term.expect("TERM should come before KILL");
-    assert!(term <= stopped + 3_000 + SLOW_SHELL, "TERM came after {} ms", term - stopped);
-    assert!(last <= stopped + 4_000, "it still ran after {} ms", last - stopped);
+    assert!(term <= stopped + TERM_BY + SLOW_SHELL, "TERM came after {} ms", term - stopped);
+    assert!(last <= stopped + KILL_BY, "it still ran after {} ms", last - stopped);
     holder.signal(Signal::SIGCONT);
-    assert_eq!(holder.code(), 70);
+    assert_eq!(holder.code(), exit::LOST);
 }
 
 #[test]
@@ -144,12 +154,14 @@ fn check_stopped_watchdog(heartbeats: &str) {
     let script = format!("echo $PPID; {heartbeats}");
     let mut holder = home.start(run(&server, &options, &["bash", "-c", &script]));
     let watchdog = Pid::from_raw(holder.line().parse().unwrap());
+
+    // While the watchdog is stopped, `tenure run` itself kills the job.
     let silent = boottime_ms();
     kill(watchdog, Signal::SIGSTOP).unwrap();
     server.freeze();
     let (_, last) = read_heartbeats(&mut holder);
-    assert!(last <= silent + 4_000, "it still ran after {} ms", last - silent);
-    assert_eq!(holder.code(), 70);
+    assert!(last <= silent + KILL_BY, "it still ran after {} ms", last - silent);
+    assert_eq!(holder.code(), exit::LOST);
 }
 
 #[test]
@@ -167,7 +179,7 @@ fn command_that_handles_term_ends_in_the_grace_period() {
         assert!(text.contains("NOPERM"), "{text}");
     }
     assert_eq!(holder.line(), "bye");
-    assert_eq!(holder.code(), 70, "it was stopped, whatever its own exit code");
+    assert_eq!(holder.code(), exit::LOST, "it was stopped, whatever its own exit code");
 }
 
 #[test]
@@ -213,7 +225,7 @@ fn lease_survives_a_script_flush_and_a_restart() {
     }
 
     holder.signal(Signal::SIGTERM);
-    assert_eq!(holder.code(), 143);
+    assert_eq!(holder.code(), exit::TERMINATED);
     assert_eq!(server.time_to_live("job"), -2, "and it was released");
 }
 
@@ -229,7 +241,7 @@ fn data_loss_is_reported_to_the_next_holder() {
     assert_eq!(server.ask("FLUSHALL"), "+OK");
     let lost: Value = serde_json::from_str(&holder.expect_stderr(r#""event":"lost""#)).unwrap();
     assert_eq!(lost["reason"], "gone");
-    assert_eq!(holder.code(), 70);
+    assert_eq!(holder.code(), exit::LOST);
 
     let next = home.output(run(&server, &options, &["true"]));
     let events = stderr(&next);
@@ -266,7 +278,7 @@ fn a_plain_client_and_tenure_exclude_each_other() {
     let home = Home::new();
     assert_eq!(server.ask("SET job somebody NX PX 60000"), "+OK");
     let busy = home.output(run(&server, &["-n", "job"], &["true"]));
-    assert_eq!(busy.status.code(), Some(75));
+    assert_eq!(busy.status.code(), Some(exit::BUSY));
     assert!(stderr(&busy).contains("a client that shows no token"), "{}", stderr(&busy));
     assert_eq!(server.ask("DEL job"), ":1");
     let mut holder = home.start(run(&server, &["job"], &["sh", "-c", "echo held; sleep 1000"]));
@@ -294,7 +306,7 @@ fn password_is_not_leaked() {
     }
     let wrong = format!("redis://:wr0ng@127.0.0.1:{}", server.port());
     let refused = home.output(["doctor", &wrong]);
-    assert_eq!(refused.status.code(), Some(69), "{}", stderr(&refused));
+    assert_eq!(refused.status.code(), Some(exit::UNAVAILABLE), "{}", stderr(&refused));
     assert!(!stderr(&refused).contains("wr0ng"), "{}", stderr(&refused));
 }
 
@@ -307,7 +319,7 @@ fn doctor_and_status_query_the_server() {
     let mut holder = home.start(run(&server, &["job"], &["sh", "-c", "echo held; sleep 1000"]));
     holder.line();
     let held = home.output(["status", "--json", "--store", &server.url(), "job"]);
-    assert_eq!(held.status.code(), Some(75));
+    assert_eq!(held.status.code(), Some(exit::BUSY));
     let held: Value = serde_json::from_slice(&held.stdout).unwrap();
     assert_eq!((&held["held"], &held["token"]), (&true.into(), &1.into()));
     assert!(held["remaining_ms"].as_u64().unwrap() <= 30_000, "{held}");
@@ -376,6 +388,6 @@ fn run_warns_of_an_ignored_url_option_and_refuses_one_after_a_hash() {
     assert_eq!(stdout(&ignored), "ran\n");
     assert!(stderr(&ignored).contains("`queu`"), "{}", stderr(&ignored));
     for suffix in ["#db=3", "?dbNumber=3", "?rootCA=/x"] {
-        assert_eq!(run(suffix).status.code(), Some(64), "{suffix}");
+        assert_eq!(run(suffix).status.code(), Some(exit::USAGE), "{suffix}");
     }
 }

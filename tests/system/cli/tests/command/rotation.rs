@@ -70,11 +70,15 @@ impl Host {
             succeed(&mut self.0.shell(&format!("cd {form}; tenure status --store '{url}' n")));
         }
         let urls = [url];
+
+        // Replace the CA, and the certificates of the server and the client.
         self.survives("", &urls, || {
             self.issue_certificates();
             install(server);
             server.restart().unwrap();
         });
+
+        // Replace only the client's key, so that it no longer matches the certificate.
         self.survives("", &urls, || {
             self.write("app.key", &KeyPair::generate().unwrap().serialize_pem());
             server.restart().unwrap();
@@ -97,11 +101,15 @@ fn postgres_reads_its_password_files_again() {
     };
     let base = format!("postgres://app@127.0.0.1:{}/postgres", server.port());
     let urls = [format!("{base}?password_file=password"), base];
+
+    // The password changes, in the server and in both files.
     rotate(&server, "first");
     host.survives("", &urls, || {
         rotate(&server, "second");
         server.restart().unwrap();
     });
+
+    // One password file becomes empty, and the other disappears.
     host.survives("", &urls, || {
         host.write("password", "");
         fs::remove_file(host.path(".pgpass")).unwrap();

@@ -1,5 +1,8 @@
 //! Counts the round trips from the start of `tenure run` to its job.
 //!
+//! Each test passes two limits to `check`: the most round trips for a new lock name, and the most
+//! for a name that has been held before.
+//!
 //! `cargo xtask bench round-trips` reads the lines that these tests print.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, time::Duration};
@@ -72,6 +75,7 @@ async fn check(name: &str, server: &Server, url: &str, limits: [usize; 2]) {
     let is_within = |counts: [usize; 2]| counts[0] <= limits[0] && counts[1] <= limits[1];
     let mut lowest = [usize::MAX; 2];
     for attempt in 1..=MAX_ATTEMPTS {
+        // Both counts use the same name, so the second finds that it has been held before.
         for lowest in &mut lowest {
             *lowest = count(server, url, attempt).await.min(*lowest);
         }
@@ -83,6 +87,7 @@ async fn check(name: &str, server: &Server, url: &str, limits: [usize; 2]) {
     assert!(is_within(lowest), "{lowest:?} round trips, but the limits are {limits:?}");
 }
 
+/// Runs `tenure run` through a proxy, and returns the round trips until its job starts.
 #[expect(clippy::disallowed_methods, reason = "this test does not fork")]
 async fn count(server: &Server, url: &str, attempt: u32) -> usize {
     let proxy = Proxy::start(server.port()).await.unwrap();

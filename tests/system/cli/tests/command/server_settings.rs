@@ -7,11 +7,12 @@ use tenure_servers::{etcd, mariadb, postgres, redis, url, zookeeper};
 
 use crate::{
     sql_clients::{mysql, psql, succeed},
-    support::{Home, stderr, stdout},
+    support::{Home, exit, stderr, stdout},
 };
 
-/// Uses an exclusive lock, readers, permits, a period and a fence, all named `name`.
-fn check_all_features(url: &str, name: &str, shares: bool) {
+/// Uses an exclusive lock, readers, permits and a period, all named `name`, and a fence.
+/// `has_readers` says whether the store offers shared locks.
+fn check_all_features(url: &str, name: &str, has_readers: bool) {
     let home = Home::new();
     let run = |options: &[&str], code: i32| {
         let output =
@@ -27,32 +28,39 @@ fn check_all_features(url: &str, name: &str, shares: bool) {
         assert!(holder.next_line().is_some(), "{url} {options:?}: {:?}", holder.rest_of_stderr());
         holder
     };
-    let permit = if shares { &["--limit", "2"][..] } else { &["--limit", "2", "--slots-only"] };
+    let permit =
+        if has_readers { &["--limit", "2"][..] } else { &["--limit", "2", "--slots-only"] };
     let try_permit = [permit, &["-n"]].concat();
 
+    // An exclusive holder keeps others out, and `status` shows it.
     let mut writer = hold(&[]);
-    run(&["-n"], 75);
+    run(&["-n"], exit::BUSY);
     let status = home.output(["status", "--store", url, name]);
     assert!(stdout(&status).contains("token"), "{url}: {}{}", stdout(&status), stderr(&status));
     writer.stop();
-    if shares {
+
+    // A reader lets in another reader, but no writer.
+    if has_readers {
         let mut reader = hold(&["--shared"]);
         run(&["-n", "--shared"], 0);
         // A waiting writer takes the turnstile.
-        run(&["-w", "1s"], 75);
+        run(&["-w", "1s"], exit::BUSY);
         reader.stop();
     }
+
+    // A third permit is granted only after one of the first two is released.
     let mut permits = [hold(permit), hold(permit)];
-    run(&[permit, &["-w", "1s"]].concat(), 75);
+    run(&[permit, &["-w", "1s"]].concat(), exit::BUSY);
     permits[0].stop();
     run(&try_permit, 0);
     permits[1].stop();
 
+    // A period's job runs once, and a fence rejects a stale token.
     let period = ["-n", "--once-per", "1000d"];
     assert_eq!([run(&period, 0), run(&period, 0)], ["ran\n", ""], "{url}");
     let fence = |verb, token| home.output(["fence", verb, "--store", url, "orders", token]);
     assert!(fence("install", "7").status.success(), "{url}: {}", stderr(&fence("install", "7")));
-    assert_eq!(fence("admit", "6").status.code(), Some(77), "{url}");
+    assert_eq!(fence("admit", "6").status.code(), Some(exit::STALE), "{url}");
 }
 
 #[test]
@@ -113,10 +121,10 @@ fn mysql_settings_do_not_matter() {
              GLOBAL sql_auto_is_null = 1, GLOBAL div_precision_increment = 0, \
              GLOBAL completion_type = 'CHAIN', GLOBAL group_concat_max_len = 4",
         );
-        for (scheme, shares) in [("mysql", true), ("mysql+getlock", false)] {
+        for (scheme, has_readers) in [("mysql", true), ("mysql+getlock", false)] {
             let url = url(scheme, &[server.port()]);
             succeed(&mut Home::new().tenure(["store", "init", &url]));
-            check_all_features(&url, scheme, shares);
+            check_all_features(&url, scheme, has_readers);
         }
     };
     thread::scope(|scope| {
@@ -168,7 +176,7 @@ fn check_refusals(url: &str, name: &str, words: [&str; 2]) {
     for (options, word) in options.into_iter().zip(words) {
         let output =
             Home::new().output([&["run", "-n", "--store", url], options, &[name, "true"]].concat());
-        assert_eq!(output.status.code(), Some(69), "{}", stderr(&output));
+        assert_eq!(output.status.code(), Some(exit::UNAVAILABLE), "{}", stderr(&output));
         assert!(stderr(&output).contains(word), "{word}: {}", stderr(&output));
     }
 }

@@ -8,9 +8,10 @@ use tokio::task::spawn_blocking;
 
 use crate::{
     sql_clients::mysql,
-    support::{Home, stderr, stdout},
+    support::{Home, exit, stderr, stdout},
 };
 
+/// Runs `tenure store init` on the server, and returns the store's URL.
 fn initialised(home: &Home, scheme: &str, server: &Server) -> String {
     let url = url(scheme, &[server.port()]);
     let output = home.output(["store", "init", &url]);
@@ -19,8 +20,10 @@ fn initialised(home: &Home, scheme: &str, server: &Server) -> String {
 }
 
 /// Holds back the server's replies long before the first renewal, and checks that the lock stays
-/// held while the job stops. `limit` is the setting that gives the job its ten minutes if the
-/// server receives nothing either.
+/// held while the job stops.
+///
+/// `limit` is a session setting that the client must have sent. It makes the server keep a silent
+/// connection open for the job's grace period of ten minutes.
 #[expect(clippy::disallowed_methods, reason = "this test does not fork")]
 async fn keeps_the_lock_while_it_stops(scheme: &'static str, server: Server, limit: &'static str) {
     let proxy = Proxy::start(server.port()).await.unwrap();
@@ -37,11 +40,15 @@ async fn keeps_the_lock_while_it_stops(scheme: &'static str, server: Server, lim
         let job = "trap 'echo TERM' TERM; echo up; while :; do sleep 0.1; done";
         let mut run = home.start(options.iter().chain(&[job]));
         assert_eq!(run.line(), "up");
+
+        // Without replies, the job is asked to stop. It ignores TERM, and keeps running.
         proxy.hold(true);
         assert_eq!(run.line(), "TERM");
         proxy.hold(false);
+
+        // Another client still finds the lock held.
         let next = home.output(["run", "-w", "2s", "--store", &direct, "n", "true"]);
-        assert_eq!(next.status.code(), Some(75), "{}", stderr(&next));
+        assert_eq!(next.status.code(), Some(exit::BUSY), "{}", stderr(&next));
         assert!(requests.try_iter().collect::<String>().contains(limit));
     };
     spawn_blocking(test).await.unwrap();

@@ -17,6 +17,7 @@ pub(crate) fn mysql(server: &Server, sql: &str) -> String {
     succeed(Command::new("mariadb").args(login).args(["-BNe", sql]))
 }
 
+/// Runs `command`, checks that it succeeds, and returns its trimmed standard output.
 #[track_caller]
 pub(crate) fn succeed(command: &mut Command) -> String {
     let output = command.output().unwrap();

@@ -9,8 +9,8 @@ use crate::{
     support::{Home, stderr},
 };
 
-/// Clusters, queues and poolers make no difference to the command. SQL Server and Kubernetes have
-/// their own tests.
+/// Returns whether this file tests the store. Clusters, queues and poolers make no difference to
+/// the command. SQL Server and Kubernetes have their own tests.
 fn is_distinct(entry: &Entry) -> bool {
     !["cluster", "queue", "pgbouncer", "sqlserver", "kubernetes"]
         .iter()
@@ -32,6 +32,7 @@ fn every_store_is_initialised_and_serves() {
         check_commands(&url, fence);
     };
     let entries: Vec<_> = STORES.iter().filter(|entry| is_distinct(entry)).collect();
+    // Check four stores at a time.
     for batch in entries.chunks(4) {
         thread::scope(|scope| {
             for entry in batch {

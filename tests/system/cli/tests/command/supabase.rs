@@ -1,4 +1,6 @@
-//! PostgreSQL with Supabase's default grants, which open every new table to its HTTP API.
+//! Tests PostgreSQL with Supabase's default grants, which open every new table to its HTTP API.
+//!
+//! That API uses the role `anon` for visitors, and `authenticated` for users who are signed in.
 
 use tenure_servers::{Server, postgres, url};
 
@@ -7,6 +9,7 @@ use crate::{
     support::{Home, stderr},
 };
 
+/// The short names of all of Tenure's tables and sequences, as [`writable_by`] returns them.
 const EVERYTHING: &str = "fence holder intact leader lease reserve token";
 
 fn start() -> Server {
@@ -45,6 +48,7 @@ fn init(url: &str, role: &str) -> Vec<String> {
     shown
 }
 
+/// Returns the `REVOKE` statement that a warning suggests.
 fn statement(warning: &str) -> &str {
     &warning[warning.find("REVOKE").expect(warning)..]
 }

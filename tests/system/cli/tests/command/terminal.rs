@@ -46,10 +46,11 @@ fn ctrl_c_also_interrupts_the_calling_script() {
     assert!(!rest.iter().any(|line| line.contains("next")), "{rest:?}");
 }
 
-/// A script that prints, when it is interrupted, the exit code of its step and the lock's state.
+/// A trap that prints the exit code of the interrupted step, and the lock's state.
 const REPORTING: &str = r#"trap 'echo interrupted $? $($TENURE status n 2>/dev/null); exit' INT"#;
 
-/// Runs `step` in such a script, presses Ctrl-C when it prints `up`, and returns the last line.
+/// Runs `step` in a script with the trap [`REPORTING`], presses Ctrl-C when the step prints `up`,
+/// and returns the last line.
 fn after_ctrl_c(step: &str) -> String {
     let home = Home::new();
     let mut terminal = on_a_terminal(&home, &format!("{REPORTING}; {step}; echo next"));
@@ -94,7 +95,7 @@ fn an_interrupt_that_is_sent_to_tenure_alone_does_not_reach_the_script() {
 
 #[test]
 fn an_interrupt_that_the_job_sends_to_its_own_group_does_not_reach_the_script() {
-    // `timeout --signal INT` does the same.
+    // The job sends INT to its own process group, as `timeout --signal INT` does.
     let job = r#"trap "exit 7" INT; kill -INT 0; while :; do sleep 0.05; done"#;
     let home = Home::new();
     let lines = format!("{REPORTING}; $TENURE run n -- sh -c '{job}'; echo next $?");

@@ -6,6 +6,7 @@ use crate::{
     terminal::on_a_terminal,
 };
 
+/// An eviction policy that can delete a held lock. The self-check's warning names it.
 const POLICY: &str = "volatile-lru";
 
 /// Commands that connect to the store in `TENURE_STORE`.

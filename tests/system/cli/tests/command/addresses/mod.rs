@@ -1,5 +1,8 @@
-//! Addresses in their common spellings, against real servers: each takes the same lock as the
-//! clean form, or is refused with the cause.
+//! Tests common spellings of store addresses against real servers. Each address must take the same
+//! lock as the canonical spelling, or be refused with a message that names the cause.
+//!
+//! The addresses are in `cases.tsv`. Each test starts a server, and checks its sections of that
+//! file.
 
 mod table;
 
@@ -19,6 +22,8 @@ fn execute(command: &mut Command) {
 #[test]
 fn postgres_addresses() {
     let table = Table::new();
+
+    // Start a server that listens with TLS, without it, and on a Unix socket.
     let [cert, key] =
         ["server.pem", "server.key"].map(|f| fs::read_to_string(table.path(f)).unwrap());
     let rules = "local all all trust\nhost all postgres all trust\nhostnossl all tls all reject\n\
@@ -28,6 +33,8 @@ fn postgres_addresses() {
         postgres::start_with(&files, &[("ssl", "on"), ("unix_socket_directories", ".")]).unwrap();
     let port = server.port();
     let socket = server.folder().join("data").display().to_string();
+
+    // Create the users, databases and tables that the addresses refer to.
     let psql = |database: &str, statements: &[String]| {
         let mut psql = Command::new("psql");
         psql.args([
@@ -48,6 +55,8 @@ fn postgres_addresses() {
     table.init(&format!("postgres://postgres@127.0.0.1:{port}/app"));
     table.init(&format!("postgres://postgres@127.0.0.1:{port}/app?options=-csearch_path%3Dlocks"));
     table.write("user/.pgpass", &format!("127.0.0.1:{port}:*:app:{PASSWORD}\n"), 0o600);
+
+    // Try each address. `{at}` stands for the host and the port.
     let escaped = socket.replace('/', "%2F");
     let placeholders: [(&str, &dyn ToString); 4] = [
         ("at", &format!("127.0.0.1:{port}")),
@@ -67,6 +76,8 @@ fn mysql_addresses() {
     let server = mariadb::start(&[&tls[0], &tls[1], "--skip-name-resolve"]).unwrap();
     let port = server.port();
     let socket = server.folder().join("socket").display().to_string();
+
+    // Create the databases and users that the addresses refer to.
     let mut setup = "CREATE DATABASE app; CREATE DATABASE `empty`;".to_owned();
     let logins = users().map(|(user, password)| (user, format!("IDENTIFIED BY '{password}'")));
     let others =
@@ -94,6 +105,8 @@ fn redis_addresses() {
     let socket = table.path("r.sock");
     let cert = table.path("server.pem");
     let key = table.path("server.key");
+
+    // One server needs no login. The other has passwords and a TLS port.
     let open = redis::start(&["--unixsocket", &socket]).unwrap();
     let sentinel = redis::start_sentinel(&open).unwrap();
     let tls = ["--tls-cert-file", &cert, "--tls-key-file", &key, "--tls-auth-clients", "no"];
@@ -112,6 +125,7 @@ fn redis_addresses() {
         ];
         redis::cli(&closed, &rules).unwrap();
     }
+
     let at = |port| format!("127.0.0.1:{port}");
     table.check(
         "redis",
@@ -141,6 +155,8 @@ fn etcd_addresses() {
     let placeholders: [(&str, &dyn ToString); 2] =
         [("at", &format!("127.0.0.1:{}", server.port())), ("port", &server.port())];
     table.check("etcd", &placeholders);
+
+    // Turn authentication on, and try the addresses with a login.
     for words in [
         &format!("user add root:{PASSWORD}"),
         "user grant-role root root",

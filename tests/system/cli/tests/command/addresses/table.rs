@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _, path::PathBuf};
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
-use crate::support::{Home, stderr, stdout};
+use crate::support::{Home, exit, stderr, stdout};
 
 /// Every password contains this.
 pub(super) const PASSWORD: &str = "zqxj";
@@ -17,6 +17,7 @@ pub(super) fn users() -> impl Iterator<Item = (&'static str, String)> {
     marked.chain([("app", PASSWORD.to_owned())])
 }
 
+/// A home folder with the certificates and password files that the rows of `cases.tsv` refer to.
 pub(super) struct Table {
     home: Home,
 }
@@ -32,7 +33,7 @@ impl Table {
         let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
         params.distinguished_name.push(DnType::CommonName, "server");
         let key = KeyPair::generate().unwrap();
-        // The servers run as other users.
+        // The servers run as other users, so everyone may read the certificates and the key.
         table.write("ca.pem", &ca.pem(), 0o644);
         table.write("server.pem", &params.signed_by(&key, &ca).unwrap().pem(), 0o644);
         table.write("server.key", &key.serialize_pem(), 0o644);
@@ -53,6 +54,7 @@ impl Table {
         fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
     }
 
+    /// Runs `tenure store init` on `url`.
     pub(super) fn init(&self, url: &str) {
         let init = self.home.output(["store", "init", url]);
         assert!(init.status.success(), "{}", stderr(&init));
@@ -74,11 +76,15 @@ impl Table {
                 text.replace(&format!("{{{name}}}"), &value.to_string())
             })
         };
+
+        // The section's first row is the canonical spelling of the address.
         let lines = include_str!("cases.tsv").lines();
         let lines = lines.skip_while(|line| *line != format!("[{section}]")).skip(1);
         let mut rows = lines.take_while(|line| !line.is_empty());
         let clean = fill(rows.next().unwrap());
         self.init(&clean);
+
+        // Hold the lock, so that an address which leads to the same lock finds it busy.
         let hold = [
             "run",
             "--ttl",
@@ -93,11 +99,13 @@ impl Table {
         ];
         let mut holder = self.home.start(hold);
         holder.line();
+
         let wrong: Vec<_> = rows.filter_map(|row| self.try_row(row, fill)).collect();
         assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     }
 
-    /// Returns what is wrong with the row's result.
+    /// Tries to take the held lock through the row's address. Returns a description of the result
+    /// if it is not the expected one.
     #[expect(clippy::unwrap_in_result, reason = "a malformed row must fail the test")]
     fn try_row(&self, row: &str, fill: impl Fn(&str) -> String) -> Option<String> {
         let mut columns = row.split('\t').map(fill);
@@ -110,9 +118,11 @@ impl Table {
             command.env(name, value);
         }
         let output = command.output().unwrap();
+
+        // "same" means that the address leads to the held lock, and "other" to a different one.
         let (result, words) = expected.split_once(' ').unwrap_or((&expected, ""));
         let code = match result {
-            "same" => 75,
+            "same" => exit::BUSY,
             "other" => 0,
             code => code.parse().unwrap(),
         };
