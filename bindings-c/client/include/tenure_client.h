@@ -664,8 +664,8 @@ tenure_client_status tenure_client_get_period(tenure_client_lease lease,
 // A job that was told to stop is only released, with TENURE_CLIENT_STOPPING or
 // TENURE_CLIENT_LEASE_LOST. A record that fails is retried for the longer of 30 s and one TTL, even
 // if the lease is lost meanwhile; after that the status is the store's error, and the job may run
-// again. TENURE_CLIENT_UNCONFIRMED means that the run is recorded. So does a loss that only the
-// release reveals; its message says so.
+// again. With TENURE_CLIENT_UNCONFIRMED the run is recorded. It is also recorded if only the release
+// reveals a loss, and the error's message then says so.
 tenure_client_status tenure_client_done(tenure_client_lease lease);
 
 // Reports that the job has returned, for a program that cannot call tenure_client_done() at once. A

@@ -108,8 +108,8 @@ pub unsafe extern "C" fn tenure_client_get_period(
 /// A job that was told to stop is only released, with TENURE_CLIENT_STOPPING or
 /// TENURE_CLIENT_LEASE_LOST. A record that fails is retried for the longer of 30 s and one TTL, even
 /// if the lease is lost meanwhile; after that the status is the store's error, and the job may run
-/// again. TENURE_CLIENT_UNCONFIRMED means that the run is recorded. So does a loss that only the
-/// release reveals; its message says so.
+/// again. With TENURE_CLIENT_UNCONFIRMED the run is recorded. It is also recorded if only the release
+/// reveals a loss, and the error's message then says so.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_done(lease: tenure_client_lease) -> tenure_client_status {
     call(|| Ending::done(Lease::remove(lease.id)?)?.wait())

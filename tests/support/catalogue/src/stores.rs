@@ -175,7 +175,7 @@ const REDIS_SENTINEL: Entry = Entry {
     ..REDIS
 };
 
-/// It does not reveal whether it keeps its data.
+/// This server does not reveal whether it persists its data.
 const KVROCKS: Entry = Entry {
     name: "kvrocks",
     traits: Traits { fencing: Fencing::LostWithData, ..REDIS.traits },
@@ -265,7 +265,7 @@ const SQL_SERVER: Entry = Entry {
     feature: "sqlserver",
     enabled: true,
     needs_init: true,
-    // Load on a stand-in shows nothing.
+    // A load test on a mock server would say nothing about the real one.
     traits: Traits { crowded: false, readers: false, ..LEASE_TABLE },
     start: sqlserver::start,
     url: |ports, _| sqlserver::url("sqlserver", ports),

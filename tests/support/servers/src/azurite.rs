@@ -17,7 +17,7 @@ pub const KEY: &str =
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_blobs() -> Result<Server> {
     Server::start(Azurite { service: "blob" })
 }
@@ -26,7 +26,7 @@ pub fn start_blobs() -> Result<Server> {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_tables() -> Result<Server> {
     Server::start(Azurite { service: "table" })
 }

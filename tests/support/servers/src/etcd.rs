@@ -18,7 +18,7 @@ use crate::{
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start(flags: &[&str]) -> Result<Server> {
     Server::start(Etcd { flags: owned(flags), role: Role::Alone })
 }
@@ -27,7 +27,7 @@ pub fn start(flags: &[&str]) -> Result<Server> {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_three(flags: &[&str]) -> Result<[Server; 3]> {
     let peer_ports = free_ports()?;
     // Start them in parallel, because none is ready until a majority is running.
@@ -43,7 +43,7 @@ pub fn start_three(flags: &[&str]) -> Result<[Server; 3]> {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_from(snapshot: &Path) -> Result<Server> {
     Server::start(Etcd { flags: Vec::new(), role: Role::Restored { from: snapshot.into() } })
 }
@@ -52,7 +52,7 @@ pub fn start_from(snapshot: &Path) -> Result<Server> {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_learner(of: &Server) -> Result<Server> {
     let members = output(etcdctl(of.port()).args(["member", "list"]))?;
     // The columns are ID, status, name and peer URL.
@@ -65,7 +65,7 @@ pub fn start_learner(of: &Server) -> Result<Server> {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_proxy(etcd_port: u16) -> Result<Server> {
     Server::start(GrpcProxy { etcd_port })
 }

@@ -12,7 +12,7 @@ use crate::{Place, Server, server::Recipe};
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start(servers: &[Server; 2]) -> Result<Server> {
     Server::start(HaProxy { ports: servers.each_ref().map(Server::port) })
 }

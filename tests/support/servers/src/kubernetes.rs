@@ -151,7 +151,7 @@ impl Scheduler {
     ///
     /// # Errors
     ///
-    /// It does not start.
+    /// The server does not start.
     pub fn start(api_port: u16, lease: &str, seconds: u64) -> Result<Self> {
         Server::start(Candidate { api_port, lease: lease.into(), seconds }).map(Self)
     }

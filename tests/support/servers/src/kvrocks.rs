@@ -10,7 +10,7 @@ use crate::{Place, Server, chosen, server::Recipe};
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start() -> Result<Server> {
     Server::start(Kvrocks)
 }

@@ -11,7 +11,7 @@ use crate::{Place, Server, chosen, mysql, server::Recipe, system, template};
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start(options: &[&str]) -> Result<Server> {
     if let Some(programs) = chosen::folder(chosen::MYSQL) {
         return mysql::start(&programs, options);

@@ -15,7 +15,7 @@ use crate::{Place, Server, server::Recipe, system, template};
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start(programs: &Path, options: &[&str]) -> Result<Server> {
     let options = options.iter().map(|&option| option.to_owned()).collect();
     Server::start(MySql { mysqld: programs.join("mysqld"), options })

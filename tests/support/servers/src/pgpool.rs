@@ -16,7 +16,7 @@ use crate::{
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start(backends: &[(&Server, u8)], settings: &str) -> Result<Server> {
     let lines = backends.iter().enumerate().map(|(n, (server, weight))| {
         let port = server.port();

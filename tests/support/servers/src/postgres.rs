@@ -20,7 +20,7 @@ use crate::{
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start(settings: &[(&str, &str)]) -> Result<Server> {
     start_with(&[], settings)
 }
@@ -30,7 +30,7 @@ pub fn start(settings: &[(&str, &str)]) -> Result<Server> {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_with(files: &[(&str, &str)], settings: &[(&str, &str)]) -> Result<Server> {
     let settings = settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
     Server::start(Postgres { programs: programs()?, files: owned(files), settings, primary: None })
@@ -40,7 +40,7 @@ pub fn start_with(files: &[(&str, &str)], settings: &[(&str, &str)]) -> Result<S
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn standby_of(primary: &Server) -> Result<Server> {
     Server::start(Postgres {
         programs: programs()?,
@@ -78,7 +78,7 @@ pub fn psql(server: &Server, statements: &[&str]) -> Result<String> {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn pool(postgres_port: u16, settings: &[(&str, &str)]) -> Result<Server> {
     Server::start(PgBouncer { postgres_port, settings: owned(settings) })
 }

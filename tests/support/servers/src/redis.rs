@@ -10,7 +10,7 @@ use crate::{Place, Server, chosen, server::Recipe};
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start(args: &[&str]) -> Result<Server> {
     start_with(None, args)
 }
@@ -19,7 +19,7 @@ pub fn start(args: &[&str]) -> Result<Server> {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_tls(args: &[&str]) -> Result<Server> {
     start_with(Some("--tls-port"), args)
 }
@@ -28,7 +28,7 @@ pub fn start_tls(args: &[&str]) -> Result<Server> {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_sentinel(primary: &Server) -> Result<Server> {
     start_sentinel_with(primary.port(), "")
 }
@@ -39,7 +39,7 @@ pub fn start_sentinel(primary: &Server) -> Result<Server> {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_sentinel_with(port: u16, settings: &str) -> Result<Server> {
     Server::start(Sentinel { primary: port, settings: settings.to_owned() })
 }

@@ -92,7 +92,7 @@ impl Group {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn watch(primary: &Server, down_after: Duration) -> Result<Server> {
     let settings = format!(
         "sentinel down-after-milliseconds {NAME} {}\nsentinel failover-timeout {NAME} 3000",

@@ -18,7 +18,7 @@ const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/stores/s3
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_minio() -> Result<Server> {
     Server::start(Minio)
 }
@@ -27,7 +27,7 @@ pub fn start_minio() -> Result<Server> {
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start_moto() -> Result<Server> {
     Server::start(Moto)
 }
@@ -42,7 +42,7 @@ pub fn url(port: u16, bucket: &str) -> String {
 ///
 /// # Errors
 ///
-/// It does not restart.
+/// The server does not restart.
 pub fn rotate_secret(minio: &mut Server, secret: &str) -> Result<()> {
     fs::write(minio.folder().join("secret"), secret)?;
     minio.restart()

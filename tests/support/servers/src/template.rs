@@ -28,7 +28,7 @@ pub(crate) fn fill(data: &Path, program: &Path, create: impl FnOnce() -> Result<
     fs::create_dir_all(&templates)?;
     let draft = tempfile::tempdir_in(&templates)?;
     copy(data, &draft.path().join("data"))?;
-    // This fails if another test was faster, whose template is as good.
+    // This fails if another test was faster, and then its template is used.
     let _ = fs::rename(draft.path().join("data"), template);
     Ok(())
 }

@@ -11,7 +11,7 @@ use crate::{Place, Server, server::Recipe};
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start(variable: &'static str) -> Result<Server> {
     Server::start(ThisProgram(variable))
 }

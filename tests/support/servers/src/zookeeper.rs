@@ -38,7 +38,7 @@ const JARS: [&str; 14] = [
 ///
 /// # Errors
 ///
-/// It does not start.
+/// The server does not start.
 pub fn start(lines: &[&str]) -> Result<Server> {
     ZooKeeper::with(lines).start()
 }
@@ -71,7 +71,7 @@ pub fn leads(server: &Server) -> bool {
 ///
 /// # Errors
 ///
-/// It does not answer.
+/// The server does not answer.
 pub fn version(server: &Server) -> Result<String> {
     let mut version = None;
     until("ZooKeeper reports its version", || {
@@ -120,7 +120,7 @@ impl ZooKeeper {
     ///
     /// # Errors
     ///
-    /// It does not start.
+    /// The server does not start.
     pub fn start(self) -> Result<Server> {
         Server::start(self)
     }

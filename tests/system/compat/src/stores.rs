@@ -41,7 +41,7 @@ const COMMON_MASKS: [(&str, &str); 5] = [
     (r#" writes = "\d+""#, " writes = <count>"),
 ];
 
-/// Also the defaults for the other stores.
+/// The file store. The other stores take their default fields from it.
 const FILE: Store = Store {
     name: "file",
     has_fence: true,

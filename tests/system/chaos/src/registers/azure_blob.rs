@@ -1,6 +1,6 @@
 use anyhow::{Result, ensure};
 use tenure::{Token, azure_blob::AzureBlobStore};
-use tenure_azure::storage::{Account, Asked, Service};
+use tenure_azure::storage::{Account, Service, ServiceRequest};
 
 use super::{NAME, Register, RegisterFuture};
 
@@ -47,7 +47,8 @@ async fn request(url: &str, method: &str, headers: &str) -> Result<String> {
     let (account, container) = Account::parse(Service::Blob, url, None)?;
     let path = &format!("/{container}/{NAME}");
     let headers = &format!("x-ms-version: 2021-12-02\n{headers}");
-    let answer = account.ask(Asked { method, path, query: "", headers, body: "".into() }).await?;
+    let answer =
+        account.ask(ServiceRequest { method, path, query: "", headers, body: "".into() }).await?;
     ensure!(answer.status < 300, "{method} {path}: {}", answer.status);
     Ok(String::from_utf8(answer.body.to_vec())?)
 }

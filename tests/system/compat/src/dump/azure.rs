@@ -9,7 +9,7 @@ use regex::Regex;
 use serde_json::Value;
 use tenure_azure::{
     Answer, Link,
-    storage::{Account, Asked, Service},
+    storage::{Account, Service, ServiceRequest},
 };
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/');
@@ -50,8 +50,9 @@ pub(crate) async fn items(port: u16) -> Result<Vec<String>> {
 
 async fn get(account: &Account, path: &str, query: &str, header: &str) -> Result<Answer> {
     let headers = format!("x-ms-version: 2021-12-02\n{header}");
-    let asked = Asked { method: "GET", path, query, headers: &headers, body: Bytes::new() };
-    let answer = account.ask(asked).await?;
+    let request =
+        ServiceRequest { method: "GET", path, query, headers: &headers, body: Bytes::new() };
+    let answer = account.ask(request).await?;
     ensure!(answer.status == 200, "GET {path}: {answer:?}");
     Ok(answer)
 }

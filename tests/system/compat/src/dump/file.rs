@@ -24,7 +24,10 @@ pub(crate) fn files(folder: &Path) -> Result<Vec<String>> {
             .split_inclusive(|byte| *byte == b'\n')
             .partition(|line| line.starts_with(b"info tenure:1:"));
         lines.push(format!("{name} = {}", known.concat().escape_ascii()));
-        lines.extend(info.first().map(|_| format!("{name} describes its holder")));
+        if !info.is_empty() {
+            lines.push(format!("{name} describes its holder"));
+        }
+
         let attempt = File::open(entry.path()).map(|file| file.try_lock_shared());
         if matches!(attempt, Ok(Err(TryLockError::WouldBlock))) {
             lines.push(format!("{name} is locked"));

@@ -18,11 +18,11 @@ pub(crate) async fn nodes(port: u16) -> Result<Vec<String>> {
                 continue;
             }
             let (data, stat) = client.get_data(&path).await?;
-            let life = if stat.ephemeral_owner == 0 { "persistent" } else { "ephemeral" };
+            let kind = if stat.ephemeral_owner == 0 { "persistent" } else { "ephemeral" };
             // The released client only displays an entry's data, so a description may follow it.
             let data = data.escape_ascii().to_string();
             let described = data.split_once(" tenure:1:host=").map(|(known, _)| known);
-            lines.push(format!("{path} ({life}) = {}", described.unwrap_or(&data)));
+            lines.push(format!("{path} ({kind}) = {}", described.unwrap_or(&data)));
             if described.is_some() {
                 lines.push(format!("{path} describes its holder"));
             }

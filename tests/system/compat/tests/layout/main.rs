@@ -25,7 +25,7 @@ fn trial(store: &str, run: impl FnOnce() -> Result<()> + Send + 'static) -> Tria
     })
 }
 
-/// What storage format 1 has.
+/// Checks the data of storage format 1: locks, waiters, fences and elections.
 fn locks(store: &'static Store) -> Result<()> {
     let deployment = store.deploy(Tenure::current)?;
     let tenure = Tenure::current(&deployment.url)?;
@@ -46,7 +46,7 @@ fn locks(store: &'static Store) -> Result<()> {
     matches(store.name, &deployment)
 }
 
-/// What storage format 2 adds: readers, permits, periods and the names of holders.
+/// Checks what storage format 2 adds: readers, permits, periods and the names of holders.
 fn sharing(store: &'static Store) -> Result<()> {
     let deployment = store.deploy(Tenure::current)?;
     let tenure = Tenure::current(&deployment.url)?;
@@ -75,7 +75,8 @@ fn sharing(store: &'static Store) -> Result<()> {
     fixture::record(release.as_ref(), &name, &deployment.dump()?)
 }
 
-/// Compares the stored data, until waiters are queued and holders have recorded their names.
+/// Compares the stored data with the fixture `name`. It retries with growing pauses, because waiters
+/// join their queue and holders record their names in the background.
 fn matches(name: &str, deployment: &Deployment) -> Result<()> {
     let compare = || fixture::compare(name, &deployment.dump()?);
     for pause in 0..35 {
