@@ -29,6 +29,8 @@ fn check_url(text: &str) {
     let redacted = StoreUrl::redact(text);
     let _ = StoreUrl::parse_with(text, AtAfterSlash::EndsLogin);
     let Ok(mut url) = StoreUrl::parse(text) else { return };
+
+    // Check only if the password occurs nowhere else in the text, not even percent-encoded.
     if url.password().is_some_and(|password| password.expose().contains(PASSWORD))
         && text.matches(PASSWORD).count() == 1
         && !text.contains('%')

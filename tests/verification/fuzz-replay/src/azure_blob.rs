@@ -11,13 +11,19 @@ use tenure_dialects::{
 
 use crate::script::{NONCE, Script, check_reply, may_free};
 
+// The operations that a script chooses from. The last number selects the parsers.
+const LOCK_REQUEST: u8 = 0;
+const FENCE_OPERATION: u8 = 1;
+const OPERATIONS: u8 = 3;
+
 /// Feeds arbitrary responses to a lock request, a fence operation or the response parsers.
 pub(crate) fn target(bytes: &[u8]) {
     let script = &mut Script::new(bytes);
-    match script.choose(3) {
-        0 => {
+    match script.choose(OPERATIONS) {
+        LOCK_REQUEST => {
             let request = script.request();
             let (mut conversation, step) = start(request);
+            // Only a release may free the lock, because any request can arrive late (S47).
             let checked = |step| {
                 let releases = matches!(step, Step::Send(Operation::Release { .. }));
                 assert!(may_free(request) || !releases, "S47: {request:?} sends a release");
@@ -28,14 +34,15 @@ pub(crate) fn target(bytes: &[u8]) {
                 check_reply(request, reply);
             }
         }
-        1 => {
+        FENCE_OPERATION => {
             let token = Token::new(34).expect("not 0");
-            let (mut offer, step) = if script.choose(2) == 0 {
+            let (mut fence_check, step) = if script.choose(2) == 0 {
                 fence::install(token)
             } else {
-                fence::write(token, (0, 511))
+                let first_page = (0, 511);
+                fence::write(token, first_page)
             };
-            let _ = run(script, step, |answer| offer.next(answer));
+            let _ = run(script, step, |answer| fence_check.next(answer));
         }
         _ => {
             let (status, headers, _) = script.http_response();

@@ -9,9 +9,11 @@ use tenure_core::{
 
 use crate::source::{Deductions, Source};
 
-/// Builds a configuration from arbitrary values. If it is accepted, it must satisfy D1 and D7.
+/// Builds a configuration from arbitrary values. If it is accepted, its deadlines must allow for
+/// drift and margins (D1), and it must leave room for two renewal attempts (D7).
 pub(crate) fn target(bytes: &[u8]) {
     let mut source = Source::new(bytes);
+    // The builder's defaults. The checks track these values independently.
     let mut deductions = Deductions {
         ppm: 1_000,
         quantum: Duration::from_millis(1),
@@ -54,6 +56,7 @@ pub(crate) fn target(bytes: &[u8]) {
             check_usable_time(&config, deductions, source.duration());
             survives_one_lost_renewal(&config);
         }
+        // A rejection must come with an explanation.
         Err(error) => assert!(error.to_string().len() > 20, "{error}"),
     }
 }
@@ -80,7 +83,8 @@ pub(crate) fn check_config(config: &LeaseConfig) {
     assert_eq!(LeaseConfigBuilder::from(*config).build(), Ok(*config), "rebuilding changed it");
 }
 
-/// Checks that the usable part of a TTL never exceeds what D1 allows, and grows with the TTL.
+/// Checks that the usable part of a TTL never exceeds what remains after drift and margins (D1),
+/// and grows with the TTL.
 fn check_usable_time(config: &LeaseConfig, deductions: Deductions, other: Duration) {
     for ttl in [config.term(), other, Duration::ZERO, Duration::MAX] {
         let usable = config.usable(ttl);
@@ -89,8 +93,8 @@ fn check_usable_time(config: &LeaseConfig, deductions: Deductions, other: Durati
     }
 }
 
-/// Checks D7 on a `Lease`: the first renewal is lost, and the second succeeds just before its
-/// timeout.
+/// Checks that a `Lease` survives one lost renewal (D7): the first renewal gets no reply, and the
+/// second succeeds just before its timeout.
 fn survives_one_lost_renewal(config: &LeaseConfig) {
     let mut lease = Lease::new(*config, 1);
     lease.handle(Instant::ZERO, Input::Acquire { entropy: [1; 16], wait: Wait::Once });

@@ -11,6 +11,7 @@ use crate::{script::may_free, source::Source};
 /// Feeds arbitrary Redis responses to a lock, inspect or fence request.
 pub(crate) fn target(bytes: &[u8]) {
     let mut source = Source::new(bytes);
+    // One input in eight is an inspection, one a fence operation, and the rest lock requests.
     match source.below(8) {
         0 => fuzz_inspect(source),
         1 => fuzz_fence(source),
@@ -78,15 +79,18 @@ fn check_command(layout: Layout, lock: &[u8], kind: RequestKind, command: &Comma
     let nonce = kind.nonce().to_string();
     // The arguments are `EVALSHA`, the script's hash, the number of keys, and then the keys.
     assert!(args[0] == b"EVALSHA" && args[3] == lock && args.contains(&nonce.as_bytes()));
+    // Only a release may free the lock, because any request can arrive late (S47).
     let releases = args[1] == Script::RELEASE.sha1.as_bytes();
     assert!(may_free(kind) || !releases, "S47: {kind:?} sends a release");
 
+    // The last argument is the TTL in milliseconds.
     if let RequestKind::Acquire { term: ttl, .. } | RequestKind::Renew { term: ttl, .. } = kind {
         let millis: u128 =
             std::str::from_utf8(args[args.len() - 1]).expect("digits").parse().expect("a number");
         assert!(millis > 0 && millis <= ttl.as_millis(), "{millis} ms of {ttl:?}");
     }
     if let (RequestKind::Acquire { .. }, Layout::Cluster) = (kind, layout) {
+        // The second key is the token counter.
         assert_eq!(slot(args[4]), slot(lock), "the counter is on another node");
     }
 }

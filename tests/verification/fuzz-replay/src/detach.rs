@@ -1,4 +1,7 @@
-//! Fuzzes `Lease::detach`, by calling it between any inputs and at any times (S45).
+//! Fuzzes `Lease::detach`, by calling it between any inputs and at any times.
+//!
+//! A detach turns a lease into a ticket. It may succeed only while the lease is held and its last
+//! renewal has succeeded, and the machine must then never use that lease again (S45).
 
 use std::task::Poll;
 
@@ -27,14 +30,15 @@ pub(crate) fn target(bytes: &[u8]) {
         }
         host.now = source.instant(host.now, host.timer);
 
-        // A detach comes alone, or between an input and its polls.
+        // A step has a detach, an input and then a detach, or (half of the time) only an input.
         let choice = source.below(4);
-        if choice != 0 {
+        let has_input = choice != 0;
+        let has_detach = choice < 2;
+        if has_input {
             host.handle(&mut source, step);
         }
-        if choice < 2
-            && let Some(grant) = host.detach()
-        {
+        if has_detach && let Some(grant) = host.detach() {
+            // The time that a ticket reports as left must allow for drift and margins (D1).
             let remaining = source.duration().min(config.term() * 1_000);
             let elapsed = source.duration();
             let limit = deductions.usable(remaining).saturating_sub(elapsed.as_nanos());
@@ -88,6 +92,7 @@ impl Host {
         }
     }
 
+    /// Generates an arbitrary reply for `nonce`.
     fn reply(&self, source: &mut Source<'_>, nonce: Nonce) -> Reply {
         let ttl = source.maybe_duration().unwrap_or_else(|| self.lease.config().term());
         let promise = source.pick(&[Promise::Term(ttl), Promise::Place, Promise::Session]);

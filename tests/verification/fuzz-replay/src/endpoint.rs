@@ -6,7 +6,9 @@ use serde_json::Value;
 use tenure_core::{Nonce, Reply, RequestKind, Token};
 use tenure_dialects::endpoint::Request;
 
+/// The ID of every request.
 const ID: Nonce = Nonce::from_bytes([0x11; 16]);
+const TOO_MANY_REQUESTS: u16 = 429;
 
 /// Checks that any name gives valid JSON, that a response is accepted only if it has the request's
 /// ID and fits its kind, and that every error is safe to print.
@@ -19,11 +21,13 @@ pub(crate) fn check(bytes: &[u8]) {
         RequestKind::Renew { nonce, term },
         RequestKind::Release { nonce },
     ] {
+        // Use the input as the lock's name.
         let request = Request::new(ID.to_bytes(), kind, Some(Token::MAX)).expect("supported");
         let body: Value = serde_json::from_str(&request.body(&text).to_string()).expect("JSON");
         assert_eq!(body["name"], *text);
-        // With this status, `Retry-After` is read too.
-        match request.read(429, Some(&text), bytes) {
+
+        // Use the input as the response's body and as its `Retry-After`, which this status has.
+        match request.read(TOO_MANY_REQUESTS, Some(&text), bytes) {
             Ok(reply) => assert!(answers(kind, reply) && text.contains(&ID.to_string())),
             Err(error) => assert!(!error.to_string().contains(char::is_control)),
         }

@@ -1,4 +1,4 @@
-//! The etcd dialect, with arbitrary responses of etcd's JSON gateway to every operation.
+//! Fuzzes the etcd dialect, with arbitrary responses of etcd's JSON gateway to every operation.
 
 use serde_json::Value;
 use tenure_core::{Leader, Token};
@@ -11,11 +11,20 @@ use tenure_dialects::etcd::{
 
 use crate::script::{LOCK, NONCE, Script, TTL, check_reply, may_free};
 
+// The operations that a script chooses from. The last number selects the server's settings.
+const LOCK_REQUEST: u8 = 0;
+const INSPECT: u8 = 1;
+const INSTALL_FENCE: u8 = 2;
+const READ_LEADER: u8 = 3;
+const PUBLISH_LEADER: u8 = 4;
+const OPERATIONS: u8 = 6;
+
+/// Runs the operation that the script chooses, with the script's responses.
 pub(crate) fn target(bytes: &[u8]) {
     let script = &mut Script::new(bytes);
     let lease = LeaseId::of(NONCE);
-    match script.choose(6) {
-        0 => {
+    match script.choose(OPERATIONS) {
+        LOCK_REQUEST => {
             let request = script.request();
             let reusable = match script.choose(2) {
                 0 => ReusableLease::own(NONCE),
@@ -23,6 +32,8 @@ pub(crate) fn target(bytes: &[u8]) {
             };
             let (mut conversation, step) =
                 start(LOCK, request, reusable.keeping(script.choose(2) == 1));
+
+            // Only a release may free the lock, because any request can arrive late (S47).
             let checked = |step| {
                 if let Step::Send(operation) = &step {
                     assert!(may_free(request) || !can_free(operation), "S47: {operation:?}");
@@ -34,19 +45,19 @@ pub(crate) fn target(bytes: &[u8]) {
                 check_reply(request, reply);
             }
         }
-        1 => {
+        INSPECT => {
             let (mut conversation, step) = inspect(LOCK);
             let _ = run(script, step, |answer| conversation.next(answer));
         }
-        2 => {
+        INSTALL_FENCE => {
             let (check, step) = fence::install(LOCK, Token::MIN);
             let _ = run(script, step, |answer| check.next(answer));
         }
-        3 => {
+        READ_LEADER => {
             let (mut conversation, step) = leader::look(LOCK, |_, value: &[u8]| value.len());
             let _ = run(script, step, |answer| conversation.next(answer));
         }
-        4 => {
+        PUBLISH_LEADER => {
             let leader = Leader { nonce: NONCE, token: Token::MIN, edition: 1 };
             let (mut proclaim, step) = leader::proclaim(LOCK, leader, lease, script.response());
             let _ = run(script, step, |answer| proclaim.next(answer));
@@ -108,6 +119,7 @@ fn requires_another_key(txn: &Txn<'_>, own: &[u8]) -> bool {
 /// Checks that a listed key does not read as "no key", which would mean that the lock is free.
 fn check_finds_listed_key(response: &[u8], answer: Answer<'_>) {
     let Ok(value) = serde_json::from_slice::<Value>(response) else { return };
+    // Skip responses that two correct JSON readers may interpret differently.
     let is_unambiguous = !response.contains(&b'\\')
         && String::from_utf8_lossy(response).matches("\"kvs\"").count() == 1
         && value.get("result").is_none();

@@ -6,7 +6,19 @@ use tenure_core::{Fence, FenceMap, FenceMapError, Token, WriteRefused};
 
 use crate::source::Source;
 
+/// The number of fences that the map can hold.
 const CAPACITY: usize = 4;
+/// The number of distinct keys. It exceeds the capacity, so that the map can fill up.
+const KEYS: u8 = 8;
+
+// The operations that the input chooses from. Each remaining number means `FenceMap::admit`.
+const INSTALL: u8 = 0;
+const ADMIT: u8 = 1;
+const ADMIT_IN_ORDER: u8 = 2;
+const MAP_REMOVE: u8 = 3;
+const MAP_RESTORE: u8 = 4;
+const MAP_INSTALL: u8 = 5;
+const OPERATIONS: u8 = 8;
 
 /// Compares `Fence` and `FenceMap` with a reference model.
 pub(crate) fn target(bytes: &[u8]) {
@@ -18,11 +30,11 @@ pub(crate) fn target(bytes: &[u8]) {
 
     while !source.is_empty() {
         let token = token(&mut source);
-        let key = source.below(8);
-        match source.below(8) {
-            0 => assert_eq!(fence.install(token).is_ok(), reference.raise(token)),
-            1 => assert_eq!(fence.admit(token).is_ok(), reference.raise(token)),
-            2 => {
+        let key = source.below(KEYS);
+        match source.below(OPERATIONS) {
+            INSTALL => assert_eq!(fence.install(token).is_ok(), reference.raise(token)),
+            ADMIT => assert_eq!(fence.admit(token).is_ok(), reference.raise(token)),
+            ADMIT_IN_ORDER => {
                 let write = u64::from(source.any::<u8>());
                 let admitted = fence.admit_in_order(token, write);
                 assert_eq!(admitted.is_ok(), reference.write(token, write), "{admitted:?}");
@@ -30,21 +42,27 @@ pub(crate) fn target(bytes: &[u8]) {
                     assert_eq!((order.offered, Some(order.last)), (write, reference.write));
                 }
             }
-            3 => assert_eq!(map.remove(&key).is_some(), reference_map.remove(&key).is_some()),
+            MAP_REMOVE => {
+                assert_eq!(map.remove(&key).is_some(), reference_map.remove(&key).is_some())
+            }
             kind => {
+                // Apply the token to the reference map, unless it has no room for the key.
                 let full = reference_map.len() == CAPACITY && !reference_map.contains_key(&key);
-                let raised = !full && reference_map.entry(key).or_default().raise(token);
+                let raised =
+                    if full { false } else { reference_map.entry(key).or_default().raise(token) };
 
-                let is_restore = kind == 4;
+                // Apply it to the real map. Only `restore` succeeds with a stale token.
+                let is_restore = kind == MAP_RESTORE;
                 let result = match kind {
-                    4 => map.restore(key, token),
-                    5 => map.install(key, token),
+                    MAP_RESTORE => map.restore(key, token),
+                    MAP_INSTALL => map.install(key, token),
                     _ => map.admit(key, token),
                 };
                 match result {
                     Ok(()) => assert!(raised || (is_restore && !full)),
                     Err(FenceMapError::Full) => assert!(full),
                     Err(FenceMapError::Stale(stale)) => {
+                        // The reference refused the token too, and not for lack of room.
                         assert!(!raised && !full && !is_restore && stale.offered == token);
                         assert_eq!(Some(stale.highest), reference_map[&key].highest);
                     }
@@ -53,6 +71,7 @@ pub(crate) fn target(bytes: &[u8]) {
             }
         }
 
+        // After each operation, the real fences must match the references.
         assert_eq!(fence.highest(), reference.highest);
         assert_eq!(map.len(), reference_map.len());
         assert!(reference_map.iter().all(|(key, fence)| map.highest(key) == fence.highest));
@@ -68,9 +87,11 @@ fn token(source: &mut Source<'_>) -> Token {
     }
 }
 
+/// A simple model of a fence.
 #[derive(Debug, Default)]
 struct ReferenceFence {
     highest: Option<Token>,
+    /// The number of the last write that was admitted with the highest token.
     write: Option<u64>,
 }
 

@@ -9,23 +9,28 @@ use crate::dialect_json::{Decoder, Encoded, Json, write_text};
 pub(crate) fn target(bytes: &[u8]) {
     round_trips(bytes);
     crate::endpoint::check(bytes);
+
+    // The reader must not panic, whatever the bytes are.
     if let Some(json) = Json::read(bytes) {
         let _ = (json.get("a"), json.items().count(), json.number(), json.is_true());
         let _ = Decoder(&mut vec![0; bytes.len()]).decode(json);
     }
 
+    // A valid document must read the same, both compact and pretty-printed.
     let Ok(value) = serde_json::from_slice::<Value>(bytes) else { return };
     let compact = value.to_string();
     assert_agrees(Json::read(compact.as_bytes()), &value);
     assert_agrees(Json::read(format!("{value:#}").as_bytes()), &value);
 
-    // Our reader takes the first of two members with one name, and does not unescape names.
+    // Compare the original bytes too, unless they have escaped or duplicate names. Our reader does
+    // not unescape names, and takes the first duplicate. A duplicate shows as an extra colon.
     let colons = |text: &[u8]| text.iter().filter(|&&byte| byte == b':').count();
     let is_plain = !bytes.contains(&b'\\') || value.is_string();
     if is_plain && colons(bytes) == colons(compact.as_bytes()) {
         assert_agrees(Json::read(bytes), &value);
     }
 
+    // An object or array without its last byte must be rejected.
     if value.is_object() || value.is_array() {
         let cut = compact.as_bytes().split_last().expect("not empty").1;
         assert!(Json::read(cut).is_none(), "a truncated document was accepted");

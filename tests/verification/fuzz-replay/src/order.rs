@@ -1,4 +1,7 @@
 //! The check of event order that the oracles of leases and quorums share.
+//!
+//! A *generation* is one use of a machine. It reports either `Denied`, or `Acquired` and then
+//! `Lost` or `Released`. `Closed` comes last (C1).
 
 use tenure_core::{DenyReason, Event, Held, Instant, Token};
 
@@ -14,8 +17,9 @@ pub(crate) struct EventOrder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Reported {
     acquired: bool,
-    /// The deadline in the `Stopping` event, if there was one.
+    /// Whether `AtRisk` was reported, and no `Recovered` since.
     at_risk: bool,
+    /// The deadline in the `Stopping` event, if there was one.
     stopping: Option<Instant>,
     /// Whether the application has released the lease. `Released` may not have been reported yet.
     released: bool,
@@ -47,6 +51,7 @@ impl EventOrder {
         now: Instant,
         held: Option<Held>,
     ) {
+        // `InUse` rejects an `Acquire` during another generation, and does not affect that one.
         if event == (Event::Denied { reason: DenyReason::InUse }) {
             let is_open = generation == self.generation && !self.reported.closed;
             assert!(is_open || generation > self.generation, "C1: `InUse` after `Closed`");

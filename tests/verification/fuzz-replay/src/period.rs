@@ -1,4 +1,9 @@
-//! Fuzzes [`PeriodCheck`] with any schedule, clock and record (S40, S42, S43).
+//! Fuzzes [`PeriodCheck`], which decides whether a scheduled job is due, with any schedule, clock
+//! and record.
+//!
+//! The *record* is a fence whose token is a time in seconds, before which all runs are done. A run
+//! must be due exactly if it is not scheduled before the record (S42), a success must raise the
+//! record (S40), and a skip may be silent only if the run's own period is done (S43).
 
 use std::time::Duration;
 
@@ -6,6 +11,11 @@ use tenure_core::{Fence, PeriodCheck, PeriodStep, RecordFailure, Schedule, Token
 use tenure_vectors::{PeriodCall, Rule as _};
 
 use crate::source::Source;
+
+// The kinds of schedule that an input chooses from.
+const EVERY: u8 = 0;
+const BETWEEN: u8 = 1;
+const AT_LEAST: u8 = 2;
 
 pub(crate) fn target(bytes: &[u8]) {
     walk(bytes);
@@ -27,15 +37,15 @@ pub fn walk(bytes: &[u8]) -> Option<((Schedule, Duration), Vec<PeriodCall>)> {
     let kind = source.below(3);
     let no_retry = source.one_in(3);
     let (schedule, scheduled) = match kind {
-        0 => (Schedule::every(one).offset(other), created),
-        1 => (Schedule::between(one, one.saturating_add(other)), one),
+        EVERY => (Schedule::every(one).offset(other), created),
+        BETWEEN => (Schedule::between(one, one.saturating_add(other)), one),
         _ => (Schedule::at_least(one), created),
     };
     let due = if source.one_in(3) { Some(time(&mut source)) } else { None };
     let schedule = due.map_or(schedule, |due| schedule.due(due));
     let schedule = if no_retry { schedule.no_retry() } else { schedule };
     let scheduled = due.unwrap_or(scheduled).as_secs();
-    let is_interval = kind == 2;
+    let is_interval = kind == AT_LEAST;
 
     let mut check = PeriodCheck::new(schedule, created).ok()?;
     let start = check.start();
@@ -51,10 +61,12 @@ pub fn walk(bytes: &[u8]) -> Option<((Schedule, Duration), Vec<PeriodCall>)> {
     // Run the check, and then the job if it is due.
     let now = created.saturating_add(source.duration());
     let (step, record) = answer(&mut check, now, &mut fence, &mut calls);
-    // Token 1 is admitted by a record of 1, which therefore reads as no record.
+    // The check reads the record by sending token 1. A record of 1 admits that token, and therefore
+    // looks like no record.
     assert_eq!(step == PeriodStep::Run, scheduled >= before || before == 1, "S42: {check:?}");
     let recorded = end.min(Token::MAX.get());
     if step == PeriodStep::Run {
+        // Only an interval and `no_retry` raise the record before the job.
         let right = match (is_interval, no_retry) {
             (true, _) => record >= recorded,
             (false, true) => record == recorded,
@@ -82,7 +94,7 @@ pub fn walk(bytes: &[u8]) -> Option<((Schedule, Duration), Vec<PeriodCall>)> {
     Some(((schedule, created), calls))
 }
 
-/// Answers the requests of `check`. Returns its decision and the record.
+/// Answers the requests of `check`, of which there may be two. Returns its decision and the record.
 fn answer(
     check: &mut PeriodCheck,
     now: Duration,

@@ -1,4 +1,6 @@
-//! The dialects' reader list, compared with a reference model.
+//! Fuzzes the dialects' reader list, and compares it with a reference model.
+//!
+//! In each *round*, the list is encoded, decoded at a later time, and given some requests.
 
 use std::time::Duration;
 
@@ -17,8 +19,8 @@ struct Entry {
     expires_at: u64,
 }
 
-/// The work that one input may cause, in encoded entries. A short list gets about 20 rounds, and a
-/// full one three.
+/// The work that one input may cause, in encoded entries. That is about 20 rounds for a short list,
+/// and three rounds for a full list.
 const BUDGET: usize = 3 * MAX_READERS;
 
 /// What a round costs besides its entries.
@@ -49,6 +51,7 @@ pub(crate) fn target(bytes: &[u8]) {
         assert!(text.starts_with(PREFIX) && text.len() <= MAX_LEN);
         list = ReaderList::decode(text.as_bytes(), now).expect("an encoded list decodes");
 
+        // Apply the same requests to the list and to the model.
         let before = model.clone();
         let mut changed = false;
         for request in requests(&mut source, &model, &mut filled) {
@@ -76,6 +79,7 @@ fn entries(list: &ReaderList) -> Vec<Entry> {
 
 /// Returns one request or, at most once per input, enough acquires to nearly fill the list.
 fn requests(source: &mut Source<'_>, model: &[Entry], filled: &mut bool) -> Vec<Request> {
+    // Refer to a listed reader, or else to an arbitrary one.
     let (nonce, token) = match model.get(usize::from(source.any::<u8>())) {
         Some(entry) => (entry.nonce, entry.token),
         None => (Nonce::from_bytes([source.any(); 16]), source.token()),
@@ -86,6 +90,8 @@ fn requests(source: &mut Source<'_>, model: &[Entry], filled: &mut bool) -> Vec<
         Duration::from_micros(source.any::<u8>().into())
     };
     let acquire = |nonce| Request::Acquire { nonce, term: ttl, next_token: token };
+
+    // The width of each range is that request's weight.
     match source.below(9) {
         0..=2 => vec![acquire(nonce)],
         3..=5 => vec![Request::Renew { nonce, term: ttl }],

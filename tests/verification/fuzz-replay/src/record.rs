@@ -1,4 +1,5 @@
-//! Fuzzes the record dialect of Cosmos DB and Azure Tables.
+//! Fuzzes the record dialect of Cosmos DB and Azure Tables. It keeps a lock in one document, the
+//! *record*, which is changed by compare-and-set.
 
 use tenure_core::{Instant, Reply, Token};
 use tenure_dialects::record::{
@@ -11,12 +12,14 @@ use crate::script::{LOCK, NONCE, Script, check_reply, may_free};
 pub(crate) fn target(bytes: &[u8]) {
     let script = &mut Script::new(bytes);
     let service = [Service::Cosmos, Service::AzureTable][usize::from(script.choose(2))];
-    if script.choose(2) == 1 {
-        let (mut offer, step) = fence::install(Token::new(34).expect("not 0"));
-        let _ = run(script, service, step, |answer| offer.next(answer));
+    let is_fence_operation = script.choose(2) == 1;
+    if is_fence_operation {
+        let (mut fence_check, step) = fence::install(Token::new(34).expect("not 0"));
+        let _ = run(script, service, step, |answer| fence_check.next(answer));
         return;
     }
 
+    // Run a lock request, and remember the last record that it read.
     let request = script.request();
     let (mut conversation, step) = start(request, None, Instant::ZERO);
     let mut last_read = None;
@@ -27,6 +30,7 @@ pub(crate) fn target(bytes: &[u8]) {
             _ => {}
         }
         let step = conversation.next(answer, Instant::ZERO);
+        // Only a release may free the lock, because any request can arrive late (S47).
         if let Step::Send(Operation::Create(record) | Operation::Replace(record, _)) = step {
             assert!(may_free(request) || record.holder.is_some(), "S47: {request:?} frees it");
         }

@@ -1,4 +1,4 @@
-//! Fuzzes the RESP decoder and encoder.
+//! Fuzzes the decoder and encoder of RESP, the protocol of Redis.
 
 use tenure_dialects::redis::{
     Answer, ErrorReply, Moved,
@@ -22,6 +22,7 @@ pub(crate) fn target(bytes: &[u8]) {
 /// reported as incomplete.
 fn check_prefixes(stream: &[u8], cut: usize) {
     let whole = decode(stream);
+    // Derive several positions from the one byte, and also cut off only the last byte.
     let cuts = [cut % (stream.len() + 1), cut / 16, cut % 16, stream.len().saturating_sub(1)];
     for cut in cuts {
         let prefix = decode(&stream[..cut.min(stream.len())]);
@@ -36,6 +37,7 @@ fn check_prefixes(stream: &[u8], cut: usize) {
     }
 }
 
+/// Decodes each value in the stream, and checks that nothing which reads it panics.
 fn decode_all(mut stream: &[u8]) {
     while let Ok(Some((value, used))) = decode(stream) {
         assert!(used > 0 && used <= stream.len());
@@ -65,6 +67,7 @@ fn check_encoding(stream: &[u8]) {
         words.push(source.text());
     }
 
+    // Encode into a buffer with one spare byte, which must stay untouched.
     let args = || words.iter().copied();
     let mut buffer = vec![0xff; encoded_len(args()) + 1];
     let written = encode(args(), &mut buffer).expect("the buffer is large enough");

@@ -1,4 +1,5 @@
-//! Fuzzes the suffixes of derived lock names.
+//! Fuzzes the suffixes of derived lock names. A lock's turnstile, for example, is named by its
+//! *owner's* name and the suffix of `Role::Turnstile`.
 
 use tenure_core::Role;
 

@@ -9,6 +9,10 @@ pub(crate) const LOCK: &[u8] = b"nightly";
 pub(crate) const NONCE: Nonce = Nonce::from_bytes([7; 16]);
 pub(crate) const TTL: Duration = Duration::from_secs(30);
 
+/// How many empty responses an operation may read before it counts as endless.
+const MAX_UNANSWERED: u8 = 20;
+
+/// A fuzz input, read as choices and responses. It is unrelated to the Lua scripts of Redis.
 pub(crate) struct Script<'a> {
     choices: &'a [u8],
     responses: Box<dyn Iterator<Item = &'a [u8]> + 'a>,
@@ -33,6 +37,7 @@ impl<'a> Script<'a> {
         choice.wrapping_sub(b'a') % bound
     }
 
+    /// Returns the lock request that the next choice selects.
     pub(crate) fn request(&mut self) -> RequestKind {
         let nonce = NONCE;
         let ttl = TTL;
@@ -46,11 +51,12 @@ impl<'a> Script<'a> {
         ][usize::from(self.choose(6))]
     }
 
-    /// Returns the next response, or an empty one after the last, on which an operation must end.
+    /// Returns the next response. After the last one it returns empty responses, and the operation
+    /// must then end soon.
     pub(crate) fn response(&mut self) -> &'a [u8] {
         self.responses.next().unwrap_or_else(|| {
             self.unanswered += 1;
-            assert!(self.unanswered < 20, "the operation does not end");
+            assert!(self.unanswered < MAX_UNANSWERED, "the operation does not end");
             b""
         })
     }
@@ -69,8 +75,8 @@ impl<'a> Script<'a> {
     }
 }
 
-/// Returns whether `request` may free a grant. Any other may arrive after a later grant of its
-/// nonce (S47).
+/// Returns whether `request` may free a grant. Only a release may. Any other request can arrive
+/// late, after its nonce has been granted the lock, and must not free that grant (S47).
 pub(crate) const fn may_free(request: RequestKind) -> bool {
     matches!(request, RequestKind::Release { .. })
 }

@@ -11,6 +11,10 @@ use tenure_vectors::replay;
 
 use crate::config::check_config;
 
+// A machine must return `Wait` within this many polls.
+const MAX_LEASE_POLLS: usize = 40;
+const MAX_QUORUM_POLLS: usize = 120;
+
 /// Deserialises untrusted bytes as the type that the first byte chooses. The result must be an
 /// error or a valid value.
 pub(crate) fn target(bytes: &[u8]) {
@@ -38,6 +42,7 @@ pub(crate) fn target(bytes: &[u8]) {
                 assert_eq!(fence.highest(), highest.max(Some(Token::MIN)));
             }
         }
+        // The remaining types only have to round-trip.
         6 => drop(read::<Output>(stored)),
         7 => drop(read::<QuorumOutput>(stored)),
         8 => drop(read::<Event>(stored)),
@@ -65,7 +70,7 @@ fn inputs(stored: &[u8]) {
     let mut lease = Lease::new(LeaseConfig::default(), 0);
     for (now, input) in inputs {
         lease.handle(now, input);
-        let waits = (0..40).any(|_| matches!(lease.poll(), Output::Wait(_)));
+        let waits = (0..MAX_LEASE_POLLS).any(|_| matches!(lease.poll(), Output::Wait(_)));
         assert!(waits, "poll never waits");
     }
 }
@@ -76,7 +81,7 @@ fn quorum_inputs(stored: &[u8]) {
     let mut quorum = Quorum::<3>::new(LeaseConfig::default(), 0);
     for (now, input) in inputs {
         quorum.handle(now, input);
-        let waits = (0..120).any(|_| matches!(quorum.poll(), QuorumOutput::Wait(_)));
+        let waits = (0..MAX_QUORUM_POLLS).any(|_| matches!(quorum.poll(), QuorumOutput::Wait(_)));
         assert!(waits, "poll never waits");
     }
 }

@@ -1,4 +1,6 @@
 //! Turns the fuzzer's bytes into tokens, durations, instants and configurations.
+//!
+//! Most methods match one byte against ranges. The width of each range is that case's weight.
 
 use std::time::Duration;
 
@@ -57,7 +59,8 @@ impl<'a> Source<'a> {
         bytes
     }
 
-    /// Returns unique entropy (S12), provided that the caller never repeats `number`.
+    /// Returns entropy that is unique, as nonces require (S12), provided that the caller never
+    /// repeats `number`.
     pub(crate) fn fresh_entropy(&mut self, number: u64) -> [u8; 16] {
         let mut bytes = self.nonce_bytes();
         bytes[8..].copy_from_slice(&number.to_le_bytes());
@@ -118,6 +121,8 @@ impl<'a> Source<'a> {
     pub(crate) fn instant(&mut self, now: Instant, timer: Option<Instant>) -> Instant {
         let micros = now.as_micros();
         match self.any::<u8>() {
+            // The rare cases: back in time, up to 200 days ahead, up to 71 minutes ahead, and 1 µs
+            // before the timer.
             0 => Instant::from_micros(micros.saturating_sub(u64::from(self.any::<u32>()))),
             1 => later(now, self.any::<u64>() >> 20),
             2 => later(now, u64::from(self.any::<u32>())),

@@ -19,10 +19,13 @@ pub(crate) fn target(bytes: &[u8]) {
     let script = &mut Script::new(bytes);
     let token = Token::new(34).expect("not 0");
     let leader = Leader { nonce: NONCE, token, edition: 1 };
+    // What an observer keeps of a leader's value. Any function will do.
     let keep = |_: Leader, _: Option<Duration>, value: &[u8]| value.len();
     let pg_kind = postgres::leader::Kind::Lease;
     let my_kind = mysql::leader::Kind::Lease;
 
+    // Choose one operation of one dialect. The first four are lock requests, and the last two read
+    // the server's settings.
     match script.choose(25) {
         dialect @ 0..4 => {
             let request = script.request();
@@ -39,6 +42,7 @@ pub(crate) fn target(bytes: &[u8]) {
         7 => run_to_end(script, postgres::fence::admit(LOCK, token, None)),
         8 => run_to_end(script, postgres::leader::look(pg_kind, LOCK, keep)),
         9 => run_to_end(script, postgres::leader::proclaim(pg_kind, LOCK, leader, b"", TTL)),
+        // A batch of three renewals must get a reply for each, or none.
         10 => {
             let renewals =
                 [(); 3].map(|()| postgres::renewals::renewal(LOCK, NONCE, TTL).expect("valid"));
@@ -76,7 +80,8 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
-/// Runs a machine's request, which must not use the statement of a release unless it is one (S47).
+/// Runs a lock request. Only a release may use the statement that frees the lock, because any
+/// request can arrive late (S47).
 fn run_request<'a, C: Conversation<'a, Reply = Reply>>(
     script: &mut Script<'_>,
     request: RequestKind,
@@ -93,6 +98,7 @@ fn run_request<'a, C: Conversation<'a, Reply = Reply>>(
     }
 }
 
+/// Runs a conversation whose result does not matter. It only must end without a panic.
 fn run_to_end<'a, C: Conversation<'a>>(script: &mut Script<'_>, started: (C, Step<'a, C::Reply>)) {
     run(script, started, |_| {});
 }

@@ -1,4 +1,5 @@
-//! Fuzzes [`TimeLimit`] with any calls at any times (S44).
+//! Fuzzes [`TimeLimit`] with any calls at any times. A limit must only shorten a lease, warn with
+//! `Stopping` before its end, and then end the lease (S44).
 
 use std::time::Duration;
 
@@ -31,6 +32,8 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
 
     let mut now = source.origin();
     let mut calls = Vec::new();
+    // The expected state: whether the holder was warned, whether the limit or the lease has ended
+    // the hold, and whether the lease itself has ended.
     let mut warned = false;
     let mut ended = false;
     let mut lease_ended = false;
@@ -102,6 +105,7 @@ pub fn walk(bytes: &[u8]) -> Option<(Arguments, Vec<LimitCall>)> {
     Some((arguments, calls))
 }
 
+/// Generates a call. The width of each range is that call's weight.
 fn any_call(source: &mut Source<'_>, now: Instant) -> LimitCall {
     let until = now.checked_add(source.duration()).unwrap_or(Instant::NEVER);
     let basis =
@@ -125,6 +129,7 @@ fn any_call(source: &mut Source<'_>, now: Instant) -> LimitCall {
     LimitCall::Filter(now, event)
 }
 
+/// Returns the deadline that the event carries, if any.
 const fn deadline(event: Event) -> Option<Instant> {
     match event {
         Event::Acquired { basis: Basis::Term { until }, .. }

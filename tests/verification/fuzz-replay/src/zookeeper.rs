@@ -15,10 +15,12 @@ const SESSION: Session = Session { id: 1, term: TTL };
 pub(crate) fn target(bytes: &[u8]) {
     run_request(&mut Script::new(bytes));
 
+    // The parsers of a server's description must not panic.
     let text = String::from_utf8_lossy(bytes);
     let _ = (survey::opened(bytes), survey::tick(&text), survey::version(&text));
     assert!(survey::voters(&text) <= text.lines().count());
 
+    // Use the lines as a lock's children. Whether one holds it must not depend on their order.
     let mut names: Vec<_> = text.lines().collect();
     let holder = first(&names);
     assert!(holder.is_none_or(|holder| names.contains(&holder)));
@@ -26,6 +28,7 @@ pub(crate) fn target(bytes: &[u8]) {
     assert_eq!(first(&names).is_some(), holder.is_some());
     let _ = leader::latch(holder.unwrap_or_default(), bytes, 34);
 
+    // A leader's data must round-trip.
     if let Some((leader, value)) = leader::read(bytes) {
         let written = [leader::heading(leader).as_bytes(), value].concat();
         assert_eq!(leader::read(&written), Some((leader, value)));
@@ -51,6 +54,7 @@ fn run_request(script: &mut Script<'_>) {
         start(Layout::Curator, &LockPath::of(LOCK), SESSION, attempt, request);
     let stat = Stat { czxid: 34, ephemeral_owner: SESSION.id };
     while let Step::Send(operation) = step {
+        // Only a release may free the lock, because any request can arrive late (S47).
         if let Operation::Delete(node) = operation {
             assert!(may_free(request) || is_never_granted(&node), "S47: {operation:?}");
         }
@@ -70,7 +74,7 @@ fn run_request(script: &mut Script<'_>) {
     }
 }
 
-/// Returns whether the node's sequence number has overflowed.
+/// Returns whether the node's sequence number has overflowed, so that it cannot hold the lock.
 fn is_never_granted(node: &str) -> bool {
     node.contains("lock--") || node.ends_with(&i32::MAX.to_string())
 }

@@ -9,6 +9,7 @@ use std::{fs, panic::catch_unwind, path::Path};
 
 use tenure_fuzz_replay::TARGETS;
 
+/// Returns the path and the contents of each file in `fuzz/KIND/TARGET`, sorted by path.
 fn inputs_of(kind: &str, target: &str) -> Vec<(String, Vec<u8>)> {
     let folder =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../fuzz").join(kind).join(target);
@@ -20,6 +21,7 @@ fn inputs_of(kind: &str, target: &str) -> Vec<(String, Vec<u8>)> {
     inputs
 }
 
+/// Runs every target on its inputs in `fuzz/KIND`, and returns the number of inputs.
 fn replay(kind: &str) -> usize {
     let mut replayed = 0;
     for target in TARGETS {

@@ -1,4 +1,8 @@
 //! A client process in a model, and the checks of its machine's outputs.
+//!
+//! The *machine* is one of the core's state machines. A *generation* is one use of it, from
+//! `Acquire` to `Closed`. A *flawed host* is a program that drives the machine wrongly on purpose,
+//! to show that the search finds the resulting violation.
 
 use tenure_core::{Event, Instant, Leader, LeaseConfig, OpId, Token, Wait};
 
@@ -13,6 +17,7 @@ use crate::{
 /// A client process: its state machine, its clock and its messages in flight.
 #[derive(Clone, Debug)]
 pub(crate) struct Client<M: Machine> {
+    /// The client's index in its model.
     pub(crate) number: usize,
     machine: M,
     pub(crate) now: Instant,
@@ -62,6 +67,7 @@ pub(crate) struct Packet<K, A> {
     pub(crate) payload: Payload<K, A>,
 }
 
+/// What a packet carries. `Refusal` means that the store has refused the request.
 #[derive(Clone, Copy, Debug, PartialEq, Hash)]
 pub(crate) enum Payload<K, A> {
     Request(K),

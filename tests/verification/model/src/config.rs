@@ -1,3 +1,5 @@
+//! The unit of time in the models, and the configuration of their clients.
+
 use std::time::Duration;
 
 use tenure_core::{Drift, LeaseConfig};
@@ -10,8 +12,8 @@ pub(crate) const TICK: u64 = 1_000_000;
 /// microseconds.
 ///
 /// The drift bound is one tick per TTL, and at most 25%. There is no other margin, so the deadline
-/// of a client with the slowest permitted clock coincides with the expiry in the store. A clock
-/// that is 1 ppm slower violates S1.
+/// of a client with the slowest permitted clock coincides with the expiry in the store. With a
+/// clock that is 1 ppm slower, two clients can hold the lock at once (S1).
 pub(crate) fn config(ttl: u32, attempt_timeout: u64) -> LeaseConfig {
     // A short TTL leaves less room for the grace period.
     let grace = if ttl < 5 { TICK / 4 * 3 } else { TICK };

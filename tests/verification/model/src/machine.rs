@@ -43,7 +43,8 @@ pub(crate) trait Machine: Clone + Debug + Hash {
     /// Executes a request on `store`. Returns `None` if the store refuses or does not support it.
     fn serve(store: &mut Store, client: usize, request: Self::Request) -> Option<Self::Reply>;
 
-    /// Returns the reply to a successful renewal. Only flawed hosts use it.
+    /// Returns the reply to a successful renewal. Only a *flawed host* uses it: a driver that
+    /// reports a failure as a success on purpose, to show that the search finds the violation.
     fn renewed(_ttl: Duration) -> Option<Self::Reply> {
         None
     }
@@ -55,7 +56,7 @@ pub(crate) trait Machine: Clone + Debug + Hash {
     fn released(request: &Self::Request) -> Option<Nonce>;
 }
 
-/// An input of any machine.
+/// An input of any machine. `A` is the type of replies.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum MachineInput<A> {
     Acquire { entropy: [u8; 16], wait: Wait },
@@ -65,7 +66,7 @@ pub(crate) enum MachineInput<A> {
     Tick,
 }
 
-/// An output of any machine.
+/// An output of any machine. `K` is the type of requests.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum MachineOutput<K> {
     Event { generation: u32, event: Event },
@@ -139,14 +140,18 @@ impl From<MachineInput<Reply>> for Input {
 #[derive(Clone, Copy, Debug, PartialEq, Hash)]
 pub(crate) enum ElectionRequest {
     Lease(RequestKind),
+    /// Publishes the leader's value.
     Proclaim(Leader),
+    /// Reads the current leader.
     Look,
 }
 
+/// The store's reply to an [`ElectionRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Hash)]
 pub(crate) enum ElectionReply {
     Lease(Reply),
     Proclaimed,
+    /// The leader and its remaining TTL, if one has published a value.
     Seen(Option<(Leader, Duration)>),
 }
 

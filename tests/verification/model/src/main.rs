@@ -19,6 +19,10 @@ tenure-model [--deep] [--states N] [--row TEXT] [--story]
   --story     also print the traces of expected violations
 ";
 
+/// The exit code for a wrong command line, as in `sysexits.h`.
+const EX_USAGE: u8 = 64;
+
+/// The parsed command line. [`USAGE`] describes each option, and `--story` sets `trace`.
 struct Options {
     deep: bool,
     states: u64,
@@ -36,8 +40,10 @@ struct Totals {
 fn main() -> ExitCode {
     let Some(options) = options(env::args().skip(1)) else {
         eprint!("{USAGE}");
-        return ExitCode::from(64);
+        return ExitCode::from(EX_USAGE);
     };
+
+    // Each row of the table is one model.
     let chosen = ROWS
         .iter()
         .filter(|row| row.name.contains(&options.row) && (!options.deep || row.deep_limit > 0));
@@ -45,6 +51,7 @@ fn main() -> ExitCode {
     let totals = Mutex::new(Totals { states: 0, passed: true });
     println!("{:>12} {:>6} {:>8}  model", "states", "depth", "seconds");
 
+    // Each thread explores one model after another, until the queue is empty.
     let work = || {
         loop {
             let Some(row) = locked(&queue).next() else { break };

@@ -1,4 +1,8 @@
 //! The table of models and their expected results.
+//!
+//! The *regular* run explores every model up to a small limit. The *deep* run (`--deep`) explores
+//! only the large ones, much further. In a model's name, "takeover" means that one client reclaims
+//! the lock after another's lease has expired.
 
 use std::fmt;
 
@@ -88,6 +92,7 @@ impl Row {
     }
 }
 
+/// The kind of model, with its parameters.
 #[derive(Clone, Copy, Debug)]
 enum Model {
     Lease(&'static Parameters),
@@ -97,7 +102,8 @@ enum Model {
 }
 
 /// All models. In a `sound` or `large` row every invariant must hold. A `flawed` row breaks an
-/// assumption, and must violate the invariant that it names. Drifts are in parts per million.
+/// assumption, and must violate the invariant that it names, such as mutual exclusion (S1), or the
+/// rejection of stale writes after an install (S18). Drifts are in parts per million.
 pub const ROWS: &[Row] = &[
     Row {
         name: "lease: 2 clients, TTL 5, clocks at the bound, any one fault",

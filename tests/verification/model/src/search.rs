@@ -56,8 +56,9 @@ pub enum Outcome {
     },
 }
 
-/// Searches depth-first, and checks both safety and liveness. A cycle is reported as L7 and a
-/// deadlock as L1, so an exhaustive search shows that every run ends in a final state.
+/// Searches depth-first, and checks both safety and liveness. A cycle is reported as an outcome
+/// that never resolves (L7), and a deadlock as a lock that is never reclaimed (L1). So an
+/// exhaustive search shows that every run ends in a final state.
 ///
 /// Only the states on the current path are kept in full, and the others as fingerprints. Each
 /// initial state gets an equal share of `max_states`, plus what the earlier ones left unused.
@@ -140,6 +141,8 @@ impl Search {
     /// Explores the states that are reachable from `initial`, until `limit` have been seen in all.
     fn explore<W: Model>(&mut self, initial: W, limit: u64) -> Outcome {
         let mut path = Path { frames: Vec::new(), fingerprints: HashSet::default() };
+        // `spare` keeps emptied vectors for reuse. `arrived` is the state that the last step
+        // reached.
         let mut spare: Vec<Vec<W::Action>> = Vec::new();
         let mut arrived = Some(initial.clone());
         let violation = loop {

@@ -63,6 +63,7 @@ impl Store {
         }
     }
 
+    /// Deletes the record and the counter. `data_state` is how the node behaves afterwards.
     pub(crate) fn lose_data(&mut self, data_state: DataState) {
         *self = Self { data_state, ..Self::default() };
     }

@@ -1,4 +1,8 @@
 //! The model that checks exclusion and fencing under clock drift and faults.
+//!
+//! Time passes in *ticks* of the stores' clock. A *host* is the program that drives a client's
+//! state machine. A *flawed* host handles a fault wrongly on purpose, to show that the search finds
+//! the resulting violation.
 
 use tenure_core::{Failure, Fence, Instant, LeaseConfig, Token, Wait};
 
@@ -115,7 +119,9 @@ pub(crate) enum Fault {
 /// The application that uses a client's lease. Both counters count down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct App {
+    /// How many more acquisitions it starts.
     attempts: u8,
+    /// The ticks left until it must release the lease.
     hold_ticks: u8,
     /// Whether it has read from the resource under its current token.
     has_read: bool,

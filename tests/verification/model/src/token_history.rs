@@ -4,7 +4,7 @@ use tenure_core::Token;
 
 use crate::violation::{Violation, ensure};
 
-/// The tokens that `Acquired` events have reported, for checking S13.
+/// The tokens that `Acquired` events have reported so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct TokenHistory {
     /// Bit N is set if token N was reported. The models stay below 64.
@@ -26,8 +26,10 @@ impl TokenHistory {
         if self.is_unchecked {
             return Ok(());
         }
+
         let bit = u32::try_from(token.get()).ok().and_then(|shift| 1_u64.checked_shl(shift));
         let bit = bit.unwrap_or(0);
+
         ensure(bit != 0, "token limit", || format!("token {token} does not fit the bit set"))?;
 
         ensure(self.bits & bit == 0, "S13", || format!("token {token} was given twice"))?;

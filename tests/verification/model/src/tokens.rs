@@ -1,4 +1,7 @@
 //! The model that checks the order of a quorum's tokens.
+//!
+//! Each node has a *counter*, which is the highest token that it has accepted, and a *record* of
+//! the attempt that has its lock.
 
 use tenure_core::{Failure, NodeReply, NodeRequest, Quorum, Wait};
 
@@ -69,7 +72,7 @@ pub(crate) enum Action {
     Wake {
         client: usize,
     },
-    /// A node's key expires, or is released.
+    /// A node's record expires, or is released.
     Expire {
         node: usize,
     },

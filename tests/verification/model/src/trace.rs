@@ -1,3 +1,5 @@
+//! The printable log of a run that violates an invariant.
+
 use std::fmt;
 
 /// A log of the steps that lead to a violation. It is disabled during the search, and recorded by

@@ -1,3 +1,5 @@
+//! The error that every check of a model returns.
+
 use std::{error, fmt};
 
 /// An invariant that did not hold.

@@ -1,4 +1,10 @@
-//! Executes a client's requests through the dialect of the simulated server, and checks L10.
+//! Executes a client's requests through the dialect of the simulated server.
+//!
+//! The server is etcd, ZooKeeper, or a lease table (`ServerKind::ReaderList`), whose rows list
+//! their readers. On the lease table, this module also checks that writers do not starve (L10). A
+//! reader *passes* the turnstile when it reads that the turnstile is free, and only then sends its
+//! acquire. It may join while a writer has the turnstile only if it passed before that writer took
+//! it.
 
 use std::{
     collections::BTreeMap,
@@ -27,18 +33,22 @@ use crate::{
     world::State,
 };
 
+/// A timeout that is far longer than a run.
+const NO_TIMEOUT: Duration = Duration::from_secs(3_600);
+
 /// One client's connection to the server.
 #[derive(Debug)]
 pub(crate) struct Adapter {
     pub(crate) network: Network,
     pub(crate) server: ServerKind,
-    /// When the server found a turnstile free, until the client sends the request that this admits.
-    pub(crate) passage: Mutex<Option<Micros>>,
+    /// When this client passed a turnstile. Its next lock request takes this value.
+    pub(crate) turnstile_passed_at: Mutex<Option<Micros>>,
     /// Each attempt has its own ZooKeeper session, whose requests are executed in order.
     sessions: Mutex<BTreeMap<Nonce, SharedSession>>,
     etcd: Attempts,
 }
 
+/// The session of one attempt, and the dialect's state of that attempt.
 type SharedSession = Arc<tokio::sync::Mutex<(Session, Attempt)>>;
 
 /// A request, which may outlive its caller.
@@ -50,15 +60,21 @@ pub(crate) struct Sent {
     pub(crate) notices: Notices,
     /// When the sender passed the turnstile, or else when it sent the request.
     pub(crate) passed_at: Micros,
-    /// Has no strong reference once the caller has stopped waiting. No further operation is then
-    /// sent.
+    /// The caller owns the only strong reference. Once it has stopped waiting and dropped that
+    /// reference, no further operation is sent.
     pub(crate) caller: Weak<()>,
 }
 
 impl Adapter {
     pub(crate) fn new(network: Network, server: ServerKind) -> Self {
         let etcd = Attempts::new(network.host.clone());
-        Self { network, server, etcd, passage: Mutex::default(), sessions: Mutex::default() }
+        Self {
+            network,
+            server,
+            etcd,
+            turnstile_passed_at: Mutex::default(),
+            sessions: Mutex::default(),
+        }
     }
 
     /// Executes a lock request on this run's server, and logs the reply.
@@ -66,7 +82,10 @@ impl Adapter {
         let reply = match self.server {
             ServerKind::ReaderList => {
                 let request = sent.clone();
-                self.on_list(&sent.name, move |state| at_table(state, &request).into()).await
+                self.send_to_table(&sent.name, move |state| {
+                    execute_at_table(state, &request).into()
+                })
+                .await
             }
             ServerKind::Etcd => self.on_etcd(&sent).await,
             ServerKind::ZooKeeper(layout) => {
@@ -92,7 +111,7 @@ impl Adapter {
         let lock = name.clone();
         let execute =
             move |state: &mut State| state.servers.list.permit(&lock, request, &mut state.report);
-        let reply = self.on_list(&name, execute).await;
+        let reply = self.send_to_table(&name, execute).await;
 
         let client = self.network.host.id;
         let shown = reply.as_ref().ok();
@@ -103,19 +122,19 @@ impl Adapter {
     }
 
     /// Sends a request to the lease table, where it may arrive a second time.
-    async fn on_list<T>(
+    async fn send_to_table<T>(
         &self,
         name: &str,
         execute: impl Fn(&mut State) -> T + Clone + Send + 'static,
     ) -> Result<T, StoreError> {
-        if self.network.strikes() {
+        if self.network.draw_fault_occurs() {
             // Execute a duplicate of the request half a TTL later.
             let network = self.network.clone();
             let execute = execute.clone();
             tokio::spawn(async move {
                 network.host.time.sleep(network.host.plan.term / 2).await;
                 network.world.step(|state, _| {
-                    state.report.count_if(true, Seen::Duplicate);
+                    state.report.count(Seen::Duplicate);
                     execute(state);
                 });
             });
@@ -123,23 +142,26 @@ impl Adapter {
         self.network.round_trip(name, move |state, _| execute(state)).await
     }
 
+    /// Executes a lock request with the code of the real etcd adapter.
     async fn on_etcd(&self, sent: &Sent) -> Result<Answer, StoreError> {
         let mode = if sent.shared { Mode::Shared } else { Mode::Exclusive };
         let lock = &LockName::new(&sent.name).expect("a name");
         let call = Call { lock, request: sent.request, time_left: None, notices: &sent.notices };
         // A request that the library has dropped must still arrive.
-        let deadline = Instant::now() + Duration::from_secs(3_600);
+        let deadline = Instant::now() + NO_TIMEOUT;
         self.etcd.execute(&(&self.network, sent), mode, call, deadline).await
     }
 
     /// Runs the request's ZooKeeper conversation on the session of its attempt.
     async fn on_zookeeper(&self, layout: Layout, sent: &Sent) -> Result<Reply, StoreError> {
+        // Lock the attempt's session, which is created for its first request.
         let nonce = sent.request.nonce();
         let term = Duration::from_micros(self.network.host.plan.term);
-        let new = (Session { id: LeaseId::of(nonce).get(), term }, Attempt::Fresh);
-        let saved =
-            Arc::clone(locked(&self.sessions).entry(nonce).or_insert_with(|| Arc::new(new.into())));
-        let (session, attempt) = &mut *saved.lock().await;
+        let fresh = (Session { id: LeaseId::of(nonce).get(), term }, Attempt::Fresh);
+        let shared_session = Arc::clone(
+            locked(&self.sessions).entry(nonce).or_insert_with(|| Arc::new(fresh.into())),
+        );
+        let (session, attempt) = &mut *shared_session.lock().await;
 
         // An expired session is replaced by one with another ID.
         let expired = |state: &mut State, now| state.servers.zookeeper.is_expired(*session, now);
@@ -147,6 +169,7 @@ impl Adapter {
             session.id -= 1;
         }
 
+        // Send one operation per round trip, until the dialect has a reply.
         let start = if sent.shared { zookeeper::start_shared } else { zookeeper::start };
         let path = LockPath::of(sent.name.as_bytes());
         let (mut conversation, mut step) = start(layout, &path, *session, *attempt, sent.request);
@@ -158,7 +181,7 @@ impl Adapter {
                     return reply.map_err(|error| StoreError::new(error.failure(), error));
                 }
             };
-            sent.is_awaited()?;
+            sent.ensure_awaited()?;
             let execute = |state: &mut State, now| {
                 let on_answer = |answer: zookeeper::Answer<'_>| conversation.next(answer);
                 state.servers.zookeeper.execute(*session, &operation, now, on_answer)
@@ -173,7 +196,7 @@ impl Wire for (&Network, &Sent) {
         let (network, sent) = self;
         let execute = |state: &mut State, now| state.servers.etcd.execute_all(operations, now);
         let responses = network.round_trip(&sent.name, execute).await?;
-        sent.is_awaited().map(|()| responses)
+        sent.ensure_awaited().map(|()| responses)
     }
 
     /// This simulation has no wake-ups, so its waiters poll.
@@ -183,14 +206,15 @@ impl Wire for (&Network, &Sent) {
 }
 
 impl Sent {
-    fn is_awaited(&self) -> Result<(), StoreError> {
+    /// Fails if the caller has stopped waiting for the reply.
+    fn ensure_awaited(&self) -> Result<(), StoreError> {
         self.caller.upgrade().map(drop).ok_or_else(|| StoreError::unknown("the caller gave up"))
     }
 }
 
 /// Executes a request at the lease table. A reader that joins behind a turnstile must have passed
 /// it before the writer took it (L10).
-fn at_table(state: &mut State, sent: &Sent) -> Reply {
+fn execute_at_table(state: &mut State, sent: &Sent) -> Reply {
     let State { servers, report, .. } = state;
     let Sent { name, request, .. } = sent;
     if !sent.shared {
@@ -202,7 +226,7 @@ fn at_table(state: &mut State, sent: &Sent) -> Reply {
     if joined && let Some(taken) = taken {
         let why = format_args!("a reader joined {name}, whose turnstile was taken at {taken}");
         report.require(sent.passed_at <= taken, "L10", why);
-        report.count_if(true, Seen::ReaderPassedEarlier);
+        report.count(Seen::ReaderPassedEarlier);
     }
     reply
 }

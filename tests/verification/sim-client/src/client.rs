@@ -19,7 +19,7 @@ use crate::{
     time::{MILLIS, Micros},
 };
 
-/// How often a client must get its lock after the faults have ended.
+/// How often a client must get its lock after the faults have ended, which is at [`CALM`].
 const CALM_ROUNDS: u32 = 2;
 
 /// One simulated application.
@@ -83,6 +83,8 @@ impl Client {
         let host = self.host();
         let limit =
             Duration::from_micros(host.draw(|random| random.between(1, 2 * host.plan.term)));
+
+        // Each of the three limited ways to acquire has a chance of one in six.
         match host.draw(|random| random.between(0, 5)) {
             0 if !must_succeed => self.target.acquire(Some(Duration::ZERO)).await.ok(),
             1 if !must_succeed => self.target.acquire(Some(limit)).await.ok(),
@@ -100,6 +102,7 @@ impl Client {
             members.flat_map(|(holding, &(name, mode))| parts(holding, name, mode)).collect();
         let went_back = guard.holdings().iter().find_map(Holding::token_went_back);
 
+        // Check the guard's tokens and the client's wait, and add the guard to the ledger.
         let index = world.step(|state, acquired| {
             state.report.require(went_back.is_none(), "S36", format_args!("{went_back:?}"));
             if host.plan.company == Company::BesideCrowd {
@@ -123,6 +126,8 @@ impl Client {
         let Network { host, world } = &self.adapter.network;
         let longest = if began < CALM { 2 * host.plan.term } else { host.plan.term / 2 };
         let end = host.time.now() + host.draw(|random| random.between(longest / 8, longest));
+
+        // The first access installs the guard's tokens at the fences, and later ones check them.
         let mut installed = false;
         while host.time.now() < end {
             host.idle(250 * MILLIS).await;
@@ -141,7 +146,7 @@ impl Client {
                 state.report.require(lost == deadline.is_none(), "S39", why);
                 state.report.count_if(paused && until < now, Seen::PausedBeyondDeadline);
                 until = deadline.unwrap_or_else(|| until.min(now));
-                state.ledger.relies(index, until, &mut state.report);
+                state.ledger.record_validity(index, until, &mut state.report);
                 if !paused {
                     state.ledger.check_kept(index, &state.servers, &mut state.report);
                 }

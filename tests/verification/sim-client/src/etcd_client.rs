@@ -1,4 +1,7 @@
 //! Connects the etcd adapter's own code to the modelled server.
+//!
+//! The adapter's module `attempts` is compiled into this crate. It sends its operations through a
+//! `Transport`, which is implemented here for every simulated network, or [`Wire`].
 
 #[path = "../../../../adapters/etcd/src/attempts/mod.rs"]
 #[expect(dead_code, reason = "the rest of the adapter uses more of it")]
@@ -18,7 +21,7 @@ pub(crate) trait Wire {
     /// Executes the operations in one round trip.
     async fn execute(&self, operations: &[Operation<'_>]) -> Result<Vec<Response>, StoreError>;
 
-    /// Returns a future for the event that the key was deleted.
+    /// Watches the key, and returns a future that completes when the key is deleted.
     async fn subscribe(&self, key: Vec<u8>) -> Result<BoxFuture<'static, ()>, StoreError>;
 }
 
@@ -68,6 +71,7 @@ impl<W: Wire> Transport for W {
     }
 }
 
+/// Awaits `request`, and fails with an unknown outcome if it has not completed by `end`.
 async fn until<T>(
     end: Instant,
     request: impl Future<Output = Result<T, StoreError>>,

@@ -11,6 +11,8 @@ use crate::{
     time::{Micros, RealTime, SECONDS},
 };
 
+/// One client's process, which also serves as its drifting clock.
+///
 /// A process is paused by holding back its application, its requests and their replies, while its
 /// clock stands still. It therefore does and learns nothing until the clock jumps forward.
 #[derive(Clone, Debug)]
@@ -30,6 +32,7 @@ impl Host {
         Self { id, plan: Arc::new(plan), time, origin, random: Arc::new(Mutex::new(random)) }
     }
 
+    /// Calls `draw` with this process's random number generator.
     pub(crate) fn draw<T>(&self, draw: impl FnOnce(&mut Random) -> T) -> T {
         draw(&mut locked(&self.random))
     }
@@ -49,6 +52,7 @@ impl Host {
         self.running().await;
     }
 
+    /// Returns whether the process was paused at any moment between `time` and now.
     pub(crate) fn was_paused_since(&self, time: Micros) -> bool {
         self.plan.pauses.iter().any(|pause| pause.end >= time && pause.start <= self.time.now())
     }
@@ -61,6 +65,7 @@ impl Host {
 
 impl Clock for Host {
     fn now(&self) -> Instant {
+        // During a pause, the clock shows the time at which the pause began.
         let now = self.time.now();
         let pause = self.plan.pauses.iter().find(|pause| pause.contains(&now));
         let now = pause.map_or(now, |pause| pause.start);

@@ -1,4 +1,8 @@
-//! What each client believes that it holds, and the oracles that check those beliefs.
+//! Records what each client believes that it holds, and checks those beliefs against each other and
+//! against the server.
+//!
+//! A *holder* is one guard. Its *parts* are the single locks that it consists of. A guard is
+//! *valid* until the deadline that it reports to its client.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +15,8 @@ use crate::{
     time::Micros,
 };
 
-/// How often each slot can change hands before a waiter has joined the queue and is seen there.
+/// How often each slot may go to another client before a waiter gets one. That leaves the waiter
+/// time to join the semaphore's queue, and the others time to see it there.
 const MAX_OVERTAKES: usize = 5;
 
 /// The record of all guards in a run.
@@ -51,6 +56,7 @@ pub(crate) struct Part {
     pub(crate) token: Option<Token>,
 }
 
+/// How a part is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Shared,
@@ -77,7 +83,7 @@ impl Ledger {
         Self { largest_limit, ..Self::default() }
     }
 
-    /// Records a new guard, checks its tokens (S36), and returns its index.
+    /// Records a new guard, checks that its tokens are new (S36), and returns its index.
     pub(crate) fn acquired(&mut self, holder: Holder, report: &mut Report) -> usize {
         report.note(format_args!("{holder:?}"));
 
@@ -100,18 +106,20 @@ impl Ledger {
         let until = holder.until;
         self.current.insert(holder.client, index);
         self.holders.push(holder);
-        self.relies(index, until, report);
+        self.record_validity(index, until, report);
         index
     }
 
-    /// Records that a guard is valid until `until`, and checks it against the others (S33, S38).
-    pub(crate) fn relies(&mut self, index: usize, until: Micros, report: &mut Report) {
+    /// Records that a guard is valid until `until`. Checks that no conflicting guard is valid at
+    /// the same time (S33), and that no semaphore exceeds its limit (S38).
+    pub(crate) fn record_validity(&mut self, index: usize, until: Micros, report: &mut Report) {
         self.holders[index].until = until;
         if until <= report.now {
             return;
         }
 
         let holder = &self.holders[index];
+        // Coverage counts a guard only at the moment of its grant.
         let new = holder.acquired == report.now;
         for part in &holder.parts {
             let mut permits = 1;
@@ -135,8 +143,8 @@ impl Ledger {
         }
     }
 
-    /// Checks that a waiter beside a crowd, which began at `began` and has got its permit, was not
-    /// overtaken for long once the faults had no more effect (L13).
+    /// Checks that a crowd in another process does not starve a waiter (L13). The waiter began at
+    /// `began` and has just got its permit. Only grants after [`SETTLED`] count against it.
     pub(crate) fn check_not_overtaken(&self, began: Micros, report: &mut Report) {
         let since = began.max(SETTLED);
         let overtaken = self.holders.iter().filter(|holder| holder.acquired > since).count();

@@ -1,4 +1,6 @@
 //! The `Store` that a simulated client gives to the library.
+//!
+//! It sends lock requests to the simulated server, and fence checks to the simulated resource.
 
 use std::{sync::Arc, time::Duration};
 
@@ -73,14 +75,15 @@ impl Store for Link {
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         Box::pin(async move {
             let adapter = Arc::clone(&self.adapter);
+            // The request holds a weak reference to this, and so notices if the future is dropped.
             let caller = Arc::new(());
-            let passage = locked(&adapter.passage).take();
+            let turnstile_passed_at = locked(&adapter.turnstile_passed_at).take();
             let sent = Sent {
                 name: text(call.lock.as_bytes()),
                 request: call.request,
                 shared: self.shared,
                 notices: call.notices.clone(),
-                passed_at: passage.unwrap_or_else(|| adapter.network.host.time.now()),
+                passed_at: turnstile_passed_at.unwrap_or_else(|| adapter.network.host.time.now()),
                 caller: Arc::downgrade(&caller),
             };
             // A request that was sent arrives, even if this future is dropped.
@@ -99,8 +102,11 @@ impl Store for Link {
                 (first, now)
             };
             let (first, read_at) = self.adapter.network.round_trip(&name, read).await?;
+
+            // Remember when a reader passed the turnstile, for the check that writers do not
+            // starve.
             let found_turnstile_free = turnstile && first.is_none();
-            *locked(&self.adapter.passage) = found_turnstile_free.then_some(read_at);
+            *locked(&self.adapter.turnstile_passed_at) = found_turnstile_free.then_some(read_at);
 
             Ok(first.map_or(Inspection::Free, |first| Inspection::Held {
                 token: Some(first.token),
@@ -122,6 +128,8 @@ impl Store for Link {
         self.adapter.network.host.plan.whole_permits.then_some(self as _)
     }
 
+    /// Identifies the store to the library. Clients that return the same number share their local
+    /// queues, as the tasks of one process do.
     fn instance(&self) -> usize {
         let network = &self.adapter.network;
         match network.host.plan.company {

@@ -18,8 +18,11 @@ usage: sim-sharing [--seeds N] [--first N] [--expect-failure] [--drift-beyond | 
   --scenarios        run every load of scenarios.tsv with each seed
   --overload         print how many callers are served under overload";
 
-/// A run of at least this many seeds must meet every scenario.
+/// If at least this many seeds are run, each situation in [`Seen`] must occur at least once.
 const ENOUGH_SEEDS: u64 = 200;
+
+/// The exit code for a wrong command line, as in `sysexits.h`.
+const EX_USAGE: u8 = 64;
 
 #[derive(Default)]
 struct Options {
@@ -35,13 +38,16 @@ fn main() -> ExitCode {
         println!("{}", report.figures.join("\n"));
         return exit(report.violations.is_empty());
     }
+
     let options = match parse(env::args().skip(1)) {
         Ok(options) => options,
         Err(problem) => {
             eprintln!("{problem}\n{USAGE}");
-            return ExitCode::from(64);
+            return ExitCode::from(EX_USAGE);
         }
     };
+
+    // Each simulation has its own flag, and its own situations that must occur.
     let (flag, scenarios): (_, &[Seen]) = match options.settings.simulation {
         Simulation::Sharing => ("", &Seen::SHARING),
         Simulation::Waiting => (" --waiting", &Seen::WAITING),
@@ -51,6 +57,7 @@ fn main() -> ExitCode {
         if options.settings.simulation == Simulation::Scenarios { 5 } else { 1_000 };
     let seeds = options.seeds.unwrap_or(default_seeds);
 
+    // Run the seeds, and stop at the first one that violates an invariant.
     let mut seen = BTreeMap::<Seen, u64>::new();
     for seed in options.first..options.first.saturating_add(seeds) {
         let report = run(seed, options.settings);
@@ -66,6 +73,8 @@ fn main() -> ExitCode {
         }
         report.seen.iter().for_each(|(&what, count)| *seen.entry(what).or_default() += count);
     }
+
+    // Print how often each situation occurred, and fail if one never did.
     println!("{seeds} seeds, no violation");
     for what in scenarios {
         println!("{:>9} {}", seen.get(what).unwrap_or(&0), what.description());

@@ -1,4 +1,4 @@
-//! The faults between a client and the server.
+//! The network between a client and the server, which loses or delays requests and replies.
 
 use tenure::StoreError;
 
@@ -10,12 +10,14 @@ use crate::{
     world::{State, World},
 };
 
+/// One client's route to the server.
 #[derive(Clone, Debug)]
 pub(crate) struct Network {
     pub(crate) host: Host,
     pub(crate) world: World,
 }
 
+/// What can go wrong with one round trip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
     RequestLost,
@@ -34,6 +36,8 @@ impl Network {
     ) -> Result<T, StoreError> {
         let Self { host, world } = self;
         host.running().await;
+
+        // Decide whether this round trip suffers a fault, and record it if so.
         let fault = self.fault(name);
         if let Some(fault) = fault {
             world.step(|state, now| {
@@ -49,6 +53,7 @@ impl Network {
             });
         }
 
+        // Carry the request and then the reply. A late or lost message takes up to 1.5 TTLs.
         let delay = |late: [Fault; 2]| {
             let is_late = fault.is_some_and(|fault| late.contains(&fault));
             let longest = if is_late { host.plan.term * 3 / 2 } else { 8 * MILLIS };
@@ -66,8 +71,8 @@ impl Network {
         }
     }
 
-    /// Returns whether a fault strikes now.
-    pub(crate) fn strikes(&self) -> bool {
+    /// Decides at random whether a fault occurs now. None does once the faults have ended.
+    pub(crate) fn draw_fault_occurs(&self) -> bool {
         let host = &self.host;
         host.time.now() < CALM && host.draw(|random| random.chance(host.plan.fault_rate))
     }
@@ -83,7 +88,7 @@ impl Network {
             return Some(RequestLost);
         }
 
-        if !self.strikes() {
+        if !self.draw_fault_occurs() {
             return None;
         }
         let faults = [RequestLost, ReplyLost, RequestLate, ReplyLate];

@@ -43,6 +43,12 @@ impl Report {
         }
     }
 
+    /// Counts one occurrence of a scenario.
+    pub(crate) fn count(&mut self, what: Seen) {
+        self.count_if(true, what);
+    }
+
+    /// Counts one occurrence of a scenario, if `occurred` is true.
     pub(crate) fn count_if(&mut self, occurred: bool, what: Seen) {
         if occurred {
             *self.seen.entry(what).or_default() += 1;
@@ -57,7 +63,8 @@ impl Report {
     }
 }
 
-/// A scenario that the seeds must produce, or the oracles would have nothing to check.
+/// A situation that some seed must produce. Otherwise the checks for it would pass without ever
+/// being exercised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "`description` explains each")]

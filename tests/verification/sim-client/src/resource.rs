@@ -1,4 +1,5 @@
-//! The fenced resources, and the oracle for S37 and for the fences of slots (S38).
+//! The fenced resources. Checks that a fence rejects exactly the holders that are *deposed*: those
+//! after which it has accepted a later, conflicting holder (S37, and S38 for a semaphore's slots).
 
 use std::collections::BTreeMap;
 
@@ -9,6 +10,7 @@ use crate::{
     report::{Report, Seen},
 };
 
+/// The fences of all resources by name, and the holders that they have accepted.
 #[derive(Debug, Default)]
 pub(crate) struct Resource {
     fences: BTreeMap<String, SharedFence>,
@@ -16,6 +18,7 @@ pub(crate) struct Resource {
     accepted: Vec<(usize, Part)>,
 }
 
+/// What a holder does at a fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
     Write,
@@ -60,6 +63,7 @@ impl Resource {
         result
     }
 
+    /// Passes an access to the real fence. An old client's write goes through a plain `Fence`.
     fn check(
         &mut self,
         name: &str,

@@ -1,4 +1,5 @@
-//! Runs one seed, and checks that every client finishes (L10, L11, L13).
+//! Runs one seed, and checks that every client finishes: writers do not starve (L10), multi-locks
+//! do not deadlock (L11), and one process does not starve another (L13).
 
 use std::mem;
 
@@ -66,6 +67,7 @@ pub fn overload_table() -> Report {
 fn run_sharing(seed: u64, settings: Settings) -> Report {
     let mut scenario = Scenario::new(seed);
     if settings.drift_beyond {
+        // Make each clock slow by twice the bound. A speed of `SECONDS` is that of real time.
         for plan in &mut scenario.clients {
             plan.speed = SECONDS - 2 * u64::from(DRIFT);
         }
@@ -110,7 +112,7 @@ async fn simulate(scenario: Scenario, settings: Settings) -> Report {
         time.sleep(SECONDS).await;
     }
 
-    // A client that is still running has starved.
+    // A client that is still running has starved. Its kind decides which invariant that breaks.
     for (id, (plan, task)) in scenario.clients.iter().zip(tasks).enumerate() {
         task.abort();
         let Err(error) = task.await else { continue };
@@ -138,6 +140,7 @@ mod tests {
 
     #[test]
     fn the_same_seed_gives_the_same_run() {
+        // Each simulation is paired with its number of seeds.
         for (simulation, seeds) in [(Simulation::Sharing, 12), (Simulation::Waiting, 60)] {
             let settings = Settings { trace: true, simulation, ..Settings::default() };
             for seed in 0..seeds {
@@ -150,6 +153,7 @@ mod tests {
     fn a_clock_beyond_the_drift_bound_uncovers_a_reader() {
         let settings = Settings { drift_beyond: true, ..Settings::default() };
         let reports: Vec<_> = (0..12).map(|seed| run(seed, settings)).collect();
+        // S34 says that exclusive clients find the lock taken for as long as a reader is valid.
         assert!(reports.iter().any(|report| report.violations.contains_key("S34")));
     }
 }

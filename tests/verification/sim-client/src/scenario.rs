@@ -21,14 +21,17 @@ pub(crate) const LARGEST_LIMIT: u32 = 3;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
+/// The parameters of one run.
 #[derive(Debug)]
 pub(crate) struct Scenario {
     pub(crate) server: ServerKind,
     pub(crate) clients: Vec<Plan>,
 }
 
+/// The server that keeps the locks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ServerKind {
+    /// A lease table whose rows list their readers.
     ReaderList,
     Etcd,
     ZooKeeper(tenure_dialects::zookeeper::Layout),
@@ -46,7 +49,8 @@ pub(crate) enum Mode {
     },
 }
 
-/// Whether a client shares its local queues with others.
+/// Whether a client shares its local queues with others. A *crowd* is a group of clients that do,
+/// as the tasks of one process would.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Company {
     Alone,
@@ -62,8 +66,8 @@ pub(crate) struct Plan {
     /// The names that it locks, in its own order. More than one make a multi-lock.
     pub(crate) members: Vec<(&'static str, Mode)>,
     pub(crate) company: Company,
-    /// Whether it takes a permit in one request. Otherwise it is like a client of an earlier
-    /// release.
+    /// Whether it takes a permit in one request. Otherwise it takes the slot and the shared hold in
+    /// separate requests.
     pub(crate) whole_permits: bool,
     /// The TTL of its leases.
     pub(crate) term: Micros,
@@ -73,7 +77,7 @@ pub(crate) struct Plan {
     pub(crate) fault_rate: Ppm,
     /// When the process is suspended.
     pub(crate) pauses: Vec<Range<Micros>>,
-    /// When its requests for one name are lost.
+    /// A name, and the interval in which all of the client's requests for that name are lost.
     pub(crate) outage: Option<(&'static str, Range<Micros>)>,
     pub(crate) seed: u64,
 }
@@ -90,6 +94,7 @@ impl Scenario {
         let workloads: [(fn(&mut Random) -> _, _); 4] =
             [(readers_and_writers, false), (permits, false), (multi_locks, false), (crowd, true)];
         let (workload, is_crowd) = random.pick(&workloads);
+        // In parts per million: 0%, 1%, 5% or 20%.
         let fault_rate = random.pick(&[0, 10_000, 50_000, 200_000]);
         let clients: Vec<Members> = workload(random);
 

@@ -1,4 +1,4 @@
-//! Everything outside the clients.
+//! The state that all clients of a run share: the servers, the resource and the checks.
 
 use std::{
     fmt,
@@ -15,6 +15,7 @@ use crate::{
     time::{Micros, RealTime},
 };
 
+/// A shared handle to the run's time and [`State`].
 #[derive(Clone, Debug)]
 pub(crate) struct World {
     time: RealTime,

@@ -4,6 +4,9 @@ use tenure_core::{Event, Token};
 
 use crate::{clock::Micros, random::Random, scenario::AppPlan};
 
+/// The chance, at each step, that a holder installs its token again.
+const REINSTALL_PPM: u32 = 20_000;
+
 /// The application that uses one machine. It acquires the lease, writes to the resource, and
 /// releases the lease, in a loop.
 #[derive(Clone, Copy, Debug, Default)]
@@ -68,7 +71,7 @@ impl App {
                 Action::Acquire(match random.between(0, 3) {
                     _ if faults_stopped => WaitPlan::Forever,
                     0 => WaitPlan::Once,
-                    // A tenth of the timeouts are zero.
+                    // The timeout is up to 36 s, and zero in a tenth of the cases.
                     1 => WaitPlan::For(random.between(0, 40_000_000).saturating_sub(4_000_000)),
                     _ => WaitPlan::Forever,
                 })
@@ -79,7 +82,7 @@ impl App {
             Stage::Waiting | Stage::Ending => Action::Nothing,
             Stage::Holding { until, .. } if now >= until => release_or_cancel(random),
             // Sometimes install again, as an application does after a lost reply.
-            Stage::Holding { token, installed: true, .. } if random.chance(20_000) => {
+            Stage::Holding { token, installed: true, .. } if random.chance(REINSTALL_PPM) => {
                 Action::Install(token)
             }
             Stage::Holding { token, installed: true, .. } => Action::Write(token),

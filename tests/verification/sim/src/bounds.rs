@@ -25,7 +25,9 @@ pub(crate) fn build(
         builder.build().map_err(|error| Violation { invariant: "D7", why: error.to_string() })
     };
     let config = fits(builder)?;
-    // D7: two attempts and one pause must fit between a third of the TTL and the grace period.
+
+    // Two renewal attempts and one pause must fit between a third of the TTL and the grace period
+    // (D7). `room` is what remains for the attempts, so each may take exactly half of it.
     let usable = deductions.usable(Duration::from_micros(ttl));
     let room = usable.saturating_sub(ttl / 3 + ttl.min(MAX_BACKOFF_TTL) / 64 + grace);
     fits(builder.attempt_timeout(Duration::from_micros(room / 2)))?;
@@ -33,6 +35,8 @@ pub(crate) fn build(
     require(matches!(beyond, Err(ConfigError::NoRoomToRenew { .. })), "D7", || {
         format!("an attempt longer than half of {room} must be rejected: {beyond:?}")
     })?;
+
+    // Each of these settings is out of range, and is paired with the invariant that it would break.
     let tick = Duration::from_micros(1);
     let refused = [
         ("S24", builder.ttl(LeaseConfig::MIN_TTL.saturating_sub(tick))),

@@ -47,6 +47,7 @@ impl Clock {
         *self = Self { since: now, reading: self.read(now).saturating_sub(by), ..*self };
     }
 
+    /// Returns how many microseconds the clock advances in one true second.
     fn speed(&self) -> u64 {
         MILLION.saturating_add_signed(self.rate.into())
     }
@@ -60,13 +61,16 @@ mod tests {
 
     #[test]
     fn when_is_the_first_instant_that_shows_the_reading() {
+        const RATE_CHANGE: Micros = 1_003;
+
+        // The clock starts at 77. The first reading is already past when the rate changes.
         for rate in [-200_000, -1, 0, 1, 137, 200_000] {
             let mut clock = Clock::new(77, 0);
-            clock.set_rate(1_003, rate);
+            clock.set_rate(RATE_CHANGE, rate);
             for reading in [78, 5_000, 1_234_567] {
-                let at = clock.when(1_003, reading);
+                let at = clock.when(RATE_CHANGE, reading);
                 assert!(clock.read(at) >= reading, "{rate} {reading}");
-                assert!(at == 1_003 || clock.read(at - 1) < reading, "{rate} {reading}");
+                assert!(at == RATE_CHANGE || clock.read(at - 1) < reading, "{rate} {reading}");
             }
         }
     }

@@ -11,6 +11,7 @@ use crate::clock::Micros;
 #[derive(Debug, Default)]
 pub(crate) struct Connections {
     by_nonce: BTreeMap<Nonce, Connection>,
+    /// The nonce of the connection on which each request was sent.
     requests: BTreeMap<OpId, Nonce>,
 }
 
@@ -23,6 +24,7 @@ pub(crate) struct Connection {
     pub(crate) dead: bool,
     /// Whether the store has executed the attempt's release.
     pub(crate) idle: bool,
+    /// The arrival time of the last message in each direction.
     last_at_store: Micros,
     last_at_client: Micros,
 }
@@ -68,12 +70,14 @@ impl Connections {
 }
 
 impl Connection {
-    /// Returns a message's arrival time: `at`, or later if it would overtake an earlier message.
+    /// Schedules a message to the store, and returns its arrival time: `at`, or later if it would
+    /// overtake an earlier message.
     pub(crate) fn reaches_store(&mut self, at: Micros) -> Micros {
         self.last_at_store = self.last_at_store.max(at);
         self.last_at_store
     }
 
+    /// Like [`Self::reaches_store`], for a message to the client.
     pub(crate) fn reaches_client(&mut self, at: Micros) -> Micros {
         self.last_at_client = self.last_at_client.max(at);
         self.last_at_client

@@ -1,4 +1,7 @@
 //! Counts the situations that runs reach, to show that the simulation exercises each of them.
+//!
+//! The module `required_scenarios` describes many of the points in words. In their names, a *hint*
+//! is a wake-up, and *amnesia* is a node's loss of its data.
 
 use std::fmt;
 
@@ -47,7 +50,9 @@ coverage_points! {
     RenewalRetried,
     /// The store executed a release before the acquire with the same nonce.
     ReleaseOvertookAcquire,
+    /// A reply took longer than the usual latency.
     Slowed,
+    /// A copy of a reply was sent to a random client.
     Misdelivered,
     HintLost,
     Hinted,
@@ -67,6 +72,7 @@ coverage_points! {
     PausedBeyondTtl,
     PartitionedOneWay,
     StoreStalled,
+    /// A driver passed inputs to its machine without polling it.
     Undrained,
     ClockAhead,
     Flushed,
@@ -100,6 +106,7 @@ coverage_points! {
     AmnesiacRefused,
     /// A node lost its data, and stays down until every lock that it had has expired.
     DelayedRestart,
+    /// An operator restored the counter of a node that had lost its data.
     Seeded,
     FailedOver,
     TokenOvertaken,
@@ -120,6 +127,7 @@ coverage_points! {
     FalseRenewal,
     WokeLate,
     ReleasedByApp,
+    /// A reply was of the wrong kind for its request.
     Garbled,
     /// A grant was delivered as the reply to another attempt's request.
     Crossed,
@@ -130,7 +138,7 @@ coverage_points! {
     LeaderChanged,
     /// The store refused a value from a former leader, or an outdated edition.
     ValueRefused,
-    /// A leader was stable for long enough to check L9.
+    /// A leader was stable for long enough to check that all observers report it (L9).
     ObserversConverged,
     ConfigRefused,
     FaultsStopped,

@@ -1,4 +1,10 @@
 //! Simulates and checks elections: the leader publishes a value, and observers read it.
+//!
+//! `Proclaim` is the request that publishes a value, and `Look` is the request that reads it. An
+//! *edition* numbers the values of one leader.
+//!
+//! Only the lease's holder may proclaim (S28), its values must stay in order (S32), and an observer
+//! may report only a leader that held the lease when the observer asked (S31).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -48,13 +54,13 @@ pub(crate) struct Participant {
     look: Option<OpId>,
     /// The leader in its last `LeaderChanged`.
     reported: Option<Leader>,
-    /// S31 is not checked until this time, because the client's clock went back.
+    /// The leader that it reports is not checked until this time, because its clock went back.
     exempt_until: Micros,
 }
 
 impl Participant {
-    /// Exempts the client from S31: an observation that would have ended by `expiry` now lasts `by`
-    /// longer.
+    /// Suspends the check of the reported leader, because the clock went back `by` this much. What
+    /// the client has observed would have expired by `expiry`, and now lasts that much longer.
     pub(crate) fn clock_went_back(&mut self, expiry: Micros, by: Micros) {
         self.exempt_until = self.exempt_until.max(expiry) + by;
     }
@@ -72,6 +78,7 @@ pub(crate) struct ElectionRequest {
 impl World {
     /// Makes the application start observing, or occasionally change its value.
     pub(crate) fn election_step(&mut self, client: usize) -> Result<(), Violation> {
+        // In parts per million: 2% or 10% at each step.
         let proclaim_chance = if self.faults_stopped() { 20_000 } else { 100_000 };
         let input = if self.clients[client].participant.observing_since.is_none() {
             self.clients[client].participant.observing_since = Some(self.now);
@@ -124,6 +131,7 @@ impl World {
                 self.coverage.note(Covered::LeaderChanged);
                 require(leader != last, "C1", || format!("{leader:?} was reported twice"))?;
 
+                // The reported leader must be one that the store returned for the last `Look`.
                 let answers = &self.election.answers;
                 let published = |leader: Leader| {
                     look.is_some_and(|op| answers.contains(&(op, leader.nonce, leader.edition)))

@@ -1,3 +1,5 @@
+//! The queue of scheduled events that the small simulations share.
+
 use std::collections::BTreeMap;
 
 use crate::clock::Micros;

@@ -13,19 +13,26 @@ use crate::{
 /// A kind of fault that is injected at random intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
+    /// A client's process is suspended.
     Pause,
+    /// A store executes nothing for a while.
     Stall,
     Partition,
     Crash,
+    /// The stores refuse all of a client's requests permanently, for a while.
     LockedOut,
     ClockBack,
     ClockAhead,
+    /// The drift of a client's clock and of a store's clock changes.
     RateChange,
     BreakConnection,
+    /// A store loses all its data.
     Flush,
+    /// A client gets a wake-up without a release.
     SpuriousHint,
     TtlChange,
     NodeCrash,
+    /// A node of a quorum restarts without its data.
     Amnesia,
     Failover,
     ResourceRestart,
@@ -56,6 +63,7 @@ impl World {
     /// Schedules the next occurrence of `fault`, unless the scenario disables it.
     pub(crate) fn plan_fault(&mut self, fault: Fault) {
         let faults = &self.scenario.faults;
+        // The mean interval between two occurrences, or 0 if the fault is disabled.
         let every = match fault {
             Fault::Pause => faults.pause_every,
             Fault::Stall => faults.stall_every,

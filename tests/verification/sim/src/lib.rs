@@ -19,6 +19,9 @@
 //!
 //! # Vocabulary
 //!
+//! - A *machine* is one of the core's state machines: a `Lease`, a `Quorum` or an election.
+//! - A *generation* is one use of a machine, from `Acquire` to `Closed`.
+//! - A *hint* is a wake-up.
 //! - *True time* is the simulator's clock. Clients and stores see only their own clocks.
 //! - A *site* is a single store, or one node of a quorum.
 //! - An *attempt* is all requests with one nonce.

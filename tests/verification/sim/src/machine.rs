@@ -10,7 +10,8 @@ use tenure_core::{
 
 use crate::scenario::{ClientPlan, Kind};
 
-/// A machine that a client runs.
+/// One of the core's state machines: a lease, a quorum or an election. Each method calls the
+/// machine's own method of that name.
 pub(crate) trait Machine: fmt::Debug {
     fn handle(&mut self, now: Instant, input: AnyInput);
     fn poll(&mut self) -> AnyOutput;
@@ -58,6 +59,7 @@ pub(crate) enum AnyInput {
         op: OpId,
         failure: Failure,
     },
+    /// A wake-up: the lock may be free.
     Hint,
     SessionLost {
         nonce: Nonce,
@@ -92,6 +94,7 @@ pub(crate) enum Request {
     Node(NodeRequest),
 }
 
+/// A reply from a single store, or from one node of a quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Answer {
     Store { reply: Reply, as_of: Option<Instant> },

@@ -47,6 +47,9 @@ settings:
   --without A,B      disable these faults
   --by-harm-alone    check the effects of deadlines, not their arithmetic (S1, S2)";
 
+/// The exit code for a wrong command line, as in `sysexits.h`.
+const EX_USAGE: u8 = 64;
+
 fn main() -> ExitCode {
     match Options::parse(std::env::args().skip(1)) {
         Ok(None) => {
@@ -56,7 +59,7 @@ fn main() -> ExitCode {
         Ok(Some(options)) => options.run(),
         Err(error) => {
             eprintln!("{error}\n{USAGE}");
-            ExitCode::from(64)
+            ExitCode::from(EX_USAGE)
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Connects a client to the monitor of the proved model (`tests/verification/proof/monitor`).
+//! Connects a client to the monitor (`tests/verification/proof/monitor`), which checks that the
+//! client's machine behaves as the formally proved model allows.
 
 use std::time::Duration;
 
@@ -11,8 +12,10 @@ use crate::{
     violation::Violation,
 };
 
-/// Keeps the first violation until the end of the run, so that a numbered rule or an actual overlap
-/// of two holders is reported in preference to it.
+/// A monitor, or the first violation that it found.
+///
+/// The violation is reported only at the end of the run. A broken invariant, such as an overlap of
+/// two holders, is more informative, and so gets the chance to be reported first.
 #[derive(Debug)]
 pub(crate) struct DeferredMonitor(Result<Monitor, tenure_monitor::Violation>);
 
@@ -35,25 +38,28 @@ impl DeferredMonitor {
         })
     }
 
-    /// Follows the client's new machine, unless the old one has left a violation.
+    /// Starts to monitor the client's new machine, unless the old one has left a violation.
     pub(crate) fn restart(&mut self, kind: Kind, plan: &ClientPlan) {
         if self.0.is_ok() {
             *self = Self::for_client(kind, plan);
         }
     }
 
+    /// Tells the monitor that the machine has handled `input`.
     pub(crate) fn handled(&mut self, now: Instant, input: AnyInput, held: Option<Held>) {
         let input =
             input.input().map(Received::from).or_else(|| input.quorum_input().map(Received::from));
         self.check(|monitor| monitor.handled(now, input.unwrap_or_default(), held));
     }
 
+    /// Tells the monitor that the machine has returned `output`.
     pub(crate) fn polled(&mut self, output: AnyOutput, held: Option<Held>) {
         let output =
             output.output().map(Sent::from).or_else(|| output.quorum_output().map(Sent::from));
         self.check(|monitor| monitor.polled(output.unwrap_or_default(), held));
     }
 
+    /// Runs `step` on the monitor and keeps its violation, unless there is one already.
     pub(crate) fn check(
         &mut self,
         step: impl FnOnce(&mut Monitor) -> Result<(), tenure_monitor::Violation>,

@@ -1,5 +1,9 @@
 //! The network between clients and stores, which loses, delays, duplicates and misdelivers
 //! messages.
+//!
+//! The `copies` of a message are the delays after which it arrives: none if it is lost, and two if
+//! it is duplicated. The messages of a session lock are instead *pinned* to one connection, which
+//! keeps them in order.
 
 use std::time::Duration;
 
@@ -42,6 +46,7 @@ impl World {
         } else {
             let cut = self.now < self.clients[client].cut_to[site];
             let copies = if cut { self.cut_off() } else { self.copies() };
+            // The client is sometimes told of a lost request. Otherwise it has to time out.
             if copies[0].is_none() && self.fault_occurs(self.scenario.faults.reports) {
                 self.fail(client, op, Failure::Unknown);
             }
@@ -93,7 +98,7 @@ impl World {
         }
     }
 
-    /// Sends a client a hint that the lock may be free. The hint may be lost.
+    /// Sends a client a hint, which is a wake-up. The hint may be lost.
     pub(crate) fn hint(&mut self, client: usize) {
         let cut = self.now < self.clients[client].cut_from[0];
         if cut || self.fault_occurs(self.scenario.faults.hint_loss) {

@@ -1,4 +1,7 @@
-//! Models how an adapter answers a `Claim` locally after the store has notified it of a grant.
+//! Models an adapter's shortcut for a queued waiter.
+//!
+//! A waiter normally sends a `Claim` to ask whether the lock is now its own. If the store has
+//! already notified the adapter of the grant, the adapter answers that `Claim` without a request.
 
 use std::time::Duration;
 
@@ -19,6 +22,7 @@ pub(crate) struct Notifications {
 }
 
 impl Notifications {
+    /// Keeps a notification, if it is for the current attempt.
     pub(crate) fn receive(&mut self, grant: Grant) {
         if self.waits.is_some_and(|(nonce, _)| nonce == grant.nonce) {
             self.notified = Some(grant);

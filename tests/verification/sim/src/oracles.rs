@@ -15,8 +15,8 @@ impl World {
     /// Runs after every step. Checks that at most one client holds the lease (S1), and that the
     /// store still reserves the lock for it (S2).
     ///
-    /// Both checks are skipped for sessions, for a client whose clock went back, and once
-    /// `lost_data` or `false_renewal` is set.
+    /// Both checks are skipped for sessions, for a client whose clock went back, and once a store
+    /// has lost data or falsely confirmed a renewal.
     pub(crate) fn check(&self) -> Result<(), Violation> {
         let mut holder = None;
         for (number, client) in self.clients.iter().enumerate() {
@@ -79,6 +79,7 @@ impl World {
         for client in &self.clients {
             self.coverage.note(Covered::ConfigRefused);
             let bound = self.scenario.bound;
+            // `sign` is -1 for a slow clock, and `of` is the drift that the clock may have.
             let at_bound = |rates: [i32; 2], sign: i32, of: i32| of > 0 && rates[0] == sign * of;
             let slow =
                 at_bound(client.plan.clock.rates, -1, bound - self.scenario.store_drift_bound);
@@ -100,7 +101,8 @@ impl World {
                 if down > 0 {
                     self.coverage.note(Covered::AcquiredWithNodesDown);
                 }
-                if self.scenario.faults.hint_loss == 1_000_000 {
+                const ALWAYS_PPM: u32 = 1_000_000;
+                if self.scenario.faults.hint_loss == ALWAYS_PPM {
                     self.coverage.note(Covered::AcquiredWithoutHints);
                 }
             }
@@ -137,11 +139,12 @@ impl World {
             self.after(0, SimEvent::Drain { client });
         }
 
-        let each = 3 * self.scenario.max_ttl() + 50 * SECONDS;
+        // The deadline allows for leftovers to expire, and then for each client to be served.
+        let time_per_client = 3 * self.scenario.max_ttl() + 50 * SECONDS;
         let bound = self.settling_time()
             + self.scenario.rejoin_delay()
             + self.scenario.faults.pause_for
-            + each * self.clients.len() as u64;
+            + time_per_client * self.clients.len() as u64;
         self.after(bound, SimEvent::LivenessDeadline);
         Ok(())
     }

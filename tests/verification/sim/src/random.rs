@@ -12,6 +12,7 @@ impl Random {
         Self(seed)
     }
 
+    /// Returns the next 64 random bits. The constants are those of the published algorithm.
     pub(crate) fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;

@@ -1,5 +1,9 @@
 //! Leases on a compare-and-swap store whose versions are hashes of the content, as S3's are.
 //!
+//! The lock is one document, the *record*, which a client replaces only if its version is
+//! unchanged. If two writes had the same content, a waiter could mistake a renewed lease for an
+//! expired one. So this checks that every write is new (S41), and that holders never overlap (S1).
+//!
 //! The real machines run the real record dialect, one operation at a time, over a network that
 //! delays, reorders and loses messages. Clocks drift within the bound, and clients crash.
 
@@ -35,7 +39,8 @@ pub struct RecordCoverage {
     pub takeovers: u64,
 }
 
-/// Runs these seeds on the record store. `outcomes_only` leaves S41 itself unchecked.
+/// Runs these seeds on the record store. With `outcomes_only`, a repeated document is not a failure
+/// by itself.
 ///
 /// # Errors
 ///
@@ -86,7 +91,7 @@ struct World<'c> {
     object: Option<(String, Micros)>,
     /// Whether the store tells readers how old the document is.
     reports_age: bool,
-    /// Every document written so far, for S41. `None` with `outcomes_only`.
+    /// Every document written so far, to detect a repeat. `None` with `outcomes_only`.
     history: Option<BTreeSet<String>>,
     last_token: Option<Token>,
     coverage: &'c mut RecordCoverage,

@@ -4,7 +4,8 @@ use std::fmt;
 
 use crate::coverage::{Coverage, Covered};
 
-/// Each simulated scenario's number, description and coverage point.
+/// Each simulated scenario's number, description and coverage point. The number only labels and
+/// sorts the report's lines. A scenario with two coverage points appears twice.
 const SCENARIOS: [(u8, &str, Covered); 48] = [
     (1, "a holder is paused for longer than its TTL", Covered::WokeUpLost),
     (2, "a pause between the check and the write", Covered::WroteAfterLoss),

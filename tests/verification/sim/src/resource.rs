@@ -1,4 +1,8 @@
-//! The fenced resource, and the checks of its fence (S17, S18, S19).
+//! The fenced resource, and the checks of its fence:
+//!
+//! - It refuses a write as stale only if it has seen a higher token (S17).
+//! - It applies no older write once a newer token is installed (S18).
+//! - If asked to, it rejects one holder's duplicated and reordered writes (S19).
 
 use tenure_core::{Fence, Token, WriteRefused};
 
@@ -41,16 +45,17 @@ impl Resource {
         self.fence.highest()
     }
 
-    /// Simulates a new holder's read, and returns whether it is accepted. With `raise`, the holder
-    /// installs its token first, as S18 requires.
+    /// Simulates a new holder's read, and returns whether it is accepted. With `installs_first`,
+    /// the holder installs its token before it reads, as it should. `tokens_rise` is whether the
+    /// store still guarantees rising tokens, without which the fence is not checked.
     pub(crate) fn read(
         &mut self,
         token: Token,
-        raise: bool,
+        installs_first: bool,
         tokens_rise: bool,
     ) -> Result<bool, Violation> {
-        let accepted = !raise || self.fence.install(token).is_ok();
-        if accepted && raise && tokens_rise {
+        let accepted = !installs_first || self.fence.install(token).is_ok();
+        if accepted && installs_first && tokens_rise {
             require(!is_older(token, self.newest_admitted), "S18", || {
                 format!("token {token} was installed after {:?}", self.newest_admitted)
             })?;
@@ -62,8 +67,8 @@ impl Resource {
         Ok(accepted)
     }
 
-    /// Passes a write to the fence and checks the verdict. S17 and S18 are checked only if
-    /// `tokens_rise`, and S19 only if `ordered`.
+    /// Passes a write to the fence and checks the verdict. Staleness is checked only if
+    /// `tokens_rise`, and the order of one holder's writes only if `ordered`.
     pub(crate) fn write(
         &mut self,
         token: Token,
@@ -104,6 +109,7 @@ impl Resource {
             )?;
         }
 
+        // Record the write, for later checks and for coverage.
         if verdict == Verdict::Applied {
             self.newest_admitted = self.newest_admitted.max(Some(token));
             self.last = Some((token, number));

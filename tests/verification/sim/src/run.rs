@@ -34,6 +34,7 @@ const CHUNK: u64 = 64;
 /// The first invariant that did not hold.
 pub fn run(seed: u64, settings: Settings) -> Result<Coverage, Failure> {
     // Run without a trace for speed. If the seed fails, run it again to collect the last events.
+    // The last argument of `build` is the number of events that the trace keeps.
     let outcome = run_world(seed, settings, &mut build(seed, settings, 0));
     outcome.or_else(|_| run_world(seed, settings, &mut build(seed, settings, FAILURE_TRACE_LEN)))
 }
@@ -45,7 +46,8 @@ pub fn run(seed: u64, settings: Settings) -> Result<Coverage, Failure> {
 ///
 /// The failure of the lowest seed that failed.
 pub fn run_all(first: u64, seeds: u64, settings: Settings) -> Result<Summary, Failure> {
-    let (summary, failures) = run_each(first, seeds, settings, true);
+    let stop_at_failure = true;
+    let (summary, failures) = run_each(first, seeds, settings, stop_at_failure);
     match failures.into_values().next() {
         Some(failure) => Err(failure),
         None => Ok(summary),
@@ -54,7 +56,8 @@ pub fn run_all(first: u64, seeds: u64, settings: Settings) -> Result<Summary, Fa
 
 /// Runs all seeds, even after a failure. Returns a summary of those that passed, and the failures.
 pub fn survey(first: u64, seeds: u64, settings: Settings) -> (Summary, BTreeMap<u64, Failure>) {
-    run_each(first, seeds, settings, false)
+    let stop_at_failure = false;
+    run_each(first, seeds, settings, stop_at_failure)
 }
 
 /// Runs one seed and records every event.

@@ -111,7 +111,8 @@ pub(crate) struct SitePlan {
 /// How a node behaves after it restarts without its data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Amnesia {
-    /// It detects the missing sentinel key, and refuses to vote until an operator seeds it.
+    /// It detects the loss, because a marker key (the *sentinel*) is missing. It refuses to vote
+    /// until an operator *seeds* it, which restores its token counter.
     Sentinel,
     /// It votes at once.
     Unnoticed,
@@ -123,7 +124,7 @@ pub(crate) enum Amnesia {
 #[derive(Clone, Debug)]
 pub(crate) struct ClientPlan {
     pub(crate) config: LeaseConfig,
-    /// The parameters of the simulator's independent implementation of D1.
+    /// The parameters with which the simulator computes deadlines (D1), independently of the core.
     pub(crate) deductions: Deductions,
     pub(crate) clock: ClockPlan,
     pub(crate) app: AppPlan,
@@ -142,7 +143,9 @@ pub(crate) struct ClientPlan {
 /// The amounts subtracted from a TTL to get a safe deadline.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deductions {
+    /// The bound on clock drift.
     pub(crate) drift: Ppm,
+    /// The resolution of the store's clock.
     pub(crate) quantum: Micros,
     pub(crate) margin: Micros,
 }

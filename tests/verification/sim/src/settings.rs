@@ -18,7 +18,8 @@ pub enum Profile {
     /// Clients' clocks are as slow as the bound allows, there is no margin, and partitions make
     /// leases expire. The time guarantee must hold.
     DriftAtBound,
-    /// Like `DriftAtBound`, but one part per million slower. Must break S1 or S2.
+    /// Like `DriftAtBound`, but one part per million slower. Holders must overlap (S1), or outlast
+    /// their lease in the store (S2).
     DriftBeyondBound,
     /// New holders read without installing their token. A stale write is accepted (S18).
     NoInstall,
@@ -27,7 +28,7 @@ pub enum Profile {
     /// Nodes lose their data and stay down for longer than any TTL. Mutual exclusion holds, but
     /// token order does not (S13).
     DelayedRestart,
-    /// The resource loses its fence when it restarts (S17, S18).
+    /// The resource loses its fence when it restarts, and then accepts stale tokens (S17, S18).
     ResourceLosesFence,
     /// Two hosts draw the same entropy, as a machine and its clone may. Both hold at once (S1).
     Clones,
@@ -64,7 +65,7 @@ pub struct Settings {
     /// Which faults are injected.
     pub profile: Profile,
     /// Skips the checks of deadline arithmetic (S3) and of configuration limits. A wrong deadline
-    /// then fails only if it breaks another rule, such as S1 or S2.
+    /// then fails only if it causes harm, such as an overlap of two holders.
     pub outcomes_only: bool,
     /// The maximum number of clients.
     pub clients: Option<usize>,
@@ -114,7 +115,8 @@ impl fmt::Display for Settings {
     }
 }
 
-/// A set of faults, written as a comma-separated list of names.
+/// A set of faults, written as a comma-separated list of names. Bit `n` stands for the fault at
+/// index `n` of `SWITCHES`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Without(u32);
 

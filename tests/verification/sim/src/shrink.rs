@@ -5,6 +5,10 @@ use crate::{
     settings::{Settings, Without},
 };
 
+/// The fewest and the most clients that a run can have.
+const MIN_CLIENTS: usize = 2;
+const MAX_CLIENTS: usize = 5;
+
 /// Reduces a failing run's clients, kinds of fault and duration while it still breaks the same
 /// invariant. Returns the smallest failure found, or `None` if the seed passes.
 #[must_use]
@@ -27,9 +31,10 @@ pub fn shrink(seed: u64, settings: Settings) -> Option<Failure> {
             }
         };
 
-        for fewer in 2..5 {
+        // Try fewer clients, and then try without each kind of fault.
+        for fewer in MIN_CLIENTS..MAX_CLIENTS {
             attempt(&|best, _| Settings {
-                clients: Some(best.clients.unwrap_or(5).min(fewer)),
+                clients: Some(best.clients.unwrap_or(MAX_CLIENTS).min(fewer)),
                 ..best
             });
         }

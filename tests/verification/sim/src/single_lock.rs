@@ -11,6 +11,7 @@ use crate::clock::Micros;
 pub(crate) struct SingleLock {
     /// The holder, and when its lease expires.
     holder: Option<(Nonce, Micros)>,
+    /// The number of grants so far, which is also the last token.
     grants: u64,
 }
 

@@ -80,6 +80,8 @@ impl World {
     pub(crate) fn on_arrival(&mut self, arrival: Arrival) -> Result<(), Violation> {
         let Arrival { client, site: number, op, request, .. } = arrival;
         let site = &self.sites[number];
+
+        // A stalled site gets the request again when its stall ends.
         if self.now < site.stalled_until {
             self.at(site.stalled_until, SimEvent::ToStore(arrival));
             return Ok(());
@@ -92,6 +94,7 @@ impl World {
             return Ok(());
         }
 
+        // A request on a broken connection never arrives.
         let nonce = request.nonce();
         if self.scenario.kind.is_session() && self.connections.get(nonce).is_none_or(|c| c.dead) {
             return Ok(());
@@ -108,6 +111,8 @@ impl World {
         }
         self.trace.note(self.now, TraceEvent::Executed(client, number, request));
 
+        // Execute the request. A renewal with a shorter TTL can end the lease earlier than the
+        // store had promised.
         let mut effects = std::mem::take(&mut self.effects);
         let site = &mut self.sites[number];
         let promised = site.store.next();
@@ -123,6 +128,8 @@ impl World {
             connection.idle = true;
         }
 
+        // A store refuses permanently if it has run out of tokens, and a node refuses temporarily
+        // if it has lost its data.
         if let Some(permanent) = effects.refused {
             let failure = Failure::Refused { permanent, retry_after: None };
             self.answer(client, number, op, AnyInput::Failed { op, failure });

@@ -1,3 +1,5 @@
+//! Adds up the coverage of many seeds, and prints it.
+
 use std::fmt;
 
 use crate::coverage::{Coverage, Covered};
@@ -79,6 +81,7 @@ impl fmt::Display for Summary {
         for (name, figures) in figures {
             let mut sorted = figures.clone();
             sorted.sort_unstable();
+            // Returns the value below which this share of the seeds lies.
             let at = |share: f64| {
                 let last = sorted.len().saturating_sub(1);
                 sorted.get((last as f64 * share) as usize).copied().unwrap_or(0)

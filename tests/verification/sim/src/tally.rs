@@ -1,3 +1,5 @@
+//! Runs the seeds of a small simulation, and counts the situations that they reach.
+
 use std::{collections::BTreeMap, fmt};
 
 use crate::violation::Violation;

@@ -1,8 +1,11 @@
+//! The error that every check of the simulator returns.
+
 use std::fmt;
 
 /// An invariant that did not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Violation {
+    /// Its ID in `docs/invariants.md`, such as `S1`.
     pub(crate) invariant: &'static str,
     pub(crate) why: String,
 }

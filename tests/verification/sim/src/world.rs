@@ -50,7 +50,8 @@ pub(crate) struct World {
     pub(crate) tokens_exhausted: bool,
     pub(crate) resource: Resource,
     pub(crate) election: ElectionState,
-    /// The client, instance and generation that used each nonce (S12).
+    /// The client, instance and generation that used each nonce, to check that none is used twice
+    /// (S12).
     pub(crate) nonces: BTreeMap<Nonce, (usize, u32, u32)>,
     /// The token that was granted to each nonce.
     pub(crate) grants: BTreeMap<Nonce, Token>,
@@ -64,7 +65,8 @@ pub(crate) struct World {
     pub(crate) taken: BTreeSet<(usize, Nonce)>,
     pub(crate) released_early: BTreeSet<(usize, Nonce)>,
     pub(crate) effects: Effects,
-    /// Every sequence of three random pauses so far, from all machines.
+    /// Every sequence of three random pauses so far, from all machines. A repeat would show that
+    /// the pauses are not random.
     pauses: BTreeSet<[Micros; 3]>,
     highest_acquired: Option<Token>,
     next_instance: u32,
@@ -88,29 +90,67 @@ struct Scheduled {
 /// A scheduled event of the main simulation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SimEvent {
-    Timer { client: usize, timer: u64 },
-    Step { client: usize },
-    Drain { client: usize },
+    Timer {
+        client: usize,
+        timer: u64,
+    },
+    /// The client's application takes its next action.
+    Step {
+        client: usize,
+    },
+    /// The client's driver polls the machine until `Wait`.
+    Drain {
+        client: usize,
+    },
     ToStore(Arrival),
     ToElectionStore(ElectionRequest),
-    ToClient { client: usize, instance: u32, input: AnyInput },
-    GrantNotification { client: usize, instance: u32, grant: Grant },
+    ToClient {
+        client: usize,
+        instance: u32,
+        input: AnyInput,
+    },
+    GrantNotification {
+        client: usize,
+        instance: u32,
+        grant: Grant,
+    },
     StoreAdvances(usize),
     SessionEnds(Nonce),
-    Install { client: usize, instance: u32, token: Token },
-    Installed { client: usize, instance: u32, token: Token, accepted: bool },
-    Write { client: usize, token: Token, number: u64 },
+    Install {
+        client: usize,
+        instance: u32,
+        token: Token,
+    },
+    Installed {
+        client: usize,
+        instance: u32,
+        token: Token,
+        accepted: bool,
+    },
+    Write {
+        client: usize,
+        token: Token,
+        number: u64,
+    },
+    /// An operator reads the token counters, in order to restore that of this site.
     OperatorReads(usize),
+    /// The operator restores the site's counter, after which it votes again.
     OperatorSeeds(usize, Token),
-    FailsOver { site: usize, data: NodeData },
+    FailsOver {
+        site: usize,
+        data: NodeData,
+    },
     Fault(Fault),
-    Restart { client: usize },
+    Restart {
+        client: usize,
+    },
     FaultsStopped,
+    /// Every client must have acquired the lock and closed by now.
     LivenessDeadline,
     Finish,
 }
 
-/// A machine that does not reach `Wait` within this many outputs breaks C6.
+/// A machine must reach `Wait` within this many outputs, because its work is bounded (C6).
 const MAX_OUTPUTS_PER_DRAIN: u32 = 64;
 
 /// A run with this many steps is considered a livelock (C6).

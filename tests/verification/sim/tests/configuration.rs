@@ -16,10 +16,13 @@ fn client_go(duration: u64, deadline: u64) -> Result<LeaseConfig, ConfigError> {
 
 #[test]
 fn client_go_settings_leave_no_room_for_a_second_renewal() {
+    // The lease lasts 15 s, and one attempt may take 14 s of that.
     let refused = client_go(15, 14).unwrap_err();
     assert!(matches!(refused, ConfigError::NoRoomToRenew { .. }), "{refused:?}");
-    // The defaults of client-go are rejected too.
+
+    // The defaults of client-go, 15 s and 10 s, are rejected too.
     assert!(client_go(15, 10).is_err());
+
     // Its retry period of two seconds works as the attempt timeout.
     let ttl = LeaseConfig::builder().ttl(Duration::from_secs(15));
     let fits = ttl.grace(Duration::from_secs(1)).attempt_timeout(Duration::from_secs(2));

@@ -1,10 +1,17 @@
 //! Shows that the checks fail when an assumption is broken, and pass at its limit.
+//!
+//! The tests name these invariants:
+//!
+//! - S1: no two clients hold the lock at once.
+//! - S2: the store keeps the lease for as long as its holder relies on it.
+//! - S13: tokens rise.
+//! - S17 and S18: the fence rejects exactly the stale writes.
 
 use std::collections::BTreeSet;
 
 use tenure_sim::{Failure, Profile, Settings, survey};
 
-/// Returns how many seeds fail with this profile, and which invariants they break.
+/// Runs this many seeds with `profile`. Returns how many fail, and which invariants they break.
 fn broken(profile: Profile, seeds: u64) -> (usize, BTreeSet<&'static str>) {
     let mut settings = Settings::default();
     settings.profile = profile;
@@ -19,8 +26,8 @@ fn drift_at_the_bound_keeps_the_time_guarantee() {
 
 #[test]
 fn drift_one_ppm_beyond_the_bound_breaks_the_time_guarantee() {
-    let (worlds, invariants) = broken(Profile::DriftBeyondBound, 300);
-    assert!(worlds > 150, "only {worlds} of 300 seeds failed");
+    let (failed_seeds, invariants) = broken(Profile::DriftBeyondBound, 300);
+    assert!(failed_seeds > 150, "only {failed_seeds} of 300 seeds failed");
     assert!(invariants.is_subset(&["S1", "S2"].into()), "{invariants:?}");
 }
 

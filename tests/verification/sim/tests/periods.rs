@@ -1,7 +1,9 @@
-//! The smaller simulations: scheduled jobs, time limits, hand-overs and drivers.
+//! The smaller simulations: scheduled jobs, time limits, transfers and drivers. Each runs 2,000
+//! seeds.
 
 use tenure_sim::{Tally, run_drivers, run_hand_over, run_periods, run_time_limits};
 
+/// Asserts that no seed failed, and that every listed situation occurred.
 fn assert_complete(outcome: Result<Tally, String>) {
     let tally = outcome.unwrap_or_else(|failure| panic!("{failure}"));
     assert_eq!(tally.missing(), [""; 0], "{tally}");
@@ -9,7 +11,8 @@ fn assert_complete(outcome: Result<Tally, String>) {
 
 #[test]
 fn no_period_is_repeated_or_silently_skipped_except_as_documented() {
-    assert_complete(run_periods(0..2_000, false));
+    let outcomes_only = false;
+    assert_complete(run_periods(0..2_000, outcomes_only));
 }
 
 #[test]

@@ -32,6 +32,7 @@ fn the_same_seed_gives_the_same_run() {
 fn recorded_inputs_replay_to_the_same_outputs() {
     for seed in (0..16).chain(52..56) {
         let bytes = replay(seed, Settings::default()).trace().unwrap();
+        // The replay succeeds, and has more than 100 steps.
         assert!(replay_trace(&bytes).unwrap() > 100, "seed {seed}");
     }
 }
@@ -40,7 +41,11 @@ fn recorded_inputs_replay_to_the_same_outputs() {
 fn a_trace_that_was_tampered_with_does_not_replay() {
     let mut bytes = replay(0, Settings::default()).trace().unwrap();
     let last = bytes.len() - 1;
+
+    // Flip one bit in the middle.
     bytes[last / 2] ^= 1;
     assert!(replay_trace(&bytes).is_err());
+
+    // Cut off the last byte too.
     assert!(replay_trace(&bytes[..last]).is_err());
 }

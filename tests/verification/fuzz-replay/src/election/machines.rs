@@ -1,4 +1,4 @@
-//! One interface to both kinds of election.
+//! One interface to both kinds of election: on a single store, and on a quorum.
 
 use tenure_core::{
     Election, ElectionInput, ElectionOutput, Event, Held, Input, Instant, Leader, LeaseConfig,
@@ -11,7 +11,8 @@ use crate::{lease::InputGenerator, quorum, source::Source};
 
 pub(super) const INSTANCE: u32 = 1;
 
-/// An output of either machine.
+/// An output of either machine. `Proclaim` is the request that publishes the leader's value, and
+/// `Look` is an observer's request to read it.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Step {
     Event(Event),
@@ -22,11 +23,12 @@ pub(super) enum Step {
     Wait(Option<Instant>),
 }
 
-/// An election whose every call is also checked by a monitor.
+/// An election whose every call is also checked against the proved model, by a `Monitor`.
 pub(super) trait Machine {
     fn new(config: LeaseConfig, settings: Settings) -> Self;
     fn handle(&mut self, now: Instant, input: ElectionInput);
-    /// Handles an arbitrary input for the lock. Returns the request that it failed, if any.
+    /// Generates an arbitrary input for the election's lock, and handles it. If that input is the
+    /// failure of a request, returns the request's ID.
     fn handle_lock_input(&mut self, now: Instant, source: &mut Source<'_>) -> Option<OpId>;
     fn poll(&mut self, now: Instant) -> Step;
     fn held(&self, now: Instant) -> Option<Held>;
@@ -92,7 +94,9 @@ impl Machine for OnLease {
 pub(super) struct OnQuorum {
     election: QuorumElection<3>,
     monitor: Monitor,
+    /// The lock requests so far, which generated replies refer to.
     requests: Vec<(OpId, NodeRequest)>,
+    /// The number of lock inputs so far, which makes each acquisition's entropy unique.
     inputs: u64,
 }
 

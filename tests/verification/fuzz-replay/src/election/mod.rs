@@ -1,4 +1,4 @@
-//! `Election` and `QuorumElection` under any sequence of inputs.
+//! Fuzzes `Election` and `QuorumElection` with any sequence of inputs.
 //!
 //! The `lease` and `quorum` targets check the lock. This one checks what an election adds.
 
@@ -16,6 +16,7 @@ use crate::source::Source;
 /// A machine must return `Wait` within this many polls.
 const MAX_POLLS: usize = 120;
 
+/// The first byte chooses between an election on a single store and one on a quorum.
 pub(crate) fn target(bytes: &[u8]) {
     match bytes.split_first() {
         Some((kind, rest)) if kind % 2 == 0 => walk::<OnLease>(rest),
@@ -24,6 +25,7 @@ pub(crate) fn target(bytes: &[u8]) {
     }
 }
 
+/// Drives an election with the inputs that `bytes` encodes, and checks each output.
 fn walk<M: Machine>(bytes: &[u8]) {
     let mut source = Source::new(bytes);
     let (config, deductions) = source.config();
@@ -33,6 +35,8 @@ fn walk<M: Machine>(bytes: &[u8]) {
     while !source.is_empty() {
         now = source.instant(now, oracle.timer());
         oracle.advance(now);
+
+        // A third of the inputs concern the election itself, and the rest its lock.
         if source.one_in(3) {
             let input = election_input(&mut source, oracle.requests());
             oracle.input(input);
@@ -40,7 +44,8 @@ fn walk<M: Machine>(bytes: &[u8]) {
         } else if let Some(op) = machine.handle_lock_input(now, &mut source) {
             oracle.failed(op);
         }
-        // A driver that stops polling early gets the rest later.
+
+        // Sometimes stop polling before `Wait`, so that the next input finds outputs pending.
         let polls = if source.one_in(10) { usize::from(source.below(3)) } else { MAX_POLLS };
         for polled in 1..=polls {
             let step = machine.poll(now);
@@ -53,13 +58,16 @@ fn walk<M: Machine>(bytes: &[u8]) {
     }
 }
 
+/// Generates a command of the application, or the result of one of `requests`.
 fn election_input(source: &mut Source<'_>, requests: &[OpId]) -> ElectionInput {
+    // Usually refer to one of the last three requests, and sometimes to another instance's.
     let recent = &requests[requests.len().saturating_sub(3)..];
     let mut op = OpId { instance: source.any(), generation: 1, sequence: 1 };
     if !recent.is_empty() {
         let own = source.pick(recent);
         op = if source.one_in(8) { OpId { instance: op.instance, ..own } } else { own };
     }
+
     match source.below(8) {
         0 => ElectionInput::Proclaim,
         1 => ElectionInput::Observe,

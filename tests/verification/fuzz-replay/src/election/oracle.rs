@@ -1,4 +1,8 @@
-//! The rules for publishing and observing, checked against a record of inputs and outputs.
+//! Checks how an election publishes (`Proclaim`) and observes (`Look`) the leader's value.
+//!
+//! - Only the holder of the lease publishes (S28).
+//! - It publishes its latest value. Values are numbered by their *edition* (S32).
+//! - An observer reports a leader only while its last reply shows that the lease is valid (S31).
 
 use std::collections::BTreeSet;
 
@@ -33,6 +37,7 @@ pub(super) struct Oracle {
     reported: Option<Leader>,
 }
 
+/// A request that has no result yet.
 #[derive(Clone, Copy)]
 struct InFlight {
     sequence: u32,
@@ -70,6 +75,7 @@ impl Oracle {
 
     /// Moves the time to `now`, and drops the requests that have timed out.
     pub(super) fn advance(&mut self, now: Instant) {
+        // If the clock went back, nothing that was observed can be trusted.
         if now < self.now {
             self.observation = None;
             self.look = None;

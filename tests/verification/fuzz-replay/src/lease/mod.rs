@@ -1,4 +1,4 @@
-//! [`Lease`](tenure_core::Lease) under any sequence of inputs.
+//! Fuzzes [`Lease`](tenure_core::Lease) with any sequence of inputs.
 
 mod oracle;
 mod recovery;

@@ -1,4 +1,7 @@
 //! The invariants that the fuzzer checks for a `Lease`.
+//!
+//! A *cleanup* is a `Release` or `Disconnect` request. A reply *justifies* a deadline: the lease
+//! may be held until then, but no longer. IDs such as S3 refer to `docs/invariants.md`.
 
 use tenure_core::{
     Basis, Failure, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Promise, Reply,
@@ -29,6 +32,7 @@ pub(super) struct Oracle {
     justified: Option<u128>,
 }
 
+/// A request, with its send time and its timeout.
 #[derive(Clone, Copy, Debug)]
 struct Sent {
     op: OpId,
@@ -79,6 +83,7 @@ impl Oracle {
         let before = lease.held(now);
         let highest = lease.highest_token();
 
+        // Update the record of requests for the new time and this input.
         if went_back {
             self.in_flight.clear();
             // The clock went back, so cleanups expire counting from the new time at the latest.
@@ -97,6 +102,8 @@ impl Oracle {
         assert!(!went_back || after.is_none(), "S23: held after the clock went back");
 
         // Any input can end a session lease, because its renewal may have timed out.
+        // Otherwise only a release or a lost session may end a lease, and only a reply to a request
+        // in flight may change it.
         let on_session = |held: Held| matches!(held.basis, Basis::Session { .. });
         let mut may_end = before.is_some_and(on_session);
         let mut may_change = false;

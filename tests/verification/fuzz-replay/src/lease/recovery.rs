@@ -6,6 +6,9 @@ use tenure_core::{
 
 use super::oracle::Oracle;
 
+/// The most outputs that one phase of the recovery may take.
+const MAX_POLLS: usize = 200;
+
 /// Checks liveness after the fuzzed inputs: with a healthy store, the machine must close, acquire
 /// the lock and close again. Skipped if the clock is close to overflow.
 pub(super) fn check_recovery(lease: Lease, oracle: Oracle, now: Instant) {
@@ -42,7 +45,7 @@ impl Recovery {
 
     /// Serves requests and fires timers until the machine waits with `is_done` true.
     fn run_until(&mut self, message: &str, is_done: impl Fn(&Oracle) -> bool) {
-        for _ in 0..200 {
+        for _ in 0..MAX_POLLS {
             let output = self.lease.poll();
             self.oracle.check_output(&self.lease, &output);
             match output {

@@ -65,6 +65,7 @@ pub(crate) struct InputGenerator {
 
 impl InputGenerator {
     pub(crate) fn new() -> Self {
+        // Start with a nonce that the lease never sent, so that there is always one to pick.
         Self { requests: Vec::new(), nonces: vec![Nonce::from_bytes([9; 16])], inputs: 0 }
     }
 
@@ -96,6 +97,7 @@ impl InputGenerator {
                 } else {
                     self.matching_reply(source)
                 };
+                // Sometimes claim that the reply's TTL counts from an earlier time.
                 let as_of = if source.one_in(9) {
                     let ago = u64::from(source.any::<u32>());
                     Some(Instant::from_micros(now.as_micros().saturating_sub(ago)))
@@ -130,6 +132,7 @@ impl InputGenerator {
         let (op, kind) = source.pick(recent);
         let nonce = kind.nonce();
 
+        // The number from 0 to 7 chooses among the replies that fit the request.
         let reply = match (kind, source.below(8)) {
             (RequestKind::Acquire { .. } | RequestKind::Enqueue { .. }, 0) => {
                 Reply::Busy { retry_after: source.maybe_duration(), holder: Some(source.token()) }

@@ -1,4 +1,4 @@
-//! [`Quorum`](tenure_core::Quorum) under any sequence of inputs.
+//! Fuzzes [`Quorum`](tenure_core::Quorum) with any sequence of inputs.
 
 mod oracle;
 mod walk;
@@ -6,6 +6,7 @@ mod walk;
 pub(crate) use walk::input;
 pub use walk::{Step, walk};
 
+/// The first byte chooses between three and five nodes.
 pub(crate) fn target(bytes: &[u8]) {
     match bytes.split_first() {
         Some((size, rest)) if size % 2 == 0 => {

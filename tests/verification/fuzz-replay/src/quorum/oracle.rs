@@ -1,4 +1,7 @@
 //! The invariants that the fuzzer checks for a `Quorum`.
+//!
+//! A node's reply *justifies* a deadline: the quorum may rely on that node until then, but no
+//! longer. IDs such as S25 refer to `docs/invariants.md`.
 
 use tenure_core::{
     Basis, Event, Held, Instant, LeaseConfig, NodeReply, NodeRequest, Nonce, OpId, Quorum,
@@ -36,6 +39,7 @@ struct Node {
     token: Option<Token>,
 }
 
+/// A request to one node, with its send time.
 #[derive(Clone, Copy, Debug)]
 struct Sent {
     node: usize,
@@ -133,7 +137,7 @@ impl<const N: usize> Oracle<N> {
         self.check_held(held);
     }
 
-    /// Checks a result of `held` against the events, and the replies of a majority (D5).
+    /// Checks that `held` agrees with the events, and that a majority supports its deadline (D5).
     fn check_held(&self, held: Option<Held>) {
         self.order.check_held(held);
         let Some(held) = held else { return };
@@ -147,6 +151,7 @@ impl<const N: usize> Oracle<N> {
         let until = u128::from(until.as_micros()) * 1_000;
         assert!(until <= by_majority, "D5: {held:?} where a majority justifies {by_majority} ns");
 
+        // Once `Stopping` has announced a deadline, that deadline must not change.
         let stopped = if self.order.holds() { self.order.stopping() } else { None };
         let moved =
             stopped.is_some_and(|announced| u128::from(announced.as_micros()) * 1_000 != until);

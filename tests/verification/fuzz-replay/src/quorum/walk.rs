@@ -106,6 +106,8 @@ fn reply(kind: NodeRequest, source: &mut Source<'_>) -> NodeReply {
     let ttl = |source: &mut Source<'_>, requested: Duration| {
         if source.one_in(8) { source.duration() } else { requested }
     };
+
+    // The number from 0 to 15 chooses the reply, so the width of each range is its weight.
     match (kind, source.below(16)) {
         (NodeRequest::Lock { term: requested, guess, .. }, 0..8) => NodeReply::Locked {
             nonce,

@@ -13,6 +13,7 @@ use crate::source::Source;
 /// The most actions between two waits. More indicate an endless loop.
 const MAX_ACTIONS: usize = 200;
 
+/// Fuzzes either a `Connection` or a `Lock`, as the input chooses.
 pub(crate) fn target(bytes: &[u8]) {
     let mut source = Source::new(bytes);
     let prefix = "p".repeat(source.below(96).into());
@@ -37,11 +38,14 @@ fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'
     let mut network = Network::default();
     let mut now = Instant::ZERO;
     let mut timer = None;
+    // The last request's number, the request in flight, and the nonces reported as `NotSent`.
     let mut sequence = 0;
     let mut pending = None;
     let mut not_sent = Vec::new();
     while !source.is_empty() {
         now = advance(now, timer, &mut source);
+
+        // Sometimes start a request, with a timeout of up to about 5 s.
         if pending.is_none() && source.any() {
             sequence += 1;
             let op = OpId { instance: source.below(3).into(), generation: 1, sequence };
@@ -59,6 +63,7 @@ fn connection(mut connection: Connection<&str>, name: &str, mut source: Source<'
             None => {}
         }
 
+        // Perform the connection's actions, and check each outcome that it reports.
         for count in 0..polls(&mut source) {
             assert!(count < MAX_ACTIONS);
             let action = connection.poll(now);
@@ -134,6 +139,7 @@ fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
             }
         }
 
+        // A held lock must be unexpired on the server. After the input, there are no more faults.
         if let Some(held) = lock.held(now) {
             assert!(network.is_garbled || grant(&network, held.token).1 > now, "held after expiry");
             if source.is_empty() {
@@ -147,6 +153,7 @@ fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
     }
 }
 
+/// Returns the time of the next step, which is usually unchanged and never earlier.
 fn advance(now: Instant, timer: Option<Instant>, source: &mut Source<'_>) -> Instant {
     if source.one_in(4) { now.max(source.instant(now, timer)) } else { now }
 }

@@ -1,4 +1,5 @@
-//! A host's sockets, and a server whose replies and pushes arrive split, late or garbled.
+//! Simulates a client's sockets, and a Redis server whose replies and pushed messages arrive split,
+//! late or garbled.
 
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ pub(super) const TTL: Duration = Duration::from_secs(12);
 pub(super) struct Network {
     /// Every socket opened so far. Connection N is at index N - 1.
     sockets: Vec<Socket>,
+    /// Whether the client has yet to close the last socket.
     is_open: bool,
     /// Whether the client has received bytes that the server did not send, which can forge any
     /// reply.
@@ -37,7 +39,8 @@ struct Socket {
     command: Vec<u8>,
     /// The bytes that have yet to be delivered to the client.
     reply: Vec<u8>,
-    /// How many bytes of `reply` reach to the end of the last reply. The rest are pushes.
+    /// How many bytes of `reply` must be delivered to complete the last reply to a command. The
+    /// rest are pushed messages.
     awaited: usize,
     /// How many of `AUTH`, `SELECT` and `INFO replication` have succeeded.
     passed: u8,
@@ -111,6 +114,7 @@ impl Network {
         }
     }
 
+    /// Returns whether the open socket is subscribed, and the server has not refused to end that.
     pub(super) fn awaits_unsubscribe(&self) -> bool {
         let is_subscribed =
             |socket: &Socket| socket.channel.is_some() && !socket.has_refused_unsubscribe;
@@ -125,6 +129,7 @@ impl Network {
         let socket = &mut self.sockets[index];
         socket.publish(source);
 
+        // Of 32 values, one closes the socket, one delivers garbage, and 11 deliver only a part.
         let delivery = match source.below(32) {
             31 => Delivery::Closed,
             30 => {

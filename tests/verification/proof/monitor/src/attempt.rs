@@ -1,7 +1,10 @@
 //! The state of one acquisition attempt (one nonce), as the proved model describes it.
 //!
-//! Each method that returns [`Checked`] takes the model's step of the same name, and checks that
-//! step's guard.
+//! A *guard* here is the precondition of one of the model's steps. Each method that returns
+//! [`Checked`] takes the step of the same name, and checks its guard.
+//!
+//! A reply *supports* a deadline if the lease may be held until then because of it. An *offer* is a
+//! token that a quorum proposes to its nodes. A `Claim` is a queued waiter's request for the lock.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -55,6 +58,7 @@ pub(crate) struct Attempt {
     token: Option<Token>,
     /// The requests that are not abandoned, and their send times, by instance and sequence number.
     requests: BTreeMap<(u32, u32), (Request, Instant)>,
+    /// What each node has promised. A single store is node 0.
     votes: Vec<Votes>,
     /// The latest deadline that a reply to `Enqueue` supports.
     enqueued: Option<Instant>,

@@ -1,8 +1,12 @@
-//! The client's guards in the model, and their violation.
+//! The names of the monitor's checks, and the error that they return.
+//!
+//! A *guard* here is the precondition of a client's step in the proved model. It is unrelated to
+//! the guard of a lock.
 
 use std::{error::Error, fmt};
 
-/// The guards that the monitor checks. Each has the name of a function in `tests/verification/proof/protocol`.
+/// The guards that the monitor checks. Each has the name of a function in
+/// `tests/verification/proof/protocol`.
 ///
 /// The steps `end` and `send_offer` are missing because they restrict nothing that a host can see.
 pub const GUARDS: [&str; 13] = [
@@ -45,6 +49,8 @@ impl Error for Violation {}
 /// The name of the guard that allowed a step, or its violation.
 pub(crate) type Checked = Result<&'static str, Violation>;
 
+/// Returns the guard's name if all conditions hold, or else the first one that does not. Each
+/// condition is paired with its description.
 pub(crate) fn check(guard: &'static str, conditions: &[(bool, &'static str)]) -> Checked {
     match conditions.iter().find(|(holds, _)| !holds) {
         Some(&(_, requires)) => Err(Violation { guard, requires }),

@@ -1,5 +1,7 @@
-//! What a machine tells the holder of a lease with a TTL. Hosts stop their work by these events and
-//! timers, and need not call `held`.
+//! Checks the events and timers that a machine gives to the holder of a lease with a TTL.
+//!
+//! An application may stop its work by these alone, without ever calling `held`, so they must agree
+//! with the deadline that `held` returns.
 
 use tenure_core::Instant;
 
@@ -9,7 +11,8 @@ use crate::{
     settings::Settings,
 };
 
-/// Follows one grant. Its deadlines are those of `held`, which the model's guards have checked.
+/// Follows one grant. It takes its deadlines from `held`, after they have been checked against the
+/// proved model.
 #[derive(Clone, Debug)]
 pub(crate) struct Holder {
     settings: Settings,
@@ -23,11 +26,13 @@ impl Holder {
         Self { settings, first_deadline: deadline, deadline, is_stopping: false }
     }
 
-    /// Checks that there is still time to work, as there must be for a grant or a later deadline.
+    /// Checks that the grace period has not begun. A lease may be granted or extended only before
+    /// then.
     pub(crate) fn renews(&self, now: Instant) -> Checked {
         check("renews", &[(now < self.grace_start(), "the grace period has not begun")])
     }
 
+    /// Records a new deadline, and checks that an extension does not come too late.
     pub(crate) fn move_deadline(
         &mut self,
         now: Instant,
@@ -40,6 +45,7 @@ impl Holder {
         Ok(())
     }
 
+    /// Checks the deadline in an event, or the wake-up time in a `Wait`.
     pub(crate) fn report(&mut self, now: Instant, report: Report) -> Checked {
         match report {
             Report::Acquired { until } => {

@@ -1,10 +1,13 @@
 //! Checks that a shipped state machine takes only steps that the proved model allows.
 //!
-//! The monitor sees what a host sees: one machine's inputs, its outputs and the result of `held`. It
-//! needs no store and no second client, so the inputs may be arbitrary. This file decides which of
-//! the model's steps a machine has taken, and `attempt.rs` checks their guards. `holder.rs` checks the
-//! deadlines in events, and the grace period.
-//! `docs/verification/proof.md` says what follows from that.
+//! The monitor sees what a *host*, the program that drives a machine, sees: one machine's inputs,
+//! its outputs and the result of `held`. It needs no store and no second client, so the inputs may
+//! be arbitrary.
+//!
+//! This file decides which of the model's steps a machine has taken, and `attempt.rs` checks their
+//! preconditions, which are called *guards*. `holder.rs` checks the deadlines in events, and the
+//! grace period. `docs/verification/proof.md` describes the model, and what the monitor adds to its
+//! proof.
 
 mod attempt;
 mod guard;
@@ -146,6 +149,8 @@ impl Monitor {
             self.passed.insert(holder.report(self.now, report)?);
             return Ok(());
         }
+
+        // No lease with a TTL is held, so no event may report a deadline.
         let (rule, is_allowed) = match report {
             Report::Acquired { .. } => ("acquired", false),
             Report::Recovered { .. } => ("recovered", false),

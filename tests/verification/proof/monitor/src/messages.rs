@@ -1,4 +1,7 @@
-//! Translates the machines' inputs and outputs to the model's messages.
+//! Translates the machines' inputs and outputs to the messages of the proved model.
+//!
+//! The model cares only about replies that *promise* something: that the store keeps a lock or a
+//! queue entry for some time, or that a node has accepted a token.
 
 use std::time::Duration;
 
@@ -15,6 +18,7 @@ pub struct Received(pub(crate) Option<Reply>);
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Sent(pub(crate) Option<Message>);
 
+/// An output that the monitor checks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Message {
     Request(Request),
@@ -60,6 +64,7 @@ pub(crate) struct Reply {
     pub(crate) outcome: Outcome,
 }
 
+/// What a reply promises. `accepted` and `Raised` mean that a node has accepted the offered token.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Outcome {
     Granted { promise: Promise, accepted: bool },

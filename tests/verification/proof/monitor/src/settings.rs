@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tenure_core::Instant;
 
-/// What the machine was configured with. Pass the numbers that went into the builder, not those that
-/// it returns, so that the monitor also finds a mistake in the builder.
+/// What the machine was configured with. Pass the numbers that went into the builder, not those
+/// that it returns, so that the monitor also finds a mistake in the builder.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::exhaustive_structs, reason = "a test must give every number")]
 pub struct Settings {
@@ -15,12 +15,12 @@ pub struct Settings {
     pub grace: Duration,
     /// The drift bound, in parts per million.
     pub drift_ppm: u32,
-    /// The quantum plus the margin.
+    /// The resolution of the store's clock (the quantum), plus the safety margin.
     pub margin: Duration,
 }
 
 impl Settings {
-    /// Returns `start + usable` (D1).
+    /// Returns the deadline of a TTL that counts from `start`, less drift and margin (D1).
     pub(crate) fn deadline(&self, start: Instant, ttl: Duration) -> Instant {
         let drift = (ttl.as_micros() * u128::from(self.drift_ppm)).div_ceil(1_000_000);
         let usable = ttl.as_micros().saturating_sub(drift + self.margin.as_nanos().div_ceil(1_000));

@@ -1,3 +1,5 @@
+//! The view of a lock's contents that all modelled servers share.
+
 use tenure::Token;
 
 use crate::time::Micros;
@@ -10,6 +12,7 @@ pub(crate) struct Entry {
     pub(crate) until: Micros,
 }
 
+/// Increments the counter, and returns its new value as a token.
 pub(super) const fn next_token(counter: &mut u64) -> Token {
     *counter += 1;
     Token::new(*counter).expect("a counter that was raised")

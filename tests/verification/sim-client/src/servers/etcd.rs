@@ -1,4 +1,4 @@
-//! etcd's leases, keys and transactions, as far as the lock's dialect uses them.
+//! A model of etcd's leases, keys and transactions, as far as the lock's dialect uses them.
 
 use std::collections::BTreeMap;
 
@@ -10,6 +10,7 @@ use tenure_dialects::etcd::{
 use super::entry::Entry;
 use crate::time::{Micros, SECONDS};
 
+// etcd's own errors, with the gRPC codes `NOT_FOUND` (5) and `FAILED_PRECONDITION` (9).
 const NO_LEASE: Answer<'_> =
     Answer::Error { code: 5, message: "etcdserver: requested lease not found" };
 const LEASE_EXISTS: Answer<'_> =
@@ -34,6 +35,7 @@ pub(crate) struct Key {
 
 #[derive(Clone, Copy, Debug)]
 struct Lease {
+    /// In seconds.
     ttl: i64,
     until: Micros,
 }
@@ -75,6 +77,8 @@ impl Etcd {
         self.keys.contains_key(key)
     }
 
+    /// Executes one operation. Like etcd, it reports a missing lease as a TTL of -1 to
+    /// `TimeToLive`, and of 0 to `KeepAlive`.
     fn execute(&mut self, operation: &Operation<'_>, now: Micros) -> Response {
         self.expire(now);
         let lease_of = |ttl: i64| Lease { ttl, until: now + ttl.unsigned_abs() * SECONDS };

@@ -1,4 +1,6 @@
-//! A lease table with the real reader list, and the oracle for S35.
+//! A model of a lease table, whose rows keep their readers in the real `ReaderList`.
+//!
+//! It also checks that a reader's request never changes another reader's entry (S35).
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -83,6 +85,7 @@ impl Table {
             RequestKind::Release { .. } | _ => (Request::Release { nonce }, Duration::ZERO),
         };
 
+        // Load the row's readers. If the lock has an exclusive holder, no reader can act.
         let mut list = match row.holder(now) {
             None => ReaderList::new(now),
             Some(MARKER) => ReaderList::decode(row.readers.as_bytes(), now).expect("a list"),
@@ -138,12 +141,14 @@ impl Table {
             return reply.into();
         };
 
-        // Choose a slot. If others are queueing, one free slot is left to them.
+        // Choose a slot. A repeated request finds its own. Otherwise the turnstile must be free,
+        // and if another waiter holds the semaphore's queue, one free slot is left to it.
         let free: Vec<_> = request.slots().filter(|it| holder(Role::Slot(*it)).is_none()).collect();
-        let yields = !request.holds_queue && holder(Role::Queue(request.limit)).is_some();
-        let is_open = holder(Role::Turnstile).is_none() && free.len() > usize::from(yields);
+        let must_leave_slot = !request.holds_queue && holder(Role::Queue(request.limit)).is_some();
+        let is_open =
+            holder(Role::Turnstile).is_none() && free.len() > usize::from(must_leave_slot);
         report.count_if(own.is_some(), Seen::PermitRepeated);
-        report.count_if(own.is_none() && yields && free.len() == 1, Seen::SlotLeftToQueue);
+        report.count_if(own.is_none() && must_leave_slot && free.len() == 1, Seen::SlotLeftToQueue);
         let available = if is_open { free.first().copied() } else { None };
         let Some(number) = own.or(available) else {
             return Reply::Busy { retry_after: None, holder: None }.into();

@@ -12,7 +12,7 @@ pub(crate) mod zookeeper;
 pub(crate) use self::entry::Entry;
 use crate::time::Micros;
 
-/// A run uses one of them, and the others stay empty.
+/// One server of each kind. A run uses one of them, and the others stay empty.
 #[derive(Debug, Default)]
 pub(crate) struct Servers {
     pub(crate) list: list::Table,
@@ -25,7 +25,8 @@ pub(crate) struct Servers {
 }
 
 impl Servers {
-    /// Returns the unexpired entries of a lock that an old exclusive client respects, oldest first.
+    /// Returns the unexpired entries of the lock `name`, oldest first. It includes only those that
+    /// would block a client that knows nothing of readers.
     pub(crate) fn entries(&self, name: &str, now: Micros) -> Vec<Entry> {
         let mut entries = self.list.entries(name);
         entries.extend(self.etcd.entries(name));

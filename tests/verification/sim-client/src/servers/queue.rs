@@ -7,6 +7,7 @@ use tenure_core::{Nonce, Promise, Reply, RequestKind};
 use super::entry::{Entry, next_token};
 use crate::time::{Micros, micros};
 
+/// The queue of each lock. Its first entry holds the lock.
 #[derive(Debug, Default)]
 pub(crate) struct Queues {
     counter: u64,
@@ -14,10 +15,13 @@ pub(crate) struct Queues {
 }
 
 impl Queues {
+    /// Executes a request on the queue of the lock `name`.
     pub(crate) fn execute(&mut self, name: &str, request: RequestKind, now: Micros) -> Reply {
         let queue = self.by_name.entry(name.to_owned()).or_default();
         let nonce = request.nonce();
         queue.retain(|(_, entry)| entry.until > now);
+
+        // Find the nonce's entry. Only `Enqueue` creates one.
         let position = match (queue.iter().position(|(own, _)| *own == nonce), request) {
             (Some(position), _) => position,
             (None, RequestKind::Enqueue { term, .. }) => {
@@ -33,6 +37,7 @@ impl Queues {
         match request {
             RequestKind::Enqueue { term, .. } if position == 0 => granted(Promise::Term(term)),
             RequestKind::Enqueue { term, .. } => Reply::Enqueued { nonce, term, retry_after: None },
+            // `Promise::Place` means that the lock lasts as long as the queue entry does.
             RequestKind::Claim { .. } if position == 0 => granted(Promise::Place),
             RequestKind::Claim { .. } => Reply::NotYet { retry_after: None },
             RequestKind::Renew { term, .. } => {
@@ -51,6 +56,7 @@ impl Queues {
         let Some(queue) = self.by_name.get_mut(name) else { return };
         queue.retain(|(_, entry)| entry.until > now);
         for _ in 0..count.min(queue.len().saturating_sub(1)) {
+            // Index 0 is the holder, so index 1 is the first waiter.
             let (nonce, entry) = queue.remove(1);
             let token = next_token(&mut self.counter);
             if keeps {
@@ -59,6 +65,7 @@ impl Queues {
         }
     }
 
+    /// Returns the nonce of the first unexpired entry.
     pub(crate) fn first(&self, name: &str, now: Micros) -> Option<Nonce> {
         self.by_name.get(name)?.iter().find(|(_, entry)| entry.until > now).map(|(nonce, _)| *nonce)
     }

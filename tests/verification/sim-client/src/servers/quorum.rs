@@ -9,17 +9,20 @@ use crate::time::{Micros, micros};
 
 pub(crate) const NODES: u8 = 3;
 
+/// For each lock name, its row on each node.
 #[derive(Debug, Default)]
 pub(crate) struct Quorum(BTreeMap<String, [Row; NODES as usize]>);
 
 #[derive(Debug, Default)]
 struct Row {
+    /// The highest token that this node has accepted.
     counter: Option<Token>,
     /// The holder's nonce and its expiry.
     holder: Option<(Nonce, Micros)>,
 }
 
 impl Quorum {
+    /// Executes a request on one node.
     pub(crate) fn execute(
         &mut self,
         node: u8,
@@ -33,6 +36,7 @@ impl Quorum {
             (NodeRequest::Lock { nonce, .. }, Some((holder, until))) if holder != nonce => {
                 NodeReply::Busy { retry_after: Some(Duration::from_micros(until - now)), counter }
             }
+            // `guess` is the token that the client proposes. The node accepts it if it is new.
             (NodeRequest::Lock { nonce, term, guess }, _) => {
                 row.holder = Some((nonce, now + micros(term)));
                 row.counter = counter.max(Some(guess));
@@ -62,7 +66,7 @@ impl Quorum {
         }
     }
 
-    /// Returns each node's part of a grant.
+    /// Returns one entry for each node on which the lock has a holder.
     pub(super) fn entries(&self, name: &str) -> impl Iterator<Item = Entry> {
         let rows = self.0.get(name).into_iter().flatten();
         rows.filter_map(|row| Some(Entry { token: row.counter?, until: row.holder?.1 }))

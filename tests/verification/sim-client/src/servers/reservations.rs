@@ -1,4 +1,5 @@
-//! Reservations beside a lease table, with the rules of the Redis dialect.
+//! Reservations of the next grant for a long waiter, with the rules of the Redis dialect. The locks
+//! themselves are in a lease table.
 
 use std::collections::BTreeMap;
 
@@ -7,19 +8,22 @@ use tenure_core::{Reply, RequestKind, Seniority};
 use super::list::Table;
 use crate::time::{MILLIS, Micros};
 
+/// The reservation of each lock name.
 #[derive(Debug, Default)]
 pub(crate) struct Reservations(BTreeMap<String, Reservation>);
 
 #[derive(Clone, Copy, Debug)]
 struct Reservation {
+    /// The ID of the waiter that made it.
     id: u64,
+    /// When that waiter began to wait.
     since: Micros,
     expires_at: Micros,
 }
 
 impl Reservations {
-    /// Executes a waiter's acquire. Returns `None` if the lock is free, but reserved for an older
-    /// one.
+    /// Executes a waiter's acquire. Returns `None` if the lock is free, but reserved for a waiter
+    /// that has waited at least as long.
     pub(crate) fn acquire(
         &mut self,
         table: &mut Table,
@@ -36,6 +40,7 @@ impl Reservations {
             return None;
         }
 
+        // A grant ends the waiter's reservation. A refusal may make or renew one.
         let reply = table.exclusive(name, request, now);
         if let Reply::Granted { .. } = reply {
             self.cancel(name, waiter.id);
@@ -46,7 +51,7 @@ impl Reservations {
         Some(reply)
     }
 
-    /// Returns whether the waiter `id` had the reservation.
+    /// Removes the reservation if it belongs to the waiter `id`, and returns whether it did.
     pub(crate) fn cancel(&mut self, name: &str, id: u64) -> bool {
         let is_own = self.0.get(name).is_some_and(|it| it.id == id);
         if is_own {

@@ -7,12 +7,13 @@ use tenure_core::{Nonce, Promise, Reply, RequestKind};
 use super::entry::{Entry, next_token};
 use crate::time::Micros;
 
-/// Each nonce has a session of its own.
+/// The session locks of a server. Each nonce has a session of its own.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
     counter: u64,
     /// The holder of each lock, and then its waiters.
     by_name: BTreeMap<String, Vec<(Nonce, Entry)>>,
+    /// The nonces whose session has ended.
     closed: HashSet<Nonce>,
 }
 

@@ -1,4 +1,4 @@
-//! ZooKeeper's sessions and ephemeral sequential nodes.
+//! A model of ZooKeeper's sessions and ephemeral sequential nodes.
 
 use std::collections::BTreeMap;
 
@@ -8,11 +8,13 @@ use tenure_dialects::zookeeper::{Answer, ErrorCode, Operation, Session, Stat};
 use super::entry::Entry;
 use crate::time::{Micros, micros};
 
-/// What the exclusive lock of the first release requires before a node's number.
+/// A client that knows only exclusive locks respects a node only if its name has one of these
+/// strings just before its sequence number.
 const OLD_MARKS: [&str; 3] = ["lock-", "__lock__", "latch-"];
 
 #[derive(Debug, Default)]
 pub(crate) struct ZooKeeper {
+    /// The ID of the last transaction, which also serves as the last sequence number.
     zxid: i32,
     nodes: BTreeMap<String, Stat>,
     /// When each session expires, or expired.
@@ -21,7 +23,7 @@ pub(crate) struct ZooKeeper {
 
 impl ZooKeeper {
     /// Executes an operation, and passes the response to `on_answer`. A session starts with its
-    /// first one.
+    /// first operation, and each operation renews it.
     pub(crate) fn execute<T>(
         &mut self,
         session: Session,
@@ -29,6 +31,7 @@ impl ZooKeeper {
         now: Micros,
         on_answer: impl FnOnce(Answer<'_>) -> T,
     ) -> T {
+        // Remove the nodes of expired sessions.
         self.nodes.retain(|_, stat| self.sessions[&stat.ephemeral_owner] > now);
         if self.is_expired(session, now) {
             return on_answer(Answer::Error(ErrorCode::SESSION_EXPIRED));
@@ -62,6 +65,8 @@ impl ZooKeeper {
         self.sessions.get(&session.id).is_some_and(|&until| until <= now)
     }
 
+    /// Returns the nodes of the lock `name` that have one of the [`OLD_MARKS`]. A node's token is
+    /// the ID of the transaction that created it.
     pub(super) fn entries(&self, name: &str) -> Vec<Entry> {
         if self.nodes.is_empty() {
             return Vec::new();

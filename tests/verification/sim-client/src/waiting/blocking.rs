@@ -1,4 +1,5 @@
-//! The adapter of a store that blocks, modelled on that of PostgreSQL's advisory locks.
+//! Simulates the adapter of a store whose acquire blocks until the lock is free. It is modelled on
+//! the adapter for PostgreSQL's advisory locks.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,7 +13,8 @@ use super::{
 };
 use crate::time::{MILLIS, Micros, micros};
 
-/// The server ends a wait before the request's timeout: by a tenth, and at most by this.
+/// The server ends a wait shortly before the request's timeout. The margin is a tenth of the time
+/// left, but at most this long.
 const LONGEST_MARGIN: Micros = 200 * MILLIS;
 
 /// Sends an acquire that is answered when it is granted, or shortly before its timeout.
@@ -28,6 +30,7 @@ pub(super) async fn acquire(
         None => world.scenario.end,
     };
 
+    // Race the request against the next outage, which breaks its connection.
     world.state().blocked.insert(request.nonce());
     let exchange = async {
         network.reach_store().await?;
@@ -58,7 +61,8 @@ pub(super) fn disconnect(world: &Arc<World>, name: String, nonce: Nonce, grace: 
     }
     drop(state);
 
-    // A holder whose store does not answer may still be stopping its work.
+    // In a run with an outage, the holder may still be stopping its work, so its session is closed
+    // only after the grace period. Otherwise that takes one message.
     let has_outage = matches!(world.scenario.fault, Fault::Outage { .. });
     let delay = if has_outage { micros(grace) } else { world.scenario.round_trip / 2 };
     let world = Arc::clone(world);
@@ -68,6 +72,7 @@ pub(super) fn disconnect(world: &Arc<World>, name: String, nonce: Nonce, grace: 
     });
 }
 
+/// Retries the acquire at each release, until it is granted or cancelled, or `limit` has passed.
 async fn wait_at_store(
     world: &Arc<World>,
     name: &str,
@@ -93,7 +98,7 @@ async fn wait_at_store(
     }
 }
 
-/// Waits until the store is down, and returns whether it is silent.
+/// Waits until the store is down. Returns whether it ignores requests instead of refusing them.
 async fn next_outage(world: &World) -> bool {
     if let Fault::Outage { during, is_silent } = &world.scenario.fault
         && world.time.now() < during.end

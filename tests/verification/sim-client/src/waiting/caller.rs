@@ -1,4 +1,7 @@
-//! One call of the library's public API, and the oracle for what its guard reports (S46).
+//! Makes a planned call of the library's public API, and records its outcome.
+//!
+//! Waiters of one process share their attempts, so this also checks that a guard reports its own
+//! caller's settings and not another's (S46).
 
 use std::{sync::Arc, time::Duration};
 
@@ -84,6 +87,7 @@ async fn call(world: &Arc<World>, client: &Client, id: usize) {
         call.ended = call.ended.min(report.now);
     };
 
+    // An *obstacle* is the library's explanation of what a wait is blocked by.
     // Acquire the lock. For a failed wait, record whether the lock reported an obstacle.
     let may_cancel = matches!(caller.wait, Wait::Cancel(_));
     let obstacle = if may_cancel { Some(lock.track_obstacle()) } else { None };
@@ -97,6 +101,7 @@ async fn call(world: &Arc<World>, client: &Client, id: usize) {
     };
     drop(obstacle);
 
+    // Record the grant. It is recorded again after the hold, with the time of the release.
     let first = &guard.holdings()[0];
     let token = if caller.mode.is_exclusive() { first.token() } else { None };
     let granted = |until| record(Outcome::Granted { token, until });

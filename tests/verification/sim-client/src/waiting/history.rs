@@ -7,6 +7,7 @@ use tenure::{ErrorKind, Token};
 use super::scenario::Caller;
 use crate::time::Micros;
 
+/// Everything that the oracles examine after a run.
 #[derive(Debug, Default)]
 pub(super) struct History {
     /// The calls, in the order of the scenario's callers.
@@ -17,7 +18,7 @@ pub(super) struct History {
     pub(super) requests: BTreeMap<&'static str, u64>,
     /// The label in the holder's record of each grant.
     pub(super) labels: BTreeMap<Token, String>,
-    /// When a free lock was refused, because it was reserved.
+    /// The times at which an acquire of a free lock was refused, because it was reserved.
     pub(super) yields: Vec<Micros>,
     /// How many wake-ups and messages were lost or late.
     pub(super) losses: u64,
@@ -25,6 +26,7 @@ pub(super) struct History {
     pub(super) cancelled_blocks: u64,
 }
 
+/// One call: its plan, and what became of it.
 #[derive(Debug)]
 pub(super) struct CallRecord {
     pub(super) id: usize,
@@ -40,6 +42,7 @@ pub(super) struct CallRecord {
     pub(super) was_explained: bool,
 }
 
+/// How a call's wait has ended, or `Waiting` if it has not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     Waiting,
@@ -56,8 +59,8 @@ pub(super) enum Outcome {
 #[derive(Debug)]
 pub(super) struct StoreState {
     pub(super) since: Micros,
-    /// The token of the first entry of the lock, its turnstile, its semaphore's queue and each
-    /// slot.
+    /// The token of the first entry, if any, of each of these in order: the lock, its turnstile,
+    /// its semaphore's queue, and each slot.
     pub(super) heads: Vec<Option<Token>>,
 }
 
@@ -80,8 +83,10 @@ impl CallRecord {
 }
 
 impl StoreState {
+    /// Returns whether a writer holds the turnstile.
     pub(super) fn has_turnstile(&self) -> bool {
-        self.heads[1].is_some()
+        const TURNSTILE: usize = 1;
+        self.heads[TURNSTILE].is_some()
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -1,4 +1,5 @@
-//! The `Store` that a simulated process connects to.
+//! The `Store` that a simulated process connects to. It behaves like the adapter of the scenario's
+//! kind of store, and sends its requests over the simulated network.
 
 use std::{sync::Arc, time::Duration};
 
@@ -31,6 +32,9 @@ use crate::{
     report::Seen,
     servers::quorum::NODES,
 };
+
+/// The chance that a reply is late, in a run with [`Fault::LateReplies`].
+const LATE_REPLY_PPM: u32 = 150_000;
 
 /// One process's connection to the simulated store.
 #[derive(Clone, Debug)]
@@ -95,7 +99,7 @@ impl Link {
         let State { random, report, .. } = &mut *self.world.state();
         let is_late = self.world.scenario.fault == Fault::LateReplies
             && report.now < CALM
-            && random.chance(150_000);
+            && random.chance(LATE_REPLY_PPM);
         report.count_if(is_late, Seen::ReplyAfterTimeout);
         is_late
     }
@@ -126,10 +130,13 @@ impl Link {
         let kind = self.kind();
         let name = call.lock.to_string();
         let waiters = &self.world.waiters[self.process];
+
+        // Remember the first process's sessions, which end if a fault closes its store.
         if kind == StoreKind::Blocking && self.process == 0 {
             self.world.state().first_sessions.push((name.clone(), request.nonce()));
         }
 
+        // Choose the topic of this request's wake-ups. etcd's real adapter code handles its own.
         let topic = match (kind, mode) {
             (StoreKind::Etcd, _) => {
                 let etcd = Arc::clone(&self.etcd);

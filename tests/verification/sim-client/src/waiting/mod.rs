@@ -1,4 +1,5 @@
-//! Simulates the whole client, on the path of `tenure::connect`: who waits, and who asks the store.
+//! Simulates how the client that `tenure::connect` returns queues its waiters, and which requests
+//! it sends for them.
 //!
 //! Processes with up to 40 callers each share one lock. A run records every call and every change
 //! in the store, and the [`oracles`] then check that history.
@@ -20,7 +21,7 @@ mod world;
 use self::scenario::{Scenario, Workload};
 use crate::report::Report;
 
-/// Runs one seed. Each of the first seeds also runs a staged case.
+/// Runs one seed. Seed `n` also runs the scripted case `n` of the module `staged`, if there is one.
 pub(crate) fn run(seed: u64, trace: bool) -> Report {
     let scenario = Scenario::new(seed);
     let (history, mut report) = run::run(&scenario, trace);

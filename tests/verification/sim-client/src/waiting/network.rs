@@ -16,15 +16,19 @@ use super::{
 };
 use crate::{etcd_client::Wire, servers::etcd::Response, time::SECONDS};
 
+/// The chance that a message is lost or late, in a run with [`Fault::Lossy`].
+const LOSS_PPM: u32 = 50_000;
+
 /// The route of one of the library's requests, which may need several round trips.
 pub(super) struct Network {
     pub(super) world: Arc<World>,
     pub(super) process: usize,
-    /// Dangles once the library has dropped the request. Nothing more is then sent.
+    /// Has no strong reference once the library has dropped the request. Nothing more is then sent.
     pub(super) awaited: Weak<()>,
 }
 
 impl Network {
+    /// Carries a request to the store, which runs `execute`, and carries the result back.
     pub(super) async fn round_trip<T>(
         &self,
         execute: impl FnOnce(&mut State) -> T,
@@ -43,12 +47,16 @@ impl Network {
         if is_dead || self.awaited.strong_count() == 0 {
             return Err(StoreError::not_sent("the sender is gone"));
         }
+
+        // During an outage, the store either ignores or refuses the request.
         if let Fault::Outage { during, is_silent } = &scenario.fault
             && during.contains(&time.now())
         {
             self.world.state().history.losses += 1;
             return if *is_silent { pending().await } else { Err(StoreError::not_sent("refused")) };
         }
+
+        // A stalled store executes the request when the stall ends.
         self.one_way().await?;
         if let Fault::Stall(during) = &scenario.fault
             && during.contains(&time.now())
@@ -58,11 +66,13 @@ impl Network {
         Ok(())
     }
 
+    /// Waits while one message travels, and fails if it is lost.
     pub(super) async fn one_way(&self) -> Result<(), StoreError> {
         let World { scenario, time: clock, .. } = &*self.world;
+        // The delay is `None` for a lost message. A normal one takes 45% to 50% of a round trip.
         let delay = {
             let State { random, history, .. } = &mut *self.world.state();
-            if scenario.fault == Fault::Lossy && clock.now() < CALM && random.chance(50_000) {
+            if scenario.fault == Fault::Lossy && clock.now() < CALM && random.chance(LOSS_PPM) {
                 history.losses += 1;
                 if random.coin() {
                     Some(time(random, 0..4 * SECONDS).min(CALM - clock.now()))

@@ -1,4 +1,6 @@
-//! Compares a crowd that gives up with the same crowd that never does (L15).
+//! Checks that callers who give up under overload do not waste much of the lock's capacity (L15).
+//!
+//! The baseline is a second run with the same callers, in which none gives up.
 
 use super::{
     history::History,
@@ -7,11 +9,12 @@ use super::{
 };
 use crate::report::Report;
 
+/// Checks that the run served a large enough percentage of the baseline's callers.
 pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
     let served = served(scenario, history);
     let possible = served_with(scenario, Wait::Forever);
     let why = format_args!("{served} callers were served, and {possible} if none gives up");
-    // A multi-lock that wastes a grant loses more time.
+    // A multi-lock loses more time for each grant that it wastes, so its percentage is lower.
     let percent = if scenario.callers[0].mode == Mode::Pair { 70 } else { 80 };
     report.require(possible > 0 && served * 100 >= possible * percent, "L15", why);
 }

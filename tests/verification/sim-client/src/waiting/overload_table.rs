@@ -15,18 +15,22 @@ const LENGTH: Micros = 40 * SECONDS;
 const GIVE_UP_AFTER: Micros = 2 * SECONDS;
 const EXCLUSIVE_HOLD: Micros = 20 * MILLIS;
 const SHARED_HOLD: Micros = 100 * MILLIS;
-/// How many callers arrive in the time of a hold and a round trip, for each that can hold the lock.
+/// The factor by which callers arrive faster than the lock can serve them. Serving one takes a hold
+/// and a round trip.
 const OVERLOAD: u64 = 3;
 
+/// One row of the table: a kind of store and of lock.
 struct Kind {
     name: &'static str,
     store: StoreKind,
-    /// Each caller picks one.
+    /// Each caller picks one of these modes at random.
     modes: &'static [Mode],
-    /// How many callers can hold the lock. Readers have no limit, so it only sets their rate.
+    /// How many callers can hold the lock at once. Readers have no limit, so for them it only sets
+    /// the rate of arrivals.
     width: u32,
 }
 
+/// The rows. The last argument of each is its `width`.
 const KINDS: [Kind; 13] = {
     use Mode::{LazyWriter, Pair, Permit, Plain, Reader, Writer};
     use StoreKind::{Blocking, Etcd, Notifying, Polled};

@@ -1,4 +1,4 @@
-//! Runs a scenario.
+//! Runs one scenario of waiting: connects its processes, makes their calls, and injects its fault.
 
 use std::{future::ready, mem, sync::Arc};
 
@@ -20,6 +20,9 @@ use crate::{
 
 /// How often an idle store expires its entries.
 pub(super) const TICK: Micros = 250 * MILLIS;
+
+/// How many waiters' entries [`Fault::Displace`] removes or moves.
+const DISPLACED_WAITERS: usize = 4;
 
 /// Runs a scenario in simulated time, and returns its history and its report.
 pub(super) fn run(scenario: &Scenario, trace: bool) -> (History, Report) {
@@ -43,6 +46,8 @@ pub(super) fn run(scenario: &Scenario, trace: bool) -> (History, Report) {
 /// Starts the processes and their calls, injects the fault, and waits for the store to settle.
 async fn simulate(world: &Arc<World>) {
     let World { scenario, time, .. } = &**world;
+
+    // Connect one client for each process.
     let mut clients = Vec::new();
     for process in 0..scenario.processes {
         let link = Link::new(world, process);
@@ -51,12 +56,14 @@ async fn simulate(world: &Arc<World>) {
         clients.push(client);
     }
 
+    // Start a task for each caller.
     let start = |(id, process): (_, usize)| {
         tokio::spawn(caller::run(Arc::clone(world), clients[process].clone(), id))
     };
     let calls: Vec<_> =
         scenario.callers.iter().map(|it| it.process).enumerate().map(start).collect();
 
+    // Run until all calls have ended. The empty step at each tick lets the store expire entries.
     let tick = async || {
         time.sleep(TICK).await;
         world.step(|_| {});
@@ -71,14 +78,14 @@ async fn simulate(world: &Arc<World>) {
         return;
     }
 
-    // Only a fault may leave something to expire.
+    // Let the last releases arrive. After a fault, also wait for what it left behind to expire.
     let expiry = if scenario.fault == Fault::None { 0 } else { CALM + scenario.longest_ttl() };
     let end = time.now() + expiry + 8 * scenario.round_trip;
     while time.now() < end {
         tick().await;
     }
 
-    // The first process is exempt if its store was closed.
+    // No process may still be subscribed to wake-ups. The first is exempt if its store was closed.
     let closed = usize::from(matches!(scenario.fault, Fault::Close(_)));
     let is_empty = world.waiters[closed..].iter().all(|waiters| waiters.is_empty());
     world.state().report.require(is_empty, "L17", format_args!("a subscription remains"));
@@ -96,7 +103,7 @@ async fn inject_fault(world: &Arc<World>, first: &Client, calls: &[JoinHandle<()
     world.time.sleep_until(at).await;
     world.note(format_args!("{fault:?}"));
     if let Fault::Displace { keeps, .. } = *fault {
-        world.step(|state| state.servers.queues.displace(NAME, 4, keeps, at));
+        world.step(|state| state.servers.queues.displace(NAME, DISPLACED_WAITERS, keeps, at));
     } else if let Fault::Break(_) = fault {
         world.step(|state| state.servers.list.clear(NAME));
     } else if let Fault::Close(_) = fault {
@@ -122,7 +129,8 @@ async fn inject_fault(world: &Arc<World>, first: &Client, calls: &[JoinHandle<()
     }
 }
 
-/// Holds other leases, which are renewed in batches. No crowd may cause their loss (L2).
+/// Holds three unrelated leases for two TTLs, and checks that the waiters for the main lock do not
+/// cause their loss (L2). They are renewed in batches.
 async fn hold_other_locks(world: Arc<World>, client: Client, process: usize) {
     let locks = [0, 1, 2].map(|number| {
         let name = format!("other-{process}-{number}");

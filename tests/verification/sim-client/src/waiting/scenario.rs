@@ -13,7 +13,7 @@ pub(super) const CALM: Micros = 8 * SECONDS;
 pub(super) const POLL: Micros = SECONDS;
 /// The time limit of a caller with [`Settings::TimeLimit`].
 pub(super) const AT_MOST: Micros = 5 * SECONDS;
-/// When the adapter of a store that blocks gives up on a server that has fallen silent.
+/// How long the adapter of a blocking store waits for a silent server before it gives up.
 pub(super) const SILENCE_LIMIT: Micros = 5 * SECONDS;
 
 /// The parameters of one run.
@@ -54,7 +54,7 @@ pub(super) enum Workload {
     Crowd,
     /// Exclusive callers with any settings, who give up at any point.
     Exclusive,
-    /// The same with readers and permits.
+    /// Like `Exclusive`, but with readers and permits too.
     Mixed,
     /// A row of `scenarios.tsv`.
     Load,
@@ -63,10 +63,12 @@ pub(super) enum Workload {
 /// The kind of store, which determines how callers wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StoreKind {
+    /// The store has no wake-ups, so waiters poll.
     Polled,
     /// Waiters race after a wake-up, and a permit is one request.
     Notifying,
     Quorum,
+    /// The store keeps its waiters in a FIFO queue.
     Queue,
     Etcd,
     /// Session locks, whose acquire is answered once it is granted.
@@ -84,6 +86,7 @@ pub(super) enum Fault {
     LateReplies,
     /// Requests and replies are lost, or take longer than their timeouts.
     Lossy,
+    /// The store is down. It ignores requests if `is_silent` is set, and otherwise refuses them.
     Outage {
         during: Range<Micros>,
         is_silent: bool,
@@ -94,7 +97,7 @@ pub(super) enum Fault {
     NodeTaken(u8),
     /// Wake-ups are late or lost.
     WakeUps,
-    /// The queue loses its first waiters' entries, or moves them to the end.
+    /// The queue loses its first waiters' entries, or moves them to the end if `keeps` is set.
     Displace {
         at: Micros,
         keeps: bool,
@@ -116,6 +119,7 @@ pub(super) struct Caller {
     pub(super) settings: Settings,
     pub(super) wait: Wait,
     pub(super) hold: Micros,
+    /// Whether it writes its ID into the store's record of the holder.
     pub(super) has_label: bool,
     /// Whether its lock has seen a higher token than the store will grant.
     pub(super) has_seen_higher: bool,
@@ -126,6 +130,7 @@ pub(super) struct Caller {
 pub(super) enum Mode {
     Plain,
     Writer,
+    /// A writer that takes the turnstile only once it has seen readers.
     LazyWriter,
     Reader,
     Permit,
@@ -140,6 +145,7 @@ pub(super) enum Settings {
     LongTtl,
     ShortTtl,
     TimeLimit,
+    /// The lock has a clock of its own, which is ahead of the others.
     OtherClock,
 }
 

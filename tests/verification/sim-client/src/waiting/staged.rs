@@ -1,6 +1,11 @@
 //! Scripted scenarios for rules of the local queue that random runs do not check: random callers
 //! rarely reach them, or breaking them stays within the bounds of the general oracles.
 //!
+//! *The pause* is the moment for which a process leaves a busy lock free, so that other processes
+//! can get it (L13). A *check* is a poll that the first waiter sends while a caller of its own
+//! process holds the lock, in case that lease was broken. The cases also cover prompt grants (L14),
+//! truthful errors (L16), and the order and cost of grants (L17).
+//!
 //! `local(at, hold)` is a caller of the process under test, and `rival(at, hold)` is a caller of
 //! another process. Both take milliseconds. `gaps` returns how long the lock was free between
 //! consecutive holders.
@@ -52,7 +57,8 @@ const NEAR: Micros = 2 * MILLIS;
 /// A round trip to a distant store.
 const FAR: Micros = 100 * MILLIS;
 
-/// Each release follows a check of its holder so closely that it may reach the store first.
+/// The process must pause even if a check is in flight at the release. Each hold lasts 1 ms longer
+/// than the poll pause, so the release may reach the store before the check.
 fn check_in_flight_does_not_end_the_pause(report: &mut Report) {
     let callers = [local(0, 1_001); 30];
     let history = stage(Notifying, FAR, Fault::None, &callers, report);
@@ -63,6 +69,8 @@ fn check_in_flight_does_not_end_the_pause(report: &mut Report) {
     report.require(has_paused, "L13", format_args!("a pause is missing in {gaps:?}"));
 }
 
+/// Five grants cost five acquires. Each hold ends 50 ms before a check is due, so the release is
+/// still in flight then, and no check may be sent.
 fn holder_is_not_checked_during_its_release(report: &mut Report) {
     let callers = [local(0, 950); 5];
     let history = stage(Notifying, FAR, Fault::None, &callers, report);
@@ -71,7 +79,8 @@ fn holder_is_not_checked_during_its_release(report: &mut Report) {
     report.require(acquires == 5, "L17", format_args!("5 grants took {acquires} acquires"));
 }
 
-/// A single attempt takes the lock between two of the queue's polls.
+/// A single try takes the lock between two of the queue's polls. When it releases, the waiter of
+/// the same process must ask at once instead of at its next poll.
 fn local_release_prompts_a_polling_attempt(report: &mut Report) {
     let callers = [rival(0, 5_000), local(10, 1), Caller { wait: Wait::Once, ..local(5_005, 10) }];
     let history = stage(Polled, NEAR, Fault::None, &callers, report);
@@ -80,7 +89,8 @@ fn local_release_prompts_a_polling_attempt(report: &mut Report) {
     report.require(gaps[1] <= 2 * NEAR, "L14", format_args!("the lock was free for {gaps:?}"));
 }
 
-/// Each caller arrives shortly before the release, so the queue is empty after each grant.
+/// Each caller arrives shortly before the release, so the queue is empty after each grant. The
+/// process must still pause.
 fn alternating_callers_pause(report: &mut Report) {
     let callers: Vec<_> = (0..20).map(|number| local(number * 100, 100)).collect();
     let history = stage(Notifying, NEAR, Fault::None, &callers, report);
@@ -89,7 +99,8 @@ fn alternating_callers_pause(report: &mut Report) {
     report.require(has_paused, "L13", format_args!("alternating callers never paused"));
 }
 
-/// The rival's request arrives between the second release and the queue's next acquire.
+/// The rival's request arrives between the second release and the queue's next acquire. Another
+/// process has then had the lock, so the last caller needs no pause.
 fn no_pause_follows_a_grant_to_another_process(report: &mut Report) {
     let callers = [local(0, 100), local(1, 700), rival(807, 10), local(2, 700), local(3, 1)];
     let history = stage(Notifying, NEAR, Fault::None, &callers, report);
@@ -98,6 +109,8 @@ fn no_pause_follows_a_grant_to_another_process(report: &mut Report) {
     report.require(gaps[3] <= 2 * NEAR, "L14", format_args!("a needless pause in {gaps:?}"));
 }
 
+/// An operator breaks the local holder's lease. The waiter's timeout comes before its next poll,
+/// but it must still get the lock.
 fn first_waiter_finds_a_broken_lease_before_its_timeout(report: &mut Report) {
     let callers = [local(0, 5_000), Caller { wait: Wait::Timeout(600 * MILLIS), ..local(200, 1) }];
     let history = stage(Polled, NEAR, Fault::Break(100 * MILLIS), &callers, report);
@@ -106,6 +119,7 @@ fn first_waiter_finds_a_broken_lease_before_its_timeout(report: &mut Report) {
     report.require(call.hold().is_some(), "L16", format_args!("the lock was free for {call:?}"));
 }
 
+/// A single try asks the store once, and ends after one round trip (L19).
 fn try_does_not_queue(report: &mut Report) {
     let callers = [local(0, 500), Caller { wait: Wait::Once, ..local(100, 1) }];
     let history = stage(Polled, NEAR, Fault::None, &callers, report);
@@ -118,7 +132,8 @@ fn try_does_not_queue(report: &mut Report) {
     );
 }
 
-/// Only the first waiter's request times out in the stall.
+/// The store stalls, and only the first waiter's request times out, because its TTL is short. It
+/// must still get the lock before the second waiter.
 fn overtaken_waiter_gets_its_place_back(report: &mut Report) {
     let callers =
         [rival(0, 3_000), Caller { settings: Settings::ShortTtl, ..local(110, 1) }, local(120, 1)];
@@ -129,6 +144,8 @@ fn overtaken_waiter_gets_its_place_back(report: &mut Report) {
     report.require(is_in_order, "L17", format_args!("a stall cost a waiter its place"));
 }
 
+/// A waiter with other settings gives up. Its attempt must not take the lock, so the remaining
+/// waiter gets the very next token.
 fn spare_attempt_takes_no_grant(report: &mut Report) {
     let leaver =
         Caller { settings: Settings::LongTtl, wait: Wait::Cancel(100 * MILLIS), ..local(10, 1) };
@@ -139,6 +156,7 @@ fn spare_attempt_takes_no_grant(report: &mut Report) {
     report.require(token == Token::new(2), "L17", format_args!("the second holder has {token:?}"));
 }
 
+/// A wait that times out without any reply calls `on_failure`.
 fn timeout_without_a_reply_is_reported(report: &mut Report) {
     let outage = Fault::Outage { during: 0..SECONDS, is_silent: true };
     let callers = [Caller { wait: Wait::Timeout(100 * MILLIS), ..local(10, 1) }];
@@ -148,6 +166,7 @@ fn timeout_without_a_reply_is_reported(report: &mut Report) {
     report.require(call.was_told_failure, "L16", format_args!("no callback for {call:?}"));
 }
 
+/// A failed node of a quorum is reported through `on_failure`.
 fn failure_of_one_node_is_reported(report: &mut Report) {
     let callers = [local(0, 1)];
     let history = stage(Quorum, NEAR, Fault::NodeDown(0), &callers, report);

@@ -1,4 +1,4 @@
-//! The store, its wake-ups, and the record of the run.
+//! The state that all tasks of a run share: the store, its wake-ups, and the run's history.
 
 use std::{
     cell::Cell,
@@ -72,17 +72,18 @@ pub(super) struct State {
 /// What a wake-up is about.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Topic {
-    /// A release, for one exclusive waiter of each process.
+    /// This lock was released. One exclusive waiter of each process is woken.
     Exclusive(String),
-    /// A release, for all readers and permits.
+    /// A lock was released. All waiters for a shared hold or a permit are woken.
     Shared,
-    /// That an entry is now first in the queue.
+    /// The entry with this nonce is now first in the store's queue.
     Entry(Nonce),
 }
 
 impl World {
     pub(super) fn new(scenario: &Scenario, history: History, report: Report) -> Arc<Self> {
         let time = RealTime::start();
+        // Invert the seed, so that the run does not repeat the draws that made the scenario.
         let random = Random::new(!scenario.seed);
         TIME.set(Some(time));
         let state = State {
@@ -96,6 +97,7 @@ impl World {
         };
         let waiters = (0..scenario.processes).map(|_| Waiters::default()).collect();
 
+        // List the names whose state the history records.
         let mut roles = vec![Role::Turnstile, Role::Queue(scenario.limit)];
         roles.extend((0..scenario.limit).map(Role::Slot));
         let mut names = vec![NAME.to_owned()];
@@ -193,7 +195,7 @@ impl World {
         let mut delay = time(&mut state.random, MILLIS..round_trip / 2);
         if self.scenario.fault == Fault::WakeUps && self.time.now() < CALM && state.random.coin() {
             state.history.losses += 1;
-            state.report.count_if(true, Seen::WakeUpLateOrLost);
+            state.report.count(Seen::WakeUpLateOrLost);
             delay = state.random.pick(&[SECONDS / 2, 2 * self.scenario.end]);
         }
         let world = Arc::clone(self);

@@ -1,4 +1,8 @@
-//! Checks the lower and upper bounds of the pauses between requests (L6).
+//! Checks that the pauses between a machine's requests are neither too short nor too long, and are
+//! random, so that contenders do not collide forever (L6).
+//!
+//! The checker reports each reply here, which sets the expected pause before the next request. A
+//! *hint* is a wake-up. A *claim* is a queued waiter's request for the lock.
 
 use super::*;
 use crate::bounds::MAX_BACKOFF_TTL;
@@ -30,7 +34,9 @@ pub(super) struct Backoff {
     per_entry: bool,
     /// Whether a holder retries after a permanent refusal (L12).
     retry_refusals: bool,
+    /// The expected pause before the next acquire or renewal.
     acquire_or_renew: Option<Pause>,
+    /// The expected pause before the next claim.
     claim: Option<Pause>,
     /// When the last request failed, and when the store allows its retry.
     last_failure: (Micros, Micros),
@@ -91,8 +97,8 @@ impl Backoff {
         *self.pause_for(request) = Some(pause);
     }
 
-    /// Expects a queued waiter to claim after between half of `longest` and all of it, or at a
-    /// hint.
+    /// Expects a queued waiter to send its claim after between half of `longest` and all of it, or
+    /// earlier if it gets a hint.
     pub(super) fn queued(&mut self, nonce: Nonce, now: Micros, longest: Duration) {
         let longest = (longest.as_micros() as Micros).max(MILLIS);
         self.claim = Some(Pause {
@@ -129,8 +135,8 @@ impl Backoff {
         *self.pause_for(request) = Some(pause);
     }
 
-    /// Waives the backoff after a failed renewal, because a short TTL may leave no time for it
-    /// (D7).
+    /// Waives the backoff after a failed renewal. Two attempts must fit before the grace period
+    /// (D7), and a short TTL may leave no time for a pause between them.
     pub(super) fn allow_early_retry(&mut self) {
         let (failed_at, allowed_at) = self.last_failure;
         if let Some(pause) = self.acquire_or_renew.as_mut().filter(|it| it.from == failed_at) {

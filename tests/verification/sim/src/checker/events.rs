@@ -1,4 +1,7 @@
-//! Checks a machine's events and wake-up times.
+//! Checks a machine's events, and the times at which it asks to be woken.
+//!
+//! A *drain* is a series of polls that ends with the output `Wait`. A *generation* is one use of
+//! the machine, from `Acquire` to `Closed`.
 
 use super::*;
 use tenure_core::{DenyReason, Event, LossReason};
@@ -11,7 +14,8 @@ impl Checker {
         self.first_of_drain = true;
     }
 
-    /// Checks the value of `release_found_gone` when `Released` is reported (S9).
+    /// Checks, when `Released` is reported, that the machine knows whether the release found the
+    /// lease already gone (S9).
     pub(crate) fn check_release(&self, found_gone: bool) -> Result<(), Violation> {
         self.releases.check_found_gone(found_gone, self.now)
     }
@@ -53,6 +57,7 @@ impl Checker {
             self.check_no_leftovers()?;
         }
 
+        // A grant whose token did not rise must have been reported by now.
         require(held.is_none() || self.regressed.is_none(), "S13", || {
             format!("no `TokenWentBack` for token {:?}", self.regressed)
         })?;
@@ -69,6 +74,8 @@ impl Checker {
         let acquiring = self.stage == Stage::Waiting && self.grant.is_none();
         let renewing = held.is_some() && matches!(self.stage, Stage::Acquired | Stage::AtRisk);
         let only_cleanup = self.in_flight.iter().all(|sent| Class::of(sent.request).is_cleanup());
+
+        // With no acquire or renewal in flight, the machine is pausing before its next one.
         if only_cleanup && (acquiring || renewing) {
             self.backoff.check_wake_time(now, wake_at)?;
         }
@@ -77,6 +84,7 @@ impl Checker {
             "no `Recovered` after a successful renewal".into()
         })?;
 
+        // The machine must also wake in time to retry its releases, and to report their result.
         let result_pending =
             self.app_released && !matches!(self.stage, Stage::Over | Stage::Closed);
         let overflowed = self.releases.is_idle() || self.has_overflowed();

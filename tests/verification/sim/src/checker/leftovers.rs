@@ -1,4 +1,7 @@
 //! Checks that a machine sends a cleanup for everything that it may have left in a store (S7).
+//!
+//! A *cleanup* is a `Release` or `Disconnect`. A request is *open* from when it is sent until a
+//! cleanup for its nonce is sent, or until it is known to have left nothing behind.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -104,6 +107,7 @@ impl Leftovers {
 
     /// Returns whether `capacity` has been exceeded, counting the cleanups `in_progress`.
     pub(crate) fn has_overflowed(&mut self, in_progress: usize) -> bool {
+        // Count the distinct nonces of the open requests, but no further than the capacity needs.
         let open = self.open.values().enumerate();
         let first = |(at, nonce)| !self.open.values().take(at).any(|known| known == nonce);
         let distinct = open.filter(|one| first(*one)).take(self.capacity + 1).count();

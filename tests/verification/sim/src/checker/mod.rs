@@ -2,6 +2,9 @@
 //!
 //! The driver calls [`Checker::before`] and [`Checker::after`] around each input, and
 //! [`Checker::on_output`] for each output. All times are on the client's clock.
+//!
+//! A *generation* is one use of the machine, from `Acquire` to `Closed`. A *site* is a single
+//! store, or one node of a quorum. IDs such as S3 refer to `docs/invariants.md`.
 
 mod backoff;
 mod events;
@@ -42,6 +45,7 @@ pub(crate) struct Checker {
     session: bool,
     now: Micros,
     generation: u32,
+    /// The sequence number of the machine's last request.
     sequence: u32,
     stage: Stage,
     /// Whether the application released a held lease in this generation.
@@ -71,8 +75,8 @@ pub(crate) struct Checker {
     last_nonce: Option<Nonce>,
     /// When `last_nonce` was first sent.
     first_sent_at: Micros,
-    /// The current nonce, and the latest deadline that its replies justify (S3). For a session, the
-    /// latest `last_ok`.
+    /// The current nonce, and the latest deadline that the store's replies allow it to claim (S3).
+    /// A session has no deadline, so for it this is the latest allowed `last_ok`.
     justified: Option<(Nonce, Micros)>,
     last_ttl: Option<Duration>,
     /// A queue entry's renewal requested less than `last_ttl`, so the machine may be using either
@@ -90,8 +94,8 @@ pub(crate) struct Checker {
     /// What may need a cleanup, for each site.
     leftovers: Vec<Leftovers>,
     votes: Votes,
-    /// Renewals sent since the last success. `None` if D7 does not promise two attempts, as after a
-    /// late timer or a refusal.
+    /// How many renewals were sent since the last success. A lease is normally promised two
+    /// attempts (D7). `None` if that does not apply, as after a late timer or a refusal.
     renewal_attempts: Option<u32>,
     /// The time in the last `Wait`.
     wake_at: Option<Micros>,

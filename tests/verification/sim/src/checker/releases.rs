@@ -1,4 +1,7 @@
-//! Checks how a machine retries releases and disconnects, and reports their result (L5, S9, S10).
+//! Checks a machine's cleanups, which are its `Release` and `Disconnect` requests.
+//!
+//! A cleanup must be sent promptly (L5) and retried while its outcome is unknown (S10). The machine
+//! must also report correctly whether its release found the lease already gone (S9).
 
 use super::{backoff::pause_after, *};
 use crate::client::MAX_SITES;
@@ -108,7 +111,8 @@ impl Releases {
         }
     }
 
-    /// Records a cleanup request, and checks its kind (S10) and the pause before it (L6).
+    /// Records a cleanup request. Checks that it is a disconnect if the session must be closed
+    /// (S10), and that the pause before it was long enough (L6).
     pub(super) fn sends(
         &mut self,
         site: usize,
@@ -126,6 +130,7 @@ impl Releases {
             }
         }
 
+        // If it belongs to the application's release, count this copy.
         if let Some(app_release) =
             self.app_release.as_mut().filter(|app_release| app_release.nonce == nonce)
         {

@@ -1,15 +1,23 @@
 //! Checks a machine's requests, and its handling of replies from a single store.
+//!
+//! A reply *justifies* a deadline: the machine may rely on the lease until then, but no longer. A
+//! reply is *awaited* if the machine still needs it for its current attempt. A single store is site
+//! 0.
 
 use super::*;
 use tenure_core::{NodeRequest, Promise};
 
-/// The classes of requests. C2 limits how many of a class are in flight.
+/// The classes of requests. A machine may have only one request that sets a TTL, one claim and one
+/// watch in flight (C2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Class {
+    /// A request that takes or renews a lock or a queue entry.
     SetsTtl,
     Claim,
     Watch,
+    /// A release or a disconnect.
     Cleanup,
+    /// A request that the store does not answer.
     NoReply,
 }
 
@@ -54,6 +62,7 @@ impl Checker {
         };
         let Request::Store(kind) = sent.request else { return Ok(false) };
         let nonce = kind.nonce();
+        // An adapter may say that its reply's TTL counts from an earlier time than the send.
         let sent_at = as_of.map_or(sent.at, |as_of| as_of.as_micros().min(sent.at));
 
         // Either reply to a cleanup shows that the store no longer has this nonce.
@@ -67,6 +76,7 @@ impl Checker {
             }
         }
 
+        // Update the expected state for each pair of a request and its reply.
         let awaited = self.awaits(&sent, before);
         match (kind, reply) {
             (

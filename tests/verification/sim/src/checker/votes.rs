@@ -1,4 +1,7 @@
 //! Checks how a quorum handles the replies of its nodes.
+//!
+//! A *round* is one request that is sent to all nodes, and a *vote* is one node's success. A reply
+//! *justifies* a deadline: the machine may rely on that node until then, but no longer.
 
 use super::*;
 use tenure_core::NodeRequest;
@@ -92,7 +95,8 @@ impl Votes {
         possible_votes < self.majority
     }
 
-    /// Caps one node's deadline when a renewal is sent (D4), and returns the quorum's deadline.
+    /// Caps one node's deadline at `to`, and returns the quorum's deadline. A renewal with a
+    /// shorter TTL must shorten the deadline as soon as it is sent (D4).
     pub(super) fn shorten(&mut self, site: usize, to: Micros) -> Micros {
         self.until[site] = self.until[site].min(to);
         self.justify()
@@ -121,6 +125,7 @@ impl Checker {
         held: Option<Held>,
         coverage: &mut Coverage,
     ) -> Result<bool, Violation> {
+        // Remember the highest token counter that any node has reported to this machine.
         if let NodeReply::Locked { counter, .. } | NodeReply::Busy { counter, .. } = reply
             && op.instance == self.instance
         {

@@ -3,7 +3,9 @@
 use super::*;
 use tenure_core::DenyReason;
 
-/// The facts of one generation that allow or require a `Denied`.
+/// What has happened during one wait that allows or requires the machine to report `Denied`.
+///
+/// Most methods only record one such fact, in the field of a similar name.
 #[derive(Debug, Default)]
 pub(super) struct WaitState {
     /// Whether the caller asked for a single try.
@@ -65,17 +67,18 @@ impl WaitState {
         self.may_give_up = true;
     }
 
+    /// Returns whether the wait must end, whatever the store replies.
     pub(super) fn is_over(&self, now: Micros) -> bool {
         self.cancelled || self.clock_went_back || self.limit.is_some_and(|limit| limit <= now)
     }
 
     /// Checks that a `Denied` is not premature, and that its reason is true.
     pub(super) fn check_denial(&self, reason: DenyReason, now: Micros) -> Result<(), Violation> {
-        let enough = (self.once && self.request_ended)
+        let may_stop = (self.once && self.request_ended)
             || self.may_give_up
             || self.refused_permanently
             || self.ttl_unusable;
-        require(enough || self.is_over(now), "C5", || {
+        require(may_stop || self.is_over(now), "C5", || {
             format!("{reason:?} at {now} ends the wait too early: {self:?}")
         })?;
         match reason {

@@ -1,7 +1,11 @@
 //! Simulates machines that acquire repeatedly, under drivers with every legal order of calls (C7).
 //!
+//! A *machine* is one of the core's state machines. Its driver may interleave `handle` and `poll`
+//! in the ways that `plan::Driver` lists.
+//!
 //! The main simulation has many faults, and so can demand little progress. Here, clocks are exact
-//! and healthy nodes answer promptly, so every step has a time limit (L18).
+//! and healthy nodes answer promptly, so the simulation can check that a healthy majority completes
+//! every step within a time limit (L18).
 
 mod oracle;
 mod plan;

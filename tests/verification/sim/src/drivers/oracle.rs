@@ -1,4 +1,10 @@
-//! Checks the order of one client's events (C1), and how long each takes (D7, L18, L19).
+//! Checks that one client's events come in a legal order (C1), and that it makes progress:
+//!
+//! - A lease on a single store survives one lost renewal (D7).
+//! - A quorum acquires, keeps and releases its lock while a majority is healthy (L18).
+//! - A single try ends in time (L19).
+//!
+//! A *generation* is one use of the machine, from `Acquire` to `Closed`.
 
 use tenure_core::{DenyReason, Event, Failure};
 
@@ -16,10 +22,13 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     Closed,
+    /// Acquiring with a single try.
     Trying,
+    /// Acquiring without a timeout.
     Waiting,
     Holding,
     Releasing,
+    /// The generation's result was reported, but `Closed` was not.
     Closing,
 }
 
@@ -34,7 +43,7 @@ pub(super) struct Oracle<'p> {
     started: Micros,
     /// Whether `Acquire` was called during this generation.
     acquired_again: bool,
-    /// When the last generation began that ended with a release.
+    /// The start of the last generation that ended with a release.
     last_released_start: Micros,
     has_released: bool,
 }
@@ -111,6 +120,7 @@ impl<'p> Oracle<'p> {
             Event::Stopping { .. } | Event::Lost { .. } if self.may_lack_nodes(now) => {}
             Event::Stopping { .. } | Event::Lost { .. } | Event::Released { confirmed: false } => {
                 let rule = if store.nodes() == 1 { "D7" } else { "L18" };
+                // This is allowed only in a generation that the first phase's outage can affect.
                 require(self.started < SETTLED, rule, || format!("{event:?} at {now}"))?;
             }
             Event::Denied { reason: DenyReason::InUse } => {}

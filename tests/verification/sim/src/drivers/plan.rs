@@ -1,4 +1,6 @@
-//! What a seed decides: the store, its outages, and the clients' drivers.
+//! The parameters that a seed chooses: the store, its outages, and the clients' drivers.
+//!
+//! A run consists of *phases* of equal length. Nodes fail or recover only between phases.
 
 use std::time::Duration;
 
@@ -25,7 +27,7 @@ const PHASES: usize = 6;
 /// The length of a run.
 pub(super) const LENGTH: Micros = PHASES as Micros * PHASE;
 
-/// A legal order of calls (C7).
+/// The order in which a driver calls `handle` and `poll`. A machine must work with each (C7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Driver {
     /// Polls until `Wait` after each input.
@@ -47,7 +49,8 @@ pub(super) enum StoreKind {
         max_ttl: Micros,
         fails_over: bool,
     },
-    /// A queue that answers every claim with `Gone`, or else with a grant that is too short.
+    /// A queue that never gives a usable grant. It answers every claim with `Gone` if it
+    /// `loses_entries`, and otherwise with a grant that is too short.
     BrokenQueue {
         loses_entries: bool,
     },
@@ -80,6 +83,7 @@ pub(super) struct Plan {
 
 impl Plan {
     pub(super) fn new(random: &mut Random) -> Self {
+        // One run in ten has a broken queue, two have a single store, and the rest a quorum.
         let store = match random.between(0, 9) {
             0 => StoreKind::BrokenQueue { loses_entries: random.coin() },
             1 | 2 => StoreKind::Single {
@@ -92,8 +96,8 @@ impl Plan {
         let drivers = [Driver::Draining, Driver::Blocking, Driver::Interleaving];
         let clients = random.between(1, 2);
 
-        // The slowest link that the core's README allows. Contention on it has no useful time
-        // limit.
+        // This is the highest latency that the core's README allows. It is used only for a lone
+        // client, because contention on such a link has no useful time limit.
         let slowest = ATTEMPT_TIMEOUT / (2 * nodes as u64 + 2) / 2;
         let is_slow = nodes > 1 && clients == 1 && random.coin();
 

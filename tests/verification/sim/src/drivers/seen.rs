@@ -1,4 +1,5 @@
-//! The situations that the simulation must reach.
+//! The situations that the simulation of drivers must reach. `plan::Driver` defines the three kinds
+//! of driver.
 
 crate::tally::situations! {
     DRAINING = "a draining driver gets the lock while a node is silent";

@@ -1,4 +1,4 @@
-//! The stores of [`StoreKind`].
+//! The simulated stores of the simulation of drivers, one for each [`StoreKind`].
 
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use crate::{
     store::{Effects, NodeStore, StorePlan},
 };
 
+/// The behaviour of each node of a quorum: an exact clock, and always the requested TTL.
 const NODE: StorePlan = StorePlan {
     tick: 1,
     ttl_range: (TTL, TTL),
@@ -28,10 +29,12 @@ const NODE: StorePlan = StorePlan {
 /// The least time between two failovers.
 const FAILOVER_INTERVAL: Micros = 2 * TTL;
 
+/// The stores of a run. `kind` decides whether `nodes`, `single` or neither is used.
 pub(super) struct Stores {
     kind: StoreKind,
     nodes: Vec<NodeStore>,
     single: SingleLock,
+    /// The leader whose value the store has, in an election.
     published: Option<Leader>,
     pub(super) last_failover: Micros,
 }
@@ -56,10 +59,12 @@ impl Stores {
                 AnyInput::Answered { op, answer: Answer::Store { reply, as_of: None } }
             }
             AnyOutput::Election(ElectionOutput::Proclaim { op, leader, .. }) => {
+                // A leader with a higher token is never replaced.
                 let later = self.published.filter(|other| other.token > leader.token);
                 self.published = later.or(Some(leader));
                 ElectionInput::Proclaimed { op }.into()
             }
+            // `Look` is an observer's read of the leader.
             AnyOutput::Election(ElectionOutput::Look { op, .. }) => {
                 let expiry = self.published.and_then(|leader| self.single.expiry(leader.token));
                 let remaining = expiry.map(|at| Duration::from_micros(at.saturating_sub(now)));
@@ -69,6 +74,7 @@ impl Stores {
         })
     }
 
+    /// Returns the reply of a store that is not a quorum, or `None` if a failover loses it.
     fn reply(&mut self, now: Micros, mut request: RequestKind) -> Option<Reply> {
         let StoreKind::Single { max_ttl, fails_over } = self.kind else {
             return Some(self.broken_queue_reply(request));
@@ -79,12 +85,15 @@ impl Stores {
             self.published = None;
             return None;
         }
+
+        // The store grants `max_ttl`, whatever was requested.
         if let RequestKind::Acquire { term, .. } | RequestKind::Renew { term, .. } = &mut request {
             *term = Duration::from_micros(max_ttl);
         }
         Some(self.single.execute(now, request))
     }
 
+    /// Returns the reply of a queue that accepts entries, but never gives a usable grant.
     fn broken_queue_reply(&self, request: RequestKind) -> Reply {
         let keeps_entries = self.kind == StoreKind::BrokenQueue { loses_entries: false };
         match request {

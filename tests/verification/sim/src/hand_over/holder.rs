@@ -1,4 +1,8 @@
-//! One machine, and the checks of what it does around a detach (S45).
+//! Wraps one `Lease`, and checks what it does around a detach, which is the holder's side of a
+//! transfer.
+//!
+//! A lease may be detached only while it is held and its last renewal has succeeded. Afterwards,
+//! the machine must never hold, renew or release it (S45).
 
 use std::task::Poll;
 
@@ -21,7 +25,7 @@ pub(super) struct Holder {
     pub(super) monitor: DeferredMonitor,
     /// Whether the application has asked for a detach, and has no result yet.
     pub(super) detaching: bool,
-    /// The last renewal and its timeout, unless it succeeded.
+    /// The ID and the timeout of the last renewal. `None` if it succeeded, or none was sent.
     renewal: Option<(OpId, Instant)>,
     /// Whether the last grant's TTL was not the requested one, so it must be renewed first.
     has_short_grant: bool,
@@ -75,7 +79,8 @@ impl Holder {
         self.monitor.handled(now, input.into(), self.lease.held(now));
     }
 
-    /// Returns the grant and its deadline, if the lease was detached.
+    /// Tries to detach the lease, and checks the result. Returns the grant and its deadline if the
+    /// lease was detached.
     pub(super) fn detach(
         &mut self,
         now: Instant,
@@ -85,6 +90,8 @@ impl Holder {
         let result = self.lease.detach(now);
         self.monitor.check(|monitor| monitor.detached(now, result, self.lease.held(now)));
         self.detaching = result.is_pending();
+
+        // A detach that is pending or has failed must leave the lease as it was.
         let Poll::Ready(Ok(grant)) = result else {
             tally.count(match result {
                 Poll::Pending => seen::PENDING,
@@ -95,6 +102,7 @@ impl Holder {
                 .map(|()| None);
         };
 
+        // The detach succeeded. Check that it was allowed.
         let grace = self.lease.config().grace();
         let usable = before
             .filter(|(token, until)| *token == grant.token && until.saturating_since(now) > grace);

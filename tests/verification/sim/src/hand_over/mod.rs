@@ -1,4 +1,6 @@
-//! Two real `Lease`s that compete for a lock and detach it, and the tickets that result (S45).
+//! Simulates transfers: two real `Lease`s compete for a lock, and *detach* their grants, which
+//! turns them into tickets. The store must keep each lease for as long as its ticket's owner relies
+//! on it (S45).
 //!
 //! Messages are lost, delayed and duplicated, timers are late, and the clients' clock is at the
 //! drift bound. The store's clock is the true time.
@@ -28,7 +30,11 @@ const DRIFT_PPM: i32 = 50_000;
 /// The resolution of the store's clock: a lease can end this much before its TTL.
 const QUANTUM: Micros = 100 * MILLIS;
 const MARGIN: Micros = MILLIS;
+/// The length of a run.
 const LENGTH: Micros = 200 * SECONDS;
+
+/// The chance that the application detaches right after an input.
+const EARLY_DETACH_PPM: Ppm = 20_000;
 
 /// Runs these seeds of the simulation of transfers.
 ///
@@ -68,6 +74,7 @@ struct World<'t> {
     now: Micros,
     clock: Clock,
     events: EventQueue<Step>,
+    /// The chance of a fault for each message.
     faults: Ppm,
     lock: SingleLock,
     /// The TTL of a grant before its first renewal.
@@ -132,7 +139,7 @@ impl<'t> World<'t> {
             Step::Input(client, input) => {
                 self.holders[client].handle(now, input, self.tally);
                 // Sometimes the application detaches before the events of this input are polled.
-                if self.random.chance(20_000) {
+                if self.random.chance(EARLY_DETACH_PPM) {
                     self.holders[client].detaching = true;
                 }
                 self.drive(client)?;

@@ -1,4 +1,5 @@
-//! The situations that the simulation must reach.
+//! The situations that the simulation of transfers must reach. To *detach* a lease is to turn it
+//! into a ticket.
 
 crate::tally::situations! {
     DETACHED = "a lease is detached";

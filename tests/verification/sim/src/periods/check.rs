@@ -1,4 +1,8 @@
 //! One interface to the core's period check and to that of an old client.
+//!
+//! A *period check* decides whether a scheduled job is due, and records its success. The *record*
+//! is a fence whose token is a Unix time in seconds: runs scheduled before it are done. An *old
+//! client* is an earlier release of Tenure that shares the record.
 
 use std::time::Duration;
 
@@ -22,6 +26,7 @@ impl Check {
         }
     }
 
+    /// Handles the fence's reply. `higher` is its token, if it refused the request.
     pub(super) fn handle(&mut self, now: Micros, higher: Option<u64>) {
         match self {
             Self::New(check) => check.handle(Duration::from_micros(now), higher),
@@ -75,6 +80,7 @@ impl OldCheck {
     fn handle(&mut self, now: Micros, higher: Option<u64>) {
         let Timetable { kind, length, passes_due, .. } = self.timetable;
         let now = now.max(self.time);
+        // `until` is the record, if it is higher than the value that was sent.
         self.step = match (self.then, higher) {
             (Some(PeriodStep::Recorded), _) => PeriodStep::Recorded,
             (_, Some(until)) if until > (now + 2 * length).div_ceil(SECONDS) => {
@@ -90,12 +96,14 @@ impl OldCheck {
         };
     }
 
+    /// Handles the job's success. Its period is recorded now, unless that was done before the job.
     fn finish(&mut self) {
         self.then = Some(PeriodStep::Recorded);
         let recorded = self.timetable.records_first();
         self.step = if recorded { PeriodStep::Recorded } else { self.raise_to_end(self.time) };
     }
 
+    /// Returns the step that raises the record to the end of the period that contains `time`.
     fn raise_to_end(&self, time: Micros) -> PeriodStep {
         PeriodStep::Raise { seconds: self.timetable.period(time).1.div_ceil(SECONDS) }
     }

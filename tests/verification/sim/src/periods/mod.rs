@@ -1,4 +1,8 @@
-//! Several machines that start one scheduled job (S40, S42, S43).
+//! Simulates several hosts that start the same scheduled job. The job must run exactly when it is
+//! due (S40, S42), and must not be skipped silently (S43).
+//!
+//! The hosts share a *record*: a time before which all runs are done. A *period check* reads it
+//! before the job and raises it afterwards. An *old client* is an earlier release of Tenure.
 //!
 //! Each start is a process with a real `Lease` and a real `PeriodCheck`, or the check of an old
 //! client. The record is a real `Fence`. Clocks are skewed, processes crash and pause, jobs fail or
@@ -56,7 +60,8 @@ enum SimEvent {
     Lease(Input),
     /// Sends the request for the record, if this is still the current attempt.
     Send(u32),
-    /// The result of an attempt: the fence's higher token, and for the oracle the record before it.
+    /// The result of the numbered attempt. It has the fence's token if that was higher than the
+    /// value sent, and the record's previous value, which only the oracle sees.
     Answer(u32, Result<(Option<u64>, Micros), RecordFailure>),
     JobExits {
         success: bool,
@@ -121,8 +126,10 @@ impl<'t> World<'t> {
         let before = Timetable::random(&mut world.random);
         let after = if world.random.coin() { before } else { Timetable::random(&mut world.random) };
         let skew = world.random.pick(&[0, 2, 2, 30, 300]) * SECONDS;
+        // The chance that a machine runs an old client: 0% or 40%.
         let old_clients = world.random.pick(&[0, 400_000]);
 
+        // Add two to four machines.
         for _ in 0..world.random.between(2, 4) {
             // The clock drifts by up to 400 ppm in either direction.
             let rate = world.random.between(0, 800) as i32 - 400;

@@ -12,6 +12,7 @@ use crate::{
 /// The faults between the machines and the store.
 #[derive(Debug)]
 pub(super) struct Network {
+    /// The chance of each of a refusal, a long delay and a loss, for each message.
     faults: Ppm,
     outages: Vec<Outage>,
 }
@@ -26,6 +27,7 @@ struct Outage {
 }
 
 impl Network {
+    /// Plans up to four outages, which start within `length`.
     pub(super) fn new(random: &mut Random, length: Micros) -> Self {
         let outages = (0..random.between(0, 4)).map(|_| {
             use RecordFailure::{Denied, Permanent, Temporary};

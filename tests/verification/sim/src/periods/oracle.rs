@@ -1,4 +1,8 @@
-//! Keeps the true history of each run, and checks S40, S42 and S43 against it.
+//! Keeps the true history of a scheduled job, and checks each run against it.
+//!
+//! A *run* is one start of the program. The shared *record* is a time before which all runs are
+//! done. A job must not start if its scheduled time is before the record (S40), must start
+//! otherwise (S42), and may be skipped without a warning only if its own period is done (S43).
 
 use std::collections::BTreeMap;
 
@@ -13,6 +17,9 @@ use crate::{
     tally::Tally,
     violation::{Violation, require},
 };
+
+/// The value that a run sends to read the record. It is too low to change a real one.
+const READ_ONLY: u64 = 1;
 
 /// The state of a run's job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,26 +97,29 @@ impl<'t> Oracle<'t> {
         self.runs[run].at_grant = self.record;
     }
 
-    /// Checks the value that a run sends (S42). Before the job, it may raise the record only for
-    /// `no_retry` and `at_least`, and only if it is due. A value of 1 merely reads the record.
+    /// Checks the value that a run sends to the record (S42). Before the job, it may raise the
+    /// record only for `no_retry` and `at_least`, and only if it is due. Otherwise it must only
+    /// read.
     pub(super) fn sends(&self, run: usize, seconds: u64) -> Result<(), Violation> {
         let run = &self.runs[run];
         let is_due = run.at_first.is_some_and(|record| record <= run.scheduled);
         let records =
             if run.timetable.records_first() { is_due } else { run.job == Job::Succeeded };
-        let expected = if records { run.until.div_ceil(SECONDS) } else { 1 };
+        let expected = if records { run.until.div_ceil(SECONDS) } else { READ_ONLY };
         let right = run.old || self.outcomes_only || seconds == expected;
         require(right, "S42", || format!("sends {seconds} instead of {expected}: {run:?}"))
     }
 
-    /// Applies a request to the record, and returns the record's previous value.
+    /// Applies a request to the record, and returns the record's previous value. `abandoned` is
+    /// whether its sender has stopped waiting for it.
     pub(super) fn executed(&mut self, run: usize, seconds: u64, abandoned: bool) -> Micros {
         let before = self.record;
         let value = seconds * SECONDS;
         if value >= before {
             self.record = value;
             self.writers.entry(value).or_default().push(run);
-            self.tally.count_if(abandoned && value > before && seconds > 1, seen::RECORD_LATE);
+            self.tally
+                .count_if(abandoned && value > before && seconds > READ_ONLY, seen::RECORD_LATE);
         }
         before
     }
@@ -118,6 +128,7 @@ impl<'t> Oracle<'t> {
     pub(super) fn answered(&mut self, run: usize, record: Micros, now: Micros) {
         let run = &mut self.runs[run];
         let Timetable { kind, length, passes_due, .. } = run.timetable;
+        // Without an intended time, the minimum interval counts from the first reply.
         if run.at_first.is_none() && kind == Kind::AtLeast && !passes_due {
             run.until = now + length;
         }
@@ -146,6 +157,7 @@ impl<'t> Oracle<'t> {
         let run = &self.runs[number];
         require(run.at_grant <= run.scheduled, "S40", || format!("runs although done: {run:?}"))?;
         let record = run.at_first.unwrap_or(Micros::MAX);
+        // A run that records its period first must not have seen another raise the record further.
         let claim_stands = run.at_last <= run.until.next_multiple_of(SECONDS);
         let due = self.outcomes_only || (record <= run.scheduled && claim_stands);
         require(due, "S42", || format!("runs although not due: {run:?}"))?;

@@ -1,4 +1,5 @@
-//! The situations that the simulation must reach.
+//! The situations that the simulation of periods must reach. The module `oracle` defines *run* and
+//! *record*. A *repeat* is a job that runs again after it has succeeded.
 
 crate::tally::situations! {
     RUN_EXPLICIT = "run: in an explicit period";

@@ -15,7 +15,9 @@ pub(super) struct Timetable {
     pub(super) kind: Kind,
     /// The length of a period (whole seconds), or the minimum interval.
     pub(super) length: Micros,
+    /// How far the boundaries of the periods are shifted.
     pub(super) offset: Micros,
+    /// Whether a period is recorded before its job, so that a failed job is not retried.
     pub(super) no_retry: bool,
     /// Whether the scheduler passes the run's intended time.
     pub(super) passes_due: bool,
@@ -23,13 +25,16 @@ pub(super) struct Timetable {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
+    /// Periods of equal length.
     Every,
     /// Explicit periods: like `Every`, but two of seven boundaries are left out.
     Weekdays,
+    /// A minimum interval between two runs.
     AtLeast,
 }
 
 impl Timetable {
+    /// Draws a schedule. Each of the two flags is set in a quarter of them.
     pub(super) fn random(random: &mut Random) -> Self {
         let kind = random.pick(&[Kind::Every, Kind::Every, Kind::Weekdays, Kind::AtLeast]);
         let fraction = if kind == Kind::AtLeast { random.pick(&[0, SECONDS / 2]) } else { 0 };

@@ -1,4 +1,7 @@
 //! A model of a store that hands its lock off to the next waiter.
+//!
+//! A waiter sends `Enqueue` to get an *entry* in the queue, and `Claim` to ask whether the lock is
+//! now its own.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -61,6 +64,7 @@ impl HandOffStore {
         };
         match reply {
             Some(reply) => effects.answer(arrival, reply),
+            // The tokens are exhausted, so the refusal is permanent.
             None => effects.refused = Some(true),
         }
     }
@@ -133,6 +137,8 @@ impl HandOffStore {
         Some(Reply::Enqueued { nonce, term: Duration::from_micros(ttl), retry_after })
     }
 
+    /// Tells a waiter whether it has the lock. `Promise::Place` means that the lock lasts as long
+    /// as the waiter's queue entry would have.
     fn claim(
         &mut self,
         now: Micros,

@@ -93,9 +93,11 @@ pub(crate) struct Arrival {
 /// The results of one step of a store.
 #[derive(Debug, Default)]
 pub(crate) struct Effects {
+    /// The replies, each with the client and the request that it is for.
     pub(crate) answers: Vec<(usize, OpId, Answer)>,
     /// Set if the request was refused, to `true` if permanently.
     pub(crate) refused: Option<bool>,
+    /// The clients that get a wake-up.
     pub(crate) hints: Vec<usize>,
     /// The client to notify of a hand-off, and its grant.
     pub(crate) notified: Option<(usize, Grant)>,
@@ -128,6 +130,7 @@ impl Effects {
         self.answers.push((to.client, to.op, Answer::Store { reply, as_of: None }));
     }
 
+    /// Adds a node's reply. `None` means that the node refuses the request temporarily.
     fn vote(&mut self, to: &Arrival, vote: Option<NodeReply>) {
         match vote {
             Some(reply) => self.answers.push((to.client, to.op, Answer::Node(reply))),

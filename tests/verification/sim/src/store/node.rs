@@ -1,4 +1,7 @@
 //! A model of one node of a quorum.
+//!
+//! A node *votes* by answering requests. After it has lost its data, it must not vote until an
+//! operator has *seeded* it, which restores its token counter.
 
 use std::time::Duration;
 
@@ -14,7 +17,7 @@ pub(crate) struct NodeStore {
     data: NodeData,
     /// Whether the node has lost its data and was not seeded again. It then refuses to vote.
     needs_seeding: bool,
-    /// The owner at the time of the data loss. Only the check of S2 uses it.
+    /// The owner at the time of the data loss. Only the simulator's checks read it.
     lost_owner: Option<Owner>,
 }
 
@@ -97,7 +100,8 @@ impl NodeStore {
         self.data = data;
     }
 
-    /// Deletes all data. With `has_sentinel`, the node detects the loss and stops voting.
+    /// Deletes all data. With `has_sentinel`, the node notices that a marker key is gone, and stops
+    /// voting.
     pub(crate) fn forget(&mut self, has_sentinel: bool) {
         self.lost_owner = self.data.owner.or(self.lost_owner);
         self.data = NodeData::default();

@@ -1,4 +1,6 @@
 //! A model of a store whose waiters queue, and claim the lock once they are first.
+//!
+//! A *hint* is a wake-up for a waiter that has sent `Watch`.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -39,6 +41,8 @@ impl QueueStore {
         }
     }
 
+    /// Executes a request, and adds its reply to `effects`. If the tokens are exhausted, it refuses
+    /// the request permanently.
     pub(super) fn execute(
         &mut self,
         now: Micros,

@@ -32,6 +32,8 @@ impl TtlStore {
         Self { counter: plan.initial_counter, epoch, plan, record: None, watchers: BTreeSet::new() }
     }
 
+    /// Executes a request, and adds its reply to `effects`. If the tokens are exhausted, it refuses
+    /// the request permanently.
     pub(super) fn execute(
         &mut self,
         now: Micros,
@@ -84,6 +86,7 @@ impl TtlStore {
         self.plan.cap_ttl(max);
     }
 
+    /// Deletes all data, including the token counter. The time of day may go back as well.
     pub(super) fn flush(&mut self) {
         self.record = None;
         self.counter = 0;

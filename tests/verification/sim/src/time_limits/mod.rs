@@ -1,4 +1,5 @@
-//! Simulates a real `TimeLimit` around a real `Lease` (S44).
+//! Simulates a real `TimeLimit` around a real `Lease`. The limit must only shorten the lease, warn
+//! one grace period before its end, and then end the lease (S44).
 //!
 //! One holder acquires again and again. Its renewals fail, its timers are late, and it pauses and
 //! starts the limit as a multi-lock does while it waits for later members.
@@ -38,9 +39,9 @@ enum SimEvent {
     Lease(Input),
     /// A request reaches the store.
     Executes(OpId, RequestKind),
-    /// The holder waits for another lease.
+    /// The holder pauses the limit, because it waits for another lease.
     Pause,
-    /// The holder gets its last lease.
+    /// The holder restarts the limit, because it has got its last lease.
     Start,
 }
 
@@ -49,6 +50,7 @@ struct World<'t> {
     now: Micros,
     events: EventQueue<SimEvent>,
     wake_at: Option<Instant>,
+    /// The chance of a fault for each message.
     faults: Ppm,
     lock: SingleLock,
     lease: Lease,
@@ -70,7 +72,7 @@ impl<'t> World<'t> {
             grace.map(Duration::from_micros),
             &config,
         );
-        let default = (config.grace().as_micros() as Micros).min(length / 2);
+        let default_grace = (config.grace().as_micros() as Micros).min(length / 2);
         Self {
             faults: random.pick(&[0, 100_000, 300_000]),
             random,
@@ -81,7 +83,7 @@ impl<'t> World<'t> {
             lease: Lease::new(config, 0),
             limit: limit.unwrap_or_else(|error| unreachable!("{error}")),
             length,
-            oracle: Oracle::new(length, grace.unwrap_or(default), tally),
+            oracle: Oracle::new(length, grace.unwrap_or(default_grace), tally),
         }
     }
 
@@ -103,13 +105,13 @@ impl<'t> World<'t> {
                 SimEvent::Pause | SimEvent::Start if !held => continue,
                 SimEvent::Pause => {
                     self.limit.pause(now);
-                    self.oracle.on_adjust(self.now, false);
+                    self.oracle.on_pause(self.now);
                     self.within(2 * self.length, SimEvent::Start);
                     Input::Tick
                 }
                 SimEvent::Start => {
                     self.limit.start(now);
-                    self.oracle.on_adjust(self.now, true);
+                    self.oracle.on_restart(self.now);
                     Input::Tick
                 }
             };
@@ -127,6 +129,7 @@ impl<'t> World<'t> {
         }
         self.lease.handle(now, input);
 
+        // Poll until both the lease and the limit are idle. `next` is their earliest wake-up time.
         let next = loop {
             match self.lease.poll() {
                 Output::Request { op, .. } if self.random.chance(self.faults) => {

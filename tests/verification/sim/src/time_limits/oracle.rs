@@ -1,4 +1,7 @@
-//! Computes independently which events the holder must receive, and compares them (S44).
+//! Computes independently which events a `TimeLimit` must pass to the holder, and compares them
+//! with those that it does pass (S44).
+//!
+//! A *warning* is the event `Stopping`, which comes from the lease or from the limit.
 
 use tenure_core::{Basis, Event, Instant, LossReason};
 
@@ -32,8 +35,19 @@ impl<'t> Oracle<'t> {
         Self { limit, grace, hold: None, tally }
     }
 
-    /// Restarts the limit if `starts` is set, or else pauses it.
-    pub(super) fn on_adjust(&mut self, now: Micros, starts: bool) {
+    /// Records that the holder has paused the limit.
+    pub(super) fn on_pause(&mut self, now: Micros) {
+        self.on_adjust(now, false);
+    }
+
+    /// Records that the holder has restarted the limit.
+    pub(super) fn on_restart(&mut self, now: Micros) {
+        self.on_adjust(now, true);
+    }
+
+    /// Restarts the limit if `starts` is set, or else pauses it. Neither has an effect once the
+    /// warning is due.
+    fn on_adjust(&mut self, now: Micros, starts: bool) {
         let Some(hold) = &mut self.hold else { return };
         if hold.warned.is_some() || now >= hold.end - self.grace {
             self.tally.count(seen::TOO_LATE);
@@ -63,6 +77,7 @@ impl<'t> Oracle<'t> {
                 *hold = Some(Hold { since: now, end, warned: None });
                 Some(Event::Acquired { token, basis: shortened(basis, end) })
             }
+            // After a warning, the holder is no longer told about failed or successful renewals.
             (Event::AtRisk | Event::Recovered { .. }, Some(Hold { warned: Some(_), .. })) => {
                 self.tally.count_if(event != Event::AtRisk, seen::RECOVERY_DROPPED);
                 None
@@ -70,6 +85,7 @@ impl<'t> Oracle<'t> {
             (Event::Recovered { basis }, Some(hold)) => {
                 Some(Event::Recovered { basis: shortened(basis, hold.end) })
             }
+            // A second warning is passed on only if its deadline is earlier.
             (Event::Stopping { until }, Some(hold)) => {
                 let until = until.as_micros().min(hold.end);
                 let is_news = hold.warned.is_none_or(|warned| until < warned);

@@ -1,4 +1,5 @@
-//! The situations that the simulation must reach.
+//! The situations that the simulation of time limits must reach. A *warning* is the event
+//! `Stopping`.
 
 crate::tally::situations! {
     REACHED = "the limit ends the lease";

@@ -1,4 +1,7 @@
 //! The random choices that the walks of all machines share.
+//!
+//! A *walk* is one seed's sequence of random inputs to a machine. The *host* plays both the
+//! application and the store.
 
 use std::time::Duration;
 
@@ -35,6 +38,7 @@ pub(crate) struct Host<R> {
     pub(crate) random: Random,
     pub(crate) config: LeaseConfig,
     pub(crate) settings: Settings,
+    /// This and `now` are in microseconds.
     ttl: u64,
     now: u64,
     /// The chance that an input comes before the next poll is one in this number.
@@ -91,6 +95,7 @@ impl<R: Copy> Host<R> {
     /// Moves the clock: mostly a little while replies are outstanding, and rarely backwards.
     pub(crate) fn advance(&mut self) -> Instant {
         let is_long = self.one_in(if self.unanswered.is_empty() { 2 } else { 30 });
+        // A long step takes up to a TTL, and a short one up to a 500th of it.
         let divisor = if is_long { self.random.pick(&[1, 2, 2, 16, 16]) } else { 500 };
         let step = self.random.between(0, self.ttl / divisor);
         self.now = if self.one_in(500) { self.now - step } else { self.now + step };
@@ -109,6 +114,7 @@ impl<R: Copy> Host<R> {
 
     /// Picks the next action, usually a reply to an unanswered request.
     pub(crate) fn action(&mut self) -> Action<R> {
+        // The number from 0 to 39 chooses the action, so the width of each range is its weight.
         match (self.random.between(0, 39), self.request()) {
             (0, _) => Action::Release,
             (1, _) => Action::Hint,
@@ -121,6 +127,7 @@ impl<R: Copy> Host<R> {
                 let failure = self.random.pick(&[Failure::Unknown, Failure::NotSent, refused]);
                 Action::Fail { op, failure }
             }
+            // Reply as if to another request, or address the reply to another instance.
             (5, Some((op, _))) => Action::Answer { op, request: self.recent_request().1 },
             (6, Some((op, request))) => {
                 Action::Answer { op: OpId { instance: op.instance + 1, ..op }, request }

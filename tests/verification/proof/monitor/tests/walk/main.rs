@@ -1,5 +1,7 @@
 //! Gives the shipped machines random inputs, including replies that no store would send, and checks
 //! each step with the monitor.
+//!
+//! A *walk* is the run of one seed. A *guard* is the precondition of a step in the proved model.
 
 mod host;
 #[path = "../../../../sim/src/random.rs"]
@@ -20,14 +22,19 @@ const INPUTS: u32 = 1_000;
 
 #[test]
 fn a_lease_takes_only_steps_of_the_model() {
-    // Only one seed in hundreds has a short hand-off during the renewal of a longer entry.
-    run(walk_lease, 4_000, &["take_token"]);
+    // Many seeds are needed: only one in hundreds hands the lock off with a short TTL while a queue
+    // entry with a longer TTL is being renewed.
+    let seeds = 4_000;
+    let quorum_only_guards = ["take_token"];
+    run(walk_lease, seeds, &quorum_only_guards);
 }
 
 #[test]
 fn a_quorum_takes_only_steps_of_the_model() {
+    let seeds = 500;
+    let lease_only_guards = ["join_queue", "send_claim", "acquire_from_queue", "detach"];
     for walk in [walk_quorum::<1>, walk_quorum::<3>, walk_quorum::<4>] {
-        run(walk, 500, &["join_queue", "send_claim", "acquire_from_queue", "detach"]);
+        run(walk, seeds, &lease_only_guards);
     }
 }
 
@@ -56,8 +63,8 @@ fn run(walk: fn(u64) -> Result<Monitor, Violation>, seeds: u64, inapplicable: &[
     assert_eq!(passed, guards.filter(|guard| !inapplicable.contains(guard)).collect());
 }
 
-/// The model assumes unique nonces (S12). The walk's entropy is random, so 64 bits repeat only if
-/// the machine has dropped or copied some.
+/// Returns whether no 64-bit half of any nonce repeats. The model assumes unique nonces (S12). The
+/// walk's entropy is random, so a half repeats only if the machine has dropped or copied bits.
 fn nonces_differ_in_both_halves(monitor: &Monitor) -> bool {
     let mut seen = BTreeSet::new();
     let mut is_new = |half: &[u8]| seen.insert(half.to_vec());

@@ -1,4 +1,4 @@
-//! The oracles that a row of the table can ask for.
+//! The checks that a row of `scenarios.tsv` can ask for in its column `expect`.
 
 use crate::{
     report::Report,
@@ -10,13 +10,19 @@ use crate::{
     },
 };
 
-/// The header of `scenarios.tsv` defines each.
+/// One requirement on a run. A miss is reported as a violation of the rule on overload (L15), on
+/// starvation (L13), or on order and cost (L17).
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Expectation {
+    /// There are at least this percentage of the grants that there would be if no caller gave up.
     Served { percent: usize },
+    /// No process gets more than `ratio` times as many grants as another.
     Shares { ratio: usize },
+    /// No call waits longer than this.
     Wait { longest: Micros },
+    /// Each process's callers are served in the order of their calls.
     Order,
+    /// At most this many blocked requests are cancelled, each of which costs a connection.
     Sessions { most: u64 },
 }
 
@@ -63,7 +69,8 @@ impl Expectation {
     }
 }
 
-/// Counts only while callers arrive. After that, even a starved process gets its turn.
+/// Counts each process's grants while callers still arrive. After that, even a starved process gets
+/// the lock.
 fn grants_by_process(scenario: &Scenario, history: &History) -> Vec<usize> {
     let mut shares = vec![0; scenario.processes];
     for (call, hold) in history.grants() {

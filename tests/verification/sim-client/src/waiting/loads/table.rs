@@ -13,6 +13,7 @@ use crate::{
 
 const TABLE: &str = include_str!("../../../scenarios.tsv");
 
+/// One row of the table: a load, and what a run of it must achieve.
 pub(super) struct Row {
     pub(super) name: &'static str,
     pub(super) scenario: Scenario,
@@ -25,6 +26,7 @@ pub(super) fn rows(seed: u64) -> impl Iterator<Item = Row> {
     below_header.map(move |line| parse_row(line, seed).ok_or(line).expect("a valid row"))
 }
 
+/// Parses a row, or returns `None` if it is malformed. The table's header explains its columns.
 fn parse_row(line: &'static str, seed: u64) -> Option<Row> {
     let fields: Vec<_> = line.split('\t').collect();
     let [name, lock, store, round_trips, callers, hold, wait, length, expect] = fields[..] else {
@@ -38,8 +40,8 @@ fn parse_row(line: &'static str, seed: u64) -> Option<Row> {
     scenario.round_trips = round_trips;
     scenario.arrivals_end = parse_millis(length)?;
 
-    // The table's exclusive lock is that of the bindings, which holds off readers once it has seen
-    // one.
+    // In the table, `exclusive` means the lock of the language bindings. That is a lazy writer: it
+    // takes the turnstile only once it has seen a reader.
     let mode = match split_argument(lock) {
         ("exclusive", "") => Mode::LazyWriter,
         ("reader", "") => Mode::Reader,
@@ -123,6 +125,7 @@ fn parse_millis(field: &str) -> Option<Micros> {
     Some(field.parse::<u64>().ok()? * MILLIS)
 }
 
+/// Splits `keyword:argument`. The argument is empty if there is no colon.
 fn split_argument(field: &str) -> (&str, &str) {
     field.split_once(':').unwrap_or((field, ""))
 }

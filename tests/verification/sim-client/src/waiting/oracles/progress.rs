@@ -1,4 +1,8 @@
 //! Checks that a free lock with a waiter is granted in time (L14).
+//!
+//! An *idle span* is an interval in which the lock could have another holder, but nothing happens.
+//! A waiter may spend only a limited time in each. The *budget* is extra time for the whole run, in
+//! which locks and entries that a fault has left in the store expire.
 
 use std::ops::Range;
 
@@ -17,7 +21,7 @@ use crate::{
 pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
     let (recovered, mut budget) = cost_of_fault(scenario, history);
     for idle in idle_spans(scenario, history) {
-        // What a fault has left in the store must expire first.
+        // The budget applies only if the store had an entry or a reservation.
         let is_occupied =
             history.states_in(&(idle.start..idle.start)).last().is_some_and(|it| !it.is_empty())
                 || history.was_reserved(&idle);
@@ -37,6 +41,7 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
         budget = budget.saturating_sub(excess);
     }
 
+    // Every wait must have ended, except in an overload, which is cut off.
     if scenario.workload == Workload::Overload {
         return;
     }
@@ -53,6 +58,7 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
 /// block the lock after that.
 fn cost_of_fault(scenario: &Scenario, history: &History) -> (Micros, Micros) {
     let ttl = scenario.longest_ttl();
+    // By default, a request times out after a sixth of the TTL.
     let timeout = if scenario.store == StoreKind::Blocking { SILENCE_LIMIT } else { ttl / 6 };
     let retried = CALM + timeout + ttl / 12;
     match &scenario.fault {
@@ -76,6 +82,8 @@ fn allowed(
     idle: &Range<Micros>,
 ) -> Micros {
     let Scenario { store, round_trip, fault, workload, .. } = scenario;
+
+    // Decide whether the waiter may have to poll, because nothing tells it of a release.
     let is_exclusive = scenario.callers.iter().all(|it| it.mode.is_exclusive());
     let is_alone = scenario.processes == 1
         && is_exclusive
@@ -90,7 +98,8 @@ fn allowed(
         }
     };
 
-    // The pause for other processes grows with the time for which the lock has been in use.
+    // A process that keeps the lock busy pauses, so that others can get it. That pause grows with
+    // the time for which the lock has been in use.
     let first = history.calls.iter().filter_map(|it| Some(it.hold()?.start)).min().unwrap_or(0);
     let since_first = idle.start.saturating_sub(first) + round_trip;
     let in_use = if since_first >= POLL { since_first } else { 0 };
@@ -108,8 +117,11 @@ fn allowed(
     round_trips * round_trip + pause.max(poll) + abandoned + 2 * MILLIS
 }
 
-/// Returns the spans in which no caller holds the lock, and no grant or first entry of the store
-/// changes. An unused grant therefore ends one, unless it can come from a TTL that is too short.
+/// Returns the idle spans that are longer than a round trip.
+///
+/// A span ends when a hold starts or ends, or when the store's state changes, as it does for a
+/// grant that no caller uses. With [`Workload::ShortTtl`] such grants are not progress, so changes
+/// of the store's state are ignored.
 fn idle_spans(scenario: &Scenario, history: &History) -> Vec<Range<Micros>> {
     let only_permits = scenario.callers.iter().all(|it| it.mode == Mode::Permit);
     let capacity = if only_permits { i64::from(scenario.limit) } else { 1 };

@@ -1,4 +1,5 @@
-//! Checks that what a wait reports is true (L16), and that it ends on time (C5).
+//! Checks the results of failed waits: `Busy` is reported only if the lock was taken, an outage is
+//! reported as a failure (L16), and a wait ends at its timeout (C5).
 
 use std::ops::Range;
 
@@ -26,6 +27,8 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
             check_timeout(scenario, call, limit, report);
             check_outage(scenario, history, call, limit, report);
         }
+
+        // When the first process closes its store, its waits must end promptly.
         if let Fault::Close(at) = &scenario.fault
             && call.caller.process == 0
         {
@@ -39,6 +42,7 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
 fn check_busy(scenario: &Scenario, history: &History, call: &CallRecord, report: &mut Report) {
     let states = history.states_in(&evidence_span(scenario, call));
     let was_held = states.iter().any(|state| !state.is_empty());
+    // After an operator breaks a lease, its process may consider it held until the next poll.
     let time_to_notice = POLL + scenario.round_trip;
     let is_unnoticed =
         matches!(scenario.fault, Fault::Break(at) if call.caller.at <= at + time_to_notice);
@@ -48,8 +52,9 @@ fn check_busy(scenario: &Scenario, history: &History, call: &CallRecord, report:
         format_args!("the lock was free for {call:?}"),
     );
 
-    // The callback is required only in this case. In others, the store may have refused only
-    // another caller's request.
+    // The `on_contended` callback is required only for an exclusive caller that waited for several
+    // round trips, without a fault or a queue in the store. In other cases, the store may have
+    // refused only another caller's request.
     let must_be_told = call.caller.mode.is_exclusive()
         && !scenario.store.has_queue()
         && scenario.fault == Fault::None
@@ -89,7 +94,8 @@ fn check_timeout(scenario: &Scenario, call: &CallRecord, limit: u64, report: &mu
         return;
     }
 
-    // A composed lock first releases its parts.
+    // The call may end up to three round trips late, because a lock that consists of several parts
+    // first releases those that it has.
     let on_time = limit..=limit + 3 * scenario.round_trip + MILLIS;
     report.require(
         on_time.contains(&(call.ended - call.caller.at)),
@@ -132,7 +138,8 @@ fn check_outage(
     // A holder in the same process shows that the lock is busy, without any request.
     let mut local = history.calls.iter().filter(|it| it.caller.process == call.caller.process);
     let is_behind_holder = local.any(|it| {
-        // It may have its grant, and be stuck in the request for its record or its turnstile.
+        // Another call counts as a holder if it may have its grant, but be stuck in the request
+        // that writes its label or releases its turnstile.
         let may_be_stuck = (it.caller.has_label || it.caller.mode != Mode::Plain)
             && it.caller.at < start
             && it.ended >= call.caller.at
@@ -168,7 +175,7 @@ fn check_outage(
         has_no_evidence && must_have_failed
     };
     if must_report && call.ended < during.end {
-        report.count_if(true, Seen::OutageReported);
+        report.count(Seen::OutageReported);
         report.require(
             call.outcome != BUSY,
             "L16",

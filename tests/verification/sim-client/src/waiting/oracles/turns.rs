@@ -1,5 +1,8 @@
-//! Checks the order of grants and the requests per grant (L17), the pause for other processes
-//! (L13), and the use of the turnstile (L10).
+//! Checks that waiters are served fairly and cheaply:
+//!
+//! - A process's waiters get the lock in order, with few requests, and leave nothing behind (L17).
+//! - A process that keeps the lock busy pauses, so that other processes can get it (L13).
+//! - A writer that waits behind readers takes the turnstile, so that it does not starve (L10).
 
 use crate::{
     report::{Report, Seen},
@@ -12,6 +15,7 @@ use crate::{
 
 /// Runs those checks that apply to the scenario.
 pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report) {
+    // The store must be empty at the end, unless the run was cut off.
     if scenario.workload != Workload::Overload {
         let last = history.states.last();
         report.require(
@@ -25,6 +29,7 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
         check_order(scenario, history, report);
     }
 
+    // The remaining bounds hold only without faults.
     if scenario.fault != Fault::None {
         return;
     }
@@ -40,8 +45,11 @@ pub(super) fn check(scenario: &Scenario, history: &History, report: &mut Report)
     }
 }
 
-/// Checks that the waiters of a process get the lock in order. A waiter may overtake only one with
-/// other settings, and only if it inherits an attempt or the other's requests time out.
+/// Checks that the exclusive waiters of a process get the lock in order.
+///
+/// A waiter may overtake only one with other settings, and only for one of two reasons. It
+/// *inherits* the attempt of an earlier waiter with its own settings that gave up, or it has a
+/// longer TTL in a run in which requests time out.
 fn check_order(scenario: &Scenario, history: &History, report: &mut Report) {
     let queued = || {
         history
@@ -81,6 +89,7 @@ fn check_order(scenario: &Scenario, history: &History, report: &mut Report) {
 
 /// Checks that some writer takes the turnstile while a writer waits behind readers.
 fn check_turnstile(scenario: &Scenario, history: &History, report: &mut Report) {
+    // These are the shared holds, because only exclusive grants have a token.
     let readers: Vec<_> = history
         .calls
         .iter()
@@ -112,7 +121,7 @@ fn check_requests(scenario: &Scenario, history: &History, report: &mut Report) {
         ["acquire", "release", "wait"].map(|kind| history.requests.get(kind).copied().unwrap_or(0));
     let held = grants.iter().map(|(_, hold)| hold.end - hold.start + scenario.round_trip);
 
-    // The bounds are in the same order as `sent`.
+    // The bounds are in the same order as `sent`. A "wait" request is a `Claim` or a `Watch`.
     let most = if scenario.store.has_queue() {
         // Each entry sets up a watch and backs off, but only a few in each process poll for longer.
         [count, count, 30 + 12 * count + 12 * scenario.processes as u64 * held.sum::<u64>() / POLL]
@@ -137,7 +146,8 @@ fn check_requests(scenario: &Scenario, history: &History, report: &mut Report) {
     report.require(sent.iter().zip(most).all(|(sent, most)| *sent <= most), "L17", why);
 }
 
-/// Checks that a process leaves the lock free after its waiters have held it for a poll pause.
+/// Checks that a process leaves the lock free for a moment, once its waiters have passed it among
+/// themselves for longer than [`POLL`].
 fn check_pauses(scenario: &Scenario, history: &History, report: &mut Report) {
     let shortest = if scenario.store == StoreKind::Notifying { POLL / 10 } else { POLL / 4 };
     // When the current series of hand-offs without a pause began.
@@ -147,7 +157,7 @@ fn check_pauses(scenario: &Scenario, history: &History, report: &mut Report) {
         let was_waiting = next.caller.at < hold.end;
         let has_paused = next_hold.start >= hold.end + shortest + scenario.round_trip * 9 / 5;
         if was_waiting && passed_since.is_some_and(|since| hold.end > since + POLL + MILLIS) {
-            report.count_if(true, Seen::PauseForOthers);
+            report.count(Seen::PauseForOthers);
             report.require(has_paused, "L13", format_args!("no pause before {next:?}"));
         }
 
